@@ -156,8 +156,7 @@ public sealed class LeaderMoveTests
     public void A_client_moves_to_the_leader_server_with_its_waits_and_watches()
     {
         _host.AcquireNow();
-        _host.StartAcquire(Timeout.InfiniteTimeSpan, "other");
-        long waiting = _host.Take().Command.RequestId;
+        long waiting = _host.StartAcquire(Timeout.InfiniteTimeSpan, "other").Frame.Command.RequestId;
         _host.Submit(new ElectionStream("leader"));
         _host.Sent.Clear();
 

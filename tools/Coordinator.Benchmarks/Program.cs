@@ -34,7 +34,7 @@ static int Usage()
     Console.Error.WriteLine("""
         Coordinator.Benchmarks: side-by-side measurements in one run.
 
-          compare [OPTION VALUE]...                compare three silos of each host with three etcd members and with plain
+          compare [OPTION VALUE]...                compare three silos of each host with etcd, ZooKeeper and plain
                                                    PostgreSQL; see docs/reference/performance.md
           smoke [--seconds N] [--listen ADDRESS]   rate, p50 and p99 of acquire+release and put with 1 and 100 workers, through
                                                    the client, against a new silo (or the one at ADDRESS)

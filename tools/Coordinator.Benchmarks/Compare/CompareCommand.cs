@@ -3,17 +3,10 @@ using Coordinator.Benchmarks.Etcd;
 namespace Coordinator.Benchmarks.Compare;
 
 /// <summary>
-/// Compares Coordinator with etcd and with plain PostgreSQL techniques on one machine in one run. The measured systems
-/// alternate within each round, so that background load affects them equally.
+/// Compares Coordinator with etcd, ZooKeeper and plain PostgreSQL techniques on one machine in one run.
 /// </summary>
 internal sealed class CompareCommand
 {
-    private static readonly Row[] WarmUpRows =
-    [
-        new("lock", 100), new("put-100", 100), new("get-linearizable", 100), new("lease-renew", 100), Row.All.Single(row => row.Name == "watch-fanout"),
-        new("lock", 1), new("put-100", 1),
-    ];
-
     private readonly CompareOptions _options;
     private readonly CancellationToken _stopped;
     private readonly ProgressBar _progress;
@@ -24,8 +17,8 @@ internal sealed class CompareCommand
     {
         _options = options;
         _stopped = stopped;
-        int rivals = options.Rows.Count(row => !row.Baseline) * 2 * options.Hosts.Count, baselines = options.Rows.Count(row => row.Baseline);
-        _progress = new ProgressBar((rivals + baselines) * options.Rounds);
+        int compared = options.Rows.Where(row => !row.Baseline).Sum(row => row == Row.Cold ? 1 : options.Rounds) * options.Hosts.Count;
+        _progress = new ProgressBar(compared + (options.Rows.Count(row => row.Baseline) * options.Rounds));
     }
 
     /// <summary>Runs the comparison.</summary>
@@ -40,7 +33,7 @@ internal sealed class CompareCommand
             Console.Error.WriteLine($"{problem}\n{CompareOptions.Usage}");
             return 2;
         }
-        if ((problem = Machine.Problem(options.Rows)).Length > 0)
+        if ((problem = Machine.Problem(options)).Length > 0)
         {
             Console.Error.WriteLine(problem);
             return 2;
@@ -61,15 +54,13 @@ internal sealed class CompareCommand
             {
                 _progress.Begin("starting etcd");
                 await using EtcdCluster etcd = await EtcdCluster.StartAsync(_stopped);
-                SiloContender coordinator = new(silos, host);
-                EtcdContender rival = new(etcd);
-                // Only the silos need a warm-up, because the .NET JIT recompiles hot code while a process serves its
-                // first requests. etcd is precompiled.
-                _progress.Begin("warming up the silos");
-                foreach (Row row in WarmUpRows)
-                    await Measurement.WarmUpAsync(coordinator, row, _options.WarmUp / WarmUpRows.Length, _stopped);
-                foreach (Row row in _options.Rows.Where(row => !row.Baseline))
-                    await AddAsync(row, () => CompareAsync(row, coordinator, rival));
+                await using Comparison comparison = new(silos, host, await silos.AddressesAsync(_stopped), etcd, _options, _progress, _stopped);
+                await comparison.StartRivalsAsync();
+                if (_options.Rows.Contains(Row.Cold))
+                    await AddAsync(Row.Cold, comparison.MeasureColdAsync);
+                await comparison.WarmUpAsync();
+                foreach (Row row in _options.Rows.Where(row => !row.Baseline && row != Row.Cold))
+                    await AddAsync(row, () => comparison.MeasureAsync(row));
             }
             if (areBaselinesDone)
                 continue;
@@ -86,36 +77,16 @@ internal sealed class CompareCommand
         return _hasFailed ? 1 : 0;
     }
 
-    private async Task<RowResult> CompareAsync(Row row, SiloContender coordinator, EtcdContender etcd)
-    {
-        List<(Figures, Figures)> rounds = [];
-        for (int round = 0; round < _options.Rounds; round++)
-        {
-            // Alternate which system is measured first, because the disk activity of the first measurement affects the
-            // second measurement.
-            IContender[] order = round % 2 == 0 ? [coordinator, etcd] : [etcd, coordinator];
-            Dictionary<IContender, Figures> figures = [];
-            foreach (IContender contender in order)
-                figures[contender] = await MeasureAsync(row, contender, round);
-            rounds.Add((figures[coordinator], figures[etcd]));
-        }
-        return RowResult.OfContenders(row, coordinator.Name, rounds);
-    }
-
     private async Task<RowResult> MeasureAloneAsync(Row row, PostgresContender postgres)
     {
         List<Figures> rounds = [];
         for (int round = 0; round < _options.Rounds; round++)
-            rounds.Add(await MeasureAsync(row, postgres, round));
+        {
+            _progress.Begin($"{row.Name}, {row.Workers} workers, round {round + 1} of {_options.Rounds}");
+            rounds.Add(await Measurement.RunAsync(postgres, row, Measurement.WarmUpOf(_options.Duration), _options.Duration, _stopped));
+            _progress.End();
+        }
         return RowResult.OfPostgres(row, rounds);
-    }
-
-    private async Task<Figures> MeasureAsync(Row row, IContender contender, int round)
-    {
-        _progress.Begin($"{row.Name}, {row.Workers} workers, {contender.Name}, round {round + 1} of {_options.Rounds}");
-        Figures figures = await Measurement.RunAsync(contender, row, _options.Duration, _stopped);
-        _progress.End();
-        return figures;
     }
 
     /// <summary>

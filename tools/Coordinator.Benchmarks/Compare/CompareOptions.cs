@@ -1,4 +1,5 @@
 using System.Globalization;
+using Coordinator.Benchmarks.Rivals;
 
 namespace Coordinator.Benchmarks.Compare;
 
@@ -14,6 +15,7 @@ internal sealed record CompareOptions
           --rows LIST       comma-separated row names; default: all of
                             {string.Join(",\n                    ", Row.Names.Chunk(5).Select(names => string.Join(", ", names)))}
           --hosts LIST      orleans, cluster; default: both
+          --rivals LIST     also measure {string.Join(", ", RivalNames.All)} through their own clients; default: none
           --seconds N       duration of each measurement, 1 to {MaxSeconds}; default 5
           --warm-up N       seconds of warm-up load for newly started silos, 1 to {MaxSeconds}; default 60
           --rounds N        number of rounds (medians are reported), 1 to {MaxRounds}; default 3
@@ -24,6 +26,8 @@ internal sealed record CompareOptions
     public IReadOnlyList<Row> Rows { get; private init; } = Row.All;
 
     public IReadOnlyList<string> Hosts { get; private init; } = ["orleans", "cluster"];
+
+    public IReadOnlyList<string> Rivals { get; private init; } = [];
 
     public TimeSpan Duration { get; private init; } = TimeSpan.FromSeconds(5);
 
@@ -65,6 +69,8 @@ internal sealed record CompareOptions
                 return this with { Rows = [.. Row.All.Where(row => names.Contains(row.Name))] };
             case "--hosts" when Choose(value, Hosts, out problem) is { } hosts:
                 return this with { Hosts = hosts };
+            case "--rivals" when Choose(value, RivalNames.All, out problem) is { } rivals:
+                return this with { Rivals = [.. rivals.Distinct()] };
             case "--seconds" when Number(value, MaxSeconds, out problem) is { } seconds:
                 return this with { Duration = TimeSpan.FromSeconds(seconds) };
             case "--warm-up" when Number(value, MaxSeconds, out problem) is { } seconds:

@@ -4,12 +4,12 @@ using Grpc.Core;
 
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>Runs the benchmarks against a three-member etcd cluster.</summary>
+/// <summary>Runs the benchmarks against the leader of a three-member etcd cluster, through gRPC.</summary>
 internal sealed class EtcdContender(EtcdCluster cluster) : IContender
 {
     public string Name => "etcd";
 
-    public IReadOnlyList<ProcessGroup> FindProcesses() => [new("etcd", [.. cluster.Pids.Select(pid => (int[])[pid])])];
+    public IReadOnlyList<ProcessGroup> FindProcesses() => [ProcessGroup.Of("etcd", cluster.Pids)];
 
     public async Task<Workload> PrepareAsync(Row row, CancellationToken cancellationToken)
     {

@@ -22,6 +22,7 @@ internal static class JsonReport
             result.Etcd,
             result.Postgres,
             result.Ratio,
+            result.Rivals,
         }),
         Options);
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Coordinator.Benchmarks.Etcd;
+using Coordinator.Benchmarks.Rivals;
 
 namespace Coordinator.Benchmarks.Compare;
 
@@ -12,12 +13,12 @@ internal static class Machine
     /// <summary>
     /// Returns the reason why the benchmarks cannot run on this machine, or an empty string if they can.
     /// </summary>
-    public static string Problem(IReadOnlyList<Row> rows) =>
+    public static string Problem(CompareOptions options) =>
         !OperatingSystem.IsLinux() ? "compare requires Linux, because it reads CPU times from /proc."
-        : rows.Any(row => !row.Baseline) && !HasEtcd
+        : options.Rows.Any(row => !row.Baseline) && !HasEtcd
             ? $"{EtcdCluster.Program} was not found on the PATH. On Debian and Ubuntu, install it with apt-get install etcd-server. "
                 + $"Or select only rows that do not need it: --rows " + string.Join(',', Row.All.Where(row => row.Baseline).Select(row => row.Name).Distinct())
-        : "";
+        : string.Join('\n', options.Rivals.Select(Rival.Problem).Where(problem => problem.Length > 0));
 
     public static string Description
     {
@@ -41,7 +42,10 @@ internal static class Machine
         }
     }
 
-    public static bool HasEtcd => (Environment.GetEnvironmentVariable("PATH") ?? "")
+    public static bool HasEtcd => Has(EtcdCluster.Program);
+
+    /// <summary>Returns whether the program is on the <c>PATH</c>.</summary>
+    public static bool Has(string program) => (Environment.GetEnvironmentVariable("PATH") ?? "")
         .Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries)
-        .Any(folder => File.Exists(Path.Combine(folder, EtcdCluster.Program)));
+        .Any(folder => File.Exists(Path.Combine(folder, program)));
 }

@@ -25,48 +25,63 @@ internal static class Measurement
 
     /// <summary>Prepares, warms up and measures one benchmark.</summary>
     /// <exception cref="InvalidOperationException">No operation succeeded.</exception>
-    public static async Task<Figures> RunAsync(IContender contender, Row row, TimeSpan duration, CancellationToken cancellationToken)
+    public static async Task<Figures> RunAsync(IContender contender, Row row, TimeSpan warmUp, TimeSpan duration, CancellationToken cancellationToken)
     {
         await using Workload workload = await contender.PrepareAsync(row, cancellationToken);
-        await RunLoopsAsync(workload, row.Loops, WarmUpOf(duration), cancellationToken);
+        await RunLoopsAsync(workload, row.Loops, warmUp, cancellationToken);
         return await RunAsync(contender, workload, row, duration, cancellationToken);
     }
 
     /// <summary>
     /// Measures a workload that is already prepared, so that several workloads can alternate in short time slices.
     /// </summary>
-    /// <inheritdoc cref="RunAsync(IContender,Row,TimeSpan,CancellationToken)"/>
-    public static async Task<Figures> RunAsync(
-        IContender contender, Workload workload, Row row, TimeSpan duration, CancellationToken cancellationToken)
+    /// <inheritdoc cref="RunAsync(IContender,Row,TimeSpan,TimeSpan,CancellationToken)"/>
+    public static Task<Figures> RunAsync(IContender contender, Workload workload, Row row, TimeSpan duration, CancellationToken cancellationToken) =>
+        ObserveAsync(() => Processes(contender), () => SampleAsync(workload, row, duration, cancellationToken), cancellationToken);
+
+    /// <summary>Runs a measurement, and adds the CPU time and memory that the processes used meanwhile.</summary>
+    /// <param name="processes">Returns the server processes, followed by the client's process.</param>
+    public static async Task<Figures> ObserveAsync(Func<ProcessGroup[]> processes, Func<Task<Sample>> measure, CancellationToken cancellationToken)
     {
-        ProcessGroup[] before = Processes(contender);
+        ProcessGroup[] before = processes();
         TimeSpan[] timesBefore = [.. before.Select(group => group.ProcessorTime)];
         using var measured = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task<long> peak = PeakBytesAsync(before[..^1], measured.Token);
+        Sample sample;
+        try
+        {
+            sample = await measure();
+        }
+        finally
+        {
+            await measured.CancelAsync();
+        }
+        return new Figures
+        {
+            OpsPerSecond = sample.Completed / sample.Seconds,
+            P50Ms = sample.P50Ms,
+            P99Ms = sample.P99Ms,
+            P999Ms = sample.P999Ms,
+            Failed = sample.Failed,
+            ProcessorSeconds = processes().Select((group, i) => (group.Name, Seconds: (group.ProcessorTime - timesBefore[i]).TotalSeconds))
+                .ToDictionary(one => one.Name, one => one.Seconds * OperationsOfProcessorTime / sample.Completed),
+            PeakMebibytes = await peak / (double)(1 << 20),
+        };
+    }
+
+    private static async Task<Sample> SampleAsync(Workload workload, Row row, TimeSpan duration, CancellationToken cancellationToken)
+    {
         long startedAt = Stopwatch.GetTimestamp();
         LoopResult[] loops = await RunLoopsAsync(workload, row.Loops, duration, cancellationToken);
         double seconds = Stopwatch.GetElapsedTime(startedAt).TotalSeconds;
-        ProcessGroup[] after = Processes(contender);
-        TimeSpan[] times = [.. after.Select((group, i) => group.ProcessorTime - timesBefore[i])];
-        await measured.CancelAsync();
-
         long[] ticks = [.. loops.SelectMany(loop => loop.Ticks).Order()];
         if (ticks.Length == 0)
         {
             throw new InvalidOperationException(
                 $"No operation succeeded within {duration}.", loops.Select(loop => loop.FirstFailure).FirstOrDefault(e => e is not null));
         }
-        return new Figures
-        {
-            OpsPerSecond = ticks.Length / seconds,
-            P50Ms = Milliseconds(ticks, 0.5),
-            P99Ms = Milliseconds(ticks, 0.99),
-            P999Ms = Milliseconds(ticks, 0.999),
-            Failed = loops.Sum(loop => loop.Failed),
-            ProcessorSeconds = after.Select((group, i) => (group.Name, Seconds: times[i].TotalSeconds))
-                .ToDictionary(one => one.Name, one => one.Seconds * OperationsOfProcessorTime / ticks.Length),
-            PeakMebibytes = await peak / (double)(1 << 20),
-        };
+        return new Sample(
+            ticks.Length, loops.Sum(loop => loop.Failed), seconds, Milliseconds(ticks, 0.5), Milliseconds(ticks, 0.99), Milliseconds(ticks, 0.999));
     }
 
     /// <summary>Returns the processes of the measured system, followed by the benchmark's own process.</summary>

@@ -4,6 +4,9 @@ namespace Coordinator.Benchmarks.Compare;
 /// <param name="Trees">The process IDs of each server and its child processes.</param>
 internal sealed record ProcessGroup(string Name, int[][] Trees)
 {
+    /// <summary>Creates a group of processes that have no child processes.</summary>
+    public static ProcessGroup Of(string name, IEnumerable<int> pids) => new(name, [.. pids.Select(pid => (int[])[pid])]);
+
     public TimeSpan ProcessorTime => ProcessTimes.Of(Trees.SelectMany(pids => pids));
 
     /// <summary>

@@ -6,11 +6,16 @@ namespace Coordinator.Benchmarks.Compare;
 /// </param>
 internal sealed record Row(string Name, int Workers)
 {
+    public const int MaxConnections = 10;
+
     private const int WorkersOfConnection = 100;
+
+    /// <summary>The <c>lock</c> benchmark during the first ten seconds of load on new servers.</summary>
+    public static Row Cold { get; } = new("lock-cold", 100);
 
     public static IReadOnlyList<Row> All { get; } =
     [
-        new("lock", 1), new("lock", 100), new("lock", 500),
+        new("lock", 1), new("lock", 100), new("lock", 500), Cold,
         new("lock-contended", 10) { Connections = 10 },
         new("put-100", 1), new("put-100", 100), new("put-100", 500),
         new("put-1k", 100), new("put-16k", 100),
@@ -33,9 +38,7 @@ internal sealed record Row(string Name, int Workers)
     /// </summary>
     public int Loops { get; init; } = Workers;
 
-    /// <summary>
-    /// The number of client connections, all of which go to the leader. By default, 100 workers share one connection.
-    /// </summary>
+    /// <summary>The number of clients. By default, 100 workers share one client.</summary>
     public int Connections { get; init; } = (Workers + WorkersOfConnection - 1) / WorkersOfConnection;
 
     /// <summary>Whether this benchmark is a baseline that is measured only on plain PostgreSQL.</summary>

@@ -8,10 +8,24 @@ namespace Coordinator.Benchmarks.Compare;
 /// </param>
 internal sealed record RowResult(Row Row, string? Host, Figures? Coordinator, Figures? Etcd, Figures? Postgres, double? Ratio)
 {
-    public static RowResult OfContenders(Row row, string host, IReadOnlyList<(Figures Coordinator, Figures Etcd)> rounds) => new(
-        row, host, Figures.MedianOf([.. rounds.Select(round => round.Coordinator)]), Figures.MedianOf([.. rounds.Select(round => round.Etcd)]),
-        null, Figures.Median(rounds.Select(round => round.Coordinator.OpsPerSecond / round.Etcd.OpsPerSecond)));
+    /// <summary>The results of the systems that <c>--rivals</c> selects, by name.</summary>
+    public IReadOnlyDictionary<string, RivalResult>? Rivals { get; init; }
+
+    public static RowResult OfContenders(Row row, string host, IReadOnlyList<(Figures Coordinator, Figures Etcd)> rounds)
+    {
+        RivalResult etcd = RivalResult.Of(rounds);
+        return new(row, host, Figures.MedianOf([.. rounds.Select(round => round.Coordinator)]), etcd.Figures, null, etcd.Ratio);
+    }
 
     public static RowResult OfPostgres(Row row, IReadOnlyList<Figures> rounds) =>
         new(row, null, null, null, Figures.MedianOf(rounds), null);
+}
+
+/// <summary>The median results of a system that Coordinator is compared with.</summary>
+/// <param name="Ratio">The median of Coordinator's throughput divided by this system's in the same round.</param>
+internal sealed record RivalResult(Figures Figures, double Ratio)
+{
+    public static RivalResult Of(IReadOnlyList<(Figures Coordinator, Figures Rival)> rounds) => new(
+        Figures.MedianOf([.. rounds.Select(round => round.Rival)]),
+        Figures.Median(rounds.Select(round => round.Coordinator.OpsPerSecond / round.Rival.OpsPerSecond)));
 }

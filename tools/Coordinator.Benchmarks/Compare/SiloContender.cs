@@ -6,14 +6,21 @@ namespace Coordinator.Benchmarks.Compare;
 /// <summary>Runs the benchmarks against three silos through the .NET client.</summary>
 internal sealed class SiloContender(SiloCluster cluster, string host) : IContender
 {
-    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
+    public static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
+
     private static readonly TimeSpan LeaseTtl = TimeSpan.FromHours(1);
 
     public string Name => host;
 
+    /// <summary>
+    /// The long-lived clients that all workloads use, or <see langword="null"/> to connect new clients to the leader
+    /// for each workload.
+    /// </summary>
+    public CoordinatorClient[]? SharedClients { get; init; }
+
     public IReadOnlyList<ProcessGroup> FindProcesses() =>
     [
-        new("silos", [.. cluster.SiloPids.Select(pid => (int[])[pid])]),
+        ProcessGroup.Of("silos", cluster.SiloPids),
         new("PostgreSQL", [.. cluster.Servers.Select(server => ProcessTimes.Tree(server.Pid))]),
     ];
 
@@ -21,12 +28,14 @@ internal sealed class SiloContender(SiloCluster cluster, string host) : IContend
     {
         if (row.Name == "keepalive")
             return await SiloKeepAlives.PrepareAsync((await cluster.AddressesAsync(cancellationToken))[0], row, cancellationToken);
+        if (SharedClients is not null)
+            return await PrepareAsync(row, SharedClients[..row.Connections], owned: [], cancellationToken);
         CoordinatorClientOptions options = await cluster.ClientOptionsAsync("benchmark", cancellationToken);
         options.RequestTimeout = WaitTimeout;
         CoordinatorClient[] clients = [.. Enumerable.Range(0, row.Connections).Select(_ => new CoordinatorClient(options))];
         try
         {
-            return await PrepareAsync(row, clients, cancellationToken);
+            return await PrepareAsync(row, clients, owned: clients, cancellationToken);
         }
         catch
         {
@@ -35,7 +44,7 @@ internal sealed class SiloContender(SiloCluster cluster, string host) : IContend
         }
     }
 
-    private static async Task<Workload> PrepareAsync(Row row, CoordinatorClient[] clients, CancellationToken cancellationToken)
+    private static async Task<Workload> PrepareAsync(Row row, CoordinatorClient[] clients, CoordinatorClient[] owned, CancellationToken cancellationToken)
     {
         CoordinatorClient ClientOf(int loop) => clients[loop % clients.Length];
         string[] keys = [.. Enumerable.Range(0, row.Loops).Select(loop => string.Create(CultureInfo.InvariantCulture, $"bench/{row.Name}/{loop}"))];
@@ -43,30 +52,30 @@ internal sealed class SiloContender(SiloCluster cluster, string host) : IContend
         switch (row.Name)
         {
             case "lock":
-                return new Workload(loop => LockOnceAsync(ClientOf(loop), keys[loop]), clients);
+                return new Workload(loop => LockOnceAsync(ClientOf(loop), keys[loop]), owned);
             case "lock-contended":
-                return new Workload(loop => LockOnceAsync(ClientOf(loop), keys[0]), clients);
+                return new Workload(loop => LockOnceAsync(ClientOf(loop), keys[0]), owned);
             case "put-100" or "put-1k" or "put-16k":
-                return new Workload(loop => ClientOf(loop).Configuration.PutAsync(keys[loop], value), clients);
+                return new Workload(loop => ClientOf(loop).Configuration.PutAsync(keys[loop], value), owned);
             case "get-linearizable" or "get-serializable":
                 ReadOptions options = new()
                 {
                     Consistency = row.Name == "get-linearizable" ? ReadConsistency.Linearizable : ReadConsistency.Serializable,
                 };
                 await Task.WhenAll(keys.Select((key, loop) => ClientOf(loop).Configuration.PutAsync(key, value, null, cancellationToken)));
-                return new Workload(loop => ClientOf(loop).Configuration.GetAsync(keys[loop], options), clients);
+                return new Workload(loop => ClientOf(loop).Configuration.GetAsync(keys[loop], options), owned);
             case "cas":
                 VersionedKey[] versions = [.. keys.Select((key, loop) => new VersionedKey(
                     async () => (await ClientOf(loop).Configuration.GetAsync(key))?.Version ?? 0,
                     async version => (await ClientOf(loop).Configuration.PutAsync(
                         key, value, new PutOptions { ExpectedVersion = version })).Version))];
-                return new Workload(loop => versions[loop].ChangeAsync(), clients);
+                return new Workload(loop => versions[loop].ChangeAsync(), owned);
             case "lease-renew":
                 LeaseHandle[] leases = await Task.WhenAll(keys.Select((key, loop) => ClientOf(loop).Leases.AcquireAsync(
                     key, "benchmark", LeaseTtl, renews: false, cancellationToken: cancellationToken)));
-                return new Workload(loop => leases[loop].RenewAsync(), [.. clients, new ParallelDisposal(leases)]);
+                return new Workload(loop => leases[loop].RenewAsync(), [.. owned, new ParallelDisposal(leases)]);
             case "watch-fanout":
-                return await PrepareWatchesAsync(row, clients, keys[0], value, cancellationToken);
+                return await PrepareWatchesAsync(row, clients, owned, keys[0], value, cancellationToken);
             default:
                 throw new ArgumentException($"The silo contender does not support row {row.Name}.", nameof(row));
         }
@@ -78,7 +87,7 @@ internal sealed class SiloContender(SiloCluster cluster, string host) : IContend
     }
 
     private static async Task<Workload> PrepareWatchesAsync(
-        Row row, CoordinatorClient[] clients, string key, byte[] value, CancellationToken cancellationToken)
+        Row row, CoordinatorClient[] clients, CoordinatorClient[] owned, string key, byte[] value, CancellationToken cancellationToken)
     {
         FanOut watchers = new(row.Workers);
         for (int i = 0; i < row.Workers; i++)
@@ -98,6 +107,6 @@ internal sealed class SiloContender(SiloCluster cluster, string host) : IContend
         }
         await watchers.AllArrivedAsync().WaitAsync(cancellationToken);
         return new Workload(
-            _ => watchers.NotifyAllAsync(() => clients[0].Configuration.PutAsync(key, value)), [.. clients, watchers]);
+            _ => watchers.NotifyAllAsync(() => clients[0].Configuration.PutAsync(key, value)), [.. owned, watchers]);
     }
 }

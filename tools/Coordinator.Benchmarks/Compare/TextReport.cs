@@ -2,10 +2,13 @@ using System.Globalization;
 
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>Formats the results as a text table, with one line per benchmark and measured system.</summary>
+/// <summary>
+/// Formats the results as a text table, with one line per benchmark and measured system. The ratio is Coordinator's
+/// throughput divided by that system's.
+/// </summary>
 internal static class TextReport
 {
-    private static readonly string[] Processes = ["silos", "PostgreSQL", "etcd", "client"];
+    private static readonly string[] Processes = ["silos", "PostgreSQL", "etcd", "ZooKeeper", "client"];
 
     public static string Head =>
         $"{"",-25}{"",8} {"",-10} {"",9} {"",25}  {"processor s / 10,000 operations",35} {"peak",6}\n"
@@ -16,9 +19,11 @@ internal static class TextReport
     {
         List<string> lines = [];
         if (result.Coordinator is { } coordinator)
-            lines.Add(Line(result, result.Host!, coordinator, result.Ratio));
+            lines.Add(Line(result, result.Host!, coordinator, null));
         if (result.Etcd is { } etcd)
-            lines.Add(Line(result, "etcd", etcd, null));
+            lines.Add(Line(result, "etcd", etcd, result.Ratio));
+        foreach ((string name, RivalResult rival) in result.Rivals ?? new Dictionary<string, RivalResult>())
+            lines.Add(Line(result, name, rival.Figures, rival.Ratio));
         if (result.Postgres is { } postgres)
             lines.Add(Line(result, "PostgreSQL", postgres, null));
         return string.Join('\n', lines);
