@@ -4,6 +4,7 @@ using Coordinator.Benchmarks.Footprint;
 using Coordinator.Benchmarks.Locks;
 using Coordinator.Benchmarks.Log;
 using Coordinator.Benchmarks.Micro;
+using Coordinator.Benchmarks.Partitions;
 using Coordinator.Benchmarks.Rights;
 
 return args switch
@@ -24,6 +25,8 @@ return args switch
     [LockApplication.Command, .. string[] rest] => await LockApplication.RunAsync(rest),
     ["footprint", .. string[] rest] => await FootprintBenchmark.RunAsync(rest),
     [FootprintApplication.Command, .. string[] rest] => await FootprintApplication.RunAsync(rest),
+    ["partitions", .. string[] rest] => await PartitionsBenchmark.RunAsync(rest),
+    [PartitionedApplication.Command, .. string[] rest] => await PartitionedApplication.RunAsync(rest),
     ["instances", .. string[] rest] => await InstancesBenchmark.RunAsync(rest),
     ["micro"] => MicroCommand.Run(),
     _ => Usage(),
@@ -64,6 +67,8 @@ static int Usage()
                                                    rate, connections, memory and behavior under failures; N rounds (default 5)
           footprint [--seconds N]                  connections, statements, spans, CPU, memory and restart time of an application with
                                                    AddCoordinator and with DistributedLock.Postgres, idle for N seconds (default 30)
+          partitions [SYSTEM]... [COUNT]...        coverage, moves and overlaps of five instances in a cold start, a join, a kill and a
+                                                   rolling deployment, for coordinator and wolverine, with 64 and 10000 partitions
           instances [--seconds N]                  lock latency on an application's second instance, with direct connections and
                                                    through the database
           micro                                    time and allocations of single core operations in memory, measured with

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Globalization;
 using Coordinator.Installation.Postgres;
 using Npgsql;
 
@@ -28,6 +29,9 @@ internal sealed class ApplicationDatabase : IAsyncDisposable
     public string Folder => _folder;
 
     public string LogFile => Path.Combine(_primary, "server.log");
+
+    /// <summary>The process ID of the primary server.</summary>
+    public int Pid => int.Parse(File.ReadLines(Path.Combine(_primary, "postmaster.pid")).First(), CultureInfo.InvariantCulture);
 
     public string ConnectionString => ConnectionTo(_port, Name);
 
