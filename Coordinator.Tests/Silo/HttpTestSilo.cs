@@ -50,6 +50,9 @@ internal sealed class HttpTestSilo : IAsyncDisposable
 
     public HttpClient Client { get; }
 
+    /// <summary>Whether traffic must match the OpenAPI description. Turn it off for impossible responses.</summary>
+    public bool ChecksDescription { get; set; } = true;
+
     public static Task<HttpTestSilo> StartAsync(Action<HttpInterfaceOptions>? configure = null) =>
         StartAsync(new HttpMemoryGateway(), configure);
 
@@ -104,7 +107,10 @@ internal sealed class HttpTestSilo : IAsyncDisposable
         byte[] body = await response.Content.ReadAsByteArrayAsync();
         Dictionary<string, string> headers = response.Headers.Concat(response.Content.Headers)
             .ToDictionary(h => h.Key, h => string.Join(", ", h.Value), StringComparer.OrdinalIgnoreCase);
-        return new HttpReply(response.StatusCode, headers, body);
+        HttpReply reply = new(response.StatusCode, headers, body);
+        if (ChecksDescription)
+            OpenApiCheck.AssertDescribed(method, request.RequestUri!.PathAndQuery, json, reply);
+        return reply;
     }
 
     /// <summary>Sends a raw request and reads the entire response.</summary>
@@ -116,7 +122,10 @@ internal sealed class HttpTestSilo : IAsyncDisposable
         await stream.WriteAsync(Encoding.Latin1.GetBytes(request));
         using CancellationTokenSource timeout = new(WaitTimeout);
         using StreamReader reader = new(stream, Encoding.Latin1);
-        return HttpReply.Parse(await reader.ReadToEndAsync(timeout.Token));
+        HttpReply reply = HttpReply.Parse(await reader.ReadToEndAsync(timeout.Token));
+        if (ChecksDescription && request.Split(' ', 3) is [var method, var target, _] && target.StartsWith('/'))
+            OpenApiCheck.AssertDescribed(method, target, json: null, reply);
+        return reply;
     }
 
     /// <summary>Sends a request with exactly the given target, without normalization.</summary>

@@ -152,6 +152,7 @@ internal static class AccessMatrix
         ["GET /health/started"] = All,
         ["GET /health/ready"] = All,
         ["GET /metrics"] = All,
+        ["GET /v1/openapi.json"] = All,
     };
 
     /// <summary>

@@ -16,10 +16,12 @@ internal sealed class EventReader : IDisposable
 {
     private readonly HttpResponseMessage _response;
     private readonly StreamReader _lines;
+    private readonly string _target;
 
-    private EventReader(HttpResponseMessage response, Stream body)
+    private EventReader(HttpResponseMessage response, Stream body, string target)
     {
         _response = response;
+        _target = target;
         _lines = new StreamReader(body, Encoding.UTF8);
     }
 
@@ -40,7 +42,7 @@ internal sealed class EventReader : IDisposable
         HttpResponseMessage response = await client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
         if (response.StatusCode != HttpStatusCode.OK)
             throw new HttpRequestException($"{path}: {await response.Content.ReadAsStringAsync()}");
-        return new EventReader(response, await response.Content.ReadAsStreamAsync());
+        return new EventReader(response, await response.Content.ReadAsStreamAsync(), request.RequestUri!.PathAndQuery);
     }
 
     /// <summary>Reads the next server-sent event.</summary>
@@ -54,7 +56,11 @@ internal sealed class EventReader : IDisposable
         while (await _lines.ReadLineAsync(timeout.Token) is { } line)
         {
             if (line.Length == 0 && data.Count > 0)
-                return new StreamEvent(name, id, string.Join('\n', data));
+            {
+                StreamEvent received = new(name, id, string.Join('\n', data));
+                OpenApiCheck.AssertDescribed(_target, received);
+                return received;
+            }
             if (line.StartsWith(':'))
             {
                 Comments++;

@@ -218,8 +218,10 @@ internal static class HttpBadInputTable
     };
 
     /// <summary>The monitoring routes. They must always respond, so they take no input and validate nothing.</summary>
-    public static readonly IReadOnlySet<string> TakeNothing =
-        new HashSet<string> { "GET /v1/status", "GET /v1/access/me", "GET /health/live", "GET /health/started", "GET /health/ready", "GET /metrics" };
+    public static readonly IReadOnlySet<string> TakeNothing = new HashSet<string>
+    {
+        "GET /v1/status", "GET /v1/access/me", "GET /health/live", "GET /health/started", "GET /health/ready", "GET /metrics", "GET /v1/openapi.json",
+    };
 
     private static string Several(int count) =>
         string.Join(',', Enumerable.Range(0, count).Select(i => $$"""{"name":"also/{{i}}"}"""));

@@ -263,6 +263,8 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [Fact]
     public async Task Every_error_from_the_Raft_group_is_returned_with_its_error_code_and_a_matching_HTTP_status()
     {
+        // No real route returns every error code.
+        _silo.ChecksDescription = false;
         foreach (ErrorCode code in Enum.GetValues<ErrorCode>().Where(code => code != ErrorCode.Ok))
         {
             _silo.Group.Executing = (_, _) => Task.FromResult(new CommandAnswer

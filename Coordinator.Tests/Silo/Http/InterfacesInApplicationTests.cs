@@ -37,6 +37,15 @@ public sealed class InterfacesInApplicationTests
     }
 
     [Fact]
+    public async Task The_OpenAPI_description_names_the_path_of_the_API()
+    {
+        await using WebApplication app = await StartAsync(_ => { });
+        using HttpClient client = new() { BaseAddress = new Uri(app.Urls.Single()) };
+        string description = await client.GetStringAsync("/coordinator/v1/openapi.json");
+        Assert.EndsWith("\"servers\":[{\"url\":\"/coordinator\"}]}", description, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Required_authentication_is_enforced_even_without_the_authentication_middleware()
     {
         await using WebApplication app = await StartAsync(options =>

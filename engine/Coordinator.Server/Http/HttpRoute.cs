@@ -15,7 +15,8 @@ internal delegate Task RouteHandler(HttpContext context, RequestTarget target, s
 /// The path, made of literal segments and parameters. A parameter matches one segment. The exception is "{name}", which
 /// matches any number of segments and can occur at most once.
 /// </param>
-internal sealed record HttpRoute(string Method, string Template, RouteHandler Handler)
+/// <param name="Operation">The description of the route in the OpenAPI document.</param>
+internal sealed record HttpRoute(string Method, string Template, ApiOperation Operation, RouteHandler Handler)
 {
     public const string NameParameter = "{name}";
 

@@ -10,7 +10,7 @@ internal sealed class HttpRouter(
     CheckedGateway gateway, HttpInterfaceOptions options, EventStreams streams, SnapshotSender snapshots, AccessRejections rejections)
 {
     /// <summary>All routes except /v1/connect. The first match handles the request.</summary>
-    public IReadOnlyList<HttpRoute> Routes { get; } =
+    public IReadOnlyList<HttpRoute> Routes { get; } = WithDescription(
     [
         .. new SessionResource(gateway, options).Routes,
         .. new WaitResource(gateway, options).Routes,
@@ -33,7 +33,7 @@ internal sealed class HttpRouter(
         .. new SnapshotResource(gateway, snapshots).Routes,
         .. new StatusResource(gateway).Routes,
         .. MetricsResource.Routes,
-    ];
+    ]);
 
     public Task RouteAsync(HttpContext context)
     {
@@ -52,6 +52,12 @@ internal sealed class HttpRouter(
             others.Add(route);
         }
         return RejectAsync(context, others);
+    }
+
+    private static List<HttpRoute> WithDescription(List<HttpRoute> routes)
+    {
+        routes.AddRange(new OpenApiResource(routes).Routes);
+        return routes;
     }
 
     private Task RejectAsync(HttpContext context, List<HttpRoute> others)

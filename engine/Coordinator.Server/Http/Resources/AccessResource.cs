@@ -13,11 +13,11 @@ internal sealed class AccessResource(CheckedGateway gateway)
 {
     public IReadOnlyList<HttpRoute> Routes =>
     [
-        new("GET", "/v1/access", (context, target, _) => GetAsync(context, target)),
-        new("PUT", "/v1/access", (context, target, _) => PutAsync(context, target)),
-        new("GET", "/v1/access/me", (context, _, _) => DescribeCallerAsync(context)),
-        new("GET", "/v1/access/quotas", (context, target, _) => ListQuotasAsync(context, target, isOwn: false)),
-        new("GET", "/v1/access/quotas/me", (context, target, _) => ListQuotasAsync(context, target, isOwn: true)),
+        new("GET", "/v1/access", AccessOperations.GetPolicy, (context, target, _) => GetAsync(context, target)),
+        new("PUT", "/v1/access", AccessOperations.PutPolicy, (context, target, _) => PutAsync(context, target)),
+        new("GET", "/v1/access/me", AccessOperations.GetCaller, (context, _, _) => DescribeCallerAsync(context)),
+        new("GET", "/v1/access/quotas", AccessOperations.ListQuotas, (context, target, _) => ListQuotasAsync(context, target, isOwn: false)),
+        new("GET", "/v1/access/quotas/me", AccessOperations.ListOwnQuotas, (context, target, _) => ListQuotasAsync(context, target, isOwn: true)),
     ];
 
     private async Task GetAsync(HttpContext context, RequestTarget target)

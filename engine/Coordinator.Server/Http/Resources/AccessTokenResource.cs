@@ -16,9 +16,9 @@ internal sealed class AccessTokenResource(CheckedGateway gateway, HttpInterfaceO
 
     public IReadOnlyList<HttpRoute> Routes =>
     [
-        new("GET", Path, (context, target, _) => ListAsync(context, target)),
-        new("POST", Path, (context, target, _) => CreateAsync(context, target)),
-        new("DELETE", $"{Path}/{{token}}", EndAsync),
+        new("GET", Path, AccessOperations.ListTokens, (context, target, _) => ListAsync(context, target)),
+        new("POST", Path, AccessOperations.CreateToken, (context, target, _) => CreateAsync(context, target)),
+        new("DELETE", $"{Path}/{{token}}", AccessOperations.RevokeToken, EndAsync),
     ];
 
     private async Task CreateAsync(HttpContext context, RequestTarget target)

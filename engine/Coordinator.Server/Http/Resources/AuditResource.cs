@@ -11,8 +11,8 @@ internal sealed class AuditResource(CheckedGateway gateway, AccessRejections rej
 {
     public IReadOnlyList<HttpRoute> Routes =>
     [
-        new("GET", "/v1/audit", (context, target, _) => ListAsync(context, target)),
-        new("GET", "/v1/audit/refusals", (context, target, _) => ListRejectionsAsync(context, target)),
+        new("GET", "/v1/audit", AccessOperations.ListAudit, (context, target, _) => ListAsync(context, target)),
+        new("GET", "/v1/audit/refusals", AccessOperations.ListRejections, (context, target, _) => ListRejectionsAsync(context, target)),
     ];
 
     private async Task ListAsync(HttpContext context, RequestTarget target)

@@ -17,13 +17,13 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
 
     public IReadOnlyList<HttpRoute> Routes =>
     [
-        new("GET", "/v1/config", (context, target, _) => ListAsync(context, target)),
-        new("GET", "/v1/config/{name}", HttpRoute.WithName(GetAsync)),
-        new("PUT", "/v1/config/{name}", HttpRoute.WithName(PutAsync)),
-        new("DELETE", "/v1/config/{name}", HttpRoute.WithName(DeleteAsync)),
+        new("GET", "/v1/config", ConfigOperations.List, (context, target, _) => ListAsync(context, target)),
+        new("GET", "/v1/config/{name}", ConfigOperations.Get, HttpRoute.WithName(GetAsync)),
+        new("PUT", "/v1/config/{name}", ConfigOperations.Put, HttpRoute.WithName(PutAsync)),
+        new("DELETE", "/v1/config/{name}", ConfigOperations.Delete, HttpRoute.WithName(DeleteAsync)),
         // These actions have no key in the path, because they apply to all keys or to a prefix.
-        new("POST", "/v1/config/compact", (context, target, _) => CompactAsync(context, target)),
-        new("POST", "/v1/config/rollback", (context, target, _) => RollBackAsync(context, target)),
+        new("POST", "/v1/config/compact", ConfigOperations.Compact, (context, target, _) => CompactAsync(context, target)),
+        new("POST", "/v1/config/rollback", ConfigOperations.RollBack, (context, target, _) => RollBackAsync(context, target)),
     ];
 
     private async Task CompactAsync(HttpContext context, RequestTarget target)

@@ -9,7 +9,8 @@ namespace Coordinator.Server.Http;
 /// </summary>
 internal sealed class ForcedReleaseLogResource(CheckedGateway gateway)
 {
-    public IReadOnlyList<HttpRoute> Routes => [new("GET", "/v1/forced-releases", (context, target, _) => ListAsync(context, target))];
+    public IReadOnlyList<HttpRoute> Routes =>
+        [new("GET", "/v1/forced-releases", HoldingOperations.ListForced, (context, target, _) => ListAsync(context, target))];
 
     private async Task ListAsync(HttpContext context, RequestTarget target)
     {

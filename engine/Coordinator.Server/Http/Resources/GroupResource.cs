@@ -18,12 +18,12 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
 
     public IReadOnlyList<HttpRoute> Routes =>
     [
-        new("GET", Peers, WithGroup(DescribeAsync)),
-        new("POST", Peers, WithGroup(AddAsync)),
-        new("DELETE", $"{Peers}/{{peer}}", RemoveAsync),
-        new("POST", "/v1/groups/{group}/transfer-leadership", WithGroup(TransferAsync)),
-        new("POST", "/v1/groups/{group}/end-hold-back", WithGroup(EndHoldBackAsync)),
-        new("POST", "/v1/confirm-upgrade", (context, target, _) => ConfirmAsync(context, target)),
+        new("GET", Peers, ClusterOperations.ListPeers, WithGroup(DescribeAsync)),
+        new("POST", Peers, ClusterOperations.AddPeer, WithGroup(AddAsync)),
+        new("DELETE", $"{Peers}/{{peer}}", ClusterOperations.RemovePeer, RemoveAsync),
+        new("POST", "/v1/groups/{group}/transfer-leadership", ClusterOperations.TransferLeadership, WithGroup(TransferAsync)),
+        new("POST", "/v1/groups/{group}/end-hold-back", ClusterOperations.EndGracePeriod, WithGroup(EndHoldBackAsync)),
+        new("POST", "/v1/confirm-upgrade", ClusterOperations.ConfirmUpgrade, (context, target, _) => ConfirmAsync(context, target)),
     ];
 
     private async Task DescribeAsync(HttpContext context, RequestTarget target, int group)

@@ -22,8 +22,8 @@ internal sealed class HoldingQueryResource(CheckedGateway gateway, HoldingKind k
 
     public IReadOnlyList<HttpRoute> Routes =>
     [
-        new("GET", Path, (context, target, _) => ListAsync(context, target)),
-        new("GET", $"{Path}/{HttpRoute.NameParameter}", HttpRoute.WithName(GetAsync)),
+        new("GET", Path, HoldingOperations.List(kind, _plural), (context, target, _) => ListAsync(context, target)),
+        new("GET", $"{Path}/{HttpRoute.NameParameter}", HoldingOperations.Get(kind), HttpRoute.WithName(GetAsync)),
     ];
 
     private async Task GetAsync(HttpContext context, RequestTarget target, string name)

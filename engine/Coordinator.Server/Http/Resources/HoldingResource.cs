@@ -27,18 +27,26 @@ internal sealed class HoldingResource(
         .. kind == HoldingKind.Semaphore ? new SemaphoreLimitResource(gateway, options, _pages.Path).Routes : [],
     ];
 
-    private (string Verb, Action<Command, string, RequestFields> Fill)[] Verbs => kind switch
+    private (string Verb, ApiOperation Operation, Action<Command, string, RequestFields> Fill)[] Verbs => kind switch
     {
-        HoldingKind.Lock => [("acquire", Acquire), ("release", Release), ("downgrade", Downgrade)],
+        HoldingKind.Lock =>
+        [
+            ("acquire", HoldingOperations.AcquireLock, Acquire), ("release", HoldingOperations.ReleaseLock, Release),
+            ("downgrade", HoldingOperations.DowngradeLock, Downgrade),
+        ],
         HoldingKind.Election =>
-            [("campaign", Acquire), ("resign", Release), ("proclaim", Proclaim), ("hand-over", HandOver)],
-        HoldingKind.Semaphore => [("acquire", Acquire), ("release", Release)],
+        [
+            ("campaign", HoldingOperations.Campaign, Acquire), ("resign", HoldingOperations.Resign, Release),
+            ("proclaim", HoldingOperations.Proclaim, Proclaim), ("hand-over", HoldingOperations.HandOver, HandOver),
+        ],
+        HoldingKind.Semaphore => [("acquire", HoldingOperations.AcquireSemaphore, Acquire), ("release", HoldingOperations.ReleaseSemaphore, Release)],
         _ => throw new InvalidOperationException($"A {kind} is not held by a session."),
     };
 
-    private HttpRoute ToRoute((string Verb, Action<Command, string, RequestFields> Fill) one) => new(
+    private HttpRoute ToRoute((string Verb, ApiOperation Operation, Action<Command, string, RequestFields> Fill) one) => new(
         "POST",
         $"{_pages.Path}/{HttpRoute.NameParameter}/{one.Verb}",
+        one.Operation,
         HttpRoute.WithName((context, target, name) => ExecuteAsync(context, target, name, one.Fill)));
 
     private void Release(Command command, string name, RequestFields fields) => command.ReleaseLock = new ReleaseLock

@@ -15,18 +15,18 @@ internal sealed class JobResource(CheckedGateway gateway, HttpInterfaceOptions o
 
     public IReadOnlyList<HttpRoute> Routes =>
     [
-        new("GET", Path, (context, target, _) => ListAsync(context, target)),
-        new("GET", One, HttpRoute.WithName(GetAsync)),
-        new("DELETE", One, HttpRoute.WithName(RemoveAsync)),
-        ToRoute("pause", JobChange.Pause),
-        ToRoute("resume", JobChange.Resume),
-        ToRoute("run-now", JobChange.RunNow),
-        ToRoute("rerun", JobChange.Rerun),
+        new("GET", Path, JobOperations.List, (context, target, _) => ListAsync(context, target)),
+        new("GET", One, JobOperations.Get, HttpRoute.WithName(GetAsync)),
+        new("DELETE", One, JobOperations.Remove, HttpRoute.WithName(RemoveAsync)),
+        ToRoute("pause", JobChange.Pause, JobOperations.Pause),
+        ToRoute("resume", JobChange.Resume, JobOperations.Resume),
+        ToRoute("run-now", JobChange.RunNow, JobOperations.RunNow),
+        ToRoute("rerun", JobChange.Rerun, JobOperations.Rerun),
         .. new JobRunResource(gateway, options).Routes,
     ];
 
-    private HttpRoute ToRoute(string verb, JobChange change) => new(
-        "POST", $"{One}/{verb}", HttpRoute.WithName(async (context, target, name) =>
+    private HttpRoute ToRoute(string verb, JobChange change, ApiOperation operation) => new(
+        "POST", $"{One}/{verb}", operation, HttpRoute.WithName(async (context, target, name) =>
         {
             RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
             Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);

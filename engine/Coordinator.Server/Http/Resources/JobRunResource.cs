@@ -10,12 +10,13 @@ namespace Coordinator.Server.Http;
 /// </summary>
 internal sealed class JobRunResource(CheckedGateway gateway, HttpInterfaceOptions options)
 {
-    private static readonly string[] Outcomes = [.. JobJson.Outcomes.Where(outcome => outcome.Value != RunOutcome.Lost).Select(outcome => outcome.Key)];
+    public static readonly string[] Outcomes = [.. JobJson.Outcomes.Where(outcome => outcome.Value != RunOutcome.Lost).Select(outcome => outcome.Key)];
 
-    public IReadOnlyList<HttpRoute> Routes => [ToRoute("schedule", Schedule), ToRoute("start", Start), ToRoute("end", End)];
+    public IReadOnlyList<HttpRoute> Routes =>
+        [ToRoute("schedule", JobOperations.Schedule, Schedule), ToRoute("start", JobOperations.Start, Start), ToRoute("end", JobOperations.End, End)];
 
-    private HttpRoute ToRoute(string verb, Action<Command, string, RequestFields> fill) => new(
-        "POST", $"{JobResource.Path}/{HttpRoute.NameParameter}/{verb}", HttpRoute.WithName(async (context, target, name) =>
+    private HttpRoute ToRoute(string verb, ApiOperation operation, Action<Command, string, RequestFields> fill) => new(
+        "POST", $"{JobResource.Path}/{HttpRoute.NameParameter}/{verb}", operation, HttpRoute.WithName(async (context, target, name) =>
         {
             RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
             Command command = HttpCommands.NewCommand(fields, sessionRequired: true, gateway.Groups);

@@ -14,13 +14,17 @@ internal sealed class LeaseResource(CheckedGateway gateway, HttpInterfaceOptions
 
     public IReadOnlyList<HttpRoute> Routes =>
     [
-        .. _pages.Routes, ToRoute("acquire", ReadAcquire), ToRoute("renew", ReadRenew), ToRoute("release", ReadRelease),
+        .. _pages.Routes,
+        ToRoute("acquire", HoldingOperations.AcquireLease, ReadAcquire),
+        ToRoute("renew", HoldingOperations.RenewLease, ReadRenew),
+        ToRoute("release", HoldingOperations.ReleaseLease, ReadRelease),
         .. new OperatorReleaseResource(gateway, options, HoldingKind.Lease, _pages.Path).Routes,
     ];
 
-    private HttpRoute ToRoute(string verb, Func<RequestFields, string, Command> read) => new(
+    private HttpRoute ToRoute(string verb, ApiOperation operation, Func<RequestFields, string, Command> read) => new(
         "POST",
         $"{_pages.Path}/{HttpRoute.NameParameter}/{verb}",
+        operation,
         HttpRoute.WithName((context, target, name) => ExecuteAsync(context, target, name, read)));
 
     private async Task ExecuteAsync(HttpContext context, RequestTarget target, string name, Func<RequestFields, string, Command> read)

@@ -6,7 +6,7 @@ namespace Coordinator.Server.Http;
 /// <summary>Serves /metrics, the silo's metrics in Prometheus format.</summary>
 internal static class MetricsResource
 {
-    public static IReadOnlyList<HttpRoute> Routes => [new("GET", "/metrics", (context, _, _) => ReadAsync(context))];
+    public static IReadOnlyList<HttpRoute> Routes => [new("GET", "/metrics", ClusterOperations.Metrics, (context, _, _) => ReadAsync(context))];
 
     private static Task ReadAsync(HttpContext context)
     {

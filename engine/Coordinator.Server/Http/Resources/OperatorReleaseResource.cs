@@ -13,15 +13,16 @@ internal sealed class OperatorReleaseResource(
 {
     public IReadOnlyList<HttpRoute> Routes =>
     [
-        ToRoute("force-release", (command, name, token, reason) => command.ForceRelease =
+        ToRoute("force-release", HoldingOperations.ForceRelease(kind), (command, name, token, reason) => command.ForceRelease =
             new ForceRelease { Kind = kind, Name = name, Token = token, Reason = reason }),
-        ToRoute("request-release", (command, name, token, reason) => command.RequestRelease =
+        ToRoute("request-release", HoldingOperations.RequestRelease(kind), (command, name, token, reason) => command.RequestRelease =
             new RequestRelease { Kind = kind, Name = name, Token = token, Reason = reason }),
     ];
 
-    private HttpRoute ToRoute(string verb, Action<Command, string, long, string> fill) => new(
+    private HttpRoute ToRoute(string verb, ApiOperation operation, Action<Command, string, long, string> fill) => new(
         "POST",
         $"{path}/{HttpRoute.NameParameter}/{verb}",
+        operation,
         HttpRoute.WithName((context, target, name) => ExecuteAsync(context, target, name, fill)));
 
     private async Task ExecuteAsync(

@@ -15,8 +15,8 @@ internal sealed class PartitionResource(CheckedGateway gateway)
 
     public IReadOnlyList<HttpRoute> Routes =>
     [
-        new("GET", "/v1/partitions", (context, target, _) => ListAsync(context, target)),
-        new("GET", $"/v1/partitions/{HttpRoute.NameParameter}", HttpRoute.WithName(GetAsync)),
+        new("GET", "/v1/partitions", PartitionOperations.List, (context, target, _) => ListAsync(context, target)),
+        new("GET", $"/v1/partitions/{HttpRoute.NameParameter}", PartitionOperations.Get, HttpRoute.WithName(GetAsync)),
     ];
 
     private async Task ListAsync(HttpContext context, RequestTarget target)

@@ -23,7 +23,7 @@ internal sealed class PastHoldingResource(CheckedGateway gateway)
         [HoldingEnd.Restored] = "restored",
     };
 
-    public IReadOnlyList<HttpRoute> Routes => [new("GET", "/v1/holdings/past", (context, target, _) => ListAsync(context, target))];
+    public IReadOnlyList<HttpRoute> Routes => [new("GET", "/v1/holdings/past", HoldingOperations.ListPast, (context, target, _) => ListAsync(context, target))];
 
     private async Task ListAsync(HttpContext context, RequestTarget target)
     {

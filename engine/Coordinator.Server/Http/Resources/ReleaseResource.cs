@@ -19,17 +19,17 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
 {
     public const string Path = "/v1/releases";
 
-    private static readonly TimeSpan MinCheck = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan MaxCheck = TimeSpan.FromMinutes(5);
+    public static readonly TimeSpan MinCheck = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan MaxCheck = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan CheckByDefault = TimeSpan.FromSeconds(20);
 
     public IReadOnlyList<HttpRoute> Routes =>
     [
-        new("GET", Path, (context, target, _) => ListAsync(context, target)),
-        new("POST", Path, (context, target, _) => ReleaseAsync(context, target)),
-        new("POST", $"{Path}/publish", (context, target, _) => PublishAsync(context, target)),
-        new("POST", $"{Path}/drop", (context, target, _) => DropAsync(context, target)),
-        new("GET", "/v1/instances", (context, target, _) => FindInstancesAsync(context, target)),
+        new("GET", Path, ConfigOperations.ListRollouts, (context, target, _) => ListAsync(context, target)),
+        new("POST", Path, ConfigOperations.StartRollout, (context, target, _) => ReleaseAsync(context, target)),
+        new("POST", $"{Path}/publish", ConfigOperations.PublishRollout, (context, target, _) => PublishAsync(context, target)),
+        new("POST", $"{Path}/drop", ConfigOperations.DropRollout, (context, target, _) => DropAsync(context, target)),
+        new("GET", "/v1/instances", ConfigOperations.ListInstances, (context, target, _) => FindInstancesAsync(context, target)),
     ];
 
     private async Task ListAsync(HttpContext context, RequestTarget target)

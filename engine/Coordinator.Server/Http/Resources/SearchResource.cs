@@ -19,8 +19,8 @@ internal sealed class SearchResource(CheckedGateway gateway)
 
     public IReadOnlyList<HttpRoute> Routes =>
     [
-        new("GET", "/v1/holdings", (context, target, _) => FindHoldingsAsync(context, target)),
-        new("GET", "/v1/keys", (context, target, _) => FindKeysAsync(context, target)),
+        new("GET", "/v1/holdings", HoldingOperations.Search, (context, target, _) => FindHoldingsAsync(context, target)),
+        new("GET", "/v1/keys", ConfigOperations.Search, (context, target, _) => FindKeysAsync(context, target)),
     ];
 
     private async Task FindHoldingsAsync(HttpContext context, RequestTarget target)

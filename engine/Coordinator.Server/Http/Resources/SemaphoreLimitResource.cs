@@ -8,7 +8,7 @@ namespace Coordinator.Server.Http;
 internal sealed class SemaphoreLimitResource(CheckedGateway gateway, HttpInterfaceOptions options, string path)
 {
     public IReadOnlyList<HttpRoute> Routes =>
-        [new("POST", $"{path}/{HttpRoute.NameParameter}/set-limit", HttpRoute.WithName(ExecuteAsync))];
+        [new("POST", $"{path}/{HttpRoute.NameParameter}/set-limit", HoldingOperations.SetLimit, HttpRoute.WithName(ExecuteAsync))];
 
     private async Task ExecuteAsync(HttpContext context, RequestTarget target, string name)
     {

@@ -13,11 +13,11 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
 {
     public IReadOnlyList<HttpRoute> Routes =>
     [
-        new("GET", "/v1/sessions", (context, target, _) => ListAsync(context, target)),
-        new("POST", "/v1/sessions", (context, target, _) => CreateAsync(context, target)),
-        new("GET", "/v1/sessions/{id}", WithId(GetAsync)),
-        new("DELETE", "/v1/sessions/{id}", WithId(EndAsync)),
-        new("POST", "/v1/sessions/{id}/keepalive", WithId(KeepAliveAsync)),
+        new("GET", "/v1/sessions", SessionOperations.List, (context, target, _) => ListAsync(context, target)),
+        new("POST", "/v1/sessions", SessionOperations.Create, (context, target, _) => CreateAsync(context, target)),
+        new("GET", "/v1/sessions/{id}", SessionOperations.Get, WithId(GetAsync)),
+        new("DELETE", "/v1/sessions/{id}", SessionOperations.End, WithId(EndAsync)),
+        new("POST", "/v1/sessions/{id}/keepalive", SessionOperations.KeepAlive, WithId(KeepAliveAsync)),
     ];
 
     private async Task CreateAsync(HttpContext context, RequestTarget target)

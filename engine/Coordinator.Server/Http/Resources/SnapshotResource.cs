@@ -10,7 +10,7 @@ namespace Coordinator.Server.Http;
 /// </summary>
 internal sealed class SnapshotResource(CheckedGateway gateway, SnapshotSender streams)
 {
-    public IReadOnlyList<HttpRoute> Routes => [new("GET", "/v1/groups/{group}/snapshot", SaveAsync)];
+    public IReadOnlyList<HttpRoute> Routes => [new("GET", "/v1/groups/{group}/snapshot", ClusterOperations.Snapshot, SaveAsync)];
 
     private async Task SaveAsync(HttpContext context, RequestTarget target, string[] parameters)
     {

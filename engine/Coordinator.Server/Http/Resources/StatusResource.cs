@@ -12,10 +12,10 @@ internal sealed class StatusResource(CheckedGateway gateway)
 
     public IReadOnlyList<HttpRoute> Routes =>
     [
-        new("GET", "/v1/status", (context, _, _) => StatusAsync(context)),
-        new("GET", "/health/live", (context, _, _) => LiveAsync(context)),
-        new("GET", "/health/started", (context, _, _) => StartedAsync(context)),
-        new("GET", "/health/ready", (context, _, _) => ReadyAsync(context)),
+        new("GET", "/v1/status", ClusterOperations.Status, (context, _, _) => StatusAsync(context)),
+        new("GET", "/health/live", ClusterOperations.Live, (context, _, _) => LiveAsync(context)),
+        new("GET", "/health/started", ClusterOperations.Started, (context, _, _) => StartedAsync(context)),
+        new("GET", "/health/ready", ClusterOperations.Ready, (context, _, _) => ReadyAsync(context)),
     ];
 
     /// <summary>

@@ -13,7 +13,7 @@ namespace Coordinator.Server.Http;
 internal sealed class TransactionResource(CheckedGateway gateway)
 {
     public IReadOnlyList<HttpRoute> Routes =>
-        [new("POST", "/v1/txn", (context, target, _) => ExecuteAsync(context, target))];
+        [new("POST", "/v1/txn", ConfigOperations.Transact, (context, target, _) => ExecuteAsync(context, target))];
 
     private async Task ExecuteAsync(HttpContext context, RequestTarget target)
     {

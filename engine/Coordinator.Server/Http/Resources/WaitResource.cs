@@ -14,8 +14,8 @@ internal sealed class WaitResource(CheckedGateway gateway, HttpInterfaceOptions 
 
     public IReadOnlyList<HttpRoute> Routes =>
     [
-        new("GET", "/v1/sessions/{id}/wait", SessionResource.WithId(gateway, GetAsync)),
-        new("POST", "/v1/sessions/{id}/cancel-wait", SessionResource.WithId(gateway, CancelAsync)),
+        new("GET", "/v1/sessions/{id}/wait", SessionOperations.GetWait, SessionResource.WithId(gateway, GetAsync)),
+        new("POST", "/v1/sessions/{id}/cancel-wait", SessionOperations.CancelWait, SessionResource.WithId(gateway, CancelAsync)),
     ];
 
     private async Task GetAsync(HttpContext context, RequestTarget target, (int Group, long Id) session)

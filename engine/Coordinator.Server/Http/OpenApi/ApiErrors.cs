@@ -1,0 +1,38 @@
+using System.Globalization;
+using System.Text.Json.Nodes;
+using Coordinator.Contracts;
+using static Coordinator.Contracts.ErrorCode;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>Describes error responses. Each status has a schema that lists its possible codes.</summary>
+internal static class ApiErrors
+{
+    /// <summary>The errors that any route can return.</summary>
+    public static readonly IReadOnlyList<ErrorCode> General =
+    [
+        InvalidRequest, InvalidName, SpansGroups, Unauthenticated, PermissionDenied, ForbiddenOrigin, ForbiddenHost, UnknownPath, MethodNotAllowed,
+        MemberNotUpgraded, RequestTooLarge, UnsupportedContentType, QuotaExceeded, Internal, RolledBack, NotLeader, NoQuorum, Overloaded, Stopping,
+        StorageUnavailable, Quarantined, ReplicaBehind, OutcomeUnknown, DeadlineExceeded,
+    ];
+
+    /// <summary>Creates the response for every status that an operation does not list.</summary>
+    public static JsonObject DefaultResponse(ResponseSchemas schemas) => ResponseOf(
+        schemas, "An error that any request can return. After status 500 or 504, the request may have taken effect.",
+        General.Select(code => code.ToString()).Append("Starting"));
+
+    /// <summary>Creates a response for each status that has an error specific to the operation.</summary>
+    public static IEnumerable<(string Status, JsonObject Response)> ResponsesOf(ApiOperation operation, ResponseSchemas schemas) =>
+        operation.Errors.Concat(operation.Fields.SelectMany(field => field.Errors)).Except(General).GroupBy(Problems.StatusOf).OrderBy(same => same.Key)
+            .Select(same => (
+                same.Key.ToString(CultureInfo.InvariantCulture),
+                ResponseOf(schemas, string.Join(", ", same),
+                    same.Concat(General.Where(code => Problems.StatusOf(code) == same.Key)).Select(code => code.ToString()))));
+
+    private static JsonObject ResponseOf(ResponseSchemas schemas, string description, IEnumerable<string> codes)
+    {
+        JsonObject code = new() { ["type"] = "object", ["properties"] = new JsonObject { ["code"] = ApiField.EnumOf(codes) } };
+        JsonObject schema = new() { ["allOf"] = new JsonArray(schemas.ReferenceTo(typeof(ProblemJson)), code) };
+        return new() { ["description"] = description, ["content"] = new JsonObject { ["application/problem+json"] = new JsonObject { ["schema"] = schema } } };
+    }
+}

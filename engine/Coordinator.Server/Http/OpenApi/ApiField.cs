@@ -1,0 +1,73 @@
+using System.Text.Json.Nodes;
+using Coordinator.Contracts;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>Describes a request field that a handler reads from <see cref="RequestFields"/>, or a header.</summary>
+/// <param name="Schema">Creates the JSON schema of the value.</param>
+internal sealed record ApiField(string Name, string Description, Func<JsonObject> Schema)
+{
+    public bool IsRequired { get; private init; }
+
+    public bool IsHeader { get; private init; }
+
+    /// <summary>The errors that every operation with this field can return.</summary>
+    public IReadOnlyList<ErrorCode> Errors { get; init; } = [];
+
+    public ApiField Required() => this with { IsRequired = true };
+
+    public ApiField InHeader() => this with { IsHeader = true };
+
+    public static ApiField Text(string name, string description) => new(name, description, () => new() { ["type"] = "string" });
+
+    public static ApiField Flag(string name, string description) => new(name, description, () => new() { ["type"] = "boolean" });
+
+    public static ApiField Time(string name, string description) => new(name, description, () => new() { ["type"] = "string", ["format"] = "date-time" });
+
+    public static ApiField Uuid(string name, string description) => new(name, description, () => new() { ["type"] = "string", ["format"] = "uuid" });
+
+    /// <summary>Describes a 64-bit id, which a request can contain as a string or a number.</summary>
+    public static ApiField Id(string name, string description) => new(name, description, () => new() { ["type"] = ArrayOf(["string", "integer"]) });
+
+    public static ApiField Number(string name, string description, long min = 1, long? max = null) => new(name, description, () =>
+    {
+        JsonObject schema = new() { ["type"] = "integer", ["format"] = "int64", ["minimum"] = min };
+        if (max is not null)
+            schema["maximum"] = max;
+        return schema;
+    });
+
+    public static ApiField Seconds(string name, string description, TimeSpan min, TimeSpan max) =>
+        new(name, description, () => new() { ["type"] = "number", ["minimum"] = min.TotalSeconds, ["maximum"] = max.TotalSeconds });
+
+    public static ApiField Choice(string name, string description, params IEnumerable<string> choices) => new(name, description, () => EnumOf(choices));
+
+    public static ApiField Texts(string name, string description, IEnumerable<string>? choices = null) =>
+        new(name, description, () => new() { ["type"] = "array", ["items"] = choices is null ? new() { ["type"] = "string" } : EnumOf(choices) });
+
+    public static ApiField List(string name, string description, params ApiField[] items) =>
+        new(name, description, () => new() { ["type"] = "array", ["items"] = ObjectOf(items) });
+
+    /// <summary>Returns a field that also accepts one keyword in place of its usual value.</summary>
+    public ApiField OrWord(string word) => this with { Schema = () => new() { ["anyOf"] = new JsonArray(Schema(), EnumOf([word])) } };
+
+    /// <summary>Creates the schema of an object that has the given fields.</summary>
+    public static JsonObject ObjectOf(IReadOnlyList<ApiField> fields)
+    {
+        JsonObject properties = [];
+        foreach (ApiField field in fields)
+        {
+            JsonObject property = field.Schema();
+            property["description"] = field.Description;
+            properties.Add(field.Name, property);
+        }
+        JsonObject schema = new() { ["type"] = "object", ["properties"] = properties };
+        if (fields.Any(field => field.IsRequired))
+            schema["required"] = ArrayOf(fields.Where(field => field.IsRequired).Select(field => field.Name));
+        return schema;
+    }
+
+    public static JsonObject EnumOf(IEnumerable<string> choices) => new() { ["type"] = "string", ["enum"] = ArrayOf(choices) };
+
+    public static JsonArray ArrayOf(IEnumerable<string> texts) => new([.. texts.Select(text => JsonValue.Create(text))]);
+}

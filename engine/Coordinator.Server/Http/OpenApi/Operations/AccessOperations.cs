@@ -1,0 +1,69 @@
+using Coordinator.Contracts;
+using static Coordinator.Contracts.ErrorCode;
+using static Coordinator.Server.Http.ApiBody;
+using static Coordinator.Server.Http.ApiField;
+using static Coordinator.Server.Http.CommonFields;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>Describes the routes under /v1/access and /v1/audit.</summary>
+internal static class AccessOperations
+{
+    private static readonly ApiField[] Callers =
+        [Texts("identities", "The identities."), Texts("groups", "The groups of callers."), Flag("everybody", "Applies to all callers.")];
+
+    private static readonly ApiField Grants = List(
+        "grants", "The role's grants.",
+        Texts("permissions", "The permissions.", Enum.GetValues<Permission>().Where(one => one != Permission.None).Select(AccessPolicyJson.NameOf)),
+        Texts("kinds", "The kinds of resources.", Enum.GetValues<AccessKind>().Select(AccessPolicyJson.NameOf)), Prefix,
+        Texts("labels", "The labels that an instance is allowed to report."));
+
+    public static readonly ApiField Quotas = List("quotas", "Each quota limits a prefix or a set of callers.",
+    [
+        Prefix, .. Callers, .. Enum.GetValues<QuotaKind>().Select(QuotaJson.NameOf).Select(kind => Number(kind, $"The limit on {kind}.", min: 0)),
+    ]);
+
+    public static readonly ApiOperation GetPolicy = new("getAccessPolicy", "Returns the access policy.", Json<AccessPolicyJson>(), Read);
+
+    public static readonly ApiOperation PutPolicy = new(
+        "putAccessPolicy", "Replaces the access policy.", Json<VersionJson>(["version"]),
+        [
+            Flag("enabled", "The default is true."), Number("version", "The required current version.", min: 0),
+            Number("auditKept", "The number of audit records to keep. 0 selects the default.", min: 0),
+            List("roles", "The roles.", Text("name", "The role's name.").Required(), Grants),
+            List("bindings", "Assigns roles to callers.", [Text("role", "The role's name.").Required(), .. Callers]), Quotas,
+        ],
+        ConditionFailed);
+
+    public static readonly ApiOperation GetCaller = new("getCaller", "Returns the caller's identity and permissions.", Json<CallerJson>(), []);
+
+    public static readonly ApiOperation ListQuotas = new("listQuotas", "Lists quotas and their usage.", Json<QuotaPageJson>(), [After, Limit, .. Read]);
+
+    public static readonly ApiOperation ListOwnQuotas = new("listOwnQuotas", "Lists the caller's quotas.", Json<QuotaPageJson>(), Read);
+
+    public static readonly ApiOperation ListTokens = new("listAccessTokens", "Lists access tokens.", Json<TokenPageJson>(), [After, Limit, .. Read]);
+
+    public static readonly ApiOperation CreateToken = new(
+        "createAccessToken", "Creates an access token, which is returned only once.", Json<NewTokenJson>(),
+        [
+            Text("identity", "The caller's identity.").Required(), Texts("groups", "The caller's groups."), Text("note", "Free text for listings."),
+            Seconds("expiresInSeconds", "The lifetime. The default is unlimited.", TimeSpan.FromSeconds(1), AccessRules.TokenLifeMax),
+        ],
+        TooManyTokens);
+
+    public static readonly ApiOperation RevokeToken = new("revokeAccessToken", "Revokes an access token.", Json<EndedTokenJson>(), [], TokenNotFound);
+
+    public static readonly ApiOperation ListAudit = new(
+        "listAudit", "Lists or watches the audit log.", Json<AuditPageJson>(),
+        [
+            AfterNumber, Time("from", "The start of an interval."), Time("to", "The end of an interval."), Prefix,
+            Choice("order", "The default is oldest.", "oldest", "newest"), Limit, .. Read, Flag("watch", "Streams records."), LastEventId,
+        ],
+        Compacted, RevisionInFuture, TooManyWatches)
+    {
+        Events = [("progress", typeof(ProgressJson)), ("change", typeof(AuditRecordJson))],
+    };
+
+    public static readonly ApiOperation ListRejections = new(
+        "listRejections", "Lists the requests that this server rejected.", Json<RejectionListJson>(), Read);
+}

@@ -1,0 +1,122 @@
+using Coordinator.Contracts;
+using static Coordinator.Contracts.ErrorCode;
+using static Coordinator.Server.Http.ApiBody;
+using static Coordinator.Server.Http.ApiField;
+using static Coordinator.Server.Http.CommonFields;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>Describes the routes for configuration keys, transactions and rollouts.</summary>
+internal static class ConfigOperations
+{
+    private static readonly ErrorCode[] ValidationErrors = [ReleaseRefused, ReleaseNotChecked];
+    private static readonly ErrorCode[] WriteErrors = [ValueTooLarge, TooManyBoundKeys, ConfigurationFull, .. ValidationErrors];
+    private static readonly ApiField BindSession = Flag("bindSession", "Deletes the key when the session ends.");
+    private static readonly ApiField IfNoneMatch = Text("If-None-Match", "An ETag for a read, or * for a write that requires a missing key.").InHeader();
+    private static readonly ApiField RolloutId = Text("id", "The ID of the intended rollout.");
+    private static readonly ApiField[] Value = [Text("value", "The value as text."), Text("valueBase64", "The value as Base64.")];
+    private static readonly ApiBody Revised = Json<VersionJson>(["revision"], ["check"]);
+
+    private static readonly ApiField[] AtPastRevision =
+    [
+        Number("revision", "A past revision.") with { Errors = [Compacted, RevisionInFuture] }, Time("at", "A past time, instead of a revision."),
+    ];
+
+    private static readonly ApiField[] Conditions =
+    [
+        Number("expectedVersion", "The required version. 0 means a missing key.", min: 0) with { Errors = [ConditionFailed] },
+        Number("expectedRevision", "The required modify revision. 0 means a missing key.", min: 0), Text("If-Match", "The required ETag.").InHeader(),
+        IfNoneMatch,
+    ];
+
+    private static readonly ApiField[] Change =
+        [Text("put", "The key to write."), .. Value, Text("contentType", "The value's media type."), Text("delete", "The key to delete.")];
+
+    private static readonly ApiField[] Step = [.. Change, BindSession, Text("deletePrefix", "The prefix to delete."), Text("get", "The key to read.")];
+
+    private static readonly ApiField[] Validation =
+    [
+        Flag("unchecked", "Skips validation by the instances."),
+        Seconds("checkSeconds", "The time that instances have to validate the change.", ReleaseResource.MinCheck, ReleaseResource.MaxCheck),
+    ];
+
+    private static readonly ApiField[] ReadHeaders =
+        [Text("ETag", "The value for If-Match and If-None-Match."), Number(AtRevision.Header, "The revision at the time in \"at\".", min: 0)];
+
+    public static readonly ApiOperation List = new(
+        "listConfig", "Lists, counts or watches keys.", Json<ConfigPageJson>(),
+        [
+            .. Listing, .. AtPastRevision, Flag("values", "False omits the values."), Flag("secrets", "Includes the values of secrets."),
+            Flag("count", "Returns only the number of keys."), IfNoneMatch, Flag("watch", "Streams changes."), Text("key", "Watches one key."),
+            Number("from", "The revision at which a watch starts."), Flag("previous", "Adds each key's previous entry to a watch."), LastEventId,
+        ],
+        TooManyWatches)
+    {
+        ResponseHeaders = ReadHeaders,
+        Events = [("progress", typeof(ProgressJson)), ("change", typeof(ResponseShapes.ConfigChange))],
+    };
+
+    public static readonly ApiOperation Get = new(
+        "getConfig", "Returns a key's value with its stored content type.", new("*/*"), [.. AtPastRevision, .. Read, IfNoneMatch], KeyNotFound)
+    {
+        ResponseHeaders =
+        [
+            .. ReadHeaders, Number("X-Coordinator-Version", "The key's version."), Number("X-Coordinator-Create-Revision", "The revision of its creation."),
+            Number("X-Coordinator-Modify-Revision", "The revision of its last change."), Time("X-Coordinator-Modified-At", "The time of its last change."),
+            Flag("X-Coordinator-Secret", "Present for a secret."), Text("X-Coordinator-Session", "The session that the key is bound to."),
+        ],
+    };
+
+    public static readonly ApiOperation Put = new(
+        "putConfig", "Stores the body and its content type under a key.", Json<VersionJson>(["revision", "version"], ["check"]),
+        [.. Conditions, BindSession, .. OptionalSession], WriteErrors)
+    {
+        HasRawBody = true,
+    };
+
+    public static readonly ApiOperation Delete = new(
+        "deleteConfig", "Deletes a key.", Revised, [.. Conditions, .. OptionalSession], [KeyNotFound, .. ValidationErrors]);
+
+    public static readonly ApiOperation Compact = new(
+        "compactConfig", "Discards the history before a revision.", Revised,
+        [Number("revision", "The oldest revision to keep.").Required(), Group, .. OptionalSession], RevisionInFuture, Compacted);
+
+    public static readonly ApiOperation RollBack = new(
+        "rollBackConfig", "Restores the keys under a prefix.", Revised, [Prefix.Required(), .. AtPastRevision, Group, .. OptionalSession],
+        [TooManyKeys, .. WriteErrors]);
+
+    public static readonly ApiOperation Search = new(
+        "searchKeys", "Searches key names.", Json<SearchPageJson>(["keys"], ["next"]),
+        [Text("text", "The text to search for."), Flag("folders", "Lists one level of the hierarchy."), Flag("values", "Adds small values."), .. Listing]);
+
+    public static readonly ApiOperation Transact = new(
+        "runTransaction", "Runs \"then\" if all comparisons pass, and \"else\" otherwise.", Json<TransactionResultJson>(),
+        [
+            ApiField.List("compare", "Each comparison tests one property of a key.",
+            [
+                Text("key", "The key.").Required(), Choice("is", "The operator. The default is =.", "=", "!=", "<", ">"),
+                Number("version", "The key's version.", min: 0), Number("createRevision", "The revision of its creation.", min: 0),
+                Number("modifyRevision", "The revision of its last change.", min: 0), Flag("exists", "Whether the key exists."), .. Value,
+            ]),
+            ApiField.List("then", "Each operation has one of put, delete, deletePrefix and get.", Step),
+            ApiField.List("else", "Each operation has one of put, delete, deletePrefix and get.", Step), .. OptionalSession,
+        ],
+        [TooManyOperations, DuplicateKey, NestedTransaction, TooManyKeys, AnswerTooLarge, .. WriteErrors]);
+
+    public static readonly ApiOperation ListRollouts = new(
+        "listRollouts", "Lists rollouts.", Json<ReleaseListJson>(), [Prefix, Flag("values", "Adds the changes of each rollout.")]);
+
+    public static readonly ApiOperation StartRollout = new(
+        "startRollout", "Validates and rolls out changes.", Json<ReleaseJson>(),
+        [Prefix, ApiField.List("changes", "Each change is a put or a delete.", Change).Required(), Text("first", "The canary label."), .. Validation],
+        [ReleaseInProgress, ConditionFailed, TooManyOperations, DuplicateKey, NestedTransaction, .. WriteErrors]);
+
+    public static readonly ApiOperation PublishRollout = new(
+        "publishRollout", "Publishes a canary rollout to all instances.", Json<ReleaseJson>(), [Prefix, RolloutId, .. Validation],
+        [ReleaseNotFound, ConditionFailed, .. WriteErrors]);
+
+    public static readonly ApiOperation DropRollout = new(
+        "dropRollout", "Withdraws a rollout.", Json<ReleaseJson>(), [Prefix, RolloutId], ReleaseNotFound, ConditionFailed, ConfigurationFull);
+
+    public static readonly ApiOperation ListInstances = new("listInstances", "Lists the instances that use settings.", Json<InstanceListJson>(), [Prefix]);
+}

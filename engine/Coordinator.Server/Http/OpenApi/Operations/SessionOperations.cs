@@ -1,0 +1,40 @@
+using static Coordinator.Contracts.ErrorCode;
+using static Coordinator.Server.Http.ApiBody;
+using static Coordinator.Server.Http.ApiField;
+using static Coordinator.Server.Http.CommonFields;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>Describes the routes under /v1/sessions.</summary>
+internal static class SessionOperations
+{
+    private static readonly ApiField[] WhichWait =
+        [Number("requestId", "The request ID of the acquire request."), Id("entryIndex", "Identifies a waiting request that has no request ID.")];
+
+    public static readonly ApiOperation List = new(
+        "listSessions", "Lists sessions.", Json<SessionPageJson>(), [After, Limit, Text("text", "Searches metadata, caller, ID and locks."), .. Read]);
+
+    public static readonly ApiOperation Create = new(
+        "createSession", "Creates a session.", Json<SessionResultJson>(["ttlSeconds"]),
+        [Ttl, Text("metadata", "Free text for listings."), Nonce, Text("namespace", "The first segment of the session's names. Required with several groups.")],
+        TooManySessions);
+
+    public static readonly ApiOperation Get = new(
+        "getSession", "Returns a session with its grants and waits.", Json<SessionJson>(["holdings", "waitsFor"]), Read, SessionNotFound);
+
+    public static readonly ApiOperation End = new(
+        "endSession", "Ends a session and releases its grants.", Json<SessionResultJson>(["ended"]), [], SessionNotFound);
+
+    public static readonly ApiOperation KeepAlive = new(
+        "keepSessionAlive", "Renews a session. An earlier grant that is missing from \"holdings\" is lost.",
+        Json<SessionResultJson>(["ttlSeconds", "holdings"]), [], SessionNotFound);
+
+    public static readonly ApiOperation GetWait = new(
+        "getWait", "Returns the holders and the queue that a request waits for.", Json<SessionResultJson>(["waitsFor"]), [.. WhichWait, .. Read],
+        SessionNotFound, NotWaiting);
+
+    public static readonly ApiOperation CancelWait = new(
+        "cancelWait", "Cancels a waiting request.", Json<SessionResultJson>(["cancelled"], ["token", "floor"]),
+        [.. WhichWait, Flag("releaseIfGranted", "Releases a grant that came first.")],
+        SessionNotFound, NotWaiting, RequestMismatch, RequestIdStale, TooManyOpenRequests);
+}
