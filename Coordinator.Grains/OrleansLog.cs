@@ -94,7 +94,7 @@ internal static partial class OrleansLog
         "A single silo with a wrong clock could declare the other silos dead. Call UseCoordinatorMembership after configuring the application's clustering")]
     public static partial void MembershipNotObserved(ILogger log);
 
-    [LoggerMessage(3126, LogLevel.Warning, "Moving peer {Peer} to silo {Silo} because this silo currently cannot run it")]
+    [LoggerMessage(3126, LogLevel.Information, "Moving peer {Peer} to silo {Silo} because this silo currently cannot run it")]
     public static partial void PeerStranded(ILogger log, string peer, string silo);
 
     [LoggerMessage(3127, LogLevel.Error,

@@ -51,6 +51,9 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     /// </summary>
     public TimeSpan IsLongAt { get; set; } = TimeSpan.MaxValue;
 
+    /// <summary>The wait cycle that the previous search found, or <see langword="null"/> if none was found.</summary>
+    public string? SuspectedCycle { get; set; }
+
     /// <summary>
     /// The client-side queues of the requested resources. The list is empty for a semaphore, which a session can hold
     /// many times.

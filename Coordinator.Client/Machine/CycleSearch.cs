@@ -13,8 +13,9 @@ internal sealed class CycleSearch(AcquireOperation acquire)
 
     private readonly long _self = acquire.Session!.Id;
 
-    // The sessions that block the acquire request because they hold the resource or are ahead in its queue. Each
-    // session ID maps to the name of that resource.
+    // The sessions that must release a resource before the acquire request can be granted. Each session ID maps to the
+    // name of that resource. A waiter that is ahead in the queue does not count, because its other waits do not delay
+    // its turn.
     private readonly Dictionary<long, string> _ahead = [];
     private readonly Dictionary<long, Step> _reached = [];
     private readonly Queue<(Query Query, Step? Step)> _toRead = new();
@@ -51,14 +52,20 @@ internal sealed class CycleSearch(AcquireOperation acquire)
         return next.Query;
     }
 
+    /// <summary>
+    /// Returns whether a waiter depends on the given holder. A waiter for a semaphore, such as a standby instance, does
+    /// not if the other holders can release enough permits.
+    /// </summary>
+    private static bool MustRelease(LockInfo resource, long session, int permits) => resource.Kind != HoldingKind.Semaphore
+        || resource.Limit - resource.Holders.Where(holder => holder.SessionId == session).Sum(holder => holder.Permits) < permits;
+
     private void BeginWith(QueryAnswer response)
     {
         foreach (LockInfo resource in response.Locks)
         {
-            foreach (long session in resource.Holders.Select(holder => holder.SessionId)
-                .Concat(resource.Waiters.Select(waiter => waiter.SessionId)))
+            foreach (long session in resource.Holders.Select(holder => holder.SessionId))
             {
-                if (session != 0 && session != _self)
+                if (session != 0 && session != _self && MustRelease(resource, session, Acquire.Request.Permits))
                     _ahead.TryAdd(session, resource.Name);
             }
         }
@@ -83,7 +90,7 @@ internal sealed class CycleSearch(AcquireOperation acquire)
         foreach (LockWaiter waiter in resource.Waiters)
         {
             Step step = new(waiter.SessionId, resource.Name, _reading);
-            if (waiter.SessionId == _self || !_reached.TryAdd(waiter.SessionId, step))
+            if (waiter.SessionId == _self || !MustRelease(resource, _reading?.Session ?? _self, waiter.Permits) || !_reached.TryAdd(waiter.SessionId, step))
                 continue;
             if (_ahead.TryGetValue(waiter.SessionId, out string? wanted))
             {

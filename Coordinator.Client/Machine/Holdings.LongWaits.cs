@@ -43,6 +43,23 @@ internal sealed partial class Holdings
         if (search.Take(response) is { } next)
             Begin(search, next);
         else if (search.Found is { } cycle)
-            effects.Log(new ClientEvent.CycleFound(search.Acquire.Request.Names[0], cycle));
+            OnCycleFound(search.Acquire, cycle);
+    }
+
+    /// <summary>
+    /// Logs a cycle only if a later search finds it again. The locks and waits of a killed process can form a cycle,
+    /// which ends when the session of that process expires.
+    /// </summary>
+    private void OnCycleFound(AcquireOperation acquire, string cycle)
+    {
+        if (acquire.SuspectedCycle == cycle)
+        {
+            effects.Log(new ClientEvent.CycleFound(acquire.Request.Names[0], cycle));
+        }
+        else if (acquire is { IsResolved: false, IsTrying: false })
+        {
+            (acquire.SuspectedCycle, acquire.IsLongAt) = (cycle, clock.Monotonic + 2 * options.SessionTtl);
+            open.Arm(acquire);
+        }
     }
 }

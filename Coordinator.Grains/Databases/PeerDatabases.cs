@@ -131,6 +131,7 @@ internal sealed class PeerDatabases(
             AllowFsyncOff = options.AllowFsyncOff,
         };
         ExponentialBackoff backoff = new(MinRetry, MaxRetry);
+        string? logged = null;
         while (true)
         {
             try
@@ -139,7 +140,8 @@ internal sealed class PeerDatabases(
             }
             catch (Exception e) when (IsWaitedFor(e))
             {
-                OrleansLog.DatabaseWaits(log, location, e.Message);
+                if (e.Message != logged)
+                    OrleansLog.DatabaseWaits(log, location, logged = e.Message);
             }
             await Task.Delay(backoff.NextDelay(), time, _stopping.Token);
         }

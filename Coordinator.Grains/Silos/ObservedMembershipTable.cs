@@ -27,6 +27,9 @@ internal sealed class ObservedMembershipTable(IMembershipTable table, Membership
     /// <summary>Whether Orleans' heartbeats are discarded, because the host writes the heartbeats itself.</summary>
     public bool SkipsHeartbeats { get; set; }
 
+    /// <summary>Called after each successful read of the table.</summary>
+    public Action? Responded { get; set; }
+
     public Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken) =>
         table.InitializeMembershipTableAsync(tryInitTableVersion, cancellationToken);
 
@@ -72,6 +75,7 @@ internal sealed class ObservedMembershipTable(IMembershipTable table, Membership
 
     private MembershipTableData Report(MembershipTableData stored, bool isWhole)
     {
+        Responded?.Invoke();
         MembershipTableData reported = signs.Take(stored, isWhole);
         foreach ((MembershipEntry entry, _) in reported.Members)
             SiloSigns.LeaveUndecided(entry, own.SiloAddress, votesForDeath);

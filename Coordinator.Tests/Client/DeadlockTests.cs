@@ -71,6 +71,47 @@ public sealed class DeadlockTests
     }
 
     [Fact]
+    public void A_cycle_through_a_killed_process_is_not_logged()
+    {
+        Hold(_a, "x");
+        Hold(_b, "y");
+        Acquire(_a, "y");
+        Acquire(_b, "x");
+        Pass(_b, _b.Options.LongWait);
+        Assert.Equal(ErrorCode.Ok, _group.End(_a.Opened[0].Id).Result.Error);
+        PassLong(_b);
+        Assert.Empty(_b.Logged.OfType<ClientEvent.CycleFound>());
+    }
+
+    [Fact]
+    public void A_waiter_that_is_only_ahead_in_the_queue_is_not_part_of_a_cycle()
+    {
+        Hold(_c, "x");
+        Hold(_a, "y");
+        Acquire(_b, "y");
+        Acquire(_b, "x");
+        Acquire(_a, "x");
+        PassLong(_a);
+        Assert.Empty(_a.Logged.OfType<ClientEvent.CycleFound>());
+    }
+
+    [Theory]
+    [InlineData(1, true)]
+    [InlineData(2, false)]
+    public void A_wait_for_a_semaphore_is_part_of_a_cycle_only_if_no_other_holder_can_end_it(int limit, bool isCycle)
+    {
+        Acquire(_a, "leaders", kind: HoldingKind.Semaphore, limit: limit);
+        if (limit == 2)
+            Acquire(_c, "leaders", kind: HoldingKind.Semaphore, limit: limit);
+        Hold(_b, "x");
+        Acquire(_b, "leaders", kind: HoldingKind.Semaphore, limit: limit);
+        Acquire(_a, "x");
+        PassLong(_a);
+        PassLong(_b);
+        Assert.All([_a, _b], host => Assert.Equal(isCycle, host.Logged.OfType<ClientEvent.CycleFound>().Any()));
+    }
+
+    [Fact]
     public void Waiting_for_a_lock_held_by_the_same_client_is_reported_as_a_possible_deadlock()
     {
         Hold(_a, "x");
@@ -87,10 +128,11 @@ public sealed class DeadlockTests
     private void Hold(MachineHost host, string name, bool rejectsDeadlock = false) =>
         Assert.IsType<Completion.Acquired>(host.Completed[Acquire(host, name, rejectsDeadlock)]);
 
-    private object Acquire(MachineHost host, string name, bool rejectsDeadlock = false, HoldingKind kind = HoldingKind.Lock)
+    private object Acquire(MachineHost host, string name, bool rejectsDeadlock = false, HoldingKind kind = HoldingKind.Lock, int limit = 0)
     {
         _last = new AcquireOperation(
-            new AcquireRequest { Kind = kind, Names = [name], RejectsDeadlock = rejectsDeadlock }, Timeout.InfiniteTimeSpan);
+            new AcquireRequest { Kind = kind, Names = [name], RejectsDeadlock = rejectsDeadlock, Limit = limit, Permits = Math.Min(limit, 1) },
+            Timeout.InfiniteTimeSpan);
         object caller = host.Submit(_last);
         if (host.Opened.Count == 0)
             host.Connect();
@@ -98,9 +140,12 @@ public sealed class DeadlockTests
         return caller;
     }
 
-    private void PassLong(MachineHost host)
+    /// <summary>Passes enough time for the client to find a cycle and to confirm it.</summary>
+    private void PassLong(MachineHost host) => Pass(host, host.Options.LongWait + 2 * host.Options.SessionTtl + TimeSpan.FromSeconds(1));
+
+    private void Pass(MachineHost host, TimeSpan time)
     {
-        for (TimeSpan passed = TimeSpan.Zero; passed <= host.Options.LongWait; passed += TimeSpan.FromSeconds(1))
+        for (TimeSpan passed = TimeSpan.Zero; passed <= time; passed += TimeSpan.FromSeconds(1))
         {
             host.Pass(TimeSpan.FromSeconds(1));
             Serve(host);

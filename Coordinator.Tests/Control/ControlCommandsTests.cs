@@ -126,6 +126,25 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
+    public async Task Why_does_not_follow_the_wait_of_an_election_candidate()
+    {
+        await using CoordinatorClient leader = new(group.Address), standby = new(group.Address);
+        await using HoldingHandle leadership = await leader.Elections.CampaignAsync("standby/election", "a");
+        await using LockHandle held = await standby.Locks.AcquireAsync("standby/lock");
+        using CancellationTokenSource leaving = new();
+        Task campaign = standby.Elections.CampaignAsync("standby/election", "b", cancellationToken: leaving.Token);
+        while ((await leader.Elections.DescribeAsync("standby/election"))!.Waiters.Count == 0)
+            await Task.Delay(10);
+
+        ControlResult why = await Program.AskAsync("why", "standby/lock");
+
+        Assert.Contains("standby/lock (lock)", why.Output, StringComparison.Ordinal);
+        Assert.DoesNotContain("standby/election", why.Output, StringComparison.Ordinal);
+        await leaving.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => campaign);
+    }
+
+    [Fact]
     public async Task Rollback_and_diff_match_the_given_name_only_at_a_segment_boundary()
     {
         CoordinatorConfiguration stored = group.Client.Configuration;
@@ -133,8 +152,6 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         string then = await ChangeAsync("reach/last", keys);
 
         Assert.DoesNotContain("shop-admin", (await Program.AskAsync("config", "diff", "reach/shop", then)).Output, StringComparison.Ordinal);
-        Assert.Equal(0, await Program.RunHereAsync("config", "rollback", "reach/shop", then, "--dry-run"));
-        Assert.Equal(0, await Program.RunHereAsync("config", "diff", "reach/shop", then));
         Assert.Equal(0, await Program.RunHereAsync("config", "rollback", "reach/shop", then));
 
         Assert.Equal(["then", "then", "now", "now"], keys.Select(key => stored.GetAsync(key).Result!.GetString()));

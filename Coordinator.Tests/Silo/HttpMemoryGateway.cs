@@ -168,10 +168,12 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
         return new Registration(() => _watchers.TryRemove(sessionId, out _));
     }
 
+    public string PeerDetail { get; set; } = "no disk";
+
     public override GroupStatus GetStatus() => new(Group, 2, 7, _index, _revision, _sessions.Count,
         [
             new PeerStatus(1, "follower", 3, 7, 100, 100, 100, 0, null) { Silo = Silos is [var first, ..] ? first.SiloId : null },
-            new PeerStatus(2, "suspended", 3, 7, 1, 1, 1, 0, "no disk"),
+            new PeerStatus(2, "suspended", 3, 7, 1, 1, 1, 0, PeerDetail),
         ])
     {
         Silos = Silos,

@@ -1,11 +1,15 @@
 using Coordinator.Peers.Storage;
+using Coordinator.Server.Orleans;
 using Coordinator.Tests.Client;
+using Microsoft.Extensions.Logging;
 using Npgsql;
 
 namespace Coordinator.Tests.Storage;
 
 public sealed class DatabaseOutageTests
 {
+    private const string Tables = "Host=db1;Database=shop";
+
     [Fact]
     public void An_outage_is_logged_once_when_it_starts_and_once_when_it_ends()
     {
@@ -20,4 +24,61 @@ public sealed class DatabaseOutageTests
         Assert.Null(outage.Description);
         Assert.Equal([2011, 2025], log.Lines.Select(line => line.Id));
     }
+
+    [Fact]
+    public void A_stall_is_logged_by_one_group_only()
+    {
+        DatabaseOutage outage = new(Tables, TimeProvider.System);
+        Assert.True(outage.ShouldLogStall());
+        Assert.False(outage.ShouldLogStall());
+    }
+
+    [Fact]
+    public void An_outage_that_Orleans_and_a_peer_detect_is_logged_once_each_time()
+    {
+        using RecordedLog log = new();
+        using OutageLoggers loggers = new(log, Tables);
+        ILogger peerLog = loggers.CreateLogger("Coordinator.Peer");
+        DatabaseOutage peer = new(Tables, TimeProvider.System);
+        for (int round = 0; round < 2; round++)
+        {
+            Fail(loggers, "Orleans.Runtime.MembershipService.MembershipAgent", 100659, new NpgsqlException("Connection lost"));
+            Fail(loggers, "Orleans.Messaging", 100071, new AggregateException(new NpgsqlException("Connection lost")));
+            Fail(loggers, "Orleans.Grain", 100513, new NpgsqlException("Connection lost"));
+            Fail(loggers, "Coordinator.Groups", 3112, new TimeoutException());
+            peer.Begin(peerLog, new TimeoutException());
+            loggers.OnDatabaseResponded();
+            peer.End(peerLog);
+        }
+        Assert.Equal([2011, 2025, 2011, 2025], ShownIds(log));
+        Assert.Equal("Database db1:5432/shop is unavailable: Connection lost", log.Lines.First().Text);
+    }
+
+    [Fact]
+    public void Other_Orleans_errors_are_logged_during_an_outage()
+    {
+        using RecordedLog log = new();
+        using OutageLoggers loggers = new(log, Tables);
+        Fail(loggers, "Orleans.Messaging", 100071, new NpgsqlException("Connection lost"));
+        Fail(loggers, "Orleans.Messaging", 100071, new InvalidOperationException());
+        Fail(loggers, "Orleans.Runtime.MembershipService.MembershipAgent", 1, new PostgresException("denied", "ERROR", "ERROR", "42501"));
+        Fail(loggers, "Orleans.Grain", 2, new NpgsqlException("Another database"));
+        Assert.Equal([2011, 100071, 1, 2], ShownIds(log));
+    }
+
+    [Fact]
+    public void A_stopping_silo_logs_no_routing_errors()
+    {
+        using RecordedLog log = new();
+        using OutageLoggers loggers = new(log, Tables);
+        loggers.OnStopping();
+        Fail(loggers, "Orleans.Messaging", 100071, new OperationCanceledException());
+        Fail(loggers, "Orleans.Messaging", 1, new InvalidOperationException());
+        Assert.Equal([1], ShownIds(log));
+    }
+
+    private static IEnumerable<int> ShownIds(RecordedLog log) => log.Lines.Where(line => line.Level > LogLevel.Debug).Select(line => line.Id);
+
+    private static void Fail(OutageLoggers loggers, string category, int eventId, Exception failure) =>
+        loggers.CreateLogger(category).Log(LogLevel.Error, eventId, "Failed", failure, (text, _) => text);
 }

@@ -10,6 +10,12 @@ namespace Coordinator.Peers;
 /// </summary>
 internal static partial class HostLog
 {
+    /// <summary>
+    /// The silence after which a follower is worth a warning. A leader that has lost its quorum steps down earlier, and
+    /// event 3047 then names the cause once for all groups.
+    /// </summary>
+    private const long LongSilenceUs = 5_000_000;
+
     public static void PeerChanged(ILogger log, ReplicaStatus before, ReplicaStatus now)
     {
         if (now.Detail is PeerLoop.OrderlyStop or PeerLoop.HasLeft)
@@ -20,18 +26,20 @@ internal static partial class HostLog
             PeerLeads(log, KeyOf(now), now.Term.Value);
     }
 
-    public static void Warn(ILogger log, string peer, ReplicaWarning warning)
+    public static void Warn(ILogger log, string peer, ReplicaWarning warning, Storage.DatabaseOutage database)
     {
         switch (warning)
         {
             case ReplicaWarning.FollowerSilent unresponsive:
-                FollowerSilent(log, peer, unresponsive.Peer.Value, unresponsive.SilentUs / 1_000);
+                LogLevel level = unresponsive.SilentUs < LongSilenceUs ? LogLevel.Information : LogLevel.Warning;
+                FollowerSilent(log, level, peer, unresponsive.Peer.Value, unresponsive.SilentUs / 1_000);
                 break;
             case ReplicaWarning.FollowerHeardAgain again:
                 FollowerHeardAgain(log, peer, again.Peer.Value);
                 break;
             case ReplicaWarning.StorageStalled stalled:
-                StorageStalled(log, peer, stalled.StalledUs / 1_000);
+                if (database.ShouldLogStall())
+                    StorageStalled(log, peer, database.Name, stalled.StalledUs / 1_000);
                 break;
             case ReplicaWarning.HeartbeatLate late:
                 HeartbeatLate(log, peer, late.IntervalUs / 1_000, late.ElectionTimeoutUs / 1_000);
@@ -114,9 +122,9 @@ internal static partial class HostLog
     [LoggerMessage(3008, LogLevel.Information, "Activated {Peers} peers of {Groups} groups")]
     public static partial void Activated(ILogger log, int groups, int peers);
 
-    [LoggerMessage(3010, LogLevel.Warning,
-        "Leader {Peer} has not heard from follower {Follower} for {SilentMs} ms. This warning repeats each time the duration doubles")]
-    private static partial void FollowerSilent(ILogger log, string peer, long follower, long silentMs);
+    [LoggerMessage(EventId = 3010,
+        Message = "Leader {Peer} has not heard from follower {Follower} for {SilentMs} ms. This message repeats each time the duration doubles")]
+    private static partial void FollowerSilent(ILogger log, LogLevel level, string peer, long follower, long silentMs);
 
     [LoggerMessage(3011, LogLevel.Information, "Peer {Peer} is in contact with follower {Follower} again")]
     private static partial void FollowerHeardAgain(ILogger log, string peer, long follower);
@@ -127,8 +135,8 @@ internal static partial class HostLog
     private static partial void HeartbeatLate(ILogger log, string peer, long intervalMs, long electionTimeoutMs);
 
     [LoggerMessage(3013, LogLevel.Warning,
-        "Leader {Peer} is transferring leadership because its database has not responded for {StalledMs} ms")]
-    private static partial void StorageStalled(ILogger log, string peer, long stalledMs);
+        "Leader {Peer} is transferring leadership because database {Database} has not responded for {StalledMs} ms")]
+    private static partial void StorageStalled(ILogger log, string peer, string database, long stalledMs);
 
     [LoggerMessage(3016, LogLevel.Warning,
         "Leader {Peer} found job {Job} waiting for a time {AheadS} s ahead of its clock and ended the wait. "

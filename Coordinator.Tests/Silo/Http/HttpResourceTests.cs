@@ -250,6 +250,17 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task The_status_names_an_unavailable_database_and_the_anonymous_probes_do_not()
+    {
+        (_silo.Group.Ready, _silo.Group.PeerDetail) = (false, "Database db2:5432/shop is unavailable: Connection refused.");
+
+        Assert.Equal(_silo.Group.PeerDetail, _silo.Group.FindOutage());
+        Assert.Contains("db2", (await _silo.SendAsync("GET", "/v1/status")).Json.GetRawText(), StringComparison.Ordinal);
+        foreach (string probe in (string[])["/health/ready", "/health/started"])
+            Assert.DoesNotContain("db2", (await _silo.SendAsync("GET", probe)).Json.GetRawText(), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task The_startup_probe_keeps_passing_after_the_quorum_is_lost()
     {
         (_silo.Group.Ready, _silo.Group.HasTakenPart) = (true, () => false);

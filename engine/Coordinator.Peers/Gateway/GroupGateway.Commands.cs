@@ -1,5 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Peers;
+using Coordinator.Peers.Storage;
 
 namespace Coordinator.Grains;
 
@@ -12,9 +13,6 @@ public partial class GroupGateway
     private const string OverloadedText = "The server has too many pending requests. Try again later.";
 
     private readonly GrantWaiter _grants;
-
-    /// <inheritdoc cref="Storage.DatabaseHealth.Outage"/>
-    internal string? Outage => Database?.Invoke()?.Outage;
 
     private string NoLeaderText => WithOutage("The group currently has no leader. The request was not executed.");
 
@@ -55,12 +53,15 @@ public partial class GroupGateway
         if (response.Result?.Error == ErrorCode.GrantsHeldBack && leader.Status.HeldBackUntilMs is > 0 and var until)
             response.Message = $"No locks are granted until {DateTimeOffset.FromUnixTimeMilliseconds(until):u}. {ErrorText.Of(ErrorCode.GrantsHeldBack)}";
         else if (response.Result?.Error is ErrorCode.OutcomeUnknown or ErrorCode.NoQuorum)
-            response.Message = WithOutage(response.Message);
+            response.Message = WithOutage(response.Message.Length > 0 ? response.Message : ErrorText.Of(response.Result.Error));
         return response;
     }
 
+    /// <inheritdoc cref="DatabaseOutage.Summarize"/>
+    internal string? FindOutage() => DatabaseOutage.Summarize(GetStatus());
+
     /// <summary>Appends the unavailable databases, if there are any, to an error message.</summary>
-    internal string WithOutage(string message) => Outage is { } outage ? $"{message} {outage}" : message;
+    private string WithOutage(string message) => FindOutage() is { } outage ? $"{message} {outage}" : message;
 
     /// <summary>Creates the response for a command that was rejected without being proposed.</summary>
     private CommandAnswer Rejected(ErrorCode code, string message) =>

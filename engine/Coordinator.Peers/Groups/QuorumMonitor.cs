@@ -12,9 +12,13 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
 {
     private const int MaxNamed = 20;
 
+    /// <summary>The time between reports. Idle groups detect the same outage one by one, as they are used.</summary>
+    private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(30);
+
     private readonly Dictionary<HostedGroup, long> _since = [];
     private readonly HashSet<HostedGroup> _reported = [];
     private long _begun;
+    private long _reportedAt;
 
     /// <summary>Checks whether the group has a quorum.</summary>
     /// <returns><see langword="true"/> if the group must be checked again even if nothing changes.</returns>
@@ -47,8 +51,9 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
         // Skip groups that have not been bootstrapped yet, whose members are unknown.
         HostedGroup[] lost = [.. _since.Where(one => !_reported.Contains(one.Key) && time.GetElapsedTime(one.Value) > 2 * one.Key.Host.LeaderTimeout
             && one.Key.View().Members.Count > 0).Select(one => one.Key)];
-        if (lost.Length == 0)
+        if (lost.Length == 0 || (_reported.Count > 0 && time.GetElapsedTime(_reportedAt) < ReportInterval))
             return;
+        _reportedAt = time.GetTimestamp();
         if (_reported.Count == 0)
             _begun = lost.Min(group => _since[group]);
         _reported.UnionWith(lost);

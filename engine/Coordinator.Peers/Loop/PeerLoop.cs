@@ -301,7 +301,7 @@ public sealed class PeerLoop : IAsyncDisposable
         foreach (EndedSession session in effects.SessionsEnded)
             _sessionEnded(session);
         foreach (ReplicaWarning warning in effects.Warnings)
-            HostLog.Warn(_log, Key.ToString(), warning);
+            HostLog.Warn(_log, Key.ToString(), warning, Database.Outage);
         if (effects.WitnessedIndex != 0 && (_rollbackLoggedAt is not { } reported || _time.GetElapsedTime(reported) > RollbackLogInterval))
         {
             _rollbackLoggedAt = _time.GetTimestamp();

@@ -76,7 +76,7 @@ internal sealed class PeerStorageWorker(
         long begunAt = PeerMetrics.Now(PeerMetrics.MeasuresWrites);
         WriteOutcome outcome = await database.WriteAsync(write);
         PeerMetrics.WriteEnded(begunAt, write.Entries.Count);
-        if (outcome != WriteOutcome.Committed && database.Outage is null)
+        if (outcome != WriteOutcome.Committed && database.Outage.Description is null)
             HostLog.WriteInDoubt(log, key.ToString(), write.Epoch, write.WriteSeq, outcome);
         post(new PeerInput.WriteEnded(write.Epoch, outcome));
     }

@@ -1,3 +1,4 @@
+using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Microsoft.Extensions.Logging;
 using Npgsql;
@@ -11,10 +12,17 @@ namespace Coordinator.Peers.Storage;
 /// </remarks>
 internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
 {
-    private readonly string _name = NameOf(new NpgsqlConnectionStringBuilder(connectionString));
+    private const string Separator = " is unavailable: ";
+
+    private static readonly TimeSpan StallLogInterval = TimeSpan.FromMinutes(1);
+
     private readonly Lock _gate = new();
     private volatile string? _description;
     private long _since;
+    private long? _stallLoggedAt;
+
+    /// <summary>The host, port and name of the database.</summary>
+    public string Name { get; } = NameOf(new NpgsqlConnectionStringBuilder(connectionString));
 
     /// <summary>Names the database and the cause. Null if the database is available.</summary>
     public string? Description => _description;
@@ -23,6 +31,35 @@ internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
     public static bool IsOutage(Exception e) => e is PostgresException reported
         ? reported.InvariantSeverity is "FATAL" or "PANIC" || reported.IsPoolerOutage()
         : e is not (DatabaseRefusedException or UnconfirmedException or CorruptRowException) && DatabaseConnections.IsFault(e);
+
+    /// <summary>
+    /// Names the unavailable databases of a group, or returns null if none is known. The reports of the peers come
+    /// first, because a server detects an outage late if it runs no peer in that database.
+    /// </summary>
+    public static string? Summarize(GroupStatus status)
+    {
+        string[] reported =
+        [
+            .. status.Peers.Select(peer => peer.Detail).OfType<string>().Where(detail => detail.Contains(Separator, StringComparison.Ordinal))
+                .DistinctBy(detail => detail[..detail.IndexOf(Separator, StringComparison.Ordinal)]),
+        ];
+        return reported.Length > 0 ? string.Join(' ', reported) : status.Database?.Outage;
+    }
+
+    /// <summary>
+    /// Returns whether a leader should log that this database has stalled. All groups stall together, so only one of
+    /// them logs, and none does once the outage itself has been logged.
+    /// </summary>
+    public bool ShouldLogStall()
+    {
+        lock (_gate)
+        {
+            if (_description is not null || (_stallLoggedAt is { } last && time.GetElapsedTime(last) < StallLogInterval))
+                return false;
+            _stallLoggedAt = time.GetTimestamp();
+            return true;
+        }
+    }
 
     /// <summary>Reports a failed operation.</summary>
     /// <returns><see langword="false"/> if the failure is no outage, in which case the caller must log it.</returns>
@@ -41,11 +78,11 @@ internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
         lock (_gate)
         {
             bool isNew = _description is null;
-            _description = $"Database {_name} is unavailable: {reason}.";
+            _description = $"Database {Name}{Separator}{reason}.";
             if (!isNew)
                 return;
             _since = time.GetTimestamp();
-            StorageLog.DatabaseUnavailable(log, _name, reason);
+            StorageLog.DatabaseUnavailable(log, Name, reason);
         }
     }
 
@@ -59,7 +96,7 @@ internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
             if (_description is null)
                 return;
             _description = null;
-            StorageLog.DatabaseAvailable(log, _name, time.GetElapsedTime(_since));
+            StorageLog.DatabaseAvailable(log, Name, time.GetElapsedTime(_since));
         }
     }
 

@@ -34,12 +34,11 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// <summary>Occurs on the health check loop when the result of a check differs from the previous result.</summary>
     public event Action<DatabaseHealth>? HealthChanged;
 
-    public DatabaseHealth Health => _connections.RecentRejection is null && Outage is null
+    public DatabaseHealth Health => _connections.RecentRejection is null && Outage.Description is null
         ? _monitor.Health
-        : _monitor.Health with { RecentRejection = _connections.RecentRejection, Outage = Outage };
+        : _monitor.Health with { RecentRejection = _connections.RecentRejection, Outage = Outage.Description };
 
-    /// <inheritdoc cref="DatabaseOutage.Description"/>
-    internal string? Outage => _connections.Outage.Description;
+    internal DatabaseOutage Outage => _connections.Outage;
 
     /// <summary>Connects to the database, rejects unsafe settings (safety rule 7) and migrates the schema.</summary>
     /// <exception cref="DatabaseRefusedException">

@@ -138,7 +138,9 @@ internal sealed class SharedWriter : IAsyncDisposable
 
         try
         {
-            return await _statement!.ExecuteAsync(writes, TimeoutOf(writes), _connections.Time);
+            WriteOutcome[] outcomes = await _statement!.ExecuteAsync(writes, TimeoutOf(writes), _connections.Time);
+            _connections.Outage.End(_log);
+            return outcomes;
         }
         catch (Exception e)
         {

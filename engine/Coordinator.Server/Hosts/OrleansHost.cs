@@ -29,6 +29,7 @@ internal sealed class OrleansHost : SiloHost
     private readonly IHost _host;
     private readonly OrleansHostOptions _options;
     private readonly OrleansGroups _groups;
+    private readonly OutageLoggers _loggers;
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task _following = Task.CompletedTask;
     private volatile bool _hasStarted;
@@ -38,10 +39,14 @@ internal sealed class OrleansHost : SiloHost
     {
         _host = host;
         _options = options;
+        _loggers = host.Services.GetRequiredService<OutageLoggers>();
         _groups = host.Services.GetRequiredService<OrleansGroups>();
         Failed = Task.WhenAny(_failed.Task, host.Services.GetRequiredService<OrleansFatalErrorHandler>().Failed).Unwrap();
         if (host.Services.GetRequiredService<IMembershipTable>() is ObservedMembershipTable membership)
+        {
             membership.Detached = options.DatabaseLost;
+            membership.Responded = _loggers.OnDatabaseResponded;
+        }
         host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(SiloStopped);
     }
 
@@ -150,6 +155,7 @@ internal sealed class OrleansHost : SiloHost
     public override async ValueTask DisposeAsync()
     {
         _isStopping = true;
+        _loggers.OnStopping();
         try
         {
             await (_hasStarted ? _host.StopAsync() : FailedSiloStart.StopAsync(_host.Services.GetRequiredService<global::Orleans.Runtime.Silo>()));
@@ -210,7 +216,8 @@ internal sealed class OrleansHost : SiloHost
         ClusterRestore? restore, ILoggerFactory loggers)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Services.AddSingleton<ILoggerFactory>(_ => new OutageLoggers(loggers, connectionString));
+        builder.Services.AddSingleton(_ => new OutageLoggers(loggers, connectionString));
+        builder.Services.AddSingleton<ILoggerFactory>(services => services.GetRequiredService<OutageLoggers>());
         // Replace the default host lifetime, because StopSignals handles Ctrl-C and the other stop signals.
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
         // These options apply to clients that connect through the Orleans cluster.

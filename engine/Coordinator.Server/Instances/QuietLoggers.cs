@@ -25,7 +25,7 @@ internal sealed class QuietLoggers(ILoggerFactory application, bool isResettable
     /// The event ids of log messages that are repeated on every retry during a database outage. They are lowered to
     /// debug level, because the instance logs each outage once.
     /// </summary>
-    private static readonly FrozenSet<int> OutageEventIds = FrozenSet.Create(2005, 2008, 2009, 2011, 3003, 3118, 3126);
+    private static readonly FrozenSet<int> OutageEventIds = FrozenSet.Create(2005, 2008, 2009, 2011, 3003, 3118);
 
     public ILogger CreateLogger(string categoryName) => new Quiet(
         application.CreateLogger(categoryName), isResettable,

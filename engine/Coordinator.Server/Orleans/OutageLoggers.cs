@@ -1,3 +1,4 @@
+using System.Collections.Frozen;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Storage;
 using Npgsql;
@@ -5,23 +6,51 @@ using Npgsql;
 namespace Coordinator.Server.Orleans;
 
 /// <summary>
-/// Replaces the warnings that Orleans repeats while its database is unavailable with one message that names the
-/// database. The original messages remain available at debug level.
+/// Logs each database outage of a dedicated Orleans host once, however many components detect it, and omits the routing
+/// errors of a silo that is stopping. An application's own silo does not use this factory.
 /// </summary>
-internal sealed class OutageLoggers(ILoggerFactory inner, string connectionString) : ILoggerFactory
+/// <remarks>
+/// Invariant: no message is dropped. A repeated or expected message is logged at debug level instead.
+/// </remarks>
+internal sealed class OutageLoggers : ILoggerFactory
 {
-    /// <summary>Orleans reports no recovery, so an outage ends after this time without a failure.</summary>
-    private const long QuietMs = 120_000;
+    private const int OutageStarted = 2011, OutageEnded = 2025;
 
-    private readonly Lock _gate = new();
-    private DatabaseOutage? _outage;
-    private long _failedAt;
+    // The event IDs of Orleans.
+    private const int MessageNotAddressed = 100071, RejectionDiscarded = 101002;
 
-    public ILogger CreateLogger(string categoryName) => categoryName.StartsWith("Orleans.", StringComparison.Ordinal)
-        ? new Logger(inner.CreateLogger(categoryName), this)
-        : inner.CreateLogger(categoryName);
+    /// <summary>The Orleans events for a grain that could not be registered or could not read its state.</summary>
+    private static readonly FrozenSet<int> ActivationFailures = FrozenSet.Create(100064, 100450, 100513, 850300803);
 
-    public void AddProvider(ILoggerProvider provider) => inner.AddProvider(provider);
+    /// <summary>The events that an outage repeats: unresponsive followers and failed table updates.</summary>
+    private static readonly FrozenSet<int> Consequences = FrozenSet.Create(3010, 3112, 3113);
+
+    private readonly ILoggerFactory _inner;
+    private readonly ILogger _log;
+    private readonly Lazy<DatabaseOutage> _outage;
+    private readonly HashSet<string> _unavailable = [];
+    private volatile bool _isStopping;
+
+    /// <param name="connectionString">The database that contains Orleans' tables.</param>
+    public OutageLoggers(ILoggerFactory inner, string connectionString)
+    {
+        _inner = inner;
+        _log = CreateLogger(typeof(OutageLoggers).FullName!);
+        _outage = new(() => new DatabaseOutage(ConnectionStringReader.Read(connectionString).ConnectionString, TimeProvider.System));
+    }
+
+    public ILogger CreateLogger(string categoryName) => new Logger(_inner.CreateLogger(categoryName), categoryName, this);
+
+    public void AddProvider(ILoggerProvider provider) => _inner.AddProvider(provider);
+
+    /// <summary>Ends the outage that Orleans reported, because Orleans itself reports no recovery.</summary>
+    public void OnDatabaseResponded()
+    {
+        if (_outage.IsValueCreated)
+            _outage.Value.End(_log);
+    }
+
+    public void OnStopping() => _isStopping = true;
 
     /// <summary>Does nothing, because the caller owns the wrapped factory.</summary>
     public void Dispose()
@@ -35,32 +64,63 @@ internal sealed class OutageLoggers(ILoggerFactory inner, string connectionStrin
         _ => FindOutage(exception.InnerException),
     };
 
-    private void Report(ILogger log, Exception failure)
+    /// <summary>
+    /// Returns whether the event comes from a component that uses only Orleans' tables. A database error in any other
+    /// event could concern a different database.
+    /// </summary>
+    private static bool UsesTables(string category, int eventId) => eventId is MessageNotAddressed or RejectionDiscarded || ActivationFailures.Contains(eventId)
+        || category.StartsWith("Orleans.Storage.", StringComparison.Ordinal)
+        || category.StartsWith("Orleans.Runtime.MembershipService.", StringComparison.Ordinal)
+        || category.StartsWith("Orleans.Runtime.ReminderService.", StringComparison.Ordinal);
+
+    private bool IsExpected<TState>(string category, int eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
     {
-        lock (_gate)
+        // A stopping silo cannot route messages any more. Raft and the gateways retry them.
+        if (_isStopping && eventId is MessageNotAddressed or RejectionDiscarded)
+            return true;
+        if (UsesTables(category, eventId) && FindOutage(exception) is { } failure)
         {
-            if (_outage is null || Environment.TickCount64 - _failedAt > QuietMs)
-                _outage = new DatabaseOutage(ConnectionStringReader.Read(connectionString).ConnectionString, TimeProvider.System);
-            _failedAt = Environment.TickCount64;
-            _outage.Begin(log, failure);
+            _outage.Value.Begin(_log, failure);
+            return true;
         }
+        // Orleans cannot serialize an Npgsql exception, so it also fails to send the rejection that contains one.
+        return category == "Orleans.Runtime.Messaging.Connection" && _outage is { IsValueCreated: true, Value.Description: not null }
+            && formatter(state, exception).Contains("Npgsql.", StringComparison.Ordinal);
     }
 
-    private sealed class Logger(ILogger log, OutageLoggers owner) : ILogger
+    /// <summary>Returns whether the event repeats the start or end of an outage, or only follows from one.</summary>
+    private bool IsRepeated<TState>(int eventId, TState state)
     {
+        if (Consequences.Contains(eventId))
+        {
+            lock (_unavailable)
+                return _unavailable.Count > 0;
+        }
+        if (eventId is not (OutageStarted or OutageEnded))
+            return false;
+        if (state is not IReadOnlyList<KeyValuePair<string, object?>> values || values.FirstOrDefault(pair => pair.Key == "Database").Value is not string name)
+            return false;
+        lock (_unavailable)
+            return !(eventId == OutageStarted ? _unavailable.Add(name) : _unavailable.Remove(name));
+    }
+
+    private sealed class Logger(ILogger log, string category, OutageLoggers owner) : ILogger
+    {
+        private readonly bool _isOfOrleans = category.StartsWith("Orleans.", StringComparison.Ordinal);
+
         public IDisposable? BeginScope<TState>(TState state) where TState : notnull => log.BeginScope(state);
 
-        public bool IsEnabled(LogLevel logLevel) => log.IsEnabled(logLevel);
+        // The end of an outage is an informational message. It must be seen here even if that level is disabled.
+        public bool IsEnabled(LogLevel logLevel) => (logLevel == LogLevel.Information && !_isOfOrleans) || log.IsEnabled(logLevel);
 
         public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
         {
-            if (logLevel is LogLevel.Warning or LogLevel.Error && FindOutage(exception) is { } failure)
-            {
-                owner.Report(log, failure);
-                logLevel = LogLevel.Debug;
-            }
-            if (log.IsEnabled(logLevel))
-                log.Log(logLevel, eventId, state, exception, formatter);
+            bool isLowered = _isOfOrleans
+                ? logLevel is LogLevel.Warning or LogLevel.Error && owner.IsExpected(category, eventId.Id, state, exception, formatter)
+                : owner.IsRepeated(eventId.Id, state);
+            LogLevel level = isLowered ? LogLevel.Debug : logLevel;
+            if (log.IsEnabled(level))
+                log.Log(level, eventId, state, exception, formatter);
         }
     }
 }

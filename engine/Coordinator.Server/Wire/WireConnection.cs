@@ -129,7 +129,8 @@ internal sealed class WireConnection : IDisposable
         if (ResourceName.LabelProblem(frame.Hello.ClientName) is { } problem)
             return new FramingError(ErrorCode.InvalidRequest, $"The client name is invalid: {problem}");
         _settings.Logger.WireOpened(_id, frame.Hello.ClientName);
-        Welcome welcome = _settings.Gateway.Gateways[0].Outage is { } outage && !_settings.Gateway.Gateways.All(group => group.IsReady)
+        // This connection has passed the same authentication as /v1/status, which also names the databases.
+        Welcome welcome = _settings.Gateway.Gateways.FirstOrDefault(group => !group.IsReady)?.FindOutage() is { } outage
             ? new Welcome(_settings.Welcome) { Outage = outage }
             : _settings.Welcome;
         _outbox.Send(new ServerFrame { CorrelationId = frame.CorrelationId, Welcome = welcome });

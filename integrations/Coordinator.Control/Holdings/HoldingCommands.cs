@@ -155,9 +155,9 @@ internal static class HoldingCommands
                 waitedFor ??= await WaitedFor.ReadAsync(client, await AccessCommands.GrantedPrefixesAsync(parsed, cancelled), cancelled);
                 HoldingDescription[] next = [.. waitedFor.By(group, holder.SessionId)];
                 isMoreHidden |= next.Length == 0 && !waitedFor.IsAll;
-                chain.AddRange(next.Where(other => !chain.Exists(known => known.Kind == other.Kind && known.Name == other.Name)
-                    // An election candidate is not blocked, because it keeps working while another candidate leads.
-                    && other.Kind != HoldingKind.Election));
+                // Skip elections, because a candidate keeps working while another candidate leads.
+                chain.AddRange(next.Where(other =>
+                    other.Kind != HoldingKind.Election && !chain.Exists(known => known.Kind == other.Kind && known.Name == other.Name)));
             }
         }
         if (isMoreHidden)

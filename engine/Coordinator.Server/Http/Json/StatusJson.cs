@@ -2,6 +2,7 @@ using System.Text.Json.Serialization;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Peers;
+using Coordinator.Peers.Storage;
 
 namespace Coordinator.Server.Http;
 
@@ -62,7 +63,7 @@ internal sealed record StatusJson(
     private static GroupStatusJson ToJson(GroupStatus status, bool isCompact) => new(
         status.Group, JsonFormat.OmitZero(status.LeaderId), status.Term, status.CommitIndex, status.Revision, status.Sessions, status.Voters,
         status.VotersCaughtUp, status.FailuresTolerated, status.HeldBackUntil, status.Peers.Select(peer => ToJson(peer, isCompact)),
-        status.Notice ?? (status.VotersCaughtUp * 2 <= status.Voters ? status.Database?.Outage : null));
+        status.Notice ?? (status.VotersCaughtUp * 2 <= status.Voters ? DatabaseOutage.Summarize(status) : null));
 
     private static PeerStatusJson ToJson(PeerStatus peer, bool isCompact) => new(
         peer.PeerId, peer.State, peer.Silo, peer.Database, isCompact ? null : peer.Epoch, isCompact ? null : peer.Term, isCompact ? null : peer.LastIndex,

@@ -54,9 +54,10 @@ internal sealed class StatusResource(CheckedGateway gateway)
         }
         return IsReady
             ? HttpResponses.WriteAsync(context, ResponseJson.Default.HealthJson, new("ready", StatusJson.WeakestOf(groups).Durability?.FaultsTolerated))
-            : Problems.WriteAsync(context, ErrorCode.NoQuorum, gateway.Gateways[0].WithOutage(WhyNotReady()));
+            : Problems.WriteAsync(context, ErrorCode.NoQuorum, WhyNotReady());
     }
 
+    // Do not name the unavailable databases here, because health checks are not authenticated.
     private string WhyNotReady()
     {
         int missing = gateway.Gateways.Count(group => !group.IsReady);
