@@ -92,6 +92,16 @@ public sealed class RestTests
     }
 
     [Fact]
+    public void Serializable_summary_is_served_without_waking_a_quiesced_leader()
+    {
+        Scene scene = Scene.OfSleepingLeader();
+        scene.Peer.Turn(machine => machine.Submit(new QueryTicket(new Query { GetSummary = new GetSummary(), Serializable = true })), afterUs: AsleepUs);
+        Assert.Single(scene.Peer.Effects.Answered);
+        Assert.True(scene.Machine.IsQuiesced);
+        Assert.Empty(scene.Peer.Sent);
+    }
+
+    [Fact]
     public void Woken_leader_that_gets_no_response_steps_down_after_an_election_timeout()
     {
         Scene scene = Scene.OfSleepingLeader();

@@ -289,6 +289,9 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
             case Query.QueryOneofCase.GetSession:
                 response.Error = ErrorCode.SessionNotFound;
                 break;
+            case Query.QueryOneofCase.GetSummary:
+                response.Summary = new Summary { Locks = _locks.Count, HasActivity = true };
+                break;
             case Query.QueryOneofCase.GetAccessPolicy:
                 response.AccessPolicy = new AccessPolicy();
                 break;

@@ -71,7 +71,7 @@ internal sealed class AccessCaseSource(Random random)
         return command;
     }
 
-    public Query Query(AccessFixture things, Identity who) => random.Next(22) switch
+    public Query Query(AccessFixture things, Identity who) => random.Next(23) switch
     {
         0 => new Query { GetSession = new GetSession { SessionId = Session(things, who) } },
         1 => new Query { GetWait = new GetWait { SessionId = Session(things, who), RequestId = AccessFixture.WaitingRequest } },
@@ -94,6 +94,7 @@ internal sealed class AccessCaseSource(Random random)
         18 => new Query { ListPastHoldings = new ListPastHoldings { Name = Name(), Kind = AnyHolding() } },
         19 => new Query { ListPastHoldings = new ListPastHoldings { Prefix = Prefix() } },
         20 => new Query { FindRevision = new FindRevision { UnixMs = 1, Prefix = Prefix() } },
+        21 => new Query { GetSummary = new GetSummary() },
         _ => new Query { CheckAccess = new CheckAccess { Permission = Pick(Enum.GetValues<Permission>()), Kind = Pick(Kinds), Prefix = Prefix() } },
     };
 

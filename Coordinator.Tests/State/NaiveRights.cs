@@ -86,6 +86,8 @@ internal sealed class NaiveRights(AccessPolicy asked, AccessFixture things)
         { ListSessions: not null } or { ListForcedReleases: not null } => _policy.MayObserveAll(who),
         { GetAccessPolicy: not null } or { ListAccessTokens: not null } or { ListAudit: not null } =>
             _policy.MaySomewhere(who, Permission.Administer),
+        { GetSummary: not null } =>
+            _policy.MaySomewhere(who, Permission.Observe) || _policy.MaySomewhere(who, Permission.Hold) || _policy.MaySomewhere(who, Permission.Read),
         { ListQuotas: { } list } => list.Own || _policy.MaySomewhere(who, Permission.Administer),
         // Only silos send this query, and they use the operator identity.
         { FindAccessToken: not null } => who.Operator || !asked.Enabled,

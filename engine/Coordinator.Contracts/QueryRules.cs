@@ -31,6 +31,7 @@ public static class QueryRules
         Query.QueryOneofCase.ListPastHoldings => CheckPastHoldings(query.ListPastHoldings),
         Query.QueryOneofCase.FindRevision =>
             CheckTimes(query.FindRevision.UnixMs, 0) ?? CheckPage(query.FindRevision.Prefix, "", 0),
+        Query.QueryOneofCase.GetSummary => CheckTimes(query.GetSummary.UnixMs, 0),
         Query.QueryOneofCase.GetAccessPolicy => null,
         Query.QueryOneofCase.ListAccessTokens =>
             CheckNumber(query.ListAccessTokens.AfterTokenId) ?? CheckPage("", "", query.ListAccessTokens.Limit),

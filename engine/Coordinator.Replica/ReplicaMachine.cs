@@ -331,7 +331,9 @@ public sealed class ReplicaMachine
     public void Submit(QueryTicket ticket)
     {
         ArgumentNullException.ThrowIfNull(ticket);
-        _quiescence.Touch();
+        // The console polls the summary of every group, which must not keep idle groups awake. Such a read never waits.
+        if (ticket.Query is not { GetSummary: not null, Serializable: true, SeenIndex: 0 })
+            _quiescence.Touch();
         _reads.Submit(ticket);
     }
 

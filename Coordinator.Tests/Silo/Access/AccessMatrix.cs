@@ -48,6 +48,7 @@ internal static class AccessMatrix
     private static readonly AccessRow Hold = new("hold");
     private static readonly AccessRow Force = new("force");
     private static readonly AccessRow See = new("hold observe overseer", "overseer");
+    private static readonly AccessRow SeeSome = new("read hold observe overseer", "read hold observe overseer");
     private static readonly AccessRow SeeAll = new("overseer", "overseer");
     private static readonly AccessRow Administer = new("administer", "administer");
     private static readonly AccessRow OwnSession = new(AccessRow.Named);
@@ -113,6 +114,7 @@ internal static class AccessMatrix
         ["POST /v1/jobs/{name}/end"] = OwnSession,
         ["GET /v1/forced-releases"] = SeeAll,
         ["GET /v1/holdings"] = See,
+        ["GET /v1/summary"] = SeeSome,
         ["GET /v1/holdings/past"] = See,
         ["GET /v1/keys"] = Read,
 
@@ -224,6 +226,7 @@ internal static class AccessMatrix
         (to => new Query { ListPastHoldings = new ListPastHoldings { Prefix = to.Prefix } }, See),
         (to => new Query { FindRevision = new FindRevision { UnixMs = 1, Prefix = to.Prefix } }, Read),
         (to => new Query { FindKeys = new FindKeys { Prefix = to.Prefix } }, Read),
+        (_ => new Query { GetSummary = new GetSummary() }, SeeSome),
         (to => new Query { ListJobs = new ListJobs { Prefix = to.Prefix } }, See),
         (_ => new Query { GetAccessPolicy = new GetAccessPolicy() }, Administer),
         (_ => new Query { ListAccessTokens = new ListAccessTokens() }, Administer),

@@ -76,6 +76,22 @@ public sealed partial class ConsoleProblemTests(ChromiumFixture chromium) : ICla
     }
 
     [ChromiumFact]
+    public async Task The_status_line_names_the_cause_of_an_outage_and_never_shows_Healthy_without_the_summary()
+    {
+        _silo.Group.Querying = _ => Task.FromResult(new QueryAnswer { Error = ErrorCode.InvalidRequest, Message = "Not supported." });
+        IPage page = await OpenAsync("#/");
+        await Expect(page.Locator(".verdict")).ToContainTextAsync("A server that runs an earlier version");
+        await Expect(page.Locator(".verdict")).ToHaveClassAsync(Unknown());
+
+        await page.RouteAsync("**/v1/status", route => route.FulfillAsync(new()
+        {
+            ContentType = "application/json",
+            Body = """{"groups":[{"group":0,"leader":null,"voters":3,"votersCaughtUp":1,"peers":[],"notice":"Database b is unreachable."}]}""",
+        }));
+        await Expect(page.Locator(".verdict.bad .cause")).ToHaveTextAsync("Database b is unreachable.");
+    }
+
+    [ChromiumFact]
     public async Task A_lost_peer_is_replaced_on_the_same_silo_by_default()
     {
         IPage page = await OpenAsync("#/group/0", peer2: "lost");

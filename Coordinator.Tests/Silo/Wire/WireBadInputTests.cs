@@ -58,6 +58,7 @@ public sealed class WireBadInputTests : IAsyncLifetime
         new() { FindKeys = new FindKeys { Text = "a", Folders = true } },
         new() { ListPastHoldings = new ListPastHoldings { Name = "a", Prefix = "a" } },
         new() { FindRevision = new FindRevision { UnixMs = -1 } },
+        new() { GetSummary = new GetSummary { UnixMs = -1 } },
         new() { GetAccessPolicy = new GetAccessPolicy(), SeenIndex = -1 },
         new() { ListAccessTokens = new ListAccessTokens { AfterTokenId = -1 } },
         new() { FindAccessToken = new FindAccessToken() },

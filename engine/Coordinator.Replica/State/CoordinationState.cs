@@ -37,6 +37,7 @@ public sealed partial class CoordinationState
         Sessions = new SessionTable(settings, _due, Quotas, _size);
         Jobs = new JobTable(_due, Quotas, _size);
         Holdings = new HoldingTable(settings, _due, Quotas, _size, Jobs);
+        Holdings.Activity.SinceUnixMs = origin.UnixMs;
         ForcedReleases = new AuditTrail(settings.ForcedReleasesKept);
         Config = new ConfigStore(settings, Quotas, origin.CompactedRevision, origin.Revision);
         ConfigCommands = new ConfigCommands(Config);

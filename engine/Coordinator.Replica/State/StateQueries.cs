@@ -41,6 +41,7 @@ internal static class StateQueries
             Query.QueryOneofCase.FindHoldings => HoldingSearch.Respond(state.Holdings, query.FindHoldings, nowUs, response),
             Query.QueryOneofCase.ListPastHoldings => EndedSearch.Respond(state.Holdings, query.ListPastHoldings, response),
             Query.QueryOneofCase.FindRevision => ConfigQueries.FindRevision(state.Config, query.FindRevision, response),
+            Query.QueryOneofCase.GetSummary => SummaryQuery.Respond(state, query, response),
             Query.QueryOneofCase.FindKeys => KeySearch.Respond(state.Config, query.FindKeys, response),
             Query.QueryOneofCase.GetAccessPolicy or Query.QueryOneofCase.ListAccessTokens or Query.QueryOneofCase.FindAccessToken
                 or Query.QueryOneofCase.CheckAccess or Query.QueryOneofCase.ListAudit

@@ -60,6 +60,7 @@ internal static class DenialText
         Query.QueryOneofCase.FindHoldings when query.FindHoldings.HasKind =>
             Right(Permission.Observe) + ForAll(query.FindHoldings.Kind, query.FindHoldings.Prefix),
         Query.QueryOneofCase.FindHoldings => $"{Right(Permission.Observe)} for all kinds of names{Beginning(query.FindHoldings.Prefix)}",
+        Query.QueryOneofCase.GetSummary => $"{Right(Permission.Observe)} or {Right(Permission.Read)} for any name",
         Query.QueryOneofCase.ListJobs when query.ListJobs.Name.Length > 0 => Right(Permission.Observe, HoldingKind.Lock, query.ListJobs.Name),
         Query.QueryOneofCase.ListJobs => Right(Permission.Observe) + ForAll(HoldingKind.Lock, query.ListJobs.Prefix),
         Query.QueryOneofCase.ListSessions or Query.QueryOneofCase.ListForcedReleases =>

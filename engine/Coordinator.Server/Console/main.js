@@ -21,8 +21,10 @@ import { jobsView } from './views/jobs.js';
 import { keyView } from './views/key.js';
 import { logView } from './views/log.js';
 import { overviewView } from './views/overview.js';
+import { partitionsView } from './views/partitions.js';
 import { policyView } from './views/policy.js';
 import { releasesView } from './views/releases.js';
+import { serviceView } from './views/service.js';
 import { sessionView } from './views/session.js';
 import { sessionsView } from './views/sessions.js';
 import { tokensView } from './views/tokens.js';
@@ -34,6 +36,7 @@ const views = {
   held: parts => (parts.length > 2 ? holdingView : heldView),
   waits: () => waitsView,
   sessions: parts => (parts.length > 1 ? sessionView : sessionsView),
+  partitions: parts => (parts.length > 1 ? serviceView : partitionsView),
   jobs: parts => (parts.length > 1 ? jobView : jobsView),
   config: () => configView,
   releases: () => releasesView,

@@ -31,6 +31,7 @@ internal sealed class HttpRouter(
         .. new AuditResource(gateway, rejections, streams).Routes,
         .. new GroupResource(gateway, options).Routes,
         .. new SnapshotResource(gateway, snapshots).Routes,
+        .. new SummaryResource(gateway).Routes,
         .. new StatusResource(gateway).Routes,
         .. MetricsResource.Routes,
     ]);

@@ -154,6 +154,7 @@ internal static class AccessChecks
             who, Permission.Observe, AccessKind.Lock, query.ListJobs.Name.Length > 0 ? query.ListJobs.Name : query.ListJobs.Prefix),
         Query.QueryOneofCase.ListSessions or Query.QueryOneofCase.ListForcedReleases =>
             access.AllowsEverywhere(who, Permission.Observe),
+        Query.QueryOneofCase.GetSummary => access.AllowsSomewhere(who, Permission.Observe) || access.AllowsSomewhere(who, Permission.Read),
         Query.QueryOneofCase.ListQuotas => true,
         Query.QueryOneofCase.CheckAccess => query.CheckAccess.Permission switch
         {

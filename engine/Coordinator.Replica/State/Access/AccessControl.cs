@@ -103,6 +103,21 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
         return grants.Count > 0 && labels.All(label => grants.Exists(grant => grant.Labels.Contains(label)));
     }
 
+    /// <summary>Returns the prefixes under which a principal can observe a kind. The prefixes do not overlap.</summary>
+    public List<string> ObservedPrefixes(Principal who, HoldingKind kind)
+    {
+        if (!IsEnabled || who.IsOperator)
+            return [""];
+        List<string> prefixes = [];
+        foreach (AccessGrant grant in who.GrantsOf(Index).OrderBy(grant => grant.Prefix, StringComparer.Ordinal))
+        {
+            bool isCovered = prefixes.Count > 0 && grant.Prefix.StartsWith(prefixes[^1], StringComparison.Ordinal);
+            if (!isCovered && Has(grant, Permission.Observe) && (grant.Kinds.Count == 0 || grant.Kinds.Contains(KindOf(kind))))
+                prefixes.Add(grant.Prefix);
+        }
+        return prefixes;
+    }
+
     /// <summary>Returns whether a principal has a permission for at least one resource or key.</summary>
     public bool AllowsSomewhere(Principal who, Permission permission) =>
         !IsEnabled || who.IsOperator || who.GrantsOf(Index).Exists(grant => Has(grant, permission));

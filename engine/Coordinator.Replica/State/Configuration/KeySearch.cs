@@ -55,5 +55,5 @@ internal static class KeySearch
     /// Returns the smallest string that sorts after all keys in a folder. It replaces the trailing '/' with '0', which
     /// is the next character in ordinal order.
     /// </summary>
-    private static string Behind(string folder) => $"{folder[..^1]}0";
+    public static string Behind(string folder) => $"{folder[..^1]}0";
 }

@@ -26,7 +26,8 @@ internal static class HoldingSearch
                 break;
             }
             looks--;
-            if ((!find.WaitedFor || resource.Queue.Count > 0) && Has(resource, find.Text, ref looks))
+            bool isSkipped = find.SkipPartitions && PartitionLocks.Includes(resource);
+            if (!isSkipped && (!find.WaitedFor || resource.Queue.Count > 0) && Has(resource, find.Text, ref looks))
             {
                 LockInfo info = HoldingQueries.Describe(resource, nowUs);
                 if (!page.Takes(info.CalculateSize()))

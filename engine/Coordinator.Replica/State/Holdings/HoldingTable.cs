@@ -25,6 +25,8 @@ internal sealed partial class HoldingTable(StateSettings settings, DueHeap due, 
     /// <summary>The history of ended grants.</summary>
     public EndedHoldings Ended { get; } = new();
 
+    public ActivityHistory Activity { get; } = new();
+
     private readonly SortedBlocks<string, Resource, OrdinalOrder>[] _byKind = [new(), new(), new(), new()];
     private readonly SortedSet<Resource> _touched = new(ByKindAndName);
     private readonly SortedSet<Resource> _electionsChanged = new(ByKindAndName);
@@ -49,6 +51,7 @@ internal sealed partial class HoldingTable(StateSettings settings, DueHeap due, 
     /// </summary>
     public void EndWait(Claim claim, OperationResult result, in ApplyContext context)
     {
+        Activity.Record(claim, isGranted: false, context);
         Dequeue(claim);
         ReportWaitEnded(claim, result, context);
     }
@@ -92,6 +95,7 @@ internal sealed partial class HoldingTable(StateSettings settings, DueHeap due, 
 
     private OperationResult Grant(Claim claim, in ApplyContext context)
     {
+        Activity.Record(claim, isGranted: true, context);
         if (claim.IsUpgrade)
             ReplaceUpgraded(claim, context);
         claim.Token = context.Index;

@@ -22,6 +22,13 @@ internal static class LateJobs
         return late;
     }
 
+    /// <summary>
+    /// Returns the run that makes a job count as failed, or <see langword="null"/>. Unlike <see cref="IsLate"/>, this
+    /// includes a failure that a retry might still repair.
+    /// </summary>
+    public static PastRun? FindFailure(Job job) => job.IsPaused ? null
+        : job.FindUnrepaired() ?? (job.Past is [.., { Outcome: RunOutcome.Failed or RunOutcome.Lost } last] && IsMissed(job, last) ? last : null);
+
     public static bool IsLate(Job job, long unixMs)
     {
         if (job.IsPaused || (job.Followers.Count == 0 && !job.IsOnce))

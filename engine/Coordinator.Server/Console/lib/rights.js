@@ -38,12 +38,17 @@ export function learn() {
 export function may(permission, kind, prefix = '') {
   if (isReadOnly() && permission !== 'read') return false;
   // Everything is allowed unless the server reports that access control applies to the caller.
-  if (!asksForRights()) return true;
-  return me.grants.some(
+  return !asksForRights() || isGranted(permission, kind, prefix);
+}
+
+/** Whether the caller has any of the permissions. Unlike `may`, this ignores the read-only mode. */
+export const maySee = (permissions, kind, prefix) => !asksForRights() || permissions.some(one => isGranted(one, kind, prefix));
+
+const isGranted = (permission, kind, prefix) =>
+  me.grants.some(
     grant =>
       grant.permissions.includes(permission) && (grant.kinds.length === 0 || grant.kinds.includes(kind)) && prefix.startsWith(grant.prefix),
   );
-}
 
 /**
  * Whether the caller has `administer` for any prefix. Changes to peers, the policy and tokens are not tied to a name.

@@ -14,9 +14,10 @@ const holderId = holder => (holder.sessionId ? `session:${holder.sessionId}` : `
 /**
  * Loads the resources that have waiters. `isPart` is true if the result is truncated.
  * @param groups see `searchHoldings`
+ * @param filter further search parameters
  */
-export async function loadWaits(signal, groups) {
-  const { items, more } = await searchHoldings({ waited: true }, RESOURCES_MAX, signal, groups);
+export async function loadWaits(signal, groups, filter = {}) {
+  const { items, more } = await searchHoldings({ waited: true, ...filter }, RESOURCES_MAX, signal, groups);
   return { resources: items, isPart: more };
 }
 

@@ -10,6 +10,7 @@ const SECTIONS = [
   ['held', 'Locks'],
   ['waits', 'Waits'],
   ['sessions', 'Sessions'],
+  ['partitions', 'Partitions'],
   ['jobs', 'Jobs'],
   ['config', 'Configuration'],
   ['releases', 'Rollouts'],

@@ -11,7 +11,7 @@ import { holderOf, index, kindTag, label, resourceLink } from '../parts/words.js
 const PAGE = 100;
 
 export function heldView({ query, refresh }) {
-  const filter = { text: '', kind: '', waited: '', ...query };
+  const filter = { text: '', kind: '', waited: '', partitions: '', ...query };
   let pages = 1,
     typed = filter.text,
     groups = 1;
@@ -30,7 +30,7 @@ export function heldView({ query, refresh }) {
     },
     async load(signal) {
       groups = await loadGroups(signal);
-      return searchHoldings(filter, PAGE * pages, signal);
+      return searchHoldings({ ...filter, partitions: filter.partitions || 'false' }, PAGE * pages, signal);
     },
     draw: ({ items, more }) => [
       h(
@@ -66,6 +66,16 @@ export function heldView({ query, refresh }) {
             onChange: event => change({ waited: event.target.checked ? 'true' : '' }),
           }),
           'Only with waiters',
+        ),
+        h(
+          'label',
+          { class: 'check' },
+          h('input', {
+            type: 'checkbox',
+            checked: filter.partitions === 'true',
+            onChange: event => change({ partitions: event.target.checked ? 'true' : '' }),
+          }),
+          'Show partition locks',
         ),
       ),
       table(

@@ -1,69 +1,101 @@
-// Shows the cluster's health: fault tolerance, leaders, lagging peers, servers and waiters.
+// Shows the state of the application first: a status line, tiles, charts and waits. Peers and servers follow.
 
+import { read } from '../lib/api.js';
+import { inBackground } from '../lib/background.js';
 import { h } from '../lib/dom.js';
 import { duration, number, plural } from '../lib/format.js';
+import { loadServices } from '../lib/partitions.js';
 import { go, link } from '../lib/router.js';
-import { otherSilos, programOf, readStatus, warningsOf } from '../lib/silos.js';
+import { programOf, readStatus, warningsOf } from '../lib/silos.js';
 import { causesOf, loadWaits, troublesOf } from '../lib/waits.js';
+import { createActivity } from '../parts/activity.js';
 import { groupPicker, groupsInUse, sessionsOf } from '../parts/groups.js';
-import { peersTable, spareOf, toneOf, verdictOf } from '../parts/peers.js';
+import { peersTable, toneOf, verdictOf } from '../parts/peers.js';
 import { table } from '../parts/table.js';
+import { tiles } from '../parts/tiles.js';
 import { upgradeOffer } from '../parts/upgrade.js';
+import { unknownVerdict, verdict } from '../parts/verdict.js';
 import { facts, holderOf, joined, note, resourceLink, sessionLink } from '../parts/words.js';
 
 const CAUSES_SHOWN = 6,
   GROUPS_LISTED = 50;
 
-export const overviewView = () => ({
-  title: 'Overview',
-  everyMs: 2500,
-  async load(signal) {
-    const status = await readStatus(signal);
-    const inUse = groupsInUse(status.groups);
-    // A caller without permission to view waits can still see the cluster's health.
-    return { status, isLarge: !inUse, waits: inUse && (await loadWaits(signal, inUse).catch(() => null)) };
-  },
-  draw({ status, isLarge, waits }, { isPast }) {
-    const { groups } = status;
-    const troubles = waits ? troublesOf(waits.resources) : { circle: [], long: [] };
-    // Omit server warnings that this page already derives from the waits.
-    const warnings = warningsOf(status).filter(({ code }) => !waits || !['Deadlock', 'LongWait'].includes(code));
-    const needsLook = warnings.length + troubles.circle.length + troubles.long.length > 0 || areProgramsMixed(status);
-    return [
-      isPast ? unknownNow() : verdict(status, needsLook),
-      troubles.circle.length > 0 &&
-        note(
-          'warn',
-          h('b', null, 'Circular wait: '),
-          joined(troubles.circle.map(resourceLink)),
-          '. This is a deadlock, unless one of the clients runs concurrent tasks and releases a resource. ',
-          h('a', { href: link('waits') }, 'View the wait graph'),
-        ),
-      troubles.long.length > 0 && longWait(troubles.long),
-      warnings.map(({ silo, code, detail }) => note('warn', h('b', null, silo ? `${silo}: ${code}` : code), ' ', detail)),
-      areProgramsMixed(status) && note('plain', 'The servers run different versions, which is expected during an upgrade. See the table below.'),
-      groups
-        .filter(group => group.notice)
-        .slice(0, 5)
-        .map(group => note('plain', group.notice)),
-      waits && waiting(waits),
-      isLarge && waitingSomewhere(),
-      groups.length === 1 ? onlyGroup(groups[0]) : manyGroups(groups),
-      status.silos && silos(status),
-    ];
-  },
-});
+export function overviewView({ redraw }) {
+  // A serializable summary needs no quorum and does not wake idle groups.
+  const loadSummary = inBackground(signal => read('v1/summary', { consistency: 'serializable' }, signal));
+  const loadPartitions = inBackground(loadServices);
+  const activity = createActivity(redraw);
+  return {
+    title: 'Overview',
+    everyMs: 2500,
+    async load(signal) {
+      const status = await readStatus(signal);
+      const inUse = groupsInUse(status.groups);
+      const [summary, partitions, waits] = await Promise.all([
+        loadSummary(signal),
+        inUse ? loadPartitions(signal, inUse) : { isSkipped: true },
+        // A caller without permission to view waits can still see the cluster's health.
+        inUse && loadWaits(signal, inUse, { partitions: 'false' }).catch(() => null),
+      ]);
+      return { status, summary, partitions, waits, isLarge: !inUse };
+    },
+    draw({ status, summary, partitions, waits, isLarge }, { isPast }) {
+      const { groups, durability, upgrade } = status;
+      const warnings = warningNotes(status, waits);
+      return [
+        isPast ? unknownVerdict() : verdict(status, summary, partitions, warnings.length > 0 || areProgramsMixed(status)),
+        h('div', { class: 'notes' }, warnings, notices(status), upgrade?.possible > upgrade?.level && upgradeOffer(upgrade)),
+        tiles(summary, partitions),
+        summary.value && activity(summary.value),
+        waits && waiting(waits),
+        isLarge && waitingSomewhere(),
+        groups.length === 1 ? onlyGroup(groups[0]) : manyGroups(groups),
+        durability && describeDurability(durability),
+        status.silos && silos(status),
+      ];
+    },
+  };
+}
+
+function warningNotes(status, waits) {
+  const troubles = waits ? troublesOf(waits.resources) : { circle: [], long: [] };
+  // Omit server warnings that this page already derives from the waits.
+  const warnings = warningsOf(status).filter(({ code }) => !waits || !['Deadlock', 'LongWait'].includes(code));
+  return [
+    troubles.circle.length > 0 &&
+      note(
+        'warn',
+        h('b', null, 'Circular wait: '),
+        joined(troubles.circle.map(resourceLink)),
+        '. This is a deadlock, unless one of the clients runs concurrent tasks and releases a resource. ',
+        h('a', { href: link('waits') }, 'View the wait graph'),
+      ),
+    troubles.long.length > 0 && longWait(troubles.long),
+    ...warnings.map(({ silo, code, detail }) => note('warn', h('b', null, silo ? `${silo}: ${code}` : code), ' ', detail)),
+  ].filter(Boolean);
+}
+
+/** The status line shows the notices of the groups that are not healthy. */
+const notices = status => [
+  areProgramsMixed(status) && note('plain', 'The servers run different versions, which is expected during an upgrade. See the table below.'),
+  status.groups
+    .filter(group => group.notice && toneOf(group) === 'good')
+    .slice(0, 5)
+    .map(group => note('plain', group.notice)),
+];
+
+const describeDurability = ({ faultsTolerated, because }) =>
+  h(
+    'p',
+    null,
+    faultsTolerated === 0
+      ? 'The loss of a PostgreSQL server is not tolerated'
+      : `${plural(faultsTolerated, 'PostgreSQL server')} can be lost without data loss`,
+    because ? `: ${because}.` : '.',
+  );
 
 /** Unreachable servers report no version and are ignored. */
 const areProgramsMixed = ({ silos }) => new Set((silos ?? []).filter(silo => silo.link !== 'down').map(programOf)).size > 1;
-
-const unknownNow = () =>
-  h(
-    'section',
-    { class: 'verdict unknown', 'aria-label': 'Cluster health' },
-    h('p', { class: 'headline' }, 'The current state of the cluster is unknown.'),
-    otherSilos().length > 0 && h('p', null, 'The other servers may still be available.'),
-  );
 
 const longWait = ([{ resource, waiter }, ...others]) =>
   note(
@@ -76,43 +108,9 @@ const longWait = ([{ resource, waiter }, ...others]) =>
     '. The holder may be hung.',
   );
 
-/** @param needsLook whether something other than the health of the groups needs attention */
-function verdict({ groups, durability, upgrade }, needsLook) {
-  const tones = groups.map(toneOf);
-  const tone = tones.includes('bad') ? 'bad' : tones.includes('warn') ? 'warn' : 'good';
-  const count = wanted => tones.filter(one => one === wanted).length;
-  const text =
-    groups.length === 1
-      ? verdictOf(groups[0])
-      : tone === 'good'
-        ? groups.some(group => group.voters === 1)
-          ? `All ${number(groups.length)} groups are healthy. A group with a single peer is unavailable while that peer is down.`
-          : `All ${number(groups.length)} groups are healthy. Each group tolerates a peer failure.`
-        : [
-            count('bad') && `${plural(count('bad'), 'group')} without a quorum.`,
-            count('warn') && `${plural(count('warn'), 'group')} with a lagging or missing peer, or in a grace period.`,
-          ]
-            .filter(Boolean)
-            .join(' ');
-  return h(
-    'section',
-    { class: `verdict ${tone === 'good' && needsLook ? 'warn' : tone}`, 'aria-label': 'Cluster health' },
-    h('p', { class: 'headline' }, tone === 'good' && needsLook ? 'The cluster is available but needs attention.' : text),
-    tone === 'good' && needsLook && h('p', null, groups.length === 1 && groups[0].voters > 1 ? spareOf(groups[0]) : text),
-    durability &&
-      h(
-        'p',
-        null,
-        durability.faultsTolerated === 0
-          ? 'The loss of a PostgreSQL server is not tolerated'
-          : `${plural(durability.faultsTolerated, 'PostgreSQL server')} can be lost without data loss`,
-        durability.because ? `: ${durability.because}.` : '.',
-      ),
-    upgrade?.possible > upgrade?.level && upgradeOffer(upgrade),
-  );
-}
-
-function waiting({ resources, isPart }) {
+function waiting({ resources: all, isPart }) {
+  // Candidates are on standby and are not blocked.
+  const resources = all.filter(resource => resource.kind !== 'election');
   const requests = resources.reduce((sum, resource) => sum + resource.waiters.length, 0);
   const causes = causesOf(resources);
   return h(

@@ -25,6 +25,7 @@ namespace Coordinator.Server.Http;
 [JsonSerializable(typeof(ProgressJson)), JsonSerializable(typeof(QuotaPageJson)), JsonSerializable(typeof(RejectionListJson))]
 [JsonSerializable(typeof(ReleaseJson)), JsonSerializable(typeof(ReleaseListJson)), JsonSerializable(typeof(SearchPageJson))]
 [JsonSerializable(typeof(SessionJson)), JsonSerializable(typeof(SessionPageJson)), JsonSerializable(typeof(SessionResultJson))]
+[JsonSerializable(typeof(SummaryJson))]
 [JsonSerializable(typeof(StatusJson)), JsonSerializable(typeof(TokenPageJson)), JsonSerializable(typeof(TransactionResultJson))]
 [JsonSerializable(typeof(VersionJson))]
 internal sealed partial class ResponseJson : JsonSerializerContext;

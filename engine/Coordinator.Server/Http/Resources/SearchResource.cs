@@ -31,6 +31,7 @@ internal sealed class SearchResource(CheckedGateway gateway)
             Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
             Text = fields.Text("text", ResourceName.LabelProblem, ErrorCode.InvalidRequest),
             WaitedFor = fields.Flag("waited") ?? false,
+            SkipPartitions = fields.Flag("partitions") == false,
         };
         if (fields.Kind() is { } kind)
             find.Kind = kind;

@@ -13,6 +13,8 @@ internal static class ClusterOperations
 
     public static readonly ApiOperation Status = new("getStatus", "Returns the status of the cluster.", Json<StatusJson>(), []);
 
+    public static readonly ApiOperation Summarize = new("getSummary", "Returns counts and the activity of the last hour.", Json<SummaryJson>(), [.. Read]);
+
     public static readonly ApiOperation Live = new("checkLive", "Succeeds if the process responds.", Json<HealthJson>(), []);
 
     public static readonly ApiOperation Started = new("checkStarted", "Succeeds once the server has been ready.", Json<HealthJson>(), []);

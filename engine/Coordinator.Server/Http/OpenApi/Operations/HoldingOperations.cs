@@ -67,7 +67,10 @@ internal static class HoldingOperations
 
     public static readonly ApiOperation Search = new(
         "searchHoldings", "Searches locks, semaphores, elections and leases.", Json<SearchPageJson>(["holdings"], ["next"]),
-        [Flag("waited", "Selects resources that have waiters."), Kind, Text("text", "Searches names, holders and waiters."), .. Listing]);
+        [
+            Flag("waited", "Selects resources that have waiters."), Flag("partitions", "False omits the locks of partitioned services."), Kind,
+            Text("text", "Searches names, holders and waiters."), .. Listing,
+        ]);
 
     public static readonly ApiOperation ListPast = new(
         "listPastHoldings", "Lists former holders, most recent first.", Json<PastHoldingPageJson>(),

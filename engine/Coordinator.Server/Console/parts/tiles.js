@@ -1,0 +1,70 @@
+// The overview's tiles. Each shows one figure of the application and links to the page with the details.
+
+import { h } from '../lib/dom.js';
+import { number, plural } from '../lib/format.js';
+import { asksForRights } from '../lib/rights.js';
+import { link } from '../lib/router.js';
+
+const UNKNOWN = '–';
+
+const tile = (title, href, value, detail, tone = '') =>
+  h('li', { key: title }, h('a', { class: `tile ${tone}`, href }, h('span', null, title), ' ', h('b', null, value), ' ', h('small', null, detail)));
+
+const total = (services, field) => services.reduce((sum, service) => sum + service[field], 0);
+
+export const unownedOf = partitions => total(partitions.value?.services ?? [], 'unownedCount');
+
+/** Both parameters are results of `inBackground`. `partitions.isSkipped` means that the groups were not queried. */
+export function tiles(summary, partitions) {
+  const counts = summary.value;
+  const of = (title, href, describe) =>
+    counts ? tile(title, href, ...describe()) : tile(title, href, UNKNOWN, summary.error ? 'unavailable' : 'loading');
+  return [
+    h(
+      'ul',
+      { class: 'tiles', 'aria-label': 'Summary' },
+      of('Locks held', link('held'), () => [
+        `${counts.approximate ? '≈ ' : ''}${number(counts.locks)}`,
+        describeOtherKinds(counts),
+      ]),
+      of('Waiters', link('waits'), () => [number(counts.waiters), counts.waiters === 1 ? 'queued request' : 'queued requests']),
+      of('Leaders', link('held', { kind: 'election' }), () => [number(counts.leaders), `${number(counts.candidates)} on standby`]),
+      tile('Partitions', link('partitions'), ...describePartitions(partitions)),
+      of('Job problems', link('jobs'), () => [
+        number(counts.failedJobs + counts.overdueJobs),
+        describeJobs(counts),
+        counts.failedJobs > 0 ? 'bad' : counts.overdueJobs > 0 ? 'warn' : '',
+      ]),
+      of('Active rollouts', link('releases'), () => [number(counts.activeRollouts), counts.activeRollouts > 0 ? 'to publish or drop' : 'none in progress']),
+    ),
+    asksForRights() && counts && h('p', null, h('small', null, 'The figures include only the names that you have permission to see.')),
+  ];
+}
+
+function describeOtherKinds({ semaphores, leases }) {
+  const others = [semaphores > 0 && plural(semaphores, 'semaphore'), leases > 0 && plural(leases, 'lease')].filter(Boolean);
+  return others.length > 0 ? `and ${others.join(', ')}` : '';
+}
+
+function describeJobs({ jobs, failedJobs, overdueJobs }) {
+  const problems = [failedJobs > 0 && `${number(failedJobs)} failed`, overdueJobs > 0 && `${number(overdueJobs)} overdue`].filter(Boolean);
+  return problems.length > 0 ? `${problems.join(', ')} of ${number(jobs)}` : jobs > 0 ? `in ${plural(jobs, 'job')}` : 'no jobs';
+}
+
+function describePartitions(partitions) {
+  const { value, error, isSkipped } = partitions;
+  if (!value) return [UNKNOWN, isSkipped ? 'open to view' : error ? 'unavailable' : value === null ? 'no permission' : 'loading'];
+  const unowned = unownedOf(partitions);
+  const stopped = value.services.filter(service => service.members.length === 0).length;
+  return [
+    `${number(total(value.services, 'partitionCount'))}${value.more ? '+' : ''}`,
+    unowned > 0
+      ? `${number(unowned)} unowned`
+      : stopped > 0
+        ? `${plural(stopped, 'service')} not running`
+        : value.services.length > 0
+          ? 'all owned'
+          : 'no services',
+    unowned > 0 ? 'warn' : '',
+  ];
+}

@@ -1,0 +1,129 @@
+// Shows one partitioned service: its live instances, and one page of its partitions with their owners.
+
+import { find, pathOf } from '../lib/api.js';
+import { h } from '../lib/dom.js';
+import { number, shorten } from '../lib/format.js';
+import { link, replace } from '../lib/router.js';
+import { table } from '../parts/table.js';
+import { button, facts, index } from '../parts/words.js';
+import { share, stateOf } from './partitions.js';
+
+const PAGE = 50,
+  NAME_MAX = 64,
+  ID_MAX = 17;
+
+export function serviceView({ parts: [name], query, refresh }) {
+  const filter = { from: '', unowned: '', ...query };
+  /** The last partition of each earlier page. */
+  let cursors = [];
+  const turnTo = next => {
+    cursors = next;
+    refresh();
+  };
+  const change = changes => {
+    Object.assign(filter, changes);
+    replace(link('partitions', name, { ...filter }));
+    turnTo([]);
+  };
+  async function loadPage(signal) {
+    const [{ from, unowned }, earlier] = [filter, cursors];
+    const service = await find(pathOf('partitions', name), { after: earlier.at(-1) ?? before(from), limit: PAGE, unowned }, signal);
+    return service && { ...service, earlier };
+  }
+  return {
+    title: name,
+    isName: true,
+    everyMs: 4000,
+    load: loadPage,
+    draw: service =>
+      !service
+        ? h('p', { class: 'empty' }, 'This partitioned service does not exist. ', h('a', { href: link('partitions') }, 'View all services'))
+        : [
+            facts([
+              ['State', stateOf(service)],
+              ['Partitions', number(service.partitionCount)],
+              ['Owned', number(service.ownedCount)],
+              ['Instances', number(service.members.length)],
+            ]),
+            h('section', null, h('h2', null, 'Instances'), members(service)),
+            h(
+              'section',
+              null,
+              h('h2', null, 'Partitions'),
+              filters(filter, change),
+              table(
+                'Partitions',
+                ['Partition', 'Owner', '#Token'],
+                service.partitions.map(partition => row(name, partition)),
+                filter.from || filter.unowned || service.earlier.length > 0 ? 'No partitions match the filter.' : 'There are no partitions.',
+              ),
+              pager(service, turnTo),
+            ),
+          ],
+  };
+}
+
+/** Returns a cursor just before `name`, because the server lists only the names after the cursor. */
+function before(name) {
+  if (!name) return '';
+  const characters = [...name];
+  const previous = characters.pop().codePointAt(0) - 1;
+  return characters.join('') + (previous > 0x20 ? `${String.fromCodePoint(previous)}\uFFFC` : '');
+}
+
+const who = text => h('span', { class: 'who', title: text }, shorten(text, NAME_MAX));
+
+function members(service) {
+  const most = Math.max(0, ...service.members.map(member => member.ownedCount));
+  return table(
+    'Instances',
+    ['Instance', 'Partitions', 'Member ID'],
+    service.members.map(({ id, name, ownedCount }) => ({
+      key: id,
+      cells: [who(name || 'unnamed'), share(ownedCount, most, number(ownedCount)), h('span', { class: 'name quiet', title: id }, shorten(id, ID_MAX))],
+    })),
+    'No live instance runs this service.',
+  );
+}
+
+const filters = (filter, change) =>
+  h(
+    'form',
+    { class: 'filters', role: 'search', onSubmit: event => event.preventDefault() },
+    h('input', {
+      type: 'search',
+      value: filter.from,
+      'aria-label': 'Go to partition',
+      placeholder: 'Go to partition',
+      onInput: event => change({ from: event.target.value }),
+    }),
+    h(
+      'label',
+      { class: 'check' },
+      h('input', {
+        type: 'checkbox',
+        checked: filter.unowned === 'true',
+        onChange: event => change({ unowned: event.target.checked ? 'true' : '' }),
+      }),
+      'Only unowned',
+    ),
+  );
+
+const row = (service, { name, owner, token }) => ({
+  key: name,
+  cells: [
+    h('a', { class: 'name', href: link('held', 'lock', `${service}/~partitions/${name}`), title: name }, shorten(name, NAME_MAX)),
+    token ? who(owner || 'unnamed') : h('span', { class: 'state warn' }, 'unowned'),
+    token && index(token),
+  ],
+});
+
+const pager = ({ earlier, partitions, more }, turnTo) =>
+  (more || earlier.length > 0) &&
+  h(
+    'nav',
+    { class: 'actions', 'aria-label': 'Pages' },
+    button('Previous', () => turnTo(earlier.slice(0, -1)), { lacks: earlier.length > 0 ? null : 'This is the first page.' }),
+    button('Next', () => turnTo([...earlier, partitions.at(-1).name]), { lacks: more ? null : 'This is the last page.' }),
+    h('span', { class: 'quiet', role: 'status' }, `Page ${number(earlier.length + 1)}`),
+  );

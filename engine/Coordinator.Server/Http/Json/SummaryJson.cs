@@ -1,0 +1,45 @@
+using Coordinator.Client.Releases;
+using Coordinator.Contracts;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>The response of /v1/summary. See <see cref="Summary"/> for the meaning of the counts.</summary>
+internal sealed record SummaryJson(
+    DateTimeOffset At, int Locks, int Semaphores, int Leases, int Leaders, int Waiters, int Candidates, int Jobs, int FailedJobs, int OverdueJobs,
+    IEnumerable<JobProblemJson> JobProblems, int ActiveRollouts, bool Approximate, ActivityJson? Activity)
+{
+    private const int MaxJobProblems = 5;
+
+    /// <param name="responses">One response for each group.</param>
+    public static SummaryJson Of(IReadOnlyList<QueryAnswer> responses, DateTimeOffset now)
+    {
+        Summary[] groups = [.. responses.Select(response => response.Summary)];
+        return new(
+            now, groups.Sum(group => group.Locks), groups.Sum(group => group.Semaphores), groups.Sum(group => group.Leases),
+            groups.Sum(group => group.Leaders), groups.Sum(group => group.Waiters), groups.Sum(group => group.Candidates),
+            groups.Sum(group => group.Jobs), groups.Sum(group => group.FailedJobs), groups.Sum(group => group.OverdueJobs),
+            groups.SelectMany(group => group.JobProblems).OrderBy(job => job.Name, StringComparer.Ordinal).Take(MaxJobProblems)
+                .Select(job => new JobProblemJson(job.Name, job.Failed, JsonFormat.OmitEmpty(job.Message))),
+            responses.Sum(CountActiveRollouts), groups.Any(group => group.Approximate),
+            groups.All(group => group.HasActivity) ? ActivityJson.Of(groups) : null);
+    }
+
+    private static int CountActiveRollouts(QueryAnswer response) =>
+        response.Entries.Count(entry => StoredRelease.Read(Client.ConfigEntry.Of(entry, response.Position)) is { State: ReleaseState.Out });
+}
+
+/// <summary>A job that has failed or is overdue.</summary>
+internal sealed record JobProblemJson(string Name, bool Failed, string? Message);
+
+/// <summary>The samples of the last hour. They are incomplete before <paramref name="Since"/>.</summary>
+internal sealed record ActivityJson(DateTimeOffset? Since, IEnumerable<ActivitySampleJson> Samples)
+{
+    public static ActivityJson Of(Summary[] groups) => new(
+        JsonFormat.Time(groups.Max(group => group.ActivitySinceUnixMs)),
+        groups.SelectMany(group => group.Activity).GroupBy(sample => sample.UnixMs).OrderBy(same => same.Key).Select(same => new ActivitySampleJson(
+            DateTimeOffset.FromUnixTimeMilliseconds(same.Key), same.Sum(sample => sample.Grants), same.Sum(sample => sample.Waits),
+            same.Sum(sample => JsonFormat.Seconds(sample.TotalWaitUs)), JsonFormat.Seconds(same.Max(sample => sample.MaxWaitUs)))));
+}
+
+/// <summary>The grants, and the waits that ended, in the 10 seconds that start at <paramref name="At"/>.</summary>
+internal sealed record ActivitySampleJson(DateTimeOffset At, long Grants, long Waits, decimal TotalWaitSeconds, decimal MaxWaitSeconds);
