@@ -106,6 +106,8 @@ internal sealed class PartitionScenarios(string system, string[] command, int pa
         long waitingSince = Stopwatch.GetTimestamp();
         while (!IsSettled() && Stopwatch.GetElapsedTime(waitingSince) < MaxSettling)
             await Task.Delay(250, stopped);
+        if (!IsSettled())
+            remark += $" (owned: {string.Join(", ", _log.CountsOf(_instances.Select(instance => instance.Pid)))})";
         OwnershipLog.Summary summary = _log.Summarize(since);
         string covered = _log.IsCovered() ? Seconds(since, summary.CoveredAt) : "not yet", even = IsSettled() ? Seconds(since, _log.ChangedAt) : "not yet";
         Console.WriteLine(string.Create(

@@ -4,6 +4,7 @@ using Coordinator.Client;
 using Coordinator.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Benchmarks.Partitions;
 
@@ -18,6 +19,7 @@ internal static class PartitionedApplication
     public static async Task<int> RunAsync(string[] args)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+        builder.Logging.SetMinimumLevel(LogLevel.Warning).AddConsole(options => options.LogToStandardErrorThreshold = LogLevel.Warning);
         builder.Configuration["ConnectionStrings:shop"] = args[0];
         builder.AddCoordinator("shop", options => options.DataFolder = Directory.CreateTempSubdirectory("coordinator-benchmark-instance-").FullName);
         builder.Services.AddPartitionedService<Worker>("orders", options => options.PartitionCount = int.Parse(args[1], CultureInfo.InvariantCulture));
