@@ -18,47 +18,43 @@ public sealed class SiloPortsTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task A_silo_that_starts_concurrently_waits_until_the_first_silo_is_listening()
+    public void Silos_that_start_concurrently_choose_different_ports_before_either_is_listening()
     {
-        SiloPorts first = await OpenAsync();
-        Task<SiloPorts> next = OpenAsync();
-        Assert.False(next.IsCompleted);
-        using TcpListener listening = new(Own, first.Silo);
-        listening.Start();
-        first.EndTurn();
-        SiloPorts second = await next;
-        second.EndTurn();
+        SiloPorts first = Open(), second = Open();
+        first.EndReservations();
+        second.EndReservations();
         Assert.NotEqual(first.Silo, second.Silo);
+        Assert.NotEqual(first.Gateway, second.Gateway);
     }
 
     [Fact]
-    public async Task A_restarted_silo_reuses_its_previous_ports()
+    public void A_restarted_silo_reuses_its_previous_ports()
     {
-        SiloPorts first = await OpenAsync();
+        SiloPorts first = Open();
         first.TryOthers();
         first.Keep();
-        SiloPorts next = await OpenAsync();
-        next.EndTurn();
+        SiloPorts next = Open();
+        next.EndReservations();
         Assert.Equal((first.Silo, first.Gateway), (next.Silo, next.Gateway));
     }
 
     [Fact]
-    public async Task A_silo_replaces_only_the_port_that_another_process_has_taken()
+    public void A_silo_replaces_only_the_port_that_another_process_has_taken()
     {
-        SiloPorts first = await OpenAsync();
+        SiloPorts first = Open();
         first.Keep();
         using TcpListener stranger = new(Own, first.Silo);
         stranger.Start();
-        SiloPorts next = await OpenAsync();
-        next.EndTurn();
+        SiloPorts next = Open();
+        next.EndReservations();
         Assert.NotEqual(first.Silo, next.Silo);
         Assert.Equal(first.Gateway, next.Gateway);
     }
 
     [Fact]
-    public async Task Explicitly_configured_ports_are_never_replaced()
+    public void Explicitly_configured_ports_are_never_replaced()
     {
-        SiloPorts given = await SiloPorts.ChooseAsync(_folder, Own, 1234, 5678, CancellationToken.None);
+        SiloPorts given = SiloPorts.Choose(_folder, Own, 1234, 5678);
         Assert.False(given.TryOthers());
         Assert.Equal((1234, 5678), (given.Silo, given.Gateway));
     }
@@ -71,12 +67,13 @@ public sealed class SiloPortsTests : IDisposable
         TcpListener stranger = new(Own, 0);
         stranger.Start();
         int taken = ((IPEndPoint)stranger.LocalEndpoint).Port;
-        SiloPorts ports = await SiloPorts.ChooseAsync(_folder, Own, isSilo ? taken : 0, isSilo ? 0 : taken, CancellationToken.None);
-        ports.EndTurn();
+        SiloPorts ports = SiloPorts.Choose(_folder, Own, isSilo ? taken : 0, isSilo ? 0 : taken);
+        ports.EndReservations();
         Assert.False(ports.TryOthers());
         stranger.Dispose();
         // Retry until the port is free. A child process of another test can briefly inherit the listening socket.
         await WireConnectionTests.WaitUntilAsync(ports.TryOthers);
+        ports.EndReservations();
         Assert.Equal(taken, isSilo ? ports.Silo : ports.Gateway);
     }
 
@@ -85,15 +82,15 @@ public sealed class SiloPortsTests : IDisposable
     [InlineData("11111")]
     [InlineData("x y")]
     [InlineData("0 70000")]
-    public async Task A_corrupt_ports_file_is_ignored(string text)
+    public void A_corrupt_ports_file_is_ignored(string text)
     {
-        SiloPorts fresh = await OpenAsync();
-        fresh.EndTurn();
+        SiloPorts fresh = Open();
+        fresh.EndReservations();
         File.WriteAllText(Path.Combine(_folder, "orleans.ports"), text);
-        SiloPorts next = await OpenAsync();
-        next.EndTurn();
+        SiloPorts next = Open();
+        next.EndReservations();
         Assert.Equal((fresh.Silo, fresh.Gateway), (next.Silo, next.Gateway));
     }
 
-    private Task<SiloPorts> OpenAsync() => SiloPorts.ChooseAsync(_folder, Own, 0, 0, CancellationToken.None);
+    private SiloPorts Open() => SiloPorts.Choose(_folder, Own, 0, 0);
 }

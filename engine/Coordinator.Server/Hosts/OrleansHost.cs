@@ -109,9 +109,8 @@ internal sealed class OrleansHost : SiloHost
         Action<SiloHost> serve, ILoggerFactory loggers, CancellationToken cancellationToken)
     {
         IPAddress address = orleans.Address!;
-        SiloPorts ports = await SiloPorts.ChooseAsync(
-            options.DataFolder, orleans.ListensEverywhere ? ListenAddress.AnyOf(address) : address, orleans.SiloPort, orleans.GatewayPort, cancellationToken,
-            orleans.FirstPort);
+        SiloPorts ports = SiloPorts.Choose(
+            options.DataFolder, orleans.ListensEverywhere ? ListenAddress.AnyOf(address) : address, orleans.SiloPort, orleans.GatewayPort, orleans.FirstPort);
         while (true)
         {
             OrleansHost host = new(Build(connectionString, options, orleans, address, ports, url, restore, loggers), orleans);
@@ -128,7 +127,7 @@ internal sealed class OrleansHost : SiloHost
                     continue;
                 }
 
-                ports.EndTurn();
+                ports.EndReservations();
                 throw NotStarted(e, connectionString, $"{address}:{ports.Silo}, gateway port {ports.Gateway}");
             }
             serve(host);

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net;
 using Coordinator.Peers.Startup;
@@ -11,14 +12,11 @@ namespace Coordinator.Server.Orleans;
 /// data folder, so that firewall rules and gateway lists stay valid.
 /// </summary>
 /// <remarks>
-/// A configured port is never replaced. Silos that start together on one machine choose their ports one at a time, each
-/// after the previous silo is listening. Otherwise, two silos could choose the same port, and Orleans would bind both
-/// without an error.
+/// A configured port is never replaced. A silo reserves each chosen port with a lock file until it is listening.
+/// Otherwise, two silos that start together could choose the same port, and Orleans would bind both without an error.
 /// </remarks>
 internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
 {
-    private static readonly TimeSpan MaxTurn = TimeSpan.FromSeconds(10);
-
     private const string FileName = "orleans.ports";
     public const int FirstSilo = 11_111;
     private const int FirstGateway = 30_000;
@@ -28,19 +26,18 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
     private readonly IPAddress _address;
     private readonly bool _isSiloGiven;
     private readonly bool _isGatewayGiven;
-    private FileStream? _turn;
+    private readonly ConcurrentBag<FileStream> _reservations = [];
 
-    private SiloPorts(string dataFolder, IPAddress address, int silo, int gateway, int first, FileStream? turn)
+    private SiloPorts(string dataFolder, IPAddress address, int silo, int gateway, int first)
     {
         _first = first;
-        _turn = turn;
         _file = Path.Combine(dataFolder, FileName);
         _address = address;
         _isSiloGiven = silo != 0;
         _isGatewayGiven = gateway != 0;
         (int keptSilo, int keptGateway) = ReadKept();
-        Silo = _isSiloGiven ? silo : FirstFree(keptSilo, first);
-        Gateway = _isGatewayGiven ? gateway : FirstFree(keptGateway, FirstGateway);
+        Silo = _isSiloGiven ? silo : KeptOrFree(keptSilo, first);
+        Gateway = _isGatewayGiven ? gateway : KeptOrFree(keptGateway, FirstGateway);
     }
 
     public int Silo { get; private set; }
@@ -51,12 +48,11 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
     /// <param name="silo">The silo port, or 0 for any free port.</param>
     /// <param name="gateway">The gateway port, or 0 for any free port.</param>
     /// <param name="first">The first silo port to try if no port was saved by an earlier start.</param>
-    public static async Task<SiloPorts> ChooseAsync(
-        string dataFolder, IPAddress address, int silo, int gateway, CancellationToken cancellationToken, int first = FirstSilo) =>
-        new(dataFolder, address, silo, gateway, first, silo != 0 && gateway != 0 ? null : await TakeTurnAsync(cancellationToken));
+    public static SiloPorts Choose(string dataFolder, IPAddress address, int silo, int gateway, int first = FirstSilo) =>
+        new(dataFolder, address, silo, gateway, first);
 
     /// <summary>Returns placeholder ports for a silo that is never started.</summary>
-    public static SiloPorts None(string dataFolder) => new(dataFolder, IPAddress.Loopback, 1, 1, FirstSilo, turn: null);
+    public static SiloPorts None(string dataFolder) => new(dataFolder, IPAddress.Loopback, 1, 1, FirstSilo);
 
     /// <summary>Saves the ports as soon as the silo is listening on them.</summary>
     public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
@@ -77,9 +73,9 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
         if (isTaken || (_isSiloGiven && _isGatewayGiven))
             return false;
         if (!_isSiloGiven)
-            Silo = ListenAddress.FirstFree(new IPEndPoint(_address, Silo + 1)).Port;
+            Silo = FirstFree(Silo + 1);
         if (!_isGatewayGiven)
-            Gateway = ListenAddress.FirstFree(new IPEndPoint(_address, Gateway + 1)).Port;
+            Gateway = FirstFree(Gateway + 1);
         return true;
     }
 
@@ -87,37 +83,14 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
     public void Keep()
     {
         File.WriteAllText(_file, string.Create(CultureInfo.InvariantCulture, $"{Silo} {Gateway}\n"));
-        EndTurn();
+        EndReservations();
     }
 
-    /// <summary>
-    /// Releases the port selection lock, so that the next silo on this machine can choose its ports. Call this method
-    /// when this silo is listening or has failed to start.
-    /// </summary>
-    public void EndTurn() => Interlocked.Exchange(ref _turn, null)?.Dispose();
-
-    /// <summary>
-    /// Takes the lock file that serializes port selection. Returns null if the file is unusable or the wait times out.
-    /// </summary>
-    private static async Task<FileStream?> TakeTurnAsync(CancellationToken cancellationToken)
+    /// <summary>Releases the lock files. Call this method when this silo is listening or has failed to start.</summary>
+    public void EndReservations()
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(MaxTurn);
-        try
-        {
-            return await FileLock.TakeAsync(
-                Path.Combine(Path.GetTempPath(), $"coordinator-ports-{Environment.UserName}.lock"), limit.Token);
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            // Continue without the lock. The temporary folder may be read-only, as in a container, or the lock file may
-            // belong to another user.
-            return null;
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            return null;
-        }
+        while (_reservations.TryTake(out FileStream? reservation))
+            reservation.Dispose();
     }
 
     private (int Silo, int Gateway) ReadKept()
@@ -131,6 +104,28 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
     private static bool IsPort(string text, out int port) =>
         int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out port) && port is > 0 and <= IPEndPoint.MaxPort;
 
-    private int FirstFree(int kept, int from) =>
-        ListenAddress.IsFree(new IPEndPoint(_address, kept)) ? kept : ListenAddress.FirstFree(new IPEndPoint(_address, from)).Port;
+    private int KeptOrFree(int kept, int from) => TryReserve(kept) ? kept : FirstFree(from);
+
+    private int FirstFree(int from) => Enumerable.Range(from, Math.Max(0, IPEndPoint.MaxPort - from)).FirstOrDefault(TryReserve);
+
+    private bool TryReserve(int port)
+    {
+        IPEndPoint endpoint = new(_address, port);
+        if (!ListenAddress.IsFree(endpoint))
+            return false;
+        string name = $"coordinator-port-{Environment.UserName}-{Convert.ToHexString(_address.GetAddressBytes())}-{port}.lock";
+        try
+        {
+            if (FileLock.TryTake(Path.Combine(Path.GetTempPath(), name)) is not { } reservation)
+                return false;
+            _reservations.Add(reservation);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // Continue without the lock. The temporary folder may be read-only, as in a container, or the lock file may
+            // belong to another user.
+        }
+        // Check again, because the previous holder of the lock may have started listening in the meantime.
+        return ListenAddress.IsFree(endpoint);
+    }
 }
