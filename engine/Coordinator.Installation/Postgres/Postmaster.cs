@@ -140,7 +140,8 @@ internal sealed class Postmaster : IDisposable
 
     private static bool IsSameFolder(string one, string other)
     {
-        using Process test = Process.Start("test", [one, "-ef", other]);
+        // Use the shell's built-in command, because .NET looks for a program in the working directory first.
+        using Process test = Process.Start("/bin/sh", ["-c", """test "$1" -ef "$2" """, "sh", one, other]);
         test.WaitForExit();
         return test.ExitCode == 0;
     }
