@@ -43,7 +43,7 @@ public class CoordinatorPartitions
             .Where(name => name.StartsWith(prefix, StringComparison.Ordinal)).Order(StringComparer.Ordinal)];
     }
 
-    /// <summary>Describes the members and owners of a service. The result is not atomic while partitions move.</summary>
+    /// <summary>Describes the members and owners of a service. The result is not an atomic snapshot.</summary>
     /// <param name="service">The name of the service.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The description, or <see langword="null"/> if the service does not exist.</returns>

@@ -14,30 +14,41 @@ internal sealed class MemberMachine(string service, string id, string name, Part
 
     private readonly string _key = PartitionKeys.MembersOf(service) + id;
     private readonly Dictionary<string, (long Joined, MemberRecord Record)> _members = [];
+    private readonly RemovedPartitions _removed = new(settings.RemovalPeriod);
     private Dictionary<ulong, string> _plan = [];
     private Dictionary<ulong, string>? _proposal;
     private PartitionSet? _known;
     private long _planRevision;
     private int _rank;
-    private bool _isLoaded, _isChanged, _isRecordStale, _isWriting, _isStopping, _hasLeft, _isSettled;
+    private bool _isLoaded, _isChanged, _isRecordStale, _isWriting, _isSettled;
+    private bool _isStopping, _isExiting, _mightBeListed, _hasTriedToLeave;
     private TimeSpan _settlesAt, _proposedAt, _memberWriteAt, _planWriteAt;
     private int _unplanned;
     private TimeSpan? _unassignedSince;
 
     public PartitionOwner Owner { get; } = new(settings);
 
-    public bool IsStopped => _hasLeft && !_isWriting && Owner.IsEmpty;
+    public bool IsStopped => _isStopping && !MustLeave && !_isWriting && Owner.IsEmpty;
+
+    /// <summary>Whether the member has deleted its key.</summary>
+    public bool HasLeft => _hasTriedToLeave && !_mightBeListed;
+
+    // The other members assign partitions to a key that outlives its member, so a failed deletion is retried.
+    private bool MustLeave => _mightBeListed && !(_isExiting && _hasTriedToLeave);
 
     /// <summary>The time at which <see cref="Advance"/> must be called even without an input.</summary>
     public TimeSpan NextDue { get; private set; } = TimeSpan.MaxValue;
 
     public PartitionStatus StatusAt(TimeSpan now) =>
-        new(Owner.Owned, _members.Count, _unplanned + Owner.Missing, now - (_unassignedSince ?? now), Owner.Overdue);
+        new(Owner.Owned, _unplanned + Owner.Missing, now - (_unassignedSince ?? now), Owner.Overdue, Owner.Failing.Count);
 
     public void SetPartitions(PartitionSet known)
     {
         if (_known is null || !_known.Names.SequenceEqual(known.Names))
             (_known, _isChanged, _isRecordStale) = (known, true, true);
+        // A member that cannot read the plan knows of no owner.
+        if (!_isLoaded)
+            _unplanned = known.Ids.Count;
     }
 
     /// <summary>Replaces the view of the stored keys, which might be older than before after a restore.</summary>
@@ -59,12 +70,14 @@ internal sealed class MemberMachine(string service, string id, string name, Part
             _planWriteAt = now;
             return;
         }
-        bool wasMember = _members.Remove(key);
-        if (entry is not null && PartitionRecords.DecodeMember(entry.Value) is { } record && key == PartitionKeys.MembersOf(service) + record.Id)
+        bool wasMember = _members.Remove(key, out (long Joined, MemberRecord Record) former);
+        if (entry is not null && PartitionRecords.DecodeMember(entry) is { } record && key == PartitionKeys.MembersOf(service) + record.Id)
             _members[key] = (entry.CreateRevision, record);
         else if (key == _key)
             _isRecordStale = true;
-        if (wasMember != _members.ContainsKey(key))
+        bool isMember = _members.TryGetValue(key, out (long Joined, MemberRecord Record) current);
+        // Failures and recoveries also wait for the settling period, because a shared cause affects all members.
+        if (wasMember != isMember || (isMember && _isSettled && !current.Record.Failing.SetEquals(former.Record.Failing)))
             (_settlesAt, _isSettled) = (now + settings.SettlingPeriod, false);
     }
 
@@ -72,6 +85,7 @@ internal sealed class MemberMachine(string service, string id, string name, Part
     {
         _isWriting = false;
         _isRecordStale |= write is PartitionStep.WriteMember && !hasSucceeded;
+        _mightBeListed &= !(hasSucceeded && write is PartitionStep.WriteMember { Value: null });
     }
 
     /// <summary>Leaves the service, so that the other members wait for the locks while the work stops.</summary>
@@ -81,6 +95,9 @@ internal sealed class MemberMachine(string service, string id, string name, Part
         Owner.Stop();
     }
 
+    /// <summary>Reports that the session is about to end, which deletes the member's key without a retry.</summary>
+    public void Exit() => _isExiting = true;
+
     public List<PartitionStep> Advance(TimeSpan now)
     {
         List<PartitionStep> steps = [];
@@ -89,8 +106,9 @@ internal sealed class MemberMachine(string service, string id, string name, Part
         {
             if (!_isSettled && IsDue(_settlesAt, now))
                 _isSettled = _isChanged = true;
-            if (_isChanged)
+            if (_isChanged || _removed.NextDue <= now)
                 Replan(known, now);
+            NextDue = _removed.NextDue < NextDue ? _removed.NextDue : NextDue;
         }
         Owner.Advance(now, steps);
         NextDue = Owner.NextDue < NextDue ? Owner.NextDue : NextDue;
@@ -114,7 +132,7 @@ internal sealed class MemberMachine(string service, string id, string name, Part
         // Without a plan, each partition stays where it is, so that deleting the plan does not stop the work.
         Owner.Assign(known, [.. known.Names.Where((partition, i) =>
             _plan.TryGetValue(known.Ids[i], out string? owner) ? owner == id : _planRevision == 0 && Owner.Has(partition))]);
-        Dictionary<ulong, string> next = PartitionPlanner.Plan(members, _plan, _isSettled);
+        Dictionary<ulong, string> next = PartitionPlanner.Plan(members, _plan, _isSettled, _removed.Update(members, _plan, now));
         if (_proposal is null)
             _proposedAt = now;
         _proposal = _rank < 0 || (next.Count == _plan.Count && next.All(one => _plan.GetValueOrDefault(one.Key) == one.Value)) ? null : next;
@@ -124,13 +142,14 @@ internal sealed class MemberMachine(string service, string id, string name, Part
     {
         if (_isStopping)
         {
-            PartitionStep? leave = _hasLeft || _known is null || !_isLoaded ? null : new PartitionStep.WriteMember(_key, null);
-            _hasLeft = true;
-            return leave;
+            if (!MustLeave || (_hasTriedToLeave && !IsDue(_memberWriteAt, now)))
+                return null;
+            (_hasTriedToLeave, _memberWriteAt) = (true, now + WriteDelay);
+            return new PartitionStep.WriteMember(_key, null);
         }
         if (_isRecordStale && _isLoaded && _known is not null && IsDue(_memberWriteAt, now))
         {
-            (_isRecordStale, _memberWriteAt) = (false, now + WriteDelay);
+            (_isRecordStale, _mightBeListed, _memberWriteAt) = (false, true, now + WriteDelay);
             return new PartitionStep.WriteMember(_key, PartitionRecords.Encode(new MemberRecord(id, name, settings.MaxPartitions, _known, Owner.Failing)));
         }
         if (_proposal is null || !IsDue(_proposedAt + (_rank * WriteDelay), now) || !IsDue(_planWriteAt, now))

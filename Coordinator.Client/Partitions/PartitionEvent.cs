@@ -32,4 +32,5 @@ internal abstract record PartitionEvent
 /// </param>
 /// <param name="UnassignedFor">The time for which <paramref name="Unassigned"/> has been above zero.</param>
 /// <param name="Overdue">The number of partitions whose work ignores cancellation.</param>
-internal sealed record PartitionStatus(int Owned, int Members, int Unassigned, TimeSpan UnassignedFor, int Overdue);
+/// <param name="Failing">The number of partitions that this member recently failed to run or to acquire.</param>
+internal sealed record PartitionStatus(int Owned, int Unassigned, TimeSpan UnassignedFor, int Overdue, int Failing);

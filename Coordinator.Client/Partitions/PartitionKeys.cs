@@ -18,4 +18,8 @@ internal static class PartitionKeys
     public static string PlanOf(string service) => service + PlanSuffix;
 
     public static string MembersOf(string service) => service + Folder + "members/";
+
+    /// <summary>Returns whether a key is a plan or a member record, which can be stored among settings.</summary>
+    public static bool IsRecord(string key) =>
+        key.EndsWith(PlanSuffix, StringComparison.Ordinal) || key.Contains(Folder + "members/", StringComparison.Ordinal);
 }

@@ -58,27 +58,26 @@ internal sealed class PartitionMember
     /// Runs the member until the token is canceled or the client is disposed, and then hands over. The task completes
     /// after all work has returned, so the caller must limit its wait if work can ignore cancellation.
     /// </summary>
-    public async Task RunAsync(CancellationToken stoppingToken)
+    /// <param name="exitToken">
+    /// Signals that the client is about to be disposed. Until then, a stopping member retries the deletion of its key.
+    /// </param>
+    public async Task RunAsync(CancellationToken stoppingToken, CancellationToken exitToken = default)
     {
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
         using ITimer timer = _groups.Clock.Time.CreateTimer(
             _ => Input(_ => _timerDue = TimeSpan.MaxValue), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         (_timer, _stopping) = (timer, stopping.Token);
-        try
-        {
-            await WatchAsync(stopping.Token).ConfigureAwait(false);
-        }
-        finally
-        {
-            Input(_ => _machine.Stop());
-            await stopping.CancelAsync().ConfigureAwait(false);
-            await _stopped.Task.ConfigureAwait(false);
-        }
+        using CancellationTokenRegistration exit = exitToken.UnsafeRegister(_ => Input(_ => _machine.Exit()), null);
+        Task watch = WatchAsync(stopping.Token);
+        await Task.WhenAny(watch, _stopped.Task).ConfigureAwait(false);
+        Input(_ => _machine.Stop());
+        await stopping.CancelAsync().ConfigureAwait(false);
+        await Task.WhenAll(watch, _stopped.Task).ConfigureAwait(false);
+        if (_machine.HasLeft)
+            await DeleteUnusedPlanAsync().ConfigureAwait(false);
     }
 
     private static bool IsRequestFailure(Exception e) => e is CoordinatorException or TimeoutException or ObjectDisposedException;
-
-    private static bool IsOrderly(Exception e) => e is OperationCanceledException or LockLostException || (e.InnerException is { } inner && IsOrderly(inner));
 
     private void Set(PartitionSet known) => Input(_ => _machine.SetPartitions(known));
 
@@ -108,6 +107,21 @@ internal sealed class PartitionMember
                 Report(e);
                 await Task.Delay(backoff.NextDelayWithJitter(), _groups.Clock.Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
+        }
+    }
+
+    /// <summary>Removes the service after its last member has left. A member that joins writes a new plan.</summary>
+    private async Task DeleteUnusedPlanAsync()
+    {
+        try
+        {
+            ConfigSnapshot keys = await _client.Configuration.SnapshotAsync(PartitionKeys.PrefixOf(_service)).ConfigureAwait(false);
+            if (keys.Entries is [{ } plan] && plan.Key == PartitionKeys.PlanOf(_service))
+                await _client.Configuration.DeleteAsync(plan.Key, new DeleteOptions { ExpectedRevision = plan.ModifyRevision }).ConfigureAwait(false);
+        }
+        catch (Exception e) when (IsRequestFailure(e))
+        {
+            // The plan remains, as it does after a crash, and the next member replaces it.
         }
     }
 
@@ -162,10 +176,24 @@ internal sealed class PartitionMember
         }
     }
 
-    // An unexpected exception is a bug, which RunAsync reports to the host.
-    private void Start(Func<Task> action) => Task.Run(action).ContinueWith(
-        failed => _stopped.TrySetException(failed.Exception!.InnerExceptions),
-        CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+    private void Start(Func<Task> action)
+    {
+        // An input can come from a partition's own code, whose fence scope must not flow into other work.
+        using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
+        _ = Task.Run(action).ContinueWith(
+            failed => Fail(failed.Exception!), CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+    }
+
+    /// <summary>Cancels all work after an unexpected exception, which <see cref="RunAsync"/> then throws.</summary>
+    private void Fail(AggregateException bug)
+    {
+        lock (_gate)
+        {
+            foreach (Owned owned in _owned.Values)
+                _ = owned.Stop.CancelAsync();
+            _stopped.TrySetException(bug.InnerExceptions);
+        }
+    }
 
     private async Task WriteAsync(PartitionStep step)
     {
@@ -182,6 +210,12 @@ internal sealed class PartitionMember
             };
             await write.ConfigureAwait(false);
             hasSucceeded = true;
+            _lastError = null;
+        }
+        catch (ObjectDisposedException)
+        {
+            // The session has ended, and its keys are deleted with it.
+            hasSucceeded = step is PartitionStep.WriteMember { Value: null };
         }
         catch (ConditionFailedException)
         {
@@ -200,8 +234,15 @@ internal sealed class PartitionMember
         bool hasFailed = false;
         try
         {
-            AcquireRequest request = new() { Kind = HoldingKind.Lock, Names = [PartitionKeys.LockOf(_service, partition)], Label = _id, RejectsDeadlock = false };
+            string name = PartitionKeys.LockOf(_service, partition);
+            AcquireRequest request = new() { Kind = HoldingKind.Lock, Names = [name], Label = _id, RejectsDeadlock = false };
             holding = await _groups.TryAcquireAsync(request, PartitionOwner.AcquireWait, _stopping).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        }
+        catch (CoordinatorException e) when (e.Code is ErrorCode.PermissionDenied or ErrorCode.QuotaExceeded)
+        {
+            Report(e);
+            Input(now => _machine.Owner.Denied(partition, now));
+            return;
         }
         catch (Exception e) when (e is OperationCanceledException || IsRequestFailure(e))
         {
@@ -244,7 +285,7 @@ internal sealed class PartitionMember
             if (handle.IsHeld && !stop.IsCancellationRequested)
                 await _work(handle, stop.Token).ConfigureAwait(false);
         }
-        catch (Exception e) when ((stop.IsCancellationRequested || !handle.IsHeld) && IsOrderly(e))
+        catch (Exception e) when ((stop.IsCancellationRequested || !handle.IsHeld) && Endings.IsOrderly(e))
         {
             // The work stopped as requested.
         }
@@ -272,7 +313,7 @@ internal sealed class PartitionMember
             _observer(new PartitionEvent.RequestFailed(e));
     }
 
-    /// <summary>One grant. The token source has no timer and is not disposed, because its callbacks can still be running.</summary>
+    /// <summary>One grant. The token source is not disposed, because its callbacks can still be running.</summary>
     private sealed record Owned(PartitionHandle Handle)
     {
         public CancellationTokenSource Stop { get; } = new();

@@ -21,12 +21,12 @@ internal sealed class PartitionOwner(PartitionSettings settings)
     private readonly HashSet<Slot> _moving = [];
     private readonly SortedSet<(TimeSpan At, long Number)> _timers = [];
     private readonly Dictionary<long, Slot> _timed = [];
-    private readonly HashSet<ulong> _failing = [];
+    private readonly FailingPartitions _failing = new(settings.MaxRetryDelay);
+    private readonly Queue<string> _left = new();
     private readonly List<PartitionStep> _steps = [];
     private readonly Queue<Slot> _toCancel = new();
     private long _lastNumber;
     private int _acquires;
-    private bool _isFailingChanged;
 
     private enum Phase
     {
@@ -40,7 +40,7 @@ internal sealed class PartitionOwner(PartitionSettings settings)
         Releasing,
     }
 
-    public IReadOnlySet<ulong> Failing => _failing;
+    public IReadOnlySet<ulong> Failing => _failing.Ids;
 
     public bool IsEmpty => _slots.Count == 0;
 
@@ -50,22 +50,18 @@ internal sealed class PartitionOwner(PartitionSettings settings)
 
     public int Overdue { get; private set; }
 
-    public TimeSpan NextDue => _timers.Count == 0 ? TimeSpan.MaxValue : _timers.Min.At;
+    public TimeSpan NextDue => _timers.Count > 0 && _timers.Min.At < _failing.NextDue ? _timers.Min.At : _failing.NextDue;
 
     public bool Has(string partition) => _slots.TryGetValue(partition, out Slot? slot) && slot.Unwanted is null;
 
-    public bool TakeFailingChanged()
-    {
-        (bool isChanged, _isFailingChanged) = (_isFailingChanged, false);
-        return isChanged;
-    }
+    public bool TakeFailingChanged() => _failing.TakeChanged();
 
     /// <summary>Sets this member's share. Both sides of a move work in ordinal order, so handovers overlap.</summary>
     public void Assign(PartitionSet known, IReadOnlyList<string> share)
     {
         HashSet<string> wanted = [.. share];
         HashSet<string> names = [.. known.Names];
-        _failing.IntersectWith(known.Ids);
+        _failing.KeepOnly(known);
         foreach (Slot slot in _slots.Values.Where(slot => !wanted.Contains(slot.Name)).OrderBy(slot => slot.Name, StringComparer.Ordinal).ToArray())
             Drop(slot, names.Contains(slot.Name) ? PartitionStopReason.Moved : PartitionStopReason.Removed);
         foreach (string name in share)
@@ -88,6 +84,8 @@ internal sealed class PartitionOwner(PartitionSettings settings)
         Slot slot = _slots[partition];
         _acquires--;
         Owned++;
+        if (slot is { Unwanted: null, Failures: 0 })
+            _failing.Remove(partition);
         if (slot.Unwanted is null)
             Run(slot, isFirst: true, now);
         else
@@ -107,6 +105,13 @@ internal sealed class PartitionOwner(PartitionSettings settings)
         SetTimer(slot, now + AcquireWait);
     }
 
+    /// <summary>Reports that the cluster denies this member the lock, which another member might be granted.</summary>
+    public void Denied(string partition, TimeSpan now)
+    {
+        _failing.Add(partition);
+        NotAcquired(partition, hasFailed: true, now);
+    }
+
     /// <summary>Reports that the lock was lost or that another client requested its release.</summary>
     public void Lost(string partition, TimeSpan now) => Cancel(_slots[partition], PartitionStopReason.Lost, now);
 
@@ -120,8 +125,10 @@ internal sealed class PartitionOwner(PartitionSettings settings)
         }
         slot.Phase = hasFailed ? Phase.RestartDelay : Phase.Done;
         SetTimer(slot, hasFailed ? now + ExponentialBackoff.GetDelay(settings.RetryDelay, settings.MaxRetryDelay, slot.Failures++) : null);
-        if (hasFailed && slot.Failures >= FailuresBeforeMove)
-            _isFailingChanged |= _failing.Add(PartitionSet.IdOf(partition));
+        if (!hasFailed)
+            ForgetFailures(slot);
+        else if (slot.Failures >= FailuresBeforeMove)
+            _failing.Add(partition);
     }
 
     public void Released(string partition)
@@ -134,6 +141,10 @@ internal sealed class PartitionOwner(PartitionSettings settings)
 
     public void Advance(TimeSpan now, List<PartitionStep> steps)
     {
+        while (_left.TryDequeue(out string? partition))
+            _failing.Left(partition, now);
+        if (_failing.NextDue <= now)
+            _failing.Expire(_slots.Keys, now);
         while (NextDue <= now)
             OnTimer(_timed[_timers.Min.Number], now);
         while (_toCancel.TryDequeue(out Slot? slot))
@@ -143,7 +154,8 @@ internal sealed class PartitionOwner(PartitionSettings settings)
             if (slot.Unwanted is { } reason && Cancel(slot, reason, now))
                 _moving.Add(slot);
         }
-        while (_acquires < MaxAcquires && _toAcquire.TryDequeue(out Slot? slot))
+        // Partitions that are still stopping count toward the maximum, unless they ignore their cancellation.
+        while (_acquires < MaxAcquires && Owned - Overdue + _acquires < settings.MaxPartitions && _toAcquire.TryDequeue(out Slot? slot))
         {
             if (_slots.GetValueOrDefault(slot.Name) != slot)
                 continue;
@@ -167,8 +179,7 @@ internal sealed class PartitionOwner(PartitionSettings settings)
                 Run(slot, isFirst: false, now);
                 break;
             case Phase.Running:
-                slot.Failures = 0;
-                _isFailingChanged |= _failing.Remove(PartitionSet.IdOf(slot.Name));
+                ForgetFailures(slot);
                 break;
             case Phase.Canceling:
                 // Work that ignores cancellation keeps its lock, but must not delay other moves.
@@ -178,6 +189,12 @@ internal sealed class PartitionOwner(PartitionSettings settings)
                 _steps.Add(new PartitionStep.ReportOverdue(slot.Name));
                 break;
         }
+    }
+
+    private void ForgetFailures(Slot slot)
+    {
+        slot.Failures = 0;
+        _failing.Remove(slot.Name);
     }
 
     private void Drop(Slot slot, PartitionStopReason reason)
@@ -192,22 +209,22 @@ internal sealed class PartitionOwner(PartitionSettings settings)
             _toMove.Enqueue(slot);
     }
 
-    /// <summary>Queues a partition whose lock is not held, or forgets the partition if it is no longer wanted.</summary>
+    /// <summary>Queues a partition whose lock is not held, or forgets it if it is no longer wanted.</summary>
     private void Enqueue(Slot slot)
     {
         SetTimer(slot, null);
         slot.Phase = Phase.Queued;
         if (slot.Unwanted is null)
             _toAcquire.Enqueue(slot);
-        else
-            _slots.Remove(slot.Name);
+        else if (_slots.Remove(slot.Name))
+            _left.Enqueue(slot.Name);
     }
 
     private void Run(Slot slot, bool isFirst, TimeSpan now)
     {
         slot.Phase = Phase.Running;
         // Earlier failures are forgotten after a long run. A partition without failures needs no timer.
-        SetTimer(slot, slot.Failures > 0 || _failing.Count > 0 ? now + settings.MaxRetryDelay : null);
+        SetTimer(slot, slot.Failures > 0 ? now + settings.MaxRetryDelay : null);
         _steps.Add(new PartitionStep.Run(slot.Name, isFirst));
     }
 

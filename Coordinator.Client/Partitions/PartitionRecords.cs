@@ -2,7 +2,7 @@ using System.IO.Compression;
 
 namespace Coordinator.Client.Partitions;
 
-/// <summary>Encodes member records and plans. Readers ignore trailing data, so a later version can append fields.</summary>
+/// <summary>Encodes member records and plans. Readers ignore trailing data, so fields can be added.</summary>
 internal static class PartitionRecords
 {
     private const int MaxDecodedBytes = 4 * 1024 * 1024;
@@ -23,12 +23,15 @@ internal static class PartitionRecords
             WriteList(writer, [.. share.Order()], writer.Write);
         }));
 
-    /// <summary>Returns the record, or <see langword="null"/> if the value is not a member record.</summary>
-    public static MemberRecord? DecodeMember(ReadOnlyMemory<byte> value) => Read(value, reader => new MemberRecord(
+    /// <summary>
+    /// Returns the record, or <see langword="null"/> if the key is not a member's. A copied key has no session and
+    /// would be a member that never leaves.
+    /// </summary>
+    public static MemberRecord? DecodeMember(ConfigEntry entry) => entry.SessionId is null ? null : Read(entry.Value, reader => new MemberRecord(
         reader.ReadString(), reader.ReadString(), reader.ReadInt32(), new PartitionSet(ReadList(reader, reader.ReadString)),
         ReadList(reader, reader.ReadUInt64).ToHashSet()));
 
-    /// <summary>Returns the member ID for each partition ID. An unreadable plan is empty and is therefore replaced.</summary>
+    /// <summary>Returns the member ID for each partition ID. An unreadable plan counts as empty.</summary>
     public static Dictionary<ulong, string> DecodePlan(ReadOnlyMemory<byte> value) => Read(value, reader =>
     {
         Dictionary<ulong, string> plan = [];

@@ -11,8 +11,10 @@ internal sealed class PartitionSet
 {
     public const int MaxCount = 20_000;
 
-    /// <summary>The maximum total size of the names, which must fit in one value even if they do not compress.</summary>
+    /// <summary>The maximum total size of the names, which must fit in one value even without compression.</summary>
     public const int MaxBytes = 900_000;
+
+    private HashSet<ulong>? _ids;
 
     public PartitionSet(IEnumerable<string> names)
     {
@@ -48,6 +50,8 @@ internal sealed class PartitionSet
         return new PartitionSet(distinct);
     }
 
-    /// <summary>Returns a name's ID. Names with the same ID go to the same member but still have separate locks.</summary>
+    public bool Contains(ulong id) => (_ids ??= [.. Ids]).Contains(id);
+
+    /// <summary>Returns a name's ID. Names with the same ID share a member but still have separate locks.</summary>
     public static ulong IdOf(string name) => BinaryPrimitives.ReadUInt64LittleEndian(SHA256.HashData(Encoding.UTF8.GetBytes(name)));
 }

@@ -12,7 +12,10 @@ internal sealed record PartitionSettings
     /// </summary>
     public TimeSpan SettlingPeriod { get; init; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>The maximum number of partitions that this member hands over at a time, unless it is stopping.</summary>
+    /// <summary>The time that the other members get to remove a partition after its owner has removed it.</summary>
+    public TimeSpan RemovalPeriod { get; init; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>The maximum number of partitions that a running member hands over at a time.</summary>
     public int MaxConcurrentMoves { get; init; } = 64;
 
     public TimeSpan RetryDelay { get; init; } = TimeSpan.FromSeconds(1);

@@ -3,7 +3,7 @@ namespace Coordinator.Client.Partitions;
 /// <summary>An action that <see cref="MemberMachine"/> requests from its driver.</summary>
 internal abstract record PartitionStep
 {
-    /// <summary>Writes the member's session-bound key, or deletes it if the value is null. Ends with <c>Written</c>.</summary>
+    /// <summary>Writes the member's key, or deletes it if the value is null. Ends with <c>Written</c>.</summary>
     public sealed record WriteMember(string Key, byte[]? Value) : PartitionStep;
 
     /// <summary>Writes the plan if it is at the revision, where 0 means absent. Ends with <c>Written</c>.</summary>

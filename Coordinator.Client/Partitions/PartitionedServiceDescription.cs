@@ -22,7 +22,7 @@ public sealed record PartitionedServiceDescription
     {
         int start = PartitionKeys.PrefixOf(service).Length;
         MemberRecord[] members = [.. keys.Where(key => key.Key.StartsWith(PartitionKeys.MembersOf(service), StringComparison.Ordinal))
-            .OrderBy(key => key.CreateRevision).Select(key => PartitionRecords.DecodeMember(key.Value)).OfType<MemberRecord>()];
+            .OrderBy(key => key.CreateRevision).Select(PartitionRecords.DecodeMember).OfType<MemberRecord>()];
         Dictionary<string, HolderDescription> held = locks.Where(one => one.Holders.Count > 0).ToDictionary(one => one.Name[start..], one => one.Holders[0]);
         return new PartitionedServiceDescription
         {

@@ -62,6 +62,7 @@ public sealed class CheckedPrefixesTests(ServedGroup group) : IClassFixture<Serv
 
         Assert.Equal("5", (await stored.GetAsync(Items))!.GetString());
         Assert.Equal(ErrorCode.Ok, await ResultOfAsync(async () => Assert.Single((await stored.PutAsync(Items, "9")).Check!.Checked)));
+        Assert.Null((await stored.PutAsync("app/web/views/~partitions/plan", new byte[] { 0xFF, 0x00, 0xFF })).Check?.Checked.SingleOrDefault());
         // The steps of a rollout are not validated again.
         await stored.ReleaseAsync("app/", [new("web:Shop:Items", "11")], options: new ReleaseOptions { WithoutCheck = true });
         await application.StopAsync();

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Coordinator.Client;
+using Coordinator.Client.Partitions;
 using Coordinator.Client.Releases;
 using Coordinator.Contracts;
 using Coordinator.Grains;
@@ -125,7 +126,7 @@ internal static class CheckedSettings
     }
 
     private static bool IsChecked(ConfigOperation operation, IReadOnlyList<string> prefixes) =>
-        TargetOf(operation) is { Length: > 0 } target && !ReleaseNames.IsRelease(target) && prefixes.Any(prefix =>
+        TargetOf(operation) is { Length: > 0 } target && !ReleaseNames.IsRelease(target) && !PartitionKeys.IsRecord(target) && prefixes.Any(prefix =>
             target.StartsWith(prefix, StringComparison.Ordinal) || (operation.DeletePrefix is not null && prefix.StartsWith(target, StringComparison.Ordinal)));
 
     /// <summary>Returns the key or prefix that an operation writes, or an empty string for a read.</summary>

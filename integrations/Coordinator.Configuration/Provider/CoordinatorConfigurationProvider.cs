@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Coordinator.Client;
+using Coordinator.Client.Partitions;
 using Coordinator.Client.Releases;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -300,24 +301,28 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         {
             long began = Stopwatch.GetTimestamp();
             long revision;
+            bool isChanged = false;
             await _turn.WaitAsync().ConfigureAwait(false);
             try
             {
+                var before = (MergedSettings)Data;
                 do
                 {
                     revision = updates.Current.Revision;
-                    Take(updates.Current);
+                    isChanged |= Take(updates.Current);
                     coming = updates.MoveNextAsync().AsTask();
                 }
                 while (coming is { IsCompletedSuccessfully: true, Result: true } && Stopwatch.GetElapsedTime(began) < MaxGathering);
                 await RenewAsync(Math.Max(revision, _revision)).ConfigureAwait(false);
+                isChanged = isChanged || !before.IsSame((MergedSettings)Data);
             }
             finally
             {
                 _turn.Release();
             }
             _releases.Changed();
-            await _application.ReportAsync().ConfigureAwait(false);
+            if (isChanged)
+                await _application.ReportAsync().ConfigureAwait(false);
             yield return revision;
         }
     }
@@ -390,7 +395,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     private async Task LogNearbyPrefixesAsync(CoordinatorConfiguration configuration) => SettingsLog.NothingFound(
         _log, _prefix, _endpoints, await NearbyPrefixes.DescribeAsync(configuration, _prefix, _stopping.Token).ConfigureAwait(false));
 
-    private void Take(ConfigUpdate update)
+    /// <returns>Whether the update contains more than the keys of partitioned services.</returns>
+    private bool Take(ConfigUpdate update)
     {
         // Skip changes that were already loaded by a read outside the watch.
         foreach (ConfigChange change in update.Revision > _revision ? update.Changes : [])
@@ -400,7 +406,10 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             else
                 _table.Remove(change.Key);
         }
+        if (update.Changes.Count > 0 && update.Changes.All(change => PartitionKeys.IsRecord(change.Key)))
+            return false;
         SettingsLog.Changed(_log, update.Revision, _prefix, string.Join(", ", update.Changes.Select(change => change.Key)));
+        return true;
     }
 
     private async Task RenewAsync(long revision)

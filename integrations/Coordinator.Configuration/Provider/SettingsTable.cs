@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Client.Partitions;
 using Coordinator.Client.Releases;
 using Coordinator.Contracts;
 using Microsoft.Extensions.Logging;
@@ -49,6 +50,8 @@ internal sealed class SettingsTable(string prefix, ILogger log)
     /// <summary>Adds or updates an entry. An invalid value leaves the setting unchanged.</summary>
     public void Put(ConfigEntry entry)
     {
+        if (PartitionKeys.IsRecord(entry.Key))
+            return;
         IsChanged = true;
         _entries[entry.Key] = entry;
         StoredSetting? setting = StoredSetting.Read(entry, SettingPath.Of(entry.Key, prefix), out string? problem);
@@ -99,17 +102,16 @@ internal sealed class SettingsTable(string prefix, ILogger log)
 
     public void Remove(string key)
     {
-        IsChanged = true;
+        IsChanged |= !PartitionKeys.IsRecord(key);
         _entries.Remove(key);
         _used.Remove(key);
     }
 
     /// <summary>
-    /// Sorts entries by increasing precedence, and skips the internal keys that store rollouts. Those internal keys
-    /// appear in the input only if the prefix is empty.
+    /// Sorts entries by increasing precedence, and skips the internal keys that store rollouts and partitions.
     /// </summary>
     public static IEnumerable<ConfigEntry> InOrder(IEnumerable<ConfigEntry> entries, string prefix) => entries
-        .Where(entry => !ReleaseNames.IsRelease(entry.Key))
+        .Where(entry => !ReleaseNames.IsRelease(entry.Key) && !PartitionKeys.IsRecord(entry.Key))
         .OrderBy(entry => SettingPath.Depth(SettingPath.Of(entry.Key, prefix)))
         .ThenBy(entry => entry.ModifyRevision)
         .ThenBy(entry => entry.Key, StringComparer.Ordinal);

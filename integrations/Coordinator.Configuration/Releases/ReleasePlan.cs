@@ -1,9 +1,7 @@
 using Coordinator.Client;
 using Coordinator.Client.Releases;
 using Coordinator.Configuration.Provider;
-using Coordinator.Contracts;
 using Microsoft.Extensions.Logging.Abstractions;
-using ConfigEntry = Coordinator.Client.ConfigEntry;
 
 namespace Coordinator.Configuration;
 
@@ -41,7 +39,7 @@ internal static class ReleasePlan
     {
         SettingChange[] changes =
         [
-            .. present.Where(entry => !ReleaseNames.IsRelease(entry.Key) && deleted.Covers(SettingPath.Of(entry.Key, prefix)))
+            .. SettingsTable.InOrder(present, prefix).Where(entry => deleted.Covers(SettingPath.Of(entry.Key, prefix)))
                 .Select(entry => new SettingChange(entry.Key, entry, null))
                 .UnionBy(result.Changes, change => change.Key).OrderBy(change => change.Key, StringComparer.Ordinal),
         ];

@@ -83,7 +83,7 @@ public static class CoordinatorHealthChecksBuilderExtensions
 
     /// <summary>
     /// Adds a health check that is tagged with <see cref="PartitionsTag"/>. It reports partitions that have had no
-    /// owner for 30 seconds, partitions that ignore their cancellation, and problems with a partition source.
+    /// owner for 30 seconds, partitions that keep failing or ignore their cancellation, and problems with a source.
     /// </summary>
     /// <param name="builder">The health checks builder.</param>
     /// <param name="name">The name of the check.</param>

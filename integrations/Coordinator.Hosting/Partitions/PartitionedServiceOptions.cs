@@ -63,6 +63,8 @@ public sealed class PartitionedServiceOptions : IGuardedWorkOptions
     {
         MaxPartitions = MaxPartitionsPerInstance,
         SettlingPeriod = SettlingPeriod,
+        // Twice the interval also covers the time that a call to the source takes.
+        RemovalPeriod = 2 * PartitionRefreshInterval,
         MaxConcurrentMoves = MaxConcurrentMoves,
         RetryDelay = RetryDelay,
         MaxRetryDelay = MaxRetryDelay,

@@ -78,7 +78,7 @@ internal sealed class PartitionedServiceRunner<TService>(
                 // only itself.
                 PartitionMember member = new(_client!, state.Name, Current.Settings, WorkAsync, Report);
                 state.Members[member] = allowed.Token;
-                members.Add(RunAsync(member, allowed.Token));
+                members.Add(RunAsync(member, allowed.Token, stopping.Token));
                 Task names = SupplyNamesAsync(member, allowed.Token);
                 bool hasEnded = await Task.WhenAny(names, members[^1]) != names && !allowed.IsCancellationRequested;
                 await allowed.CancelAsync();
@@ -95,11 +95,11 @@ internal sealed class PartitionedServiceRunner<TService>(
         await Task.WhenAll(members);
     }
 
-    private async Task RunAsync(PartitionMember member, CancellationToken allowed)
+    private async Task RunAsync(PartitionMember member, CancellationToken allowed, CancellationToken stopping)
     {
         try
         {
-            await member.RunAsync(allowed);
+            await member.RunAsync(allowed, stopping);
         }
         finally
         {

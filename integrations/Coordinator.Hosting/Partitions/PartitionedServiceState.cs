@@ -35,6 +35,8 @@ internal sealed class PartitionedServiceState(string name)
             yield return $"Partitions without an owner: {status.Unassigned}, for {status.UnassignedFor.TotalSeconds:0} s. "
                 + $"Check {nameof(PartitionedServiceOptions.MaxPartitionsPerInstance)}, and run \"coordctl partition show {Name} --unowned\".";
         }
+        if (ActiveStatus is { Failing: > 0 and int failing })
+            yield return $"Partitions that recently failed on this instance: {failing}. See log events 4663 and 4665.";
         if (Members.Keys.Sum(member => member.Status.Overdue) is > 0 and int overdue)
             yield return $"Partitions that are still running on this instance although they were canceled: {overdue}.";
     }

@@ -36,7 +36,8 @@ internal sealed class MemberProcess
             SettlingPeriod = TimeSpan.FromMilliseconds(random.Between(0, 2_000)),
             MaxConcurrentMoves = 1 + random.Below(3),
             RetryDelay = TimeSpan.FromMilliseconds(100),
-            MaxRetryDelay = TimeSpan.FromSeconds(2),
+            MaxRetryDelay = TimeSpan.FromMilliseconds(600),
+            RemovalPeriod = TimeSpan.FromSeconds(2),
             StopTimeout = TimeSpan.FromSeconds(1),
         });
         _machine.SetPartitions(PartitionSet.OfCount(PartitionWorkload.Count - 2 + random.Below(5)));
@@ -67,6 +68,11 @@ internal sealed class MemberProcess
         try
         {
             await request();
+            return true;
+        }
+        // As in the client, deleting a key that has expired with its session succeeds.
+        catch (CoordinatorException e) when (e.Code == ErrorCode.KeyNotFound)
+        {
             return true;
         }
         catch (Exception e) when (e is CoordinatorException or TimeoutException)

@@ -4,7 +4,7 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Partitions;
 
-/// <summary>An instance of a partitioned service whose process occasionally dies or stops, and is then replaced.</summary>
+/// <summary>An instance of a partitioned service that occasionally dies or stops, and is then replaced.</summary>
 internal sealed class PartitionInstance(World world, int number, NodeClock clock, Prng random) : SimulatedClient(number, clock)
 {
     private int _starts;

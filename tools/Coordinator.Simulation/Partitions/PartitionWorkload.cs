@@ -5,7 +5,7 @@ using Coordinator.Simulation.Releases;
 
 namespace Coordinator.Simulation.Partitions;
 
-/// <summary>Defines the seeds that simulate a partitioned service. They use the scenario of the rollout seeds.</summary>
+/// <summary>Defines the seeds that simulate a partitioned service in the rollout scenario.</summary>
 internal static class PartitionWorkload
 {
     public const ulong FirstSeed = 2_000_000_000;

@@ -1,8 +1,6 @@
-using Coordinator.Client;
+namespace Coordinator.Client;
 
-namespace Coordinator.Hosting;
-
-/// <summary>Classifies the exceptions that a job or leader service throws after it was requested to stop.</summary>
+/// <summary>Classifies the exceptions that work under a lock throws after it was requested to stop.</summary>
 internal static class Endings
 {
     /// <summary>

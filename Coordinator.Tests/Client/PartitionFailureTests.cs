@@ -1,0 +1,197 @@
+using System.Collections.Concurrent;
+using Coordinator.Client;
+using Coordinator.Client.Partitions;
+using Coordinator.Configuration;
+using Coordinator.Testing;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Primitives;
+
+namespace Coordinator.Tests.Client;
+
+/// <summary>Tests how members of a partitioned service behave during and after failures and disagreements.</summary>
+public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
+{
+    private const string Service = "shop/projections";
+    private static readonly PartitionSettings Settings = new() { MaxRetryDelay = TimeSpan.FromSeconds(20), RemovalPeriod = TimeSpan.FromSeconds(10) };
+
+    private readonly TestCluster _cluster = new();
+    private readonly CancellationTokenSource _stop = new();
+    private readonly ConcurrentQueue<PartitionEvent> _events = [];
+    private readonly List<Task> _runs = [];
+    private Func<string, bool> _fails = _ => false;
+
+    private int Starts => _events.OfType<PartitionEvent.Started>().Count();
+
+    public Task InitializeAsync() => Task.CompletedTask;
+
+    public async Task DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await _cluster.DisposeAsync();
+        await Task.WhenAll(_runs);
+    }
+
+    public void Dispose()
+    {
+        _cluster.Dispose();
+        _stop.Dispose();
+    }
+
+    [Fact]
+    public async Task A_broken_member_interrupts_only_its_share_and_gets_it_back_after_it_recovers()
+    {
+        PartitionMember[] members = await StartAsync(9, "a", "b", "c");
+        int before = Starts;
+        _fails = member => member == "c";
+        Assert.Equal([0, 4, 5], await CountsAsync(members, 20));
+        Assert.Equal((3, 3), (Starts - before, members[2].Status.Failing));
+        _fails = _ => false;
+        Assert.Equal([3, 3, 3], await CountsAsync(members, 15));
+        Assert.Equal(0, members[2].Status.Failing);
+    }
+
+    [Fact]
+    public async Task A_failure_that_affects_all_members_moves_nothing()
+    {
+        PartitionMember[] members = await StartAsync(9, "a", "b", "c");
+        int before = Starts;
+        _fails = _ => true;
+        await CountsAsync(members, 12);
+        _fails = _ => false;
+        Assert.Equal([3, 3, 3], await CountsAsync(members, 30));
+        Assert.Equal(before, Starts);
+    }
+
+    [Fact]
+    public async Task A_removed_partition_restarts_on_another_member_only_if_the_disagreement_lasts()
+    {
+        PartitionMember[] members = await StartAsync(6, "a", "b");
+        int before = Starts;
+        members[0].SetCount(0);
+        Assert.Equal([0, 3], await CountsAsync(members, 8));
+        Assert.Equal(before, Starts);
+        Assert.Equal([0, 6], await CountsAsync(members, 4));
+    }
+
+    [Fact]
+    public async Task A_member_that_stops_during_an_outage_leaves_afterward()
+    {
+        using CancellationTokenSource leave = new();
+        CoordinatorClient client = _cluster.CreateClient("a", options =>
+            (options.SessionTtl, options.RequestTimeout) = (TimeSpan.FromMinutes(1), TimeSpan.FromSeconds(1)));
+        Start(client, "a", 4, leave.Token);
+        PartitionMember[] others = await StartAsync(4, "b");
+        _cluster.CutOff(client);
+        await CountsAsync(others, 1);
+        await leave.CancelAsync();
+        await CountsAsync(others, 4);
+        _cluster.Reconnect(client);
+        Assert.Equal(4, Assert.Single(await CountsAsync(others, 10)));
+    }
+
+    [Fact]
+    public async Task A_copy_of_a_member_key_is_not_a_member_and_the_last_member_removes_the_service()
+    {
+        PartitionMember[] members = await StartAsync(4, "a");
+        CoordinatorClient client = _cluster.CreateClient();
+        string key = PartitionKeys.MembersOf(Service) + "copy";
+        await client.Configuration.PutAsync(key, PartitionRecords.Encode(new MemberRecord("copy", "", 9, PartitionSet.OfCount(4), new HashSet<ulong>())));
+        Assert.Equal(4, Assert.Single(await CountsAsync(members, 5)));
+        await client.Configuration.DeleteAsync(key);
+        await _stop.CancelAsync();
+        await Task.WhenAll(_runs);
+        Assert.Empty(await client.Partitions.ListAsync());
+    }
+
+    [Fact]
+    public async Task The_keys_of_a_service_are_not_settings()
+    {
+        CoordinatorConfiguration stored = _cluster.CreateClient().Configuration;
+        await stored.PutAsync("shop/Size", "1");
+        using ConfigurationManager settings = new();
+        using (_cluster.ConnectSettings())
+            settings.AddCoordinator("shop/");
+        IChangeToken reload = ((IConfiguration)settings).GetReloadToken();
+        await StartAsync(2, "a");
+        Assert.False(reload.HasChanged);
+        IReadOnlyList<Setting> exported = await stored.ExportAsync("shop/");
+        Assert.Equal("Size", Assert.Single(exported).Path);
+        Assert.Empty((await stored.ImportAsync("shop/", exported, new ImportOptions { DeletesOthers = true })).Deleted);
+    }
+
+    [Fact]
+    public async Task Work_does_not_inherit_the_ambient_state_of_the_code_that_caused_its_start()
+    {
+        AsyncLocal<bool> ambient = new() { Value = true };
+        _fails = _ => ambient.Value;
+        await StartAsync(1, "a");
+        Assert.IsType<PartitionEvent.Started>(Assert.Single(_events));
+    }
+
+    [Fact]
+    public async Task An_unexpected_exception_ends_the_member_without_waiting_for_a_stop()
+    {
+        PartitionMember member = new(_cluster.CreateClient(), Service, Settings, (_, _) => Task.CompletedTask, _ => throw new InvalidDataException());
+        member.SetCount(1);
+        Task run = member.RunAsync(_stop.Token);
+        await _cluster.AdvanceAsync(TimeSpan.FromSeconds(2));
+        await Assert.ThrowsAsync<InvalidDataException>(() => run.WaitAsync(TimeSpan.FromMinutes(1)));
+    }
+
+    [Fact]
+    public void A_member_that_cannot_read_the_plan_reports_all_partitions_as_unassigned()
+    {
+        MemberMachine machine = new(Service, "a", "a", Settings);
+        machine.SetPartitions(PartitionSet.OfCount(3));
+        machine.Advance(TimeSpan.Zero);
+        Assert.Equal(new PartitionStatus(0, 3, TimeSpan.FromMinutes(1), 0, 0), machine.StatusAt(TimeSpan.FromMinutes(1)));
+    }
+
+    [Fact]
+    public void A_stopping_partition_counts_toward_the_maximum_and_a_denied_partition_is_given_up()
+    {
+        PartitionOwner owner = new(new PartitionSettings { MaxPartitions = 1 });
+        PartitionSet known = PartitionSet.OfCount(2);
+        List<PartitionStep> steps = [];
+        owner.Assign(known, ["0"]);
+        owner.Advance(TimeSpan.Zero, []);
+        owner.Acquired("0", TimeSpan.Zero);
+        owner.Assign(known, ["1"]);
+        owner.Advance(TimeSpan.Zero, steps);
+        Assert.Empty(steps.OfType<PartitionStep.Acquire>());
+        owner.Ended("0", hasFailed: false, TimeSpan.Zero);
+        owner.Released("0");
+        owner.Advance(TimeSpan.Zero, steps);
+        Assert.Equal(new PartitionStep.Acquire("1"), steps[^1]);
+        owner.Denied("1", TimeSpan.Zero);
+        Assert.Equal(PartitionSet.IdOf("1"), Assert.Single(owner.Failing));
+    }
+
+    private async Task<PartitionMember[]> StartAsync(int count, params string[] names)
+    {
+        PartitionMember[] members = [.. names.Select(name => Start(_cluster.CreateClient(name), name, count, _stop.Token))];
+        await CountsAsync(members, 6);
+        return members;
+    }
+
+    private PartitionMember Start(CoordinatorClient client, string name, int count, CancellationToken stopping)
+    {
+        PartitionMember member = new(client, Service, Settings, WorkAsync, _events.Enqueue);
+        member.SetCount(count);
+        _runs.Add(member.RunAsync(stopping, _stop.Token));
+        return member;
+
+        async Task WorkAsync(PartitionHandle partition, CancellationToken canceled)
+        {
+            while (!_fails(name))
+                await Task.Delay(TimeSpan.FromSeconds(1), _cluster.Time, canceled).ConfigureAwait(false);
+            throw new IOException();
+        }
+    }
+
+    private async Task<List<int>> CountsAsync(PartitionMember[] members, int afterSeconds)
+    {
+        await _cluster.AdvanceAsync(TimeSpan.FromSeconds(afterSeconds));
+        return [.. members.Select(member => member.Status.Owned).Order()];
+    }
+}
