@@ -4,7 +4,9 @@ using Coordinator.Benchmarks.Locks;
 
 namespace Coordinator.Benchmarks.Partitions;
 
-/// <summary>Runs a cold start, a join, a kill and a rolling deployment on one application, and prints a row for each.</summary>
+/// <summary>
+/// Runs a cold start, a join, a kill and a rolling deployment on one application, and prints a row for each.
+/// </summary>
 /// <param name="command">The command line that starts an instance.</param>
 internal sealed class PartitionScenarios(string system, string[] command, int partitions, ApplicationDatabase database, CancellationToken stopped)
     : IAsyncDisposable
@@ -71,7 +73,9 @@ internal sealed class PartitionScenarios(string system, string[] command, int pa
         await ReportAsync("rolling deployment", startedAt, partitions, $"replaced after {Seconds(startedAt, Stopwatch.GetTimestamp())} s");
     }
 
-    /// <summary>Prints the CPU time of the instances, without the JIT compiler's recompilation, and the database's.</summary>
+    /// <summary>
+    /// Prints the CPU time of the instances, without the JIT compiler's recompilation, and the database's.
+    /// </summary>
     private async Task IdleAsync()
     {
         int[] pids = [.. _instances.Select(instance => instance.Pid)];
@@ -100,7 +104,9 @@ internal sealed class PartitionScenarios(string system, string[] command, int pa
         await instance.DisposeAsync();
     }
 
-    /// <summary>Waits until the partitions are spread evenly and have stopped moving, and prints the scenario's row.</summary>
+    /// <summary>
+    /// Waits until the partitions are spread evenly and have stopped moving, and prints the scenario's row.
+    /// </summary>
     private async Task ReportAsync(string scenario, long since, int minimum, string remark = "")
     {
         long waitingSince = Stopwatch.GetTimestamp();

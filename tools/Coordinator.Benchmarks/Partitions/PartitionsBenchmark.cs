@@ -45,7 +45,9 @@ internal static class PartitionsBenchmark
         }
     }
 
-    /// <summary>Builds the Wolverine instance outside the repository, whose build settings do not apply to it.</summary>
+    /// <summary>
+    /// Builds the Wolverine instance outside the repository, whose build settings do not apply to it.
+    /// </summary>
     /// <returns>The path of the program.</returns>
     private static async Task<string> BuildWolverineAsync(string folder, CancellationToken stopped)
     {
