@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using Coordinator.Client;
 using Coordinator.Hosting;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 
