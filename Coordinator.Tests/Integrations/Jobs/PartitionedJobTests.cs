@@ -61,7 +61,7 @@ public sealed class PartitionedJobTests : JobTest
     [InlineData("null", "The source returned null.")]
     [InlineData("slow", "did not return within 60 s.")]
     [InlineData("hangs", "has not returned from 3 canceled calls.")]
-    [InlineData("too many", "returned more than the maximum of 5000 names.")]
+    [InlineData("too many", "returned more than the maximum of 1000 names.")]
     public async Task A_failing_source_removes_nothing_and_is_reported(string failure, string message)
     {
         Tenants tenants = new("a");
@@ -77,7 +77,7 @@ public sealed class PartitionedJobTests : JobTest
                 "throws" => throw new InvalidOperationException("The database is down."),
                 "null" => null!,
                 "hangs" => await hanging.Task,
-                "too many" => NamesOf(5001),
+                "too many" => NamesOf(1001),
                 _ => [],
             };
         };
@@ -145,7 +145,7 @@ public sealed class PartitionedJobTests : JobTest
         Assert.Contains($"\"{Name}/a\"", rejected.Message, StringComparison.Ordinal);
     }
 
-    /// <summary>Set COORDINATOR_TENANTS to run up to 5,000 tenants.</summary>
+    /// <summary>Set COORDINATOR_TENANTS to run up to 1,000 tenants.</summary>
     [Fact]
     public async Task Many_tenants_run_within_the_concurrency_limit_without_flooding_the_log()
     {

@@ -11,8 +11,8 @@ namespace Coordinator.Hosting;
 /// </summary>
 internal sealed class PartitionedJob
 {
-    /// <summary>Half of the jobs that a group can store, which leaves room for other jobs and former names.</summary>
-    public const int MaxPartitions = 5000;
+    /// <summary>The maximum number of names. Every instance keeps a timer and a registration for each.</summary>
+    public const int MaxPartitions = 1000;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<string, (JobState State, Task Loop)> _jobs = new(StringComparer.Ordinal);

@@ -125,7 +125,7 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions
     /// <summary>Runs the job once for each name that a source lists, such as each tenant, at every due time.</summary>
     /// <remarks>
     /// Each name becomes a separate job, <c>JOB/NAME</c>, with its own lock, retries and history. A run reads the name
-    /// from <see cref="JobRun.Partition"/>. The source can list at most 5,000 names.
+    /// from <see cref="JobRun.Partition"/>. The source can list at most 1,000 names.
     /// </remarks>
     /// <typeparam name="TSource">The type of the source.</typeparam>
     public void UsePartitionSource<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TSource>()
