@@ -24,7 +24,7 @@ if (error?.code === "LockNotAcquired") console.log(`rival: ${error.status}`);
 
 async function isHeld(): Promise<boolean> {
   const session = ok(await api.POST("/v1/sessions/{id}/keepalive", { params: { path: { id: holder } } }));
-  return session.holdings.some(holding => holding.token === token);
+  return session.holdings?.some(holding => holding.token === token) ?? false;
 }
 console.log(`held: ${await isHeld()}`);
 ok(await api.POST("/v1/locks/{name}/force-release", { params, body: { token, reason: "test" } }));

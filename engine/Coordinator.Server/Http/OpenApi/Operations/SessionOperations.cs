@@ -26,8 +26,8 @@ internal static class SessionOperations
         "endSession", "Ends a session and releases its grants.", Json<SessionResultJson>(["ended"]), [], SessionNotFound);
 
     public static readonly ApiOperation KeepAlive = new(
-        "keepSessionAlive", "Renews a session. An earlier grant that is missing from \"holdings\" is lost.",
-        Json<SessionResultJson>(["ttlSeconds", "holdings"]), [], SessionNotFound);
+        "keepSessionAlive", "Renews a session. An earlier grant that is missing from \"holdings\" is lost. Without that field, no grant is confirmed.",
+        Json<SessionResultJson>(["ttlSeconds"], ["holdings"]), [], SessionNotFound);
 
     public static readonly ApiOperation GetWait = new(
         "getWait", "Returns the holders and the queue that a request waits for.", Json<SessionResultJson>(["waitsFor"]), [.. WhichWait, .. Read],
