@@ -54,6 +54,19 @@ public sealed class ListedValuesTests
             "kind", "before", "beforeBase64", "after", "afterBase64", "secret");
     }
 
+    [Fact]
+    public async Task A_key_search_masks_the_record_of_a_rollout_without_an_encryption_key()
+    {
+        await using RolloutServer server = await StartAsync(isEncrypted: false);
+        await server.SendAsync("POST", "/v1/releases", """
+            {"prefix":"app/","first":"canary","unchecked":true,"changes":[{"put":"app/Secrets/Password","value":"hunter2"}]}
+            """);
+
+        JsonElement keys = (await server.SendAsync("GET", "/v1/keys?values=true")).Json.GetProperty("keys");
+
+        Assert.Equal("secret=True", Assert.Single(Describe(keys, "value", "valueBytes", "secret").Distinct()));
+    }
+
     private static Task<RolloutServer> StartAsync(bool isEncrypted) => RolloutServer.StartAsync(options =>
     {
         options.SecretPrefixes = ["app/Secrets/"];

@@ -64,7 +64,10 @@ internal sealed class SearchResource(CheckedGateway gateway)
     // An entry has no size if the request did not ask for values, or if the leader runs a version that returns none.
     private ConfigEntryJson ToJson(SessionIdFormat sessions, ConfigEntry entry) => new(
         sessions, entry, WithValue: entry is { HasValueBytes: true, ValueBytes: <= MaxValueBytes },
-        IsHidden: entry.HasValueBytes && (gateway.IsSecret(entry) || gateway.HasSecretPrefix(entry.Key)), IsFolder: entry.Version == 0);
+        IsHidden: entry.HasValueBytes && IsMasked(entry), IsFolder: entry.Version == 0);
+
+    // A rollout's record can contain secret values, even if no encryption key is configured.
+    private bool IsMasked(ConfigEntry entry) => gateway.IsSecret(entry) || gateway.HasSecretPrefix(entry.Key) || ReleaseNames.IsRelease(entry.Key);
 
     /// <summary>
     /// Searches the Raft groups in order until the page of results is full or the time limit is reached. If the request
