@@ -35,10 +35,13 @@ function fold(records) {
   return at < 0 ? records : [{ ...records[at], keys: records.slice(0, at).reverse() }, ...records.slice(at + 1)];
 }
 
+const lineOf = key => h('small', { class: 'below' }, `${key.action} `, wrapped(key.name));
+
 export const subjectOf = ({ name, keys }) => [
   keys && name === '' ? 'all settings' : h('span', { class: 'name' }, wrapped(name)),
-  keys?.slice(0, KEYS_SHOWN).map(key => h('small', { class: 'below' }, `${key.action} `, wrapped(key.name))),
-  keys?.length > KEYS_SHOWN && h('small', { class: 'below' }, `and ${plural(keys.length - KEYS_SHOWN, 'other key')}`),
+  keys?.slice(0, KEYS_SHOWN).map(lineOf),
+  keys?.length > KEYS_SHOWN && h('details', {},
+    h('summary', {}, h('small', {}, `and ${plural(keys.length - KEYS_SHOWN, 'other key')}`)), h('div', {}, keys.slice(KEYS_SHOWN).map(lineOf))),
 ];
 
 const versionOf = version => (version === 0 ? 'none' : index(version));
