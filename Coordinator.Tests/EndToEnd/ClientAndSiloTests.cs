@@ -118,14 +118,14 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
         await UntilAsync(async () => await client.Configuration.GetAsync("still") is not null);
         int[] backends = await BackendsAsync(home);
         Assert.NotEmpty(backends);
-        int before = running.Process.LinesWith("Reactivating the peer");
+        int before = running.Process.LinesWith("The connection was closed");
         foreach (int backend in backends)
             UnixSignals.Send(backend, UnixSignal.Stop);
         try
         {
-            // Wait until the server's watchdog closes the stalled database connections and the peer reactivates. A
+            // Wait until the server's watchdog closes the stalled database connections and logs the outage. A
             // backend that was paused during a write may still hold its row lock.
-            await running.Process.WroteAsync("Reactivating the peer", before + 1);
+            await running.Process.WroteAsync("The connection was closed", before + 1);
         }
         finally
         {
