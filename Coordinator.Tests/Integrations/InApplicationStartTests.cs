@@ -84,14 +84,18 @@ public sealed class InApplicationStartTests(PostgresServer server) : InApplicati
         }
 
         await PutAsync(instance, "0");
-        await ExecuteAsync($"ALTER ROLE {role} CONNECTION LIMIT 1");
-        await ExecuteAsync($"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{role}'");
+        // The peer cannot reconnect, while the connection to the other tables usually keeps working.
+        await ExecuteAsync($"ALTER ROLE {role} CONNECTION LIMIT 0");
+        await ExecuteAsync($"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{role}' AND query NOT LIKE '%coordinator_orleans%'");
+        // An idle peer does not use its database, so only a request reveals the failure.
+        Task writing = Of(instance).Configuration.PutAsync("b", "0");
         await UntilReportedAsync("too many connections");
         await ExecuteAsync($"ALTER ROLE {role} PASSWORD 'changed'");
         await ExecuteAsync($"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{role}'");
         await UntilReportedAsync("password authentication failed");
         await ExecuteAsync($"ALTER ROLE {role} PASSWORD 'secret' CONNECTION LIMIT 10");
         await PutAsync(instance, "1");
+        await writing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
     }
 
     [Fact]
