@@ -158,7 +158,7 @@ internal sealed class ClientRuntime : IAsyncDisposable
     {
         Completion.Cancelled => new OperationCanceledException(cancellationToken),
         Completion.Stopped => Disposed(),
-        Completion.TimedOut(var message, var rejection) => new CoordinatorTimeoutException(message) { Refusal = rejection },
+        Completion.TimedOut timedOut => new CoordinatorTimeoutException(timedOut.Message) { Refusal = timedOut.Rejection, WasConnected = timedOut.IsConnected },
         Completion.OutcomeUnknown(var message) => new CoordinatorOutcomeUnknownException(message),
         Completion.Rejected { Code: ErrorCode.TooManyOpenRequests } => TooMany(),
         Completion.Rejected { Code: ErrorCode.GrantsHeldBack } when _localServer?.GracePeriodEnd is { } end => Rejection.Of(

@@ -68,6 +68,9 @@ public sealed class CoordinatorTimeoutException(string message) : TimeoutExcepti
     /// The error code, or <see langword="null"/> if no server responded, which can indicate a wrong address.
     /// </value>
     public ErrorCode? Refusal { get; init; }
+
+    /// <summary>Gets a value indicating whether the client was connected to a server at the timeout.</summary>
+    internal bool WasConnected { get; init; }
 }
 
 /// <summary>

@@ -144,7 +144,7 @@ internal sealed partial class ClientMachine
             HoldingOperation { Sends: > 0 } or RenewLeaseOperation { Sends: > 0 } or ReleaseLeaseOperation { Lease: null, Sends: > 0 } =>
                 new Completion.OutcomeUnknown($"{problem} The request was sent and may or may not have been applied."),
             ReleaseOperation or ReleaseLeaseOperation { Lease: not null } => new Completion.Released(),
-            _ => new Completion.TimedOut(problem, _link.Rejection),
+            _ => new Completion.TimedOut(problem, _link.Rejection, _link.IsReady),
         });
         Withdraw(operation);
     }

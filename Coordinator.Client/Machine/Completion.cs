@@ -62,7 +62,7 @@ internal abstract record Completion
     /// <param name="Rejection">
     /// The error that a server reported in the meantime, or <see langword="null"/> if no server responded.
     /// </param>
-    public sealed record TimedOut(string Message, ErrorCode? Rejection) : Completion;
+    public sealed record TimedOut(string Message, ErrorCode? Rejection, bool IsConnected = false) : Completion;
 
     /// <summary>
     /// The caller canceled the request. It is completed immediately, and any cleanup continues in the background.

@@ -693,6 +693,24 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
+    public async Task A_timeout_at_a_connected_server_does_not_suggest_another_address()
+    {
+        TaskCompletionSource<Coordinator.Contracts.QueryAnswer> response = new();
+        await using HttpTestSilo silo = await HttpTestSilo.StartAsync(new HttpMemoryGateway { Querying = _ => response.Task });
+
+        using CancellationTokenSource timeout = new(ServedGroup.WaitTimeout);
+        ControlResult timedOut;
+        // On a busy machine, the client may not connect within one second.
+        do
+            timedOut = await new ControlProgram(silo.Address.ToString()).AskAsync("config", "get", "a", "--timeout", "1s");
+        while (timedOut.Error.Contains("--endpoint", StringComparison.Ordinal) && !timeout.IsCancellationRequested);
+        response.SetResult(new());
+
+        Assert.Equal(3, timedOut.Code);
+        Assert.Contains("coordctl status", timedOut.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Ending_the_grace_period_of_a_restored_cluster_requires_acknowledging_the_risk()
     {
         ControlResult rejected = await Program.AskAsync("end-hold-back");

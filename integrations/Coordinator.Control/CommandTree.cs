@@ -81,7 +81,7 @@ internal static class CommandTree
         OperationCanceledException when signals.Stopping.IsCancellationRequested => (128 + 2, "stopped."),
         LockNotAcquiredException e => (ExitCode.NotAcquired, e.Message),
         // A server responded, so do not suggest checking the cluster's address.
-        CoordinatorTimeoutException { Refusal: ErrorCode.NoQuorum } e =>
+        CoordinatorTimeoutException e when e is { Refusal: ErrorCode.NoQuorum } or { Refusal: null, WasConnected: true } =>
             (ExitCode.Unreachable, $"{e.Message} Run \"coordctl status\" to see which peers are unavailable."),
         CoordinatorTimeoutException { Refusal: not null } e => (ExitCode.Unreachable, e.Message),
         CoordinatorTimeoutException e => (ExitCode.Unreachable,

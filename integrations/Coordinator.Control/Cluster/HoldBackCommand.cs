@@ -19,6 +19,31 @@ internal static class HoldBackCommand
         $"The cluster was restored and grants no locks until {TimeText.Format(until)}, because clients that held locks before "
         + $"the restore may still be running. If all of those clients have stopped, run \"coordctl end-hold-back\" to end this grace period.";
 
+    /// <summary>Reports a grace period that delays an acquire request. Returns no later than that request.</summary>
+    public static async Task ExplainWaitAsync(CoordinatorClient client, string name, Task acquiring)
+    {
+        using CancellationTokenSource finished = new();
+        Task<DateTimeOffset?> reading = ReadEndAsync();
+        await Task.WhenAny(acquiring, reading);
+        await finished.CancelAsync();
+        if (await reading is { } until && !acquiring.IsCompleted)
+            await Console.Error.WriteLineAsync($"coordctl: {Describe(until)}");
+
+        async Task<DateTimeOffset?> ReadEndAsync()
+        {
+            try
+            {
+                await Task.Delay(TimeSpan.FromSeconds(2), finished.Token);
+                return (await client.Cluster.DescribeAsync(await client.Cluster.GroupOfAsync(name, finished.Token), finished.Token)).GrantsHeldBackUntil;
+            }
+            catch (Exception e) when (e is OperationCanceledException or CoordinatorException or TimeoutException)
+            {
+                // The caller might lack permission to read the status. The acquire request reports any other failure.
+                return null;
+            }
+        }
+    }
+
     public static Command Build()
     {
         Option<bool> stopped = new("--former-holders-stopped") { Description = "Confirms that all clients that held locks before the restore have stopped." };

@@ -82,7 +82,9 @@ internal static class LockAndElectCommands
     {
         using LossReason whyLost = new();
         await using CoordinatorClient client = Connection.Open(parsed, parsed.GetValue(held.Ttl), whyLost);
-        await using HoldingHandle handle = await AcquireAsync(parsed.GetValue(held.Wait) ?? usualWait, left => acquire(client, held.OptionsOf(parsed, left)));
+        Task<HoldingHandle> acquiring = AcquireAsync(parsed.GetValue(held.Wait) ?? usualWait, left => acquire(client, held.OptionsOf(parsed, left)));
+        await HoldBackCommand.ExplainWaitAsync(client, parsed.GetRequiredValue(held.Name), acquiring);
+        await using HoldingHandle handle = await acquiring;
         int? code = await HeldProcess.RunAsync(parsed.GetRequiredValue(held.CommandLine), VariablesOf(handle), signals, handle.LostToken);
         if (code is null)
             handle.LeaveUnused();
