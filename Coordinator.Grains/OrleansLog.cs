@@ -27,8 +27,8 @@ internal static partial class OrleansLog
     [LoggerMessage(3103, LogLevel.Error, "Failed to activate peer {Peer} on this silo")]
     public static partial void PeerNotActivated(ILogger log, string peer, Exception problem);
 
-    [LoggerMessage(3104, LogLevel.Warning, "Peer {Peer} will not be activated on this silo for {Time}: {Why}")]
-    public static partial void Tombstone(ILogger log, string peer, TimeSpan time, string why);
+    [LoggerMessage(EventId = 3104, Message = "Peer {Peer} will not be activated on this silo for {Time}: {Why}")]
+    public static partial void Tombstone(ILogger log, LogLevel level, string peer, TimeSpan time, string why);
 
     [LoggerMessage(3105, LogLevel.Debug, "Failed to send a message to peer {Peer}: {Why}")]
     public static partial void MessageLost(ILogger log, long peer, string why);

@@ -128,11 +128,12 @@ internal sealed class HostedPeer : IAsyncDisposable
 
     private async Task BeginAsync()
     {
+        PeerDatabase? database = null;
         try
         {
             if (_group.Tombstones.LeftOf(Key) is { } left && left > TimeSpan.Zero)
                 await Task.Delay(left, _group.Time, _stopping.Token);
-            PeerDatabase database = await _group.OpenDatabaseAsync(Key.Peer, _stopping.Token);
+            database = await _group.OpenDatabaseAsync(Key.Peer, _stopping.Token);
             (ActivatedPeer activated, PeerAddition? addition) = await _group.LoadAsync(Key, database, _stopping.Token);
             _ranSince = _group.Time.GetTimestamp();
             _loop = _group.Run(this, activated, addition, database);
@@ -154,6 +155,12 @@ internal sealed class HostedPeer : IAsyncDisposable
         {
             GiveUp(e.Message);
         }
+        catch (Exception e) when (database is not null && DatabaseOutage.IsOutage(e))
+        {
+            // An outage affects the peers of all groups, so it is logged once for the database.
+            database.Outage.Begin(_log, e);
+            GiveUp(e.Message, LogLevel.Information);
+        }
         catch (Exception e)
         {
             OrleansLog.PeerNotActivated(_log, Key.ToString(), e);
@@ -161,12 +168,12 @@ internal sealed class HostedPeer : IAsyncDisposable
         }
     }
 
-    private void GiveUp(string why)
+    private void GiveUp(string why, LogLevel level = LogLevel.Warning)
     {
         if (Interlocked.Exchange(ref _isOver, 1) != 0)
             return;
         TimeSpan ran = _ranSince == 0 ? TimeSpan.Zero : _group.Time.GetElapsedTime(_ranSince);
-        OrleansLog.Tombstone(_log, Key.ToString(), _group.Tombstones.Lay(Key, ran), why);
+        OrleansLog.Tombstone(_log, level, Key.ToString(), _group.Tombstones.Lay(Key, ran), why);
         BeginLeaving(why);
     }
 

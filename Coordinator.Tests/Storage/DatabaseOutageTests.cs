@@ -34,6 +34,16 @@ public sealed class DatabaseOutageTests
     }
 
     [Fact]
+    public void Only_one_group_warns_of_each_unresponsive_follower()
+    {
+        DatabaseOutage outage = new(Tables, TimeProvider.System);
+        Assert.True(outage.ShouldWarnOfSilence(1));
+        Assert.False(outage.ShouldWarnOfSilence(1));
+        Assert.True(outage.ShouldWarnOfSilence(2));
+        Assert.True(outage.ShouldLogStall());
+    }
+
+    [Fact]
     public void An_outage_that_Orleans_and_a_peer_detect_is_logged_once_each_time()
     {
         using RecordedLog log = new();

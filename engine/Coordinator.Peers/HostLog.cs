@@ -31,7 +31,8 @@ internal static partial class HostLog
         switch (warning)
         {
             case ReplicaWarning.FollowerSilent unresponsive:
-                LogLevel level = unresponsive.SilentUs < LongSilenceUs ? LogLevel.Information : LogLevel.Warning;
+                bool warns = unresponsive.SilentUs >= LongSilenceUs && database.ShouldWarnOfSilence(unresponsive.Peer.Value);
+                LogLevel level = warns ? LogLevel.Warning : LogLevel.Information;
                 FollowerSilent(log, level, peer, unresponsive.Peer.Value, unresponsive.SilentUs / 1_000);
                 break;
             case ReplicaWarning.FollowerHeardAgain again:

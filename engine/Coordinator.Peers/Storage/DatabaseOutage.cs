@@ -14,12 +14,15 @@ internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
 {
     private const string Separator = " is unavailable: ";
 
-    private static readonly TimeSpan StallLogInterval = TimeSpan.FromMinutes(1);
+    /// <summary>The key of the stall warning. The other keys are peer ids, which are positive.</summary>
+    private const long Stall = 0;
+
+    private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
     private readonly Lock _gate = new();
+    private readonly Dictionary<long, long> _warnedAt = [];
     private volatile string? _description;
     private long _since;
-    private long? _stallLoggedAt;
 
     /// <summary>The host, port and name of the database.</summary>
     public string Name { get; } = NameOf(new NpgsqlConnectionStringBuilder(connectionString));
@@ -50,16 +53,13 @@ internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
     /// Returns whether a leader should log that this database has stalled. All groups stall together, so only one of
     /// them logs, and none does once the outage itself has been logged.
     /// </summary>
-    public bool ShouldLogStall()
-    {
-        lock (_gate)
-        {
-            if (_description is not null || (_stallLoggedAt is { } last && time.GetElapsedTime(last) < StallLogInterval))
-                return false;
-            _stallLoggedAt = time.GetTimestamp();
-            return true;
-        }
-    }
+    public bool ShouldLogStall() => _description is null && IsWarningDue(Stall);
+
+    /// <summary>
+    /// Returns whether a leader in this database should warn of an unresponsive follower. A failed server or database
+    /// affects the same follower of all groups, so only one of them warns.
+    /// </summary>
+    public bool ShouldWarnOfSilence(long follower) => IsWarningDue(follower);
 
     /// <summary>Reports a failed operation.</summary>
     /// <returns><see langword="false"/> if the failure is no outage, in which case the caller must log it.</returns>
@@ -97,6 +97,17 @@ internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
                 return;
             _description = null;
             StorageLog.DatabaseAvailable(log, Name, time.GetElapsedTime(_since));
+        }
+    }
+
+    private bool IsWarningDue(long key)
+    {
+        lock (_gate)
+        {
+            if (_warnedAt.TryGetValue(key, out long last) && time.GetElapsedTime(last) < WarningInterval)
+                return false;
+            _warnedAt[key] = time.GetTimestamp();
+            return true;
         }
     }
 

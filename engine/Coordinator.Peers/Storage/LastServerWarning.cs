@@ -47,8 +47,9 @@ internal sealed class LastServerWarning
         {
             Last = $"{notice.SqlState}: {notice.MessageText}";
         }
-        else
+        else if (notice.SqlState is not (PostgresErrorCodes.AdminShutdown or PostgresErrorCodes.CrashShutdown))
         {
+            // A shutdown is logged as an outage.
             _connections.KeepWarning(notice);
         }
     }
