@@ -23,7 +23,7 @@ internal static class HoldingCommands
         why.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
-            List<HoldingDescription> chain = await ChainAsync(parsed, client, parsed.GetRequiredValue(name), cancelled);
+            (List<HoldingDescription> chain, List<string> semaphores) = await ChainAsync(parsed, client, parsed.GetRequiredValue(name), cancelled);
             if (Output.IsJson(parsed))
             {
                 chain.ForEach(Output.WriteJson);
@@ -36,6 +36,8 @@ internal static class HoldingCommands
             {
                 foreach (HoldingDescription description in chain)
                     Write(description);
+                foreach (string semaphore in semaphores)
+                    Console.WriteLine(Output.Printable($"A holder is also queued for semaphore {semaphore}, possibly as a standby."));
             }
             if (!Output.IsJson(parsed) && (await GroupOfAsync(client, parsed.GetRequiredValue(name), cancelled)).GrantsHeldBackUntil is { } until)
                 Console.WriteLine(HoldBackCommand.Describe(until));
@@ -137,13 +139,16 @@ internal static class HoldingCommands
     /// Describes the resource with the given name and, transitively, the resources that its holders are waiting for.
     /// Each resource appears once.
     /// </summary>
-    private static async Task<List<HoldingDescription>> ChainAsync(ParseResult parsed, CoordinatorClient client, string name, CancellationToken cancelled)
+    /// <returns>The descriptions, and the names of the semaphores that were not followed.</returns>
+    private static async Task<(List<HoldingDescription> Chain, List<string> Semaphores)> ChainAsync(
+        ParseResult parsed, CoordinatorClient client, string name, CancellationToken cancelled)
     {
         List<HoldingDescription> chain = await VisibleHoldings.ReadAsync<HoldingDescription>(
             client, null, async holdings => await holdings.DescribeAsync(name, cancelled) is { } description ? [description] : []);
         int group = await client.Cluster.GroupOfAsync(name, cancelled);
         WaitedFor? waitedFor = null;
         bool isMoreHidden = false;
+        HashSet<string> semaphores = [];
         for (int i = 0; i < chain.Count; i++)
         {
             foreach (HolderDescription holder in chain[i].Holders.Where(holder => holder.SessionId > 0))
@@ -155,15 +160,26 @@ internal static class HoldingCommands
                 waitedFor ??= await WaitedFor.ReadAsync(client, await AccessCommands.GrantedPrefixesAsync(parsed, cancelled), cancelled);
                 HoldingDescription[] next = [.. waitedFor.By(group, holder.SessionId)];
                 isMoreHidden |= next.Length == 0 && !waitedFor.IsAll;
-                // Skip elections, because a candidate keeps working while another candidate leads.
-                chain.AddRange(next.Where(other =>
-                    other.Kind != HoldingKind.Election && !chain.Exists(known => known.Kind == other.Kind && known.Name == other.Name)));
+                semaphores.UnionWith(next.Where(other => other.Kind == HoldingKind.Semaphore).Select(other => other.Name));
+                chain.AddRange(next.Where(other => IsFollowed(other, chain) && !chain.Exists(known => known.Kind == other.Kind && known.Name == other.Name)));
             }
         }
         if (isMoreHidden)
             await Console.Error.WriteLineAsync("coordctl: resources that you are not allowed to see were omitted. A holder may be waiting for one of them.");
-        return chain;
+        return (chain, [.. semaphores.Except(chain.Where(known => known.Kind == HoldingKind.Semaphore).Select(known => known.Name))]);
     }
+
+    /// <summary>
+    /// Returns whether a wait for the resource can explain the chain. A standby keeps working while it waits for an
+    /// election or for the semaphore of a service with several leaders. A semaphore is therefore followed only if one
+    /// of its holders waits in the chain, which can be a deadlock.
+    /// </summary>
+    private static bool IsFollowed(HoldingDescription next, List<HoldingDescription> chain) => next.Kind switch
+    {
+        HoldingKind.Election => false,
+        HoldingKind.Semaphore => chain.SelectMany(known => known.Waiters).Any(waiter => next.Holders.Any(holder => holder.SessionId == waiter.SessionId)),
+        _ => true,
+    };
 
     public static IEnumerable<CoordinatorHoldings> KindsOf(CoordinatorClient client, HoldingKind? kind) => kind switch
     {
