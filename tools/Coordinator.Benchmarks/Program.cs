@@ -6,6 +6,7 @@ using Coordinator.Benchmarks.Log;
 using Coordinator.Benchmarks.Micro;
 using Coordinator.Benchmarks.Partitions;
 using Coordinator.Benchmarks.Rights;
+using Coordinator.Benchmarks.Takeover;
 
 return args switch
 {
@@ -23,6 +24,8 @@ return args switch
     ["fairness", .. string[] rest] => await FairnessBenchmark.RunAsync(rest),
     ["locks", .. string[] rest] => await LocksBenchmark.RunAsync(rest),
     [LockApplication.Command, .. string[] rest] => await LockApplication.RunAsync(rest),
+    ["takeover", .. string[] rest] => await TakeoverBenchmark.RunAsync(rest),
+    [TakeoverApplication.Command, .. string[] rest] => TakeoverApplication.Run(rest),
     ["footprint", .. string[] rest] => await FootprintBenchmark.RunAsync(rest),
     [FootprintApplication.Command, .. string[] rest] => await FootprintApplication.RunAsync(rest),
     ["partitions", .. string[] rest] => await PartitionsBenchmark.RunAsync(rest),
@@ -65,6 +68,9 @@ static int Usage()
                                                    quota, on the orleans (default) or cluster host
           locks [--rounds N]                       the same lock with DistributedLock.Postgres, inside the application and on three silos:
                                                    rate, connections, memory and behavior under failures; N rounds (default 5)
+          takeover [ROW]... [--rounds N]           effect of a killed, paused or starved application instance on another instance's
+                                                   locks; N rounds (default 3); rows, or prefixes of them: kill-standby, kill-primary,
+                                                   starve, half-core, ttl2-kill, ttl2-pause, ttl3-kill and ttl3-pause
           footprint [--seconds N]                  connections, statements, spans, CPU, memory and restart time of an application with
                                                    AddCoordinator and with DistributedLock.Postgres, idle for N seconds (default 30)
           partitions [SYSTEM]... [COUNT]...        coverage, moves and overlaps of five instances in a cold start, a join, a kill and a

@@ -16,6 +16,7 @@ internal sealed class ApplicationProcess : IAsyncDisposable
     private ApplicationProcess(Process process)
     {
         _process = process;
+        Pid = process.Id;
         process.OutputDataReceived += (_, line) => Hear(line.Data);
         process.ErrorDataReceived += (_, line) =>
         {
@@ -24,7 +25,7 @@ internal sealed class ApplicationProcess : IAsyncDisposable
         };
     }
 
-    public int Pid => _process.Id;
+    public int Pid { get; private set; }
 
     public bool HasExited => _process.HasExited;
 
@@ -35,11 +36,14 @@ internal sealed class ApplicationProcess : IAsyncDisposable
         StartAsync([LockApplication.Command, kind, locks, database.ConnectionString], database);
 
     /// <summary>Starts this program with the given arguments and waits for its first line of output.</summary>
-    public static async Task<ApplicationProcess> StartAsync(string[] arguments, ApplicationDatabase database)
+    /// <param name="launcher">The command line of a program that runs this program as its only child, if any.</param>
+    public static async Task<ApplicationProcess> StartAsync(string[] arguments, ApplicationDatabase database, params string[] launcher)
     {
-        ProcessStartInfo start = new(Environment.ProcessPath!, [
+        string[] command = [
+            .. launcher, Environment.ProcessPath!,
             .. Path.GetFileNameWithoutExtension(Environment.ProcessPath!) == "dotnet" ? [typeof(LockApplication).Assembly.Location] : Array.Empty<string>(),
-            .. arguments])
+            .. arguments];
+        ProcessStartInfo start = new(command[0], command[1..])
         {
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
@@ -53,6 +57,8 @@ internal sealed class ApplicationProcess : IAsyncDisposable
         try
         {
             await application._said.Reader.ReadAsync().AsTask().WaitAsync(MaxStart);
+            if (launcher.Length > 0)
+                application.Pid = ProcessTimes.Tree(application.Pid)[1];
             return application;
         }
         catch
@@ -72,6 +78,13 @@ internal sealed class ApplicationProcess : IAsyncDisposable
     }
 
     public Task SignalAsync(string signal) => ServerProcess.SignalAsync(Pid, signal);
+
+    /// <summary>Kills the process and waits for its exit. A launcher must pass the kill on to its child.</summary>
+    public Task KillAsync()
+    {
+        _process.Kill();
+        return _process.WaitForExitAsync();
+    }
 
     /// <summary>Stops the process, gracefully if possible, so that its locks do not affect the next trial.</summary>
     public async ValueTask DisposeAsync()
