@@ -26,6 +26,18 @@ public sealed class CoordinatorClientOptions
     public TimeSpan SessionTtl { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
+    /// Gets or sets a value indicating whether the client's sessions can expire as soon as this process exits, instead
+    /// of after <see cref="SessionTtl"/>.
+    /// </summary>
+    /// <value>The default is <see langword="true"/>.</value>
+    /// <remarks>
+    /// Only a server that runs as the same user on the same Linux machine or in the same pod detects the exit. Set this
+    /// option to <see langword="false"/> if work under a lock can outlive the process, for example in a child process.
+    /// The option does not affect leases or sessions from <see cref="CoordinatorSessions.CreateAsync"/>.
+    /// </remarks>
+    public bool ExpiresSessionsOnExit { get; set; } = true;
+
+    /// <summary>
     /// Gets or sets the timeout for a read or write. This timeout also limits how long an acquire request keeps trying
     /// while the cluster is unreachable.
     /// </summary>
@@ -248,6 +260,7 @@ public sealed class CoordinatorClientOptions
         {
             Endpoints = endpoints,
             SessionTtl = sessionTtl,
+            ExpiresSessionsOnExit = ExpiresSessionsOnExit,
             RequestTimeout = RequestTimeout,
             DriftMarginRatio = DriftMarginRatio,
             DriftMargin = DriftMargin,

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Coordinator.Client.Liveness;
 using Coordinator.Client.Machine;
 using Coordinator.Client.Telemetry;
 using Coordinator.Contracts;
@@ -34,6 +35,7 @@ internal sealed class ClientLoop
     private readonly ITimer? _timer;
     private readonly HashSet<PendingCall> _calls = [];
     private readonly HashSet<LossMonitor> _monitors = [];
+    private readonly Dictionary<Session, LivenessFile> _livenessFiles = [];
 
     // The stream consumers to wake at the end of the current loop iteration, because they might have received items.
     private readonly HashSet<StreamCall> _toWake = [];
@@ -337,9 +339,12 @@ internal sealed class ClientLoop
                     break;
                 case ClientEffect.SessionOpened opened:
                     OpenMonitor(opened.Session, opened.Lifetime);
+                    CreateLivenessFile(opened.Session);
                     break;
                 case ClientEffect.SessionLost lost:
                     CloseMonitor(lost.Session);
+                    _livenessFiles.GetValueOrDefault(lost.Session)?.Dispose();
+                    _livenessFiles.Remove(lost.Session);
                     break;
                 case ClientEffect.HoldingLost lost:
                     if (lost.Holding.Monitor is LossMonitor held)
@@ -467,6 +472,19 @@ internal sealed class ClientLoop
     }
 
     /// <summary>
+    /// Lets a server on this machine expire the session when this process exits. An explicitly created session is
+    /// excluded, because another process can use and renew it.
+    /// </summary>
+    private void CreateLivenessFile(Session session)
+    {
+        if (_options is { ExpiresSessionsOnExit: true, IsSingleSession: false, Platform: null } && Guid.TryParse(_machine.ClusterId, out Guid cluster)
+            && LivenessFolder.Shared?.TryCreate(SessionFileName.Of(cluster, _machineOptions.Group, session.Nonce)) is { } file)
+        {
+            _livenessFiles.Add(session, file);
+        }
+    }
+
+    /// <summary>
     /// Attaches a <see cref="LossMonitor"/> to an acquired lock. A lock that was upgraded from shared to exclusive
     /// keeps its existing monitor, because the lock's handle references that monitor.
     /// </summary>
@@ -562,6 +580,11 @@ internal sealed class ClientLoop
     {
         _timer?.Dispose();
         Dials.End();
+        lock (_turn)
+        {
+            foreach (LivenessFile file in _livenessFiles.Values)
+                file.Dispose();
+        }
         // Allow a short time for the close handshake, but do not wait for a server that has stopped reading.
         _link?.Close(_machineOptions.MaxSilence);
         _next?.Leave();

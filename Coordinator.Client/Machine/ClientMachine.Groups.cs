@@ -12,6 +12,9 @@ internal sealed partial class ClientMachine
     /// <inheritdoc cref="KnownCluster.Groups"/>
     public int Groups => _cluster.Groups;
 
+    /// <inheritdoc cref="KnownCluster.Id"/>
+    public string ClusterId => _cluster.Id;
+
     private void OnGroupsLearned()
     {
         _greetings.OnWelcome();

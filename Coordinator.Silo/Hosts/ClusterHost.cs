@@ -6,6 +6,7 @@ using Coordinator.Grains.Storage;
 using Coordinator.Peers.Startup;
 using Coordinator.Server.Access;
 using Coordinator.Server.Hosts;
+using Coordinator.Server.Sessions;
 using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Links;
 using LinkOptions = Coordinator.Silo.Links.LinkOptions;
@@ -21,10 +22,12 @@ internal sealed class ClusterHost : SiloHost
     private readonly ClusterOptions _options;
     private readonly string _connectionString;
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<Guid> _clusterKnown = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _stopping = new();
     private readonly ILogger _logger;
     private SiloGroups _groups = null!;
     private SiloLinks _links = null!;
+    private AbandonedSessions? _abandoned;
     private Task _joining = Task.CompletedTask;
     private Guid _clusterId;
 
@@ -79,6 +82,7 @@ internal sealed class ClusterHost : SiloHost
             throw;
         }
         serve(host);
+        host._abandoned = new AbandonedSessions(host.Gateways, host._clusterKnown.Task, loggers);
         host._joining = host.JoinAsync();
         return host;
     }
@@ -91,6 +95,8 @@ internal sealed class ClusterHost : SiloHost
     {
         await _stopping.CancelAsync();
         await _joining;
+        if (_abandoned is not null)
+            await _abandoned.DisposeAsync();
         if (_groups is not null)
             await _groups.HandOverAsync();
         // Stop the Raft peers before closing the links to other silos. When a link closes, the other silo assumes that
@@ -142,6 +148,7 @@ internal sealed class ClusterHost : SiloHost
         ClusterKnown = clusterId =>
         {
             _links.ClusterId = _clusterId = clusterId;
+            _clusterKnown.TrySetResult(clusterId);
             serve(this);
         },
     };

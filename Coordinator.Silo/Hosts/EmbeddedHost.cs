@@ -4,6 +4,7 @@ using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Startup;
 using Coordinator.Server.Hosts;
+using Coordinator.Server.Sessions;
 
 namespace Coordinator.Silo.Hosts;
 
@@ -15,11 +16,13 @@ internal sealed class EmbeddedHost : SiloHost
 {
     private readonly SiloGroups _groups;
     private readonly string _siloId;
+    private readonly AbandonedSessions _abandoned;
 
-    private EmbeddedHost(SiloGroups groups, string siloId)
+    private EmbeddedHost(SiloGroups groups, string siloId, ILoggerFactory loggers)
     {
         _groups = groups;
         _siloId = siloId;
+        _abandoned = new AbandonedSessions(groups.Gateways, Task.FromResult(groups.ClusterId), loggers);
     }
 
     protected override IReadOnlyList<GroupGateway> Gateways => _groups.Gateways;
@@ -42,7 +45,7 @@ internal sealed class EmbeddedHost : SiloHost
         {
             SiloGroups groups = await SiloGroups.StartAsync(
                 GroupOptions(connectionString, options, restore, siloId), TimeProvider.System, loggers, cancellationToken);
-            return new EmbeddedHost(groups, siloId);
+            return new EmbeddedHost(groups, siloId, loggers);
         }
         catch (Exception e) when (ToStartupException(e, connectionString) is { } explained)
         {
@@ -50,7 +53,11 @@ internal sealed class EmbeddedHost : SiloHost
         }
     }
 
-    public override ValueTask DisposeAsync() => _groups.DisposeAsync();
+    public override async ValueTask DisposeAsync()
+    {
+        await _abandoned.DisposeAsync();
+        await _groups.DisposeAsync();
+    }
 
     private static SiloGroupOptions GroupOptions(
         string connectionString, ServerOptions options, ClusterRestore? restore, string siloId) => new()

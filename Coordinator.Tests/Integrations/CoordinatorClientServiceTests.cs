@@ -64,7 +64,7 @@ public sealed class CoordinatorClientServiceTests
         {
             TimeSpan => "1234ms",
             int => "12",
-            bool => "true",
+            bool flag => flag ? "false" : "true",
             double => "0.25",
             _ => "/other",
         };

@@ -32,6 +32,12 @@ internal static class PackagePrograms
             case ("instance", [var connectionString, var folder, var connections]):
                 LockingInstance.Run(connectionString, folder, Enum.Parse<InApplication.InstanceConnections>(connections));
                 return true;
+            case ("abandon", [var silo, var name]):
+                AbandoningHolder.RunAsync(silo, name).GetAwaiter().GetResult();
+                return true;
+            case ("abandon", [var connectionString, var folder, var connections]):
+                AbandoningHolder.RunInApplicationAsync(connectionString, folder, connections).GetAwaiter().GetResult();
+                return true;
             case ("load", _):
                 Upgrade.LoadProgram.RunAsync(args).GetAwaiter().GetResult();
                 return true;

@@ -50,6 +50,8 @@ public static partial class CommandRules
             Command.OperationOneofCase.KeepAlive => OutsideSession(command) ?? CheckKeepAlive(command.KeepAlive),
             Command.OperationOneofCase.AdvanceTime => OutsideSession(command),
             Command.OperationOneofCase.EndSession => InSession(command),
+            Command.OperationOneofCase.ExpireSession => OutsideSession(command)
+                ?? (command.ExpireSession.Nonce.Length == NonceBytes ? null : Invalid($"The nonce must be {NonceBytes} bytes long.")),
             Command.OperationOneofCase.AcquireLock => InSession(command) ?? HoldingRules.Check(command.AcquireLock),
             Command.OperationOneofCase.ReleaseLock => InSession(command) ?? HoldingRules.Check(command.ReleaseLock),
             Command.OperationOneofCase.CancelWait => InSession(command) ?? CheckCancel(command),
@@ -89,11 +91,12 @@ public static partial class CommandRules
     /// </summary>
     /// <remarks>
     /// Only the Raft leader can propose keep-alive batches (whose <c>as_of_us</c> time is trusted), log time advances,
-    /// feature level upgrades and state hash checks. Only the operator can change the members of a group.
+    /// feature level upgrades and state hash checks. Only a server can expire a session. Only the operator can change
+    /// the members of a group.
     /// </remarks>
     public static (ErrorCode Code, string Message)? CheckFromClient(Command command) =>
         command.OperationCase is Command.OperationOneofCase.KeepAlive or Command.OperationOneofCase.AdvanceTime
-            or Command.OperationOneofCase.ChangePeers
+            or Command.OperationOneofCase.ChangePeers or Command.OperationOneofCase.ExpireSession
             or Command.OperationOneofCase.RaiseFeatureLevel or Command.OperationOneofCase.CheckState
             ? Invalid($"Clients cannot send {command.OperationCase} commands.")
             : Check(command) ?? CheckAnsweredBelow(command) ?? AccessRules.CheckTimes(command.CreateAccessToken);

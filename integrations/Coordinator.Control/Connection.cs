@@ -83,6 +83,8 @@ internal static class Connection
         CoordinatorClientOptions options = OptionsOf(parsed);
         options.LoggerFactory = log;
         options.SessionTtl = ttl ?? options.SessionTtl;
+        // The command that runs under a lock can outlive coordctl.
+        options.ExpiresSessionsOnExit = false;
         if (Databases.TryGetValue(parsed, out ToolConnection? database))
             database.Connect(options);
         return new CoordinatorClient(options);

@@ -171,6 +171,14 @@ public sealed partial class CoordinationState
         context.Effects.SessionsEnded.Add(new EndedSession(session.Id, reason));
     }
 
+    private ApplyResult ExpireSession(ExpireSession expire, in ApplyContext context)
+    {
+        if (Sessions.Find(expire) is not { } session)
+            return Reject(ErrorCode.SessionNotFound);
+        EndSession(session, SessionEndReason.Expired, context);
+        return new ApplyResult(new CommandResult { Outcome = Outcome.Done, SessionId = session.Id }, 0);
+    }
+
     private ApplyResult Execute(Command command, in ApplyContext context)
     {
         // Validate the command again. The leader has already validated it, but the leader might run a different
@@ -200,6 +208,8 @@ public sealed partial class CoordinationState
                 return Reject(ErrorCode.RequestMismatch);
             case Command.OperationOneofCase.CreateSession:
                 return CreateSession(command, context);
+            case Command.OperationOneofCase.ExpireSession:
+                return ExpireSession(command.ExpireSession, context);
             case Command.OperationOneofCase.KeepAlive:
                 Sessions.KeepAlive(command.KeepAlive);
                 if (context.Level >= FeatureLevels.LeasesKeptAlive)

@@ -113,6 +113,9 @@ public static class FeatureLevels
     /// </summary>
     internal const int AuditedActions = 11;
 
+    /// <summary>The level from which a server can expire the session of a process that has exited.</summary>
+    internal const int ExpiryOnExit = 11;
+
     /// <summary>The level from which an operator can end the grace period of a restored group early.</summary>
     public const int HoldBackEnds = 10;
 
@@ -163,6 +166,7 @@ public static class FeatureLevels
             or Command.OperationOneofCase.EndAccessToken => AccessRights,
         Command.OperationOneofCase.PutJob or Command.OperationOneofCase.ChangeJob => Jobs,
         Command.OperationOneofCase.EndHoldBack => HoldBackEnds,
+        Command.OperationOneofCase.ExpireSession => ExpiryOnExit,
         _ => First,
     };
 

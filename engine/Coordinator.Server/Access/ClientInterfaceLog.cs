@@ -75,4 +75,10 @@ internal static partial class ClientInterfaceLog
     [LoggerMessage(1141, LogLevel.Error,
         "Failed to drop settings rollout {Release} after an application instance reported that it cannot run with the new settings. {Problem}")]
     public static partial void ReleaseNotDropped(this ILogger logger, string release, string problem);
+
+    [LoggerMessage(1150, LogLevel.Information, "Expired session {SessionId} of group {Group} because its process has exited")]
+    public static partial void SessionAbandoned(this ILogger logger, long sessionId, int group);
+
+    [LoggerMessage(1151, LogLevel.Error, "Stopped watching for exited clients after an internal error. Their sessions expire after their TTL")]
+    public static partial void ExitsNotWatched(this ILogger logger, Exception exception);
 }

@@ -37,6 +37,7 @@ public static class CoordinatorSiloBuilderExtensions
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<SiloEnding>());
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, GrainsSessionCloser>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SecretKeyReport>();
+        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, AbandonedSessionsLifecycle>();
         if (builder.Services.All(service => service.ServiceType != typeof(CoordinatorClient)))
         {
             builder.Services.AddSingleton<SiloClientMarker>();

@@ -71,11 +71,12 @@ internal static class AccessChecks
 
     /// <summary>
     /// Returns whether an operation is internal and therefore needs no permission check here. Either the leader
-    /// proposes the operation itself, or a silo proposes it after checking the operator's permission.
+    /// proposes the operation itself, or a silo proposes it after checking the operator's permission or the proof of a
+    /// process's exit.
     /// </summary>
     private static bool IsInternalOperation(Command.OperationOneofCase operation) => operation
         is Command.OperationOneofCase.KeepAlive or Command.OperationOneofCase.AdvanceTime or Command.OperationOneofCase.CheckState
-        or Command.OperationOneofCase.RaiseFeatureLevel or Command.OperationOneofCase.ChangePeers;
+        or Command.OperationOneofCase.RaiseFeatureLevel or Command.OperationOneofCase.ChangePeers or Command.OperationOneofCase.ExpireSession;
 
     private static bool IsAdministration(Command.OperationOneofCase operation) => operation
         is Command.OperationOneofCase.CompactConfig or Command.OperationOneofCase.PutAccessPolicy

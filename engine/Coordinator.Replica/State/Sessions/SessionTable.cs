@@ -18,6 +18,9 @@ internal sealed class SessionTable(StateSettings settings, DueHeap due, QuotaLed
 
     public Session? Find(long sessionId) => _byId.TryGet(sessionId, out Session? session) ? session : null;
 
+    public Session? Find(ExpireSession expire) =>
+        _byNonce.TryGet(BinaryPrimitives.ReadUInt128BigEndian(expire.Nonce.Span), out Session? session) ? session : null;
+
     public bool KnowsNonce(UInt128 nonce) => _byNonce.TryGet(nonce, out _);
 
     /// <summary>

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using Coordinator.Client.Liveness;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
@@ -8,6 +9,7 @@ using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Links;
+using Coordinator.Server.Sessions;
 using Coordinator.Silo.Links;
 using Npgsql;
 
@@ -70,6 +72,7 @@ internal sealed class DatabaseHost : SiloHost
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource<Guid> _bootstrapped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly AbandonedSessions _abandoned;
     private readonly Task _stopped;
     private readonly Task _running;
     private volatile KeptPeers? _kept;
@@ -114,6 +117,7 @@ internal sealed class DatabaseHost : SiloHost
         };
         _others = [.. Enumerable.Range(0, options.Groups).Select(group => new OtherSilos("", [], group, transport))];
         _gateways = [.. _others.Select((others, group) => new InstanceGateway(group, LeaderTimeout, others, () => _kept?.Groups.Gateways[group]))];
+        _abandoned = new AbandonedSessions(_gateways, _bootstrapped.Task, loggers);
         _stopped = Task.Delay(Timeout.Infinite, _stopping.Token);
         _running = Task.Run(RunAsync);
     }
@@ -138,6 +142,7 @@ internal sealed class DatabaseHost : SiloHost
     public override async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
+        await _abandoned.DisposeAsync();
         await _running;
         _bootstrapped.TrySetCanceled();
         await Task.WhenAll(_gateways.Select(gateway => gateway.DisposeAsync().AsTask()));
@@ -162,6 +167,7 @@ internal sealed class DatabaseHost : SiloHost
                 try
                 {
                     await using MessageTable table = await MessageTable.OpenAsync(_database, Accept, _stopping.Token);
+                    using LivenessFile? alive = LivenessFolder.Shared?.TryCreate(PrimaryInstance.LivenessFileOf(table.Address));
                     await TakePartAsync(table);
                     return;
                 }
@@ -200,22 +206,25 @@ internal sealed class DatabaseHost : SiloHost
         long? goneSince = null;
         while (!_stopping.IsCancellationRequested)
         {
-            Task changed = table.Changed;
+            Task changed = table.Changed, exited = ProcessExits.NextAsync();
             if (table.PrimaryInstance is not { } primary)
                 return;
             bool isOwn = primary.Address == table.Address;
             bool hasFailedOver = primary.Timeline != table.Timeline;
-            goneSince = primary.Lives && (primary.Address is null || primary.Address != unresponsive) ? null : goneSince ?? Stopwatch.GetTimestamp();
+            bool hasExited = primary.HasExited();
+            bool lives = primary.Lives && !hasExited;
+            goneSince = lives && (primary.Address is null || primary.Address != unresponsive) ? null : goneSince ?? Stopwatch.GetTimestamp();
             bool isGone = goneSince is { } since && Stopwatch.GetElapsedTime(since) > (hasFailedOver ? MinFailedOver : MinGone);
-            bool isFree = primary.Address is not { } address || isGone || (address == unresponsive && !hasFailedOver) || address == _formerAddress;
+            bool isFree = primary.Address is not { } address || isGone || ((hasExited || address == unresponsive) && !hasFailedOver)
+                || address == _formerAddress;
             bool mayKeep = Stopwatch.GetElapsedTime(_rejected.Since) > _rejected.For;
             if (isOwn && mayKeep)
                 await KeepAsync(table);
-            else if (!isOwn && !isFree && primary.Lives)
+            else if (!isOwn && !isFree && lives)
                 unresponsive = await FollowAsync(table, primary) ? null : primary.Address;
             else if (!isOwn && isFree && mayKeep && await table.TakeAsync(primary, _name, _stopping.Token))
                 _formerAddress = table.Address;
-            await WaitAsync(table, changed, Task.Delay(Pause));
+            await WaitAsync(table, changed, exited, Task.Delay(Pause));
         }
         // Stop the Raft peers before giving up the primary role. Pending requests then get an error response, and the
         // senders can retry on the next primary instance.
@@ -284,10 +293,10 @@ internal sealed class DatabaseHost : SiloHost
         Task running = link.RunAsync();
         while (!running.IsCompleted && !_stopping.IsCancellationRequested)
         {
-            Task changed = table.Changed;
-            if (table.PrimaryInstance is not { Lives: true } now || now.Address != primary.Address)
+            Task changed = table.Changed, exited = ProcessExits.NextAsync();
+            if (table.PrimaryInstance is not { Lives: true } now || now.Address != primary.Address || now.HasExited())
                 break;
-            await Task.WhenAny(running, changed, _stopped);
+            await Task.WhenAny(running, changed, exited, _stopped);
         }
         // If the database stalled, the primary could not respond. A takeover would only prolong the outage.
         bool isUnresponsive = running.IsCompleted && !link.WasClosed && !table.Ended.IsCompleted && !table.HasStalled;

@@ -1,3 +1,4 @@
+using Coordinator.Client.Liveness;
 using Coordinator.Peers.Storage;
 using Npgsql;
 
@@ -30,6 +31,12 @@ internal sealed record PrimaryInstance(Guid? Address, string Name, bool Lives, l
 
     /// <summary>Whether an invitation from <c>coordctl</c> was waiting when the row was read.</summary>
     public bool IsToolWaiting { get; init; }
+
+    /// <summary>Returns the name of the <see cref="LivenessFile"/> of the instance with the given address.</summary>
+    public static string LivenessFileOf(Guid address) => $"instance.{address:N}";
+
+    /// <summary>Returns whether the primary ran on this machine and its process has exited.</summary>
+    public bool HasExited() => Address is { } address && LivenessFolder.Shared is { } folder && folder.ProvesExit(LivenessFileOf(address));
 
     /// <summary>Reads the row.</summary>
     /// <returns>The primary, or null if there is no row and instances connect directly.</returns>

@@ -1,0 +1,72 @@
+namespace Coordinator.Client.Liveness;
+
+/// <summary>
+/// A file that this process keeps locked. The kernel releases the lock when the process exits, which proves the exit to
+/// other processes (safety rule 13). This type is not thread-safe.
+/// </summary>
+/// <remarks>
+/// Invariant: while its process lives, a file contains its own identity only if the file is locked. A missing, empty or
+/// copied file therefore proves nothing. The descriptor is not a <c>SafeHandle</c>, whose finalizer would unlock it.
+/// </remarks>
+internal sealed class LivenessFile : IDisposable
+{
+    private readonly string _path;
+    private int _descriptor;
+
+    private LivenessFile(string path, int descriptor) => (_path, _descriptor) = (path, descriptor);
+
+    /// <summary>Creates and locks a file, or returns null if that fails. Child processes do not inherit it.</summary>
+    public static LivenessFile? TryCreate(string path)
+    {
+        int descriptor = LinuxFiles.Open(
+            path, LinuxFiles.ReadWrite | LinuxFiles.CreateNew | LinuxFiles.CloseOnExec, UnixFileMode.UserRead | UnixFileMode.UserWrite);
+        if (descriptor < 0)
+            return null;
+        LivenessFile file = new(path, descriptor);
+        if (LinuxFiles.Lock(descriptor, LinuxFiles.TryLockExclusive) == 0 && LinuxFiles.StatusOf(descriptor)?.Identity is { } identity
+            && LinuxFiles.Write(descriptor, identity, identity.Length) == identity.Length)
+        {
+            return file;
+        }
+        file.Dispose();
+        return null;
+    }
+
+    /// <summary>Returns whether the file proves that the process that created it has exited.</summary>
+    public static bool ProvesExit(string path)
+    {
+        int descriptor = LinuxFiles.Open(path, LinuxFiles.NonBlocking | LinuxFiles.CloseOnExec, UnixFileMode.None);
+        if (descriptor < 0)
+            return false;
+        // The first read avoids locking a new file before its creator does. Only the read under the lock is proof,
+        // because a living creator can empty and unlock the file in between.
+        bool hasExited = LinuxFiles.StatusOf(descriptor) is { } status && status.IsPrivate(LinuxFiles.RegularFile)
+            && Contains(descriptor, status.Identity)
+            && LinuxFiles.Lock(descriptor, LinuxFiles.TryLockShared) == 0
+            && Contains(descriptor, status.Identity);
+        _ = LinuxFiles.Close(descriptor);
+        return hasExited;
+    }
+
+    /// <summary>Removes the file without signaling an exit. A file that cannot be emptied stays locked.</summary>
+    public void Dispose()
+    {
+        if (_descriptor < 0 || LinuxFiles.Truncate(_descriptor, 0) != 0)
+            return;
+        _ = LinuxFiles.Delete(_path);
+        Close();
+    }
+
+    /// <summary>Closes the file as the kernel does when the process exits. Tests call it to simulate an exit.</summary>
+    internal void Close()
+    {
+        _ = LinuxFiles.Close(_descriptor);
+        _descriptor = -1;
+    }
+
+    private static bool Contains(int descriptor, byte[] identity)
+    {
+        byte[] content = new byte[identity.Length];
+        return LinuxFiles.Read(descriptor, content, content.Length, 0) == content.Length && content.AsSpan().SequenceEqual(identity);
+    }
+}

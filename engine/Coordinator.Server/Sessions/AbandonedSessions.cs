@@ -1,0 +1,87 @@
+using Coordinator.Client.Liveness;
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Server.Access;
+using Google.Protobuf;
+
+namespace Coordinator.Server.Sessions;
+
+/// <summary>
+/// Expires the sessions of client processes that have exited on this machine, without waiting for their TTL.
+/// </summary>
+/// <remarks>
+/// Invariant: a session is expired only if its <see cref="LivenessFile"/> proves the exit (safety rule 13). The command
+/// is safe to repeat, also from several servers, because no other session has the same nonce.
+/// </remarks>
+internal sealed class AbandonedSessions : IAsyncDisposable
+{
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
+
+    private readonly IReadOnlyList<GroupGateway> _gateways;
+    private readonly ILogger _log;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _running;
+
+    /// <summary>Starts watching for exits as soon as the cluster ID is known.</summary>
+    public AbandonedSessions(IReadOnlyList<GroupGateway> gateways, Task<Guid> clusterId, ILoggerFactory loggers)
+    {
+        _gateways = gateways;
+        _log = loggers.CreateLogger("Coordinator");
+        _running = LivenessFolder.Shared is { } folder ? Task.Run(() => RunAsync(folder, clusterId, _stopping.Token)) : Task.CompletedTask;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        if (_stopping.IsCancellationRequested)
+            return;
+        await _stopping.CancelAsync();
+        await _running;
+        _stopping.Dispose();
+    }
+
+    private async Task RunAsync(LivenessFolder folder, Task<Guid> clusterId, CancellationToken stopping)
+    {
+        // The host reports a failed bootstrap.
+        await ((Task)clusterId).WaitAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!clusterId.IsCompletedSuccessfully)
+            return;
+        string prefix = SessionFileName.PrefixOf(await clusterId);
+        // Remember the pending files, because a starting client deletes old ones.
+        string[] pending = [];
+        try
+        {
+            while (true)
+            {
+                Task exited = ProcessExits.NextAsync();
+                string[] names = [.. pending.Union(folder.FindExited(prefix))];
+                bool[] isDone = await Task.WhenAll(names.Select(name => TryExpireAsync(name, stopping)));
+                pending = [.. names.Where((_, index) => !isDone[index])];
+                foreach (string name in names.Except(pending))
+                    folder.Delete(name);
+                await (pending.Length == 0 ? exited.WaitAsync(stopping) : Task.Delay(RetryDelay, stopping));
+            }
+        }
+        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+        {
+            // The remaining files stay for the next server on this machine.
+        }
+        catch (Exception e)
+        {
+            _log.ExitsNotWatched(e);
+        }
+    }
+
+    /// <returns>False if the command must be repeated.</returns>
+    private async Task<bool> TryExpireAsync(string name, CancellationToken stopping)
+    {
+        if (SessionFileName.Parse(name) is not var (group, nonce) || group >= _gateways.Count)
+            return true;
+        Command command = new() { ExpireSession = new ExpireSession { Nonce = ByteString.CopyFrom(nonce) } };
+        CommandResult result = (await _gateways[group].ExecuteAsync(command, stopping)).Result;
+        if (result.Error == ErrorCode.Ok)
+            _log.SessionAbandoned(result.SessionId, group);
+        // After a permanent error, such as a feature level that is too low, the session expires after its TTL.
+        return !ErrorRules.IsTransient(result.Error);
+    }
+}
