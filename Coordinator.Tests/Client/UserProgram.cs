@@ -3,6 +3,7 @@ using System.Globalization;
 using Coordinator.Client;
 using Coordinator.Silo.Hosting;
 using Coordinator.Tests.PackageRuns;
+using Coordinator.Tests.Peers;
 using Microsoft.Extensions.Hosting;
 
 namespace Coordinator.Tests.Client;
@@ -27,6 +28,9 @@ internal static class UserProgram
         {
             case "hold":
                 Hold(address);
+                return 0;
+            case StarvedPeerProgram.Name:
+                StarvedPeerProgram.Run(address);
                 return 0;
             case "callers":
                 CallFromThePool(address);

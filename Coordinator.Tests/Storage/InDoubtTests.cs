@@ -60,10 +60,13 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
         PeerDatabase database = await OpenBootstrappedAsync(Options(proxy.Port), time);
         LoadedPeer peer = await ActivateAsync(database);
         await database.WriteAsync(Write(peer, 1, null, Entry(11)));
+        await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first health check, which also uses the proxy");
 
+        long requested = proxy.RequestedBytes;
         proxy.HoldRequests();
-        Assert.Equal(
-            WriteOutcome.Unknown, await GivenUpAsync(database.WriteAsync(Write(peer, 2, null, Entry(12, data: "late"))), time));
+        Task<WriteOutcome> write = database.WriteAsync(Write(peer, 2, null, Entry(12, data: "late")));
+        await UntilAsync(() => Task.FromResult(proxy.RequestedBytes > requested), "the write to reach the proxy");
+        Assert.Equal(WriteOutcome.Unknown, await GivenUpAsync(write, time));
         Assert.Equal(1L, await QueryAsync<long>("SELECT write_seq FROM coordinator.peer WHERE peer_id = 1"));
         LoadedPeer again = await ReactivatedAsync(database, peer, 1);
 
@@ -94,7 +97,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
             time.Asked.Clear();
             Assert.Equal(
                 WriteOutcome.Unknown, await GivenUpAsync(database.WriteAsync(Write(peer, 2, null, Entry(12, data: "late"))), time));
-            Assert.Contains(options.WriteTimeout, time.Asked);
+            Assert.Equal(options.WriteTimeout.TotalSeconds, time.Asked.Max().TotalSeconds, precision: 3);
 
             again = await ReactivatedAsync(database, peer, 1);
             Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(again, 1, null, Entry(12, data: "mine"))));

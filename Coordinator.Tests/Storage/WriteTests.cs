@@ -155,10 +155,8 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
         time.Asked.Clear();
         string data = new('x', 1 << 20);
         TimeSpan least = Options().WriteTimeout + TimeSpan.FromSeconds(8 / 2);
-        // Try up to three writes. If a write completes before it is awaited, no timeout timer is created, and the test
-        // has nothing to observe.
-        for (int write = 1; write <= 3 && !time.Asked.Any(asked => asked >= least); write++)
-            await database.WriteAsync(Write(peer, write, null, [.. Enumerable.Range(3 + (8 * write), 8).Select(index => Entry(index, data: data))]));
+
+        await database.WriteAsync(Write(peer, 1, null, [.. Enumerable.Range(11, 8).Select(index => Entry(index, data: data))]));
 
         Assert.True(time.Asked.Max() >= least);
     }

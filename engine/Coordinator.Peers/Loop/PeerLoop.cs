@@ -1,9 +1,9 @@
 using System.ComponentModel;
-using System.Threading.Channels;
 using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
+using Coordinator.Peers.Threads;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
@@ -17,7 +17,10 @@ namespace Coordinator.Grains;
 /// iteration of the loop, called a turn, feeds the queued inputs to the replica and then executes the resulting
 /// effects.
 /// </summary>
-/// <remarks>Invariant: a turn never awaits, so a slow caller or database cannot block Raft.</remarks>
+/// <remarks>
+/// Invariants: a turn never waits, so a slow caller or database cannot block Raft. Turns run on the database's
+/// <see cref="PeerThreads"/>, where the continuations of requests never run.
+/// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class PeerLoop : IAsyncDisposable
 {
@@ -41,11 +44,15 @@ public sealed class PeerLoop : IAsyncDisposable
     /// </summary>
     private const int MaxBatch = 8_192;
 
+    /// <summary>
+    /// The number of responses from which another thread starts a turn's write. Fewer responses take less time to
+    /// deliver than a thread takes to wake.
+    /// </summary>
+    private const int ManyResponses = 16;
+
     private static readonly TimeSpan RollbackLogInterval = TimeSpan.FromMinutes(1);
 
-    private readonly Channel<PeerInput> _inbox = Channel.CreateUnbounded<PeerInput>(
-        new UnboundedChannelOptions { SingleReader = true });
-
+    private readonly WorkQueue<PeerInput> _inbox;
     private readonly ReplicaMachine _replica;
     private readonly PeerStorageWorker _storage;
     private readonly Action<Envelope> _send;
@@ -56,7 +63,6 @@ public sealed class PeerLoop : IAsyncDisposable
     private readonly long _startedAt;
     private readonly PeerTicks _ticks;
     private readonly HeldMessages _outgoing;
-    private readonly Task _running;
     private int _requests;
     private int _messages;
     private int _tickQueued;
@@ -84,15 +90,20 @@ public sealed class PeerLoop : IAsyncDisposable
         _startedAt = time.GetTimestamp();
         StorageId = activated.Loaded.StorageId;
         Database = database;
+        _inbox = new WorkQueue<PeerInput>(database.Threads, RunTurn);
         _replica = new ReplicaMachine(options, activated.Loaded, NowUs(), activated.Evidence);
         _storage = new PeerStorageWorker(
-            activated.Loaded.Key, database, activated.DurabilityMarker, owner, input => _inbox.Writer.TryWrite(input), time, log);
+            activated.Loaded.Key, database, activated.DurabilityMarker, owner, Post, time, log);
         _status = _replica.GetStatus();
         if (_status.Service is ServiceState.Stopped or ServiceState.Quarantined)
             HostLog.PeerHalted(log, Key, _status.Service, _status.Detail ?? "");
         _outgoing = new HeldMessages(Send, PostTick, time);
         _ticks = new PeerTicks(options, PostTick, time);
-        _running = Task.Run(RunAsync);
+        // Opening a connection needs the thread pool, which might be starved by the time of the first read.
+        if (IsAlone)
+            database.ConnectForEpochReads();
+        // Subscribe last, because a tick can start the first turn immediately.
+        _ticks.Follow(_replica, IsAlone, hasTicked: false);
     }
 
     public PeerId Peer => Key.Peer;
@@ -131,12 +142,14 @@ public sealed class PeerLoop : IAsyncDisposable
     /// <summary>The peer's status at the end of the last loop iteration.</summary>
     public ReplicaStatus Status => _status;
 
+    private bool IsAlone => _status.Membership.Peers.Count == 1;
+
     /// <summary>
     /// Queues a Raft message. Returns <see langword="false"/> and drops the message if the inbox is full.
     /// </summary>
     internal bool TryPost(Envelope envelope)
     {
-        if (Interlocked.Increment(ref _messages) <= MaxMessages && _inbox.Writer.TryWrite(new PeerInput.FromPeer(envelope)))
+        if (Interlocked.Increment(ref _messages) <= MaxMessages && _inbox.TryAdd(new PeerInput.FromPeer(envelope)))
             return true;
         Interlocked.Decrement(ref _messages);
         return false;
@@ -155,7 +168,7 @@ public sealed class PeerLoop : IAsyncDisposable
 
     internal bool TryPost(WatchFuture future) => TryPostRequest(future, static (replica, ticket) => replica.Submit(ticket));
 
-    internal void Post(PeerInput input) => _inbox.Writer.TryWrite(input);
+    internal void Post(PeerInput input) => _inbox.TryAdd(input);
 
     /// <summary>
     /// Queues a call on the replica, which only the loop may access. The call is ignored if the peer has stopped.
@@ -165,7 +178,7 @@ public sealed class PeerLoop : IAsyncDisposable
     /// <summary>
     /// Stops the peer before its rows are deleted, so that the missing rows are not reported as data loss.
     /// </summary>
-    internal void Retire() => _inbox.Writer.TryWrite(new PeerInput.Halt(ServiceState.Stopped, HasLeft));
+    internal void Retire() => _inbox.TryAdd(new PeerInput.Halt(ServiceState.Stopped, HasLeft));
 
     /// <summary>
     /// Stops the loop and waits for the write in flight. Pending requests complete with the outcome that is known so
@@ -173,9 +186,8 @@ public sealed class PeerLoop : IAsyncDisposable
     /// </summary>
     public async ValueTask DisposeAsync()
     {
-        _inbox.Writer.TryWrite(new PeerInput.Halt(ServiceState.Stopped, OrderlyStop));
-        _inbox.Writer.TryComplete();
-        await _running;
+        _inbox.TryAdd(new PeerInput.Halt(ServiceState.Stopped, OrderlyStop));
+        await _inbox.CloseAsync();
         _outgoing.Dispose();
         _ticks.Stop();
         await _storage.DisposeAsync();
@@ -184,7 +196,7 @@ public sealed class PeerLoop : IAsyncDisposable
     private bool TryPostRequest<TFuture>(TFuture future, Action<ReplicaMachine, TFuture> submit)
     {
         if (Interlocked.Increment(ref _requests) <= MaxRequests
-            && _inbox.Writer.TryWrite(new PeerInput.Request<TFuture>(future, submit)))
+            && _inbox.TryAdd(new PeerInput.Request<TFuture>(future, submit)))
         {
             return true;
         }
@@ -197,24 +209,21 @@ public sealed class PeerLoop : IAsyncDisposable
     {
         // Queue at most one tick, so that a slow loop does not build up a backlog.
         if (Interlocked.Exchange(ref _tickQueued, 1) == 0)
-            _inbox.Writer.TryWrite(PeerInput.Tick.Instance);
+            _inbox.TryAdd(PeerInput.Tick.Instance);
     }
 
-    private async Task RunAsync()
+    private void RunTurn()
     {
-        while (await _inbox.Reader.WaitToReadAsync())
+        try
         {
-            try
-            {
-                Turn();
-            }
-            catch (Exception broken)
-            {
-                // An invariant was violated or a command could not be parsed, so the peer must stop (safety rule 4).
-                // The loop keeps draining the inbox, so that pending and new requests get a response.
-                HostLog.PeerBroken(_log, Key.ToString(), broken);
-                Execute(_replica.Break($"{broken.GetType().Name}: {broken.Message}"));
-            }
+            Turn();
+        }
+        catch (Exception broken)
+        {
+            // An invariant was violated or a command could not be parsed, so the peer must stop (safety rule 4). The
+            // loop keeps draining the inbox, so that pending and new requests get a response.
+            HostLog.PeerBroken(_log, Key.ToString(), broken);
+            Execute(_replica.Break($"{broken.GetType().Name}: {broken.Message}"));
         }
     }
 
@@ -222,13 +231,13 @@ public sealed class PeerLoop : IAsyncDisposable
     {
         _replica.BeginTurn(NowUs(), _time.GetUtcNow().ToUnixTimeMilliseconds());
         bool hasTicked = false;
-        for (int count = 0; count < MaxBatch && _inbox.Reader.TryRead(out PeerInput? input); count++)
+        for (int count = 0; count < MaxBatch && _inbox.TryTake(out PeerInput? input); count++)
         {
             hasTicked |= input is PeerInput.Tick;
             Feed(input);
         }
         Execute(_replica.EndTurn());
-        _ticks.Follow(_replica, hasTicked);
+        _ticks.Follow(_replica, IsAlone, hasTicked);
     }
 
     private void Feed(PeerInput input)
@@ -282,6 +291,8 @@ public sealed class PeerLoop : IAsyncDisposable
             _outgoing.Send(envelope);
         _outgoing.EndTurn();
         _storage.Begin(effects);
+        if (effects.Completed.Count + effects.Answered.Count + effects.WatchesAnswered.Count + effects.KeptAlive.Count >= ManyResponses)
+            Database.Threads.HandOver();
         // Publish the status before sending the responses. A caller that has received a response then also sees the
         // effect of its request in the status.
         ReplicaStatus before = _status;

@@ -12,7 +12,8 @@ namespace Coordinator.Peers;
 /// </summary>
 /// <remarks>
 /// Invariants: at most one write, one epoch read, one snapshot and one reactivation are in flight. Every operation
-/// posts a result to the inbox, even if that result stops the peer.
+/// posts a result to the inbox, even if that result stops the peer. Writes and epoch reads do not use the thread pool.
+/// All other operations move to it first, because they can open a connection, which calls application code.
 /// </remarks>
 internal sealed class PeerStorageWorker(
     PeerKey key, PeerDatabase database, IDurabilityMarker? marker, string owner, Action<PeerInput> post, TimeProvider time,
@@ -24,6 +25,7 @@ internal sealed class PeerStorageWorker(
     private readonly CancellationTokenSource _stopping = new();
     private Task _write = Task.CompletedTask;
     private Task _epochRead = Task.CompletedTask;
+    private Task _epochFailure = Task.CompletedTask;
     private Task _snapshot = Task.CompletedTask;
     private Task _reactivation = Task.CompletedTask;
     private Task _cleaning = Task.CompletedTask;
@@ -34,9 +36,9 @@ internal sealed class PeerStorageWorker(
     public void Begin(ReplicaEffects effects)
     {
         if (effects.Persist is { } write)
-            _write = GuardAsync(WriteAsync(write));
+            BeginWrite(write);
         if (effects.ReadEpoch is { } epoch)
-            _epochRead = GuardAsync(ReadEpochAsync(epoch));
+            BeginEpochRead(epoch);
         if (effects.WriteSnapshot is { } snapshot)
             _snapshot = GuardAsync(WriteSnapshotAsync(_snapshot, snapshot));
         if (effects.SnapshotInForce is { } inForce)
@@ -44,13 +46,14 @@ internal sealed class PeerStorageWorker(
         if (effects.RecordWitness is { } record)
             _recording = GuardAsync(RecordAsync(record));
         if (effects.Reactivate is { } request)
-            _reactivation = GuardAsync(ReactivateAsync(request));
+            _reactivation = GuardAsync(ReactivateAsync(_write, request));
     }
 
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
         await Task.WhenAll(_write, _epochRead, _snapshot, _reactivation, _cleaning, _recording);
+        await _epochFailure;
         _stopping.Dispose();
     }
 
@@ -66,38 +69,66 @@ internal sealed class PeerStorageWorker(
         }
         catch (Exception broken)
         {
-            HostLog.PeerBroken(log, key.ToString(), broken);
-            post(new PeerInput.Halt(ServiceState.Stopped, $"{broken.GetType().Name}: {broken.Message}"));
+            Halt(broken);
         }
     }
 
-    private async Task WriteAsync(PeerWrite write)
+    private void Halt(Exception broken)
     {
-        long begunAt = PeerMetrics.Now(PeerMetrics.MeasuresWrites);
-        WriteOutcome outcome = await database.WriteAsync(write);
-        PeerMetrics.WriteEnded(begunAt, write.Entries.Count);
-        if (outcome != WriteOutcome.Committed && database.Outage.Description is null)
-            HostLog.WriteInDoubt(log, key.ToString(), write.Epoch, write.WriteSeq, outcome);
-        post(new PeerInput.WriteEnded(write.Epoch, outcome));
+        HostLog.PeerBroken(log, key.ToString(), broken);
+        post(new PeerInput.Halt(ServiceState.Stopped, $"{broken.GetType().Name}: {broken.Message}"));
     }
 
-    private async Task ReadEpochAsync(long epoch)
+    private void BeginWrite(PeerWrite write)
     {
-        EpochReading? reading = await database.ReadEpochsAsync();
+        long begunAt = PeerMetrics.Now(PeerMetrics.MeasuresWrites);
+        try
+        {
+            _write = database.WriteAsync(write, outcome => WriteEnded(write, outcome, begunAt));
+        }
+        catch (Exception broken)
+        {
+            Halt(broken);
+        }
+    }
+
+    private void WriteEnded(PeerWrite write, WriteOutcome outcome, long begunAt)
+    {
+        try
+        {
+            PeerMetrics.WriteEnded(begunAt, write.Entries.Count);
+            if (outcome != WriteOutcome.Committed && database.Outage.Description is null)
+                HostLog.WriteInDoubt(log, key.ToString(), write.Epoch, write.WriteSeq, outcome);
+            post(new PeerInput.WriteEnded(write.Epoch, outcome));
+        }
+        catch (Exception broken)
+        {
+            Halt(broken);
+        }
+    }
+
+    private void BeginEpochRead(long epoch) => _epochRead = database.ReadEpochsAsync(reading =>
+    {
+        if (reading is null)
+            _epochFailure = GuardAsync(ReportEpochFailureAsync(epoch));
+        else
+            post(new PeerInput.EpochRead(epoch, Available: true, reading.EpochOf(key)));
+    });
+
+    private async Task ReportEpochFailureAsync(long epoch)
+    {
         // The replica retries a failed epoch read immediately, and the read fails immediately if the database did not
         // pass its health check. The delay prevents a busy loop.
-        if (reading is null)
-            await Task.Delay(MinRetry, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        post(new PeerInput.EpochRead(epoch, reading is not null, reading?.EpochOf(key)));
+        await Task.Delay(MinRetry, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        post(new PeerInput.EpochRead(epoch, Available: false, Stored: null));
     }
 
     private async Task WriteSnapshotAsync(Task before, SnapshotBytes snapshot)
     {
         // Wait for the previous snapshot write, even if a snapshot from the leader has superseded it. Only one snapshot
         // is written at a time.
-        await before;
-        // Write on the thread pool instead of in the peer loop, because a large snapshot takes seconds.
-        long? bytes = await Task.Run(() => Snapshots.WriteAsync(snapshot, _stopping.Token));
+        await before.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        long? bytes = await Snapshots.WriteAsync(snapshot, _stopping.Token);
         post(new PeerInput.SnapshotWritten(snapshot.Epoch, snapshot.Id, bytes));
     }
 
@@ -112,7 +143,7 @@ internal sealed class PeerStorageWorker(
         {
             try
             {
-                StorageMark held = marker is null ? record.Mark : await marker.WriteAsync(record, _stopping.Token);
+                StorageMark held = marker is null ? record.Mark : await Task.Run(() => marker.WriteAsync(record, _stopping.Token));
                 // If the stored marker records a later state than this activation has, report that conflict before
                 // reporting the marker write. The replica starts to participate in its group as soon as it learns that
                 // the marker was written.
@@ -156,7 +187,7 @@ internal sealed class PeerStorageWorker(
 
     private async Task DeleteOldSnapshotsAsync(Task before, SnapshotPointer inForce)
     {
-        await before;
+        await before.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         await Snapshots.DeleteOthersAsync(inForce, _stopping.Token);
     }
 
@@ -164,11 +195,11 @@ internal sealed class PeerStorageWorker(
     /// Retries the reactivation until the database reports definitively which activation owns the peer's row (safety
     /// rule 4).
     /// </summary>
-    private async Task ReactivateAsync(ReactivationRequest request)
+    private async Task ReactivateAsync(Task write, ReactivationRequest request)
     {
         // Wait for the pending write call to return first. Only then can the reactivation determine whether that write
         // committed.
-        await _write;
+        await write.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         ExponentialBackoff backoff = CreateBackoff();
         while (!_stopping.IsCancellationRequested)
         {

@@ -1,3 +1,5 @@
+using Coordinator.Peers.Threads;
+
 namespace Coordinator.Peers;
 
 /// <summary>Aligns the periodic work of a process, so that it shares a few wake-ups.</summary>
@@ -16,7 +18,7 @@ internal static class Polling
 
     /// <summary>Returns the time until the next poll. Only the system clock is aligned.</summary>
     public static TimeSpan Align(TimeSpan interval, TimeProvider time) =>
-        time == TimeProvider.System ? Align(interval, Environment.TickCount64) : interval;
+        time == TimeProvider.System || time is TimerThread ? Align(interval, Environment.TickCount64) : interval;
 
     /// <param name="nowMs">The reading of the clock that .NET timers use.</param>
     internal static TimeSpan Align(TimeSpan interval, long nowMs) =>

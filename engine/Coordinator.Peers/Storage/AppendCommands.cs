@@ -16,7 +16,7 @@ namespace Coordinator.Peers.Storage;
 /// <param name="hasBatches">
 /// Whether entries are stored in <see cref="LogBatch"/> rows instead of one row per entry.
 /// </param>
-internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatches) : IAsyncDisposable
+internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatches) : IDisposable
 {
     /// <summary>
     /// The maximum number of peers whose writes are sent together on the fast path. With more peers, a single
@@ -85,23 +85,23 @@ internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatche
     /// <summary>Executes the writes.</summary>
     /// <param name="lastIndexes">The last log index of each peer after its write.</param>
     /// <returns>The outcome string that the server returned for each write.</returns>
-    public async Task<string[]> ExecuteAsync(IReadOnlyList<PeerWrite> writes, long[] lastIndexes)
+    public string[] Execute(IReadOnlyList<PeerWrite> writes, long[] lastIndexes)
     {
         NpgsqlBatch batch = _batches[writes.Count];
         for (int i = 0; i < writes.Count; i++)
             Bind(batch.BatchCommands[^(writes.Count - i)].Parameters, writes[i], lastIndexes[i]);
         string[] responses = new string[writes.Count];
         // The commit is confirmed only after the data reader has consumed all results. See WriteStatement.
-        await using NpgsqlDataReader reader = await batch.ExecuteReaderAsync();
-        for (int i = 0; i < responses.Length; i++, await reader.NextResultAsync())
-            responses[i] = await reader.ReadAsync() ? reader.GetString(0) : "";
+        using NpgsqlDataReader reader = batch.ExecuteBlocking();
+        for (int i = 0; i < responses.Length; i++, reader.NextResult())
+            responses[i] = reader.Read() ? reader.GetString(0) : "";
         return responses;
     }
 
-    public async ValueTask DisposeAsync()
+    public void Dispose()
     {
         foreach (NpgsqlBatch batch in _batches)
-            await batch.DisposeAsync();
+            batch.Dispose();
     }
 
     private static NpgsqlBatch NewBatch(NpgsqlConnection connection, bool hasBatches, int peers)

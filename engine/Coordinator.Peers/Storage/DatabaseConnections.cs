@@ -95,9 +95,12 @@ internal sealed class DatabaseConnections : IAsyncDisposable
 
     /// <summary>Verifies that the connection's database is writable.</summary>
     /// <exception cref="DatabaseRefusedException">The database is read-only. All connections are discarded.</exception>
-    public async Task RequireWritableAsync(NpgsqlConnection connection)
+    public async Task RequireWritableAsync(NpgsqlConnection connection) => RequireWritable(await ServerRequirements.ReadAsync(connection));
+
+    /// <inheritdoc cref="RequireWritableAsync"/>
+    public void RequireWritable(ServerRequirements settings)
     {
-        if (await ServerRequirements.ReadAsync(connection) is { IsReadOnly: true } settings)
+        if (settings.IsReadOnly)
         {
             Discard();
             throw Rejected(settings.Rejections(_allowFsyncOff));

@@ -1,4 +1,5 @@
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Threads;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
@@ -11,118 +12,104 @@ namespace Coordinator.Peers.Storage;
 /// Invariant: each result comes from a SELECT that started after the request. A caller that arrives during a query
 /// waits for the next one.
 /// </remarks>
-internal sealed class EpochReader(DatabaseConnections connections, ILogger log) : IAsyncDisposable
+internal sealed class EpochReader : IAsyncDisposable
 {
-    private readonly Lock _gate = new();
-    private TaskCompletionSource<EpochReading?>? _next;
-    private Task _loop = Task.CompletedTask;
-    private readonly ReadOnlyCheck _readOnlyCheck = new(connections);
-    private bool _running;
-    private bool _disposed;
-    private NpgsqlCommand? _command;
+    private readonly DatabaseConnections _connections;
+    private readonly ILogger _log;
+    private readonly WorkQueue<PendingRead> _waiting;
+    private readonly ReadOnlyCheck _readOnlyCheck;
+    private volatile NpgsqlCommand? _command;
     private int _generation;
 
-    public Task<EpochReading?> ReadAsync()
+    public EpochReader(DatabaseConnections connections, PeerThreads threads, ILogger log)
     {
-        lock (_gate)
-        {
-            if (_disposed)
-            {
-                return Task.FromResult<EpochReading?>(null);
-            }
+        _connections = connections;
+        _log = log;
+        _readOnlyCheck = new ReadOnlyCheck(connections);
+        _waiting = new WorkQueue<PendingRead>(threads, ReadForWaiting);
+    }
 
-            _next ??= new TaskCompletionSource<EpochReading?>(TaskCreationOptions.RunContinuationsAsynchronously);
-            if (!_running)
-            {
-                _running = true;
-                _loop = Task.Run(RunAsync);
-            }
+    public Task<EpochReading?> ReadAsync(Action<EpochReading?>? ended)
+    {
+        var pending = new PendingRead(ended);
+        if (!_waiting.TryAdd(pending))
+            pending.Complete(null);
+        return pending.Reading;
+    }
 
-            return _next.Task;
-        }
+    /// <summary>Starts opening the connection, unless it is open. A failure is logged like that of any read.</summary>
+    public void Connect()
+    {
+        if (_command is null)
+            _waiting.TryAdd(new PendingRead(ended: null));
     }
 
     public async ValueTask DisposeAsync()
     {
-        Task loop;
-        lock (_gate)
-        {
-            _disposed = true;
-            loop = _loop;
-        }
-
-        await loop;
-        await DropAsync();
+        await _waiting.CloseAsync();
+        Drop();
     }
 
-    private async Task RunAsync()
+    private void ReadForWaiting()
     {
-        while (TakeWaiting() is { } waiting)
-        {
-            waiting.SetResult(await TryReadAsync());
-        }
+        List<PendingRead> served = [];
+        while (_waiting.TryTake(out PendingRead? pending))
+            served.Add(pending);
+        EpochReading? reading = TryRead();
+        foreach (PendingRead pending in served)
+            pending.Complete(reading);
     }
 
-    private TaskCompletionSource<EpochReading?>? TakeWaiting()
-    {
-        lock (_gate)
-        {
-            TaskCompletionSource<EpochReading?>? waiting = _next;
-            _next = null;
-            _running = waiting is not null;
-            return waiting;
-        }
-    }
-
-    private async Task<EpochReading?> TryReadAsync()
+    private EpochReading? TryRead()
     {
         try
         {
-            if (connections.Rejections is { Count: > 0 } rejections)
+            if (_connections.Rejections is { Count: > 0 } rejections)
             {
                 throw DatabaseConnections.Rejected(rejections);
             }
 
-            if (connections.Generation is var generation && generation != _generation)
+            if (_connections.Generation is var generation && generation != _generation)
             {
                 _generation = generation;
-                await DropAsync();
+                Drop();
             }
 
-            _command ??= await PrepareAsync();
-            NpgsqlCommand command = _command;
-            await _readOnlyCheck.RunIfDueAsync(command.Connection!);
-            return await Watchdog.RunAsync(
-                command.Connection!, () => SelectAsync(command), connections.WriteTimeout, connections.Time);
+            NpgsqlCommand command = _command ??= BlockingConnection.Open(PrepareAsync);
+            _readOnlyCheck.RunIfDue(command.Connection!);
+            return Watchdog.Run(command.Connection!, () => Select(command), _connections.WriteTimeout, _connections.Time);
         }
         catch (Exception e)
         {
             // After any error, return no result and use a new connection for the next request.
-            if (!connections.Outage.Report(log, e))
-                StorageLog.EpochsNotRead(log, e.Message);
-            await DropAsync();
+            if (!_connections.Outage.Report(_log, e))
+                StorageLog.EpochsNotRead(_log, e.Message);
+            Drop();
             return null;
         }
     }
 
     private async Task<NpgsqlCommand> PrepareAsync()
     {
-        NpgsqlConnection connection = await connections.OpenAsync(CancellationToken.None);
+        NpgsqlConnection connection = await _connections.OpenAsync(CancellationToken.None);
         var command = new NpgsqlCommand(
             "SELECT group_id, peer_id, epoch, current_setting('transaction_read_only')::boolean FROM coordinator.peer", connection);
-        if (!connection.IsDirect())
-            return command;
         try
         {
-            await Watchdog.RunAsync(
-                connection,
-                async () =>
-                {
-                    await command.PrepareAsync();
-                    return true;
-                },
-                connections.WriteTimeout,
-                connections.Time);
+            if (connection.IsDirect())
+            {
+                await Watchdog.RunAsync(
+                    connection,
+                    async () =>
+                    {
+                        await command.PrepareAsync();
+                        return true;
+                    },
+                    _connections.WriteTimeout,
+                    _connections.Time);
+            }
+
+            BlockingConnection.Begin(connection);
             return command;
         }
         catch
@@ -134,12 +121,12 @@ internal sealed class EpochReader(DatabaseConnections connections, ILogger log) 
 
     // Reads the epochs, but rejects the result if it comes from a standby or a read-only database. Such a database
     // might lag behind the writable database, so its epochs might be outdated.
-    private async Task<EpochReading?> SelectAsync(NpgsqlCommand command)
+    private EpochReading? Select(NpgsqlCommand command)
     {
         var epochs = new Dictionary<PeerKey, long>();
-        await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
+        using NpgsqlDataReader reader = command.ExecuteReader();
         bool primary = true;
-        while (await reader.ReadAsync())
+        while (reader.Read())
         {
             primary &= !reader.GetBoolean(3);
             epochs.Add(new PeerKey(reader.GetInt32(0), new PeerId(reader.GetInt64(1))), reader.GetInt64(2));
@@ -147,26 +134,39 @@ internal sealed class EpochReader(DatabaseConnections connections, ILogger log) 
 
         if (!primary)
         {
-            connections.Discard();
+            _connections.Discard();
             return null;
         }
 
         return new EpochReading(epochs);
     }
 
-    private async Task DropAsync()
+    private void Drop()
     {
         if (_command is { Connection: { } connection })
         {
             _command = null;
             try
             {
-                await connection.DisposeAsync();
+                BlockingConnection.Close(connection);
             }
             catch (Exception e)
             {
-                StorageLog.ConnectionNotClosed(log, e);
+                StorageLog.ConnectionNotClosed(_log, e);
             }
+        }
+    }
+
+    private sealed class PendingRead(Action<EpochReading?>? ended)
+    {
+        private readonly TaskCompletionSource<EpochReading?> _reading = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public Task<EpochReading?> Reading => _reading.Task;
+
+        public void Complete(EpochReading? reading)
+        {
+            ended?.Invoke(reading);
+            _reading.SetResult(reading);
         }
     }
 }

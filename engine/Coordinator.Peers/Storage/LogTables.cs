@@ -18,13 +18,21 @@ internal static class LogTables
     /// </summary>
     private const long MaxBytesOfOnePeer = 4L << 30;
 
+    // Query pg_class directly. The to_regclass function can return a cached result from before the peer's row was
+    // locked.
+    private const string HasBatchesSql =
+        "SELECT EXISTS (SELECT FROM pg_class WHERE relname = 'log_batch' AND relnamespace = to_regnamespace('coordinator'))";
+
     public static async Task<bool> HasBatchesAsync(NpgsqlConnection connection)
     {
-        // Query pg_class directly. The to_regclass function can return a cached result from before the peer's row was
-        // locked.
-        await using var command = new NpgsqlCommand(
-            "SELECT EXISTS (SELECT FROM pg_class WHERE relname = 'log_batch' AND relnamespace = to_regnamespace('coordinator'))", connection);
+        await using var command = new NpgsqlCommand(HasBatchesSql, connection);
         return await command.ExecuteScalarAsync() is true;
+    }
+
+    public static bool HasBatches(NpgsqlConnection connection)
+    {
+        using var command = new NpgsqlCommand(HasBatchesSql, connection);
+        return command.ExecuteScalar() is true;
     }
 
     public static async Task<string[]> ReadNamesAsync(NpgsqlConnection connection) => await HasBatchesAsync(connection) ? ["log", "log_batch"] : ["log"];

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using Coordinator.Peers.Storage;
+using Coordinator.Peers.Threads;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
@@ -26,8 +27,8 @@ public sealed class PeerDatabase : IAsyncDisposable
         _options = options;
         _log = log;
         _activations = new Activations(connections, new ConfirmedSteps(connections, schemaVersion, log), log);
-        _writer = new SharedWriter(connections, options, log);
-        _epochs = new EpochReader(connections, log);
+        _writer = new SharedWriter(connections, options, Threads, log);
+        _epochs = new EpochReader(connections, Threads, log);
         _monitor = new HealthMonitor(connections, options, health => HealthChanged?.Invoke(health), log);
     }
 
@@ -39,6 +40,9 @@ public sealed class PeerDatabase : IAsyncDisposable
         : _monitor.Health with { RecentRejection = _connections.RecentRejection, Outage = Outage.Description };
 
     internal DatabaseOutage Outage => _connections.Outage;
+
+    /// <summary>The threads that run this database's writes and epoch reads, and the loops of its peers.</summary>
+    internal PeerThreads Threads { get; } = new();
 
     /// <summary>Connects to the database, rejects unsafe settings (safety rule 7) and migrates the schema.</summary>
     /// <exception cref="DatabaseRefusedException">
@@ -274,7 +278,13 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// </summary>
     /// <exception cref="InvalidOperationException">The peer already has a write in flight.</exception>
     /// <exception cref="ArgumentException">The write is inconsistent.</exception>
-    public Task<WriteOutcome> WriteAsync(PeerWrite write) => _writer.WriteAsync(write);
+    public Task<WriteOutcome> WriteAsync(PeerWrite write) => _writer.WriteAsync(write, ended: null);
+
+    /// <inheritdoc cref="WriteAsync(PeerWrite)"/>
+    /// <param name="ended">
+    /// Receives the outcome before the task completes, without the thread pool. It must neither block nor throw.
+    /// </param>
+    internal Task WriteAsync(PeerWrite write, Action<WriteOutcome> ended) => _writer.WriteAsync(write, ended);
 
     /// <summary>
     /// Writes one snapshot chunk. The write is idempotent and does not check that this activation still owns the peer
@@ -332,7 +342,16 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// Reads all epochs with a SELECT that starts after this call and is shared by all waiting callers (safety rule 6).
     /// Returns <see langword="null"/> if the database is unavailable.
     /// </summary>
-    public Task<EpochReading?> ReadEpochsAsync() => _epochs.ReadAsync();
+    public Task<EpochReading?> ReadEpochsAsync() => _epochs.ReadAsync(ended: null);
+
+    /// <inheritdoc cref="ReadEpochsAsync()"/>
+    /// <param name="ended">
+    /// Receives the result before the task completes, without the thread pool. It must neither block nor throw.
+    /// </param>
+    internal Task ReadEpochsAsync(Action<EpochReading?> ended) => _epochs.ReadAsync(ended);
+
+    /// <summary>Starts opening the connection for epoch reads, unless it is open.</summary>
+    internal void ConnectForEpochReads() => _epochs.Connect();
 
     /// <summary>
     /// Closes the connections for writes and epoch reads after the last local peer has stopped. A peer that starts
@@ -340,8 +359,8 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// </summary>
     internal async Task CloseIdleAsync()
     {
-        await Interlocked.Exchange(ref _writer, new SharedWriter(_connections, _options, _log)).DisposeAsync();
-        await Interlocked.Exchange(ref _epochs, new EpochReader(_connections, _log)).DisposeAsync();
+        await Interlocked.Exchange(ref _writer, new SharedWriter(_connections, _options, Threads, _log)).DisposeAsync();
+        await Interlocked.Exchange(ref _epochs, new EpochReader(_connections, Threads, _log)).DisposeAsync();
         _connections.CloseIdle();
     }
 
@@ -351,6 +370,7 @@ public sealed class PeerDatabase : IAsyncDisposable
         await _monitor.DisposeAsync();
         await _writer.DisposeAsync();
         await _epochs.DisposeAsync();
+        Threads.Dispose();
         if (_options.Connections is null)
             await _connections.DisposeAsync();
     }

@@ -25,17 +25,11 @@ internal sealed class ReadOnlyCheck(DatabaseConnections connections)
 
     /// <summary>Runs the check if it is due.</summary>
     /// <exception cref="DatabaseRefusedException">The database is read-only. All connections are discarded.</exception>
-    public async ValueTask RunIfDueAsync(NpgsqlConnection connection)
+    public void RunIfDue(NpgsqlConnection connection)
     {
         if (connections.Time.GetElapsedTime(_passedAt) < connections.CheckInterval / RunsPerHealthCheck)
             return;
-        _passedAt = await Watchdog.RunAsync(
-            connection,
-            async () =>
-            {
-                await connections.RequireWritableAsync(connection);
-                return connections.Time.GetTimestamp();
-            },
-            connections.WriteTimeout, connections.Time);
+        connections.RequireWritable(Watchdog.Run(connection, () => ServerRequirements.Read(connection), connections.WriteTimeout, connections.Time));
+        _passedAt = connections.Time.GetTimestamp();
     }
 }

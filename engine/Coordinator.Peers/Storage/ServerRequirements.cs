@@ -9,6 +9,21 @@ internal sealed record ServerRequirements(string Fsync, string FullPageWrites, b
     private const int TimeoutSeconds = 5;
     private const string OrAllow = "or set Coordinator:AllowFsyncOff to true if the storage is durable without it or the data is disposable";
 
+    // ALTER DATABASE and ALTER ROLE do not change open sessions, so the query also looks up whether a new session would
+    // be read-only. A role's setting overrides a database's setting, and the connection string overrides both.
+    private const string Sql =
+        """
+        SELECT current_setting('fsync'), current_setting('full_page_writes'), pg_is_in_recovery(),
+               current_setting('server_version_num')::int,
+               s.setting::boolean OR s.source <> 'client' AND coalesce((
+                   SELECT split_part(entry, '=', 2)::boolean FROM pg_db_role_setting d, unnest(d.setconfig) AS entry
+                   WHERE split_part(entry, '=', 1) = s.name
+                     AND d.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
+                     AND d.setrole IN (0, (SELECT oid FROM pg_roles WHERE rolname = session_user))
+                   ORDER BY d.setrole DESC, d.setdatabase DESC LIMIT 1), false)
+        FROM pg_settings s WHERE s.name = 'default_transaction_read_only'
+        """;
+
     /// <summary>
     /// Whether this session, or a new session with the same connection string, is read-only by default.
     /// </summary>
@@ -19,29 +34,19 @@ internal sealed record ServerRequirements(string Fsync, string FullPageWrites, b
 
     public static async Task<ServerRequirements> ReadAsync(NpgsqlConnection connection)
     {
-        // ALTER DATABASE and ALTER ROLE do not change open sessions, so the query also looks up whether a new session
-        // would be read-only. A role's setting overrides a database's setting, and the connection string overrides
-        // both.
-        await using var command = new NpgsqlCommand(
-            """
-            SELECT current_setting('fsync'), current_setting('full_page_writes'), pg_is_in_recovery(),
-                   current_setting('server_version_num')::int,
-                   s.setting::boolean OR s.source <> 'client' AND coalesce((
-                       SELECT split_part(entry, '=', 2)::boolean FROM pg_db_role_setting d, unnest(d.setconfig) AS entry
-                       WHERE split_part(entry, '=', 1) = s.name
-                         AND d.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
-                         AND d.setrole IN (0, (SELECT oid FROM pg_roles WHERE rolname = session_user))
-                       ORDER BY d.setrole DESC, d.setdatabase DESC LIMIT 1), false)
-            FROM pg_settings s WHERE s.name = 'default_transaction_read_only'
-            """,
-            connection);
-        command.CommandTimeout = TimeoutSeconds;
+        await using var command = new NpgsqlCommand(Sql, connection) { CommandTimeout = TimeoutSeconds };
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
         await reader.ReadAsync();
-        return new ServerRequirements(reader.GetString(0), reader.GetString(1), reader.GetBoolean(2), reader.GetInt32(3))
-        {
-            IsReadOnly = reader.GetBoolean(4),
-        };
+        return Of(reader);
+    }
+
+    /// <summary>Reads the settings on the calling thread. The caller must enforce a timeout.</summary>
+    public static ServerRequirements Read(NpgsqlConnection connection)
+    {
+        using var command = new NpgsqlCommand(Sql, connection);
+        using NpgsqlDataReader reader = command.ExecuteReader();
+        reader.Read();
+        return Of(reader);
     }
 
     /// <summary>
@@ -77,4 +82,7 @@ internal sealed record ServerRequirements(string Fsync, string FullPageWrites, b
 
         return rejections;
     }
+
+    private static ServerRequirements Of(NpgsqlDataReader row) =>
+        new(row.GetString(0), row.GetString(1), row.GetBoolean(2), row.GetInt32(3)) { IsReadOnly = row.GetBoolean(4) };
 }

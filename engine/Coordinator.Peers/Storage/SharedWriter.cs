@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
-using System.Threading.Channels;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Threads;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 using Npgsql;
@@ -24,25 +24,22 @@ internal sealed class SharedWriter : IAsyncDisposable
     private readonly PeerDatabaseOptions _options;
     private readonly ILogger _log;
     private readonly ConcurrentDictionary<PeerKey, bool> _inFlight = new();
-    private readonly Channel<PendingWrite> _waiting =
-        Channel.CreateUnbounded<PendingWrite>(new UnboundedChannelOptions { SingleReader = true });
-
+    private readonly WorkQueue<PendingWrite> _waiting;
     private readonly Dictionary<PeerKey, (long Epoch, int Generation)> _activations = [];
     private readonly ReadOnlyCheck _readOnlyCheck;
-    private readonly Task _loop;
     private WriteStatement? _statement;
     private int _generation;
 
-    public SharedWriter(DatabaseConnections connections, PeerDatabaseOptions options, ILogger log)
+    public SharedWriter(DatabaseConnections connections, PeerDatabaseOptions options, PeerThreads threads, ILogger log)
     {
         _connections = connections;
         _options = options;
         _log = log;
         _readOnlyCheck = new ReadOnlyCheck(connections);
-        _loop = Task.Run(RunAsync);
+        _waiting = new WorkQueue<PendingWrite>(threads, WriteWaiting);
     }
 
-    public Task<WriteOutcome> WriteAsync(PeerWrite write)
+    public Task<WriteOutcome> WriteAsync(PeerWrite write, Action<WriteOutcome>? ended)
     {
         WriteRules.Validate(write);
         if (!_inFlight.TryAdd(write.Key, true))
@@ -50,8 +47,8 @@ internal sealed class SharedWriter : IAsyncDisposable
             throw new InvalidOperationException($"Peer {write.Key} already has a write in flight (rule 3).");
         }
 
-        var pending = new PendingWrite(write);
-        if (!_waiting.Writer.TryWrite(pending))
+        var pending = new PendingWrite(write, ended);
+        if (!_waiting.TryAdd(pending))
         {
             Complete(pending, WriteOutcome.Failed);
         }
@@ -61,24 +58,17 @@ internal sealed class SharedWriter : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        _waiting.Writer.TryComplete();
-        await _loop;
-        await DropStatementAsync();
+        await _waiting.CloseAsync();
+        DropStatement();
     }
 
-    private async Task RunAsync()
+    private void WriteWaiting()
     {
-        while (await _waiting.Reader.WaitToReadAsync())
+        List<PendingWrite> gathered = Gather();
+        WriteOutcome[] outcomes = Write([.. gathered.Select(p => p.Write)]);
+        for (int i = 0; i < gathered.Count; i++)
         {
-            // Yield so that other peers that are about to write can join this statement. The added latency for a single
-            // write is negligible.
-            await Task.Yield();
-            List<PendingWrite> gathered = Gather();
-            WriteOutcome[] outcomes = await WriteAsync([.. gathered.Select(p => p.Write)]);
-            for (int i = 0; i < gathered.Count; i++)
-            {
-                Complete(gathered[i], outcomes[i]);
-            }
+            Complete(gathered[i], outcomes[i]);
         }
     }
 
@@ -87,7 +77,7 @@ internal sealed class SharedWriter : IAsyncDisposable
         var gathered = new List<PendingWrite>();
         long rows = 0;
         long bytes = 0;
-        while (_waiting.Reader.TryPeek(out PendingWrite? next))
+        while (_waiting.TryPeek(out PendingWrite? next))
         {
             rows += next.Write.Entries.Count;
             bytes += WriteBatch.BytesOf(next.Write);
@@ -96,7 +86,7 @@ internal sealed class SharedWriter : IAsyncDisposable
                 break;
             }
 
-            _waiting.Reader.TryRead(out _);
+            _waiting.TryTake(out _);
             gathered.Add(next);
         }
 
@@ -115,7 +105,7 @@ internal sealed class SharedWriter : IAsyncDisposable
         pending.Complete(outcome);
     }
 
-    private async Task<WriteOutcome[]> WriteAsync(IReadOnlyList<PeerWrite> writes)
+    private WriteOutcome[] Write(IReadOnlyList<PeerWrite> writes)
     {
         try
         {
@@ -126,7 +116,7 @@ internal sealed class SharedWriter : IAsyncDisposable
                 throw DatabaseConnections.Rejected(rejections);
             }
 
-            await PrepareAsync(writes);
+            Prepare(writes);
         }
         catch (Exception e)
         {
@@ -138,14 +128,14 @@ internal sealed class SharedWriter : IAsyncDisposable
 
         try
         {
-            WriteOutcome[] outcomes = await _statement!.ExecuteAsync(writes, TimeoutOf(writes), _connections.Time);
+            WriteOutcome[] outcomes = _statement!.Execute(writes, TimeoutOf(writes), _connections.Time);
             _connections.Outage.End(_log);
             return outcomes;
         }
         catch (Exception e)
         {
             // After the statement was sent, the outcome is unknown unless the server reported a rollback.
-            await DropStatementAsync();
+            DropStatement();
             WriteOutcome outcome = IsRolledBack(e) ? WriteOutcome.Failed : WriteOutcome.Unknown;
             if (!_connections.Outage.Report(_log, e))
                 StorageLog.WritesLost(_log, writes.Count, outcome, e);
@@ -153,21 +143,21 @@ internal sealed class SharedWriter : IAsyncDisposable
         }
     }
 
-    private async ValueTask PrepareAsync(IReadOnlyList<PeerWrite> writes)
+    private void Prepare(IReadOnlyList<PeerWrite> writes)
     {
         int generation = _connections.Generation;
         RequireReactivation(writes, generation);
         try
         {
-            if (_statement is { } prepared && (generation != _generation || await prepared.IsOutdatedAsync(writes, _connections)))
-                await DropStatementAsync();
+            if (_statement is { } prepared && (generation != _generation || prepared.IsOutdated(writes, _connections)))
+                DropStatement();
             _generation = generation;
-            _statement ??= await WriteStatement.PrepareAsync(_connections);
-            await _readOnlyCheck.RunIfDueAsync(_statement.Connection);
+            _statement ??= BlockingConnection.Open(() => WriteStatement.PrepareAsync(_connections));
+            _readOnlyCheck.RunIfDue(_statement.Connection);
         }
         catch
         {
-            await DropStatementAsync();
+            DropStatement();
             throw;
         }
     }
@@ -205,14 +195,14 @@ internal sealed class SharedWriter : IAsyncDisposable
             SqlState: not PostgresErrorCodes.StatementCompletionUnknown,
         } error && !error.IsFromPooler();
 
-    private async Task DropStatementAsync()
+    private void DropStatement()
     {
         if (_statement is { } statement)
         {
             _statement = null;
             try
             {
-                await statement.DisposeAsync();
+                statement.Dispose();
             }
             catch (Exception e)
             {
@@ -228,7 +218,7 @@ internal sealed class SharedWriter : IAsyncDisposable
         return outcomes;
     }
 
-    private sealed class PendingWrite(PeerWrite write)
+    private sealed class PendingWrite(PeerWrite write, Action<WriteOutcome>? ended)
     {
         private readonly TaskCompletionSource<WriteOutcome> _outcome =
             new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -237,6 +227,10 @@ internal sealed class SharedWriter : IAsyncDisposable
 
         public Task<WriteOutcome> Outcome => _outcome.Task;
 
-        public void Complete(WriteOutcome outcome) => _outcome.SetResult(outcome);
+        public void Complete(WriteOutcome outcome)
+        {
+            ended?.Invoke(outcome);
+            _outcome.SetResult(outcome);
+        }
     }
 }

@@ -1,5 +1,6 @@
 using System.Data;
 using System.Net.Sockets;
+using Coordinator.Peers.Threads;
 using Npgsql;
 
 namespace Coordinator.Peers.Storage;
@@ -34,13 +35,9 @@ internal static class Watchdog
             {
                 return await running;
             }
-            catch (InvalidOperationException e)
-                when (e is ObjectDisposedException || connection.State != ConnectionState.Open)
+            catch (InvalidOperationException e) when (IsLost(connection, e))
             {
-                // Npgsql throws these exceptions when a connection breaks between two commands or at the end of a
-                // command. ObjectDisposedException is checked separately, because the connection state remains Open
-                // while Npgsql is still closing it.
-                throw new NpgsqlException($"The database connection was lost: {e.Message}", e);
+                throw Lost(e);
             }
         }
 
@@ -48,6 +45,44 @@ internal static class Watchdog
         await ((Task)running.WaitAsync(AbortTimeout, time, CancellationToken.None))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancellationToken.ThrowIfCancellationRequested();
-        throw new TimeoutException($"PostgreSQL did not respond within {timeout}. The connection was closed.");
+        throw TimedOut(timeout);
     }
+
+    /// <summary>
+    /// Runs a command on the calling thread, and closes the socket on timeout. A starved thread pool neither delays nor
+    /// causes the timeout.
+    /// </summary>
+    /// <exception cref="NpgsqlException">The connection broke, or the server returned an error.</exception>
+    /// <exception cref="TimeoutException">The command took longer than <paramref name="timeout"/>.</exception>
+    public static T Run<T>(NpgsqlConnection connection, Func<T> command, TimeSpan timeout, TimeProvider time)
+    {
+        // The command and the timer race to take the socket, so a late timer cannot close it under the next command.
+        Socket? socket = ConnectionSocket.Of(connection);
+        Socket? Take() => Interlocked.Exchange(ref socket, null);
+        using ITimer timer = TimerThread.For(time).CreateTimer(_ => Take()?.Dispose(), null, timeout, Timeout.InfiniteTimeSpan);
+        T result;
+        try
+        {
+            result = command();
+        }
+        catch (Exception e)
+        {
+            if (Take() is null)
+                throw TimedOut(timeout);
+            if (e is InvalidOperationException invalid && IsLost(connection, invalid))
+                throw Lost(invalid);
+            throw;
+        }
+        return Take() is null ? throw TimedOut(timeout) : result;
+    }
+
+    // Npgsql throws these exceptions when a connection breaks between two commands or at the end of a command.
+    // ObjectDisposedException is checked separately, because the connection state remains Open while Npgsql is still
+    // closing it.
+    private static bool IsLost(NpgsqlConnection connection, InvalidOperationException e) =>
+        e is ObjectDisposedException || connection.State != ConnectionState.Open;
+
+    private static NpgsqlException Lost(InvalidOperationException e) => new($"The database connection was lost: {e.Message}", e);
+
+    private static TimeoutException TimedOut(TimeSpan timeout) => new($"PostgreSQL did not respond within {timeout}. The connection was closed.");
 }

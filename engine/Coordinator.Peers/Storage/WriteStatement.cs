@@ -13,7 +13,7 @@ namespace Coordinator.Peers.Storage;
 /// Invariant: a peer's row, log and snapshot pointer change atomically, and only if the row matches the expected
 /// values.
 /// </remarks>
-internal sealed class WriteStatement : IAsyncDisposable
+internal sealed class WriteStatement : IDisposable
 {
     // Locks are taken in key order and never waited for, so statements from several silos cannot deadlock. An UPDATE
     // rechecks the newest version of a row that changed after the statement began, so a takeover between the
@@ -170,9 +170,11 @@ internal sealed class WriteStatement : IAsyncDisposable
         NpgsqlConnection connection = await connections.OpenAsync(CancellationToken.None);
         try
         {
-            var statement = new WriteStatement(connection, connections, await HasBatchesAsync(connection, connections));
+            bool hasBatches = await Watchdog.RunAsync(connection, () => LogTables.HasBatchesAsync(connection), connections.WriteTimeout, connections.Time);
+            var statement = new WriteStatement(connection, connections, hasBatches);
             if (connection.IsDirect())
                 await Watchdog.RunAsync(connection, statement.PrepareCommandAsync, connections.WriteTimeout, connections.Time);
+            BlockingConnection.Begin(connection);
             return statement;
         }
         catch
@@ -188,8 +190,9 @@ internal sealed class WriteStatement : IAsyncDisposable
     /// that peer. An outdated statement would fail to delete those rows when it replaces log entries. If this method
     /// throws, nothing was written.
     /// </summary>
-    public async ValueTask<bool> IsOutdatedAsync(IReadOnlyList<PeerWrite> writes, DatabaseConnections connections) =>
-        !_hasBatches && !writes.All(_tails.Knows) && await HasBatchesAsync(_connection, connections);
+    public bool IsOutdated(IReadOnlyList<PeerWrite> writes, DatabaseConnections connections) =>
+        !_hasBatches && !writes.All(_tails.Knows)
+        && Watchdog.Run(_connection, () => LogTables.HasBatches(_connection), connections.WriteTimeout, connections.Time);
 
     /// <summary>
     /// Executes the writes and returns their outcomes in order. After any exception, the writes may have committed or
@@ -198,22 +201,19 @@ internal sealed class WriteStatement : IAsyncDisposable
     /// <exception cref="UnconfirmedException">
     /// A synchronous standby did not confirm the writes (safety rule 7).
     /// </exception>
-    public async Task<WriteOutcome[]> ExecuteAsync(IReadOnlyList<PeerWrite> writes, TimeSpan timeout, TimeProvider time)
+    public WriteOutcome[] Execute(IReadOnlyList<PeerWrite> writes, TimeSpan timeout, TimeProvider time)
     {
         _warnings.Clear();
-        WriteOutcome[] outcomes = await Watchdog.RunAsync(_connection, () => SendAsync(writes), timeout, time);
+        WriteOutcome[] outcomes = Watchdog.Run(_connection, () => Send(writes), timeout, time);
         return _warnings.Last is { } warning ? throw new UnconfirmedException(warning) : outcomes;
     }
 
-    public async ValueTask DisposeAsync()
+    public void Dispose()
     {
-        await _appends.DisposeAsync();
-        await _command.DisposeAsync();
-        await _connection.DisposeAsync();
+        _appends.Dispose();
+        _command.Dispose();
+        BlockingConnection.Close(_connection);
     }
-
-    private static Task<bool> HasBatchesAsync(NpgsqlConnection connection, DatabaseConnections connections) =>
-        Watchdog.RunAsync(connection, () => LogTables.HasBatchesAsync(connection), connections.WriteTimeout, connections.Time);
 
     private async Task<bool> PrepareCommandAsync()
     {
@@ -222,18 +222,18 @@ internal sealed class WriteStatement : IAsyncDisposable
         return true;
     }
 
-    private async Task<WriteOutcome[]> SendAsync(IReadOnlyList<PeerWrite> writes)
+    private WriteOutcome[] Send(IReadOnlyList<PeerWrite> writes)
     {
         WriteOutcome[] outcomes;
         if (writes.Count <= AppendCommands.MaxPeers
             && writes.Select(_tails.AfterAppend).OfType<long>().ToArray() is { } lastIndexes && lastIndexes.Length == writes.Count)
         {
-            outcomes = [.. (await _appends.ExecuteAsync(writes, lastIndexes)).Select(OutcomeOf)];
+            outcomes = [.. _appends.Execute(writes, lastIndexes).Select(OutcomeOf)];
         }
         else
         {
             Bind(writes);
-            outcomes = await ReadOutcomesAsync(writes.Count);
+            outcomes = ReadOutcomes(writes.Count);
         }
         for (int i = 0; i < outcomes.Length; i++)
             _tails.Ended(writes[i], outcomes[i]);
@@ -242,18 +242,18 @@ internal sealed class WriteStatement : IAsyncDisposable
 
     // PostgreSQL commits only when it reads the protocol's Sync message, after it has already sent the result rows. The
     // commit is therefore confirmed only when the data reader reaches its end, which waits for the response to Sync.
-    private async Task<WriteOutcome[]> ReadOutcomesAsync(int writes)
+    private WriteOutcome[] ReadOutcomes(int writes)
     {
         var outcomes = new WriteOutcome[writes];
         Array.Fill(outcomes, WriteOutcome.Unknown);
-        await using (NpgsqlDataReader reader = await _command.ExecuteReaderAsync())
+        using (NpgsqlDataReader reader = _command.ExecuteBlocking())
         {
-            while (await reader.ReadAsync())
+            while (reader.Read())
             {
                 outcomes[reader.GetInt32(0) - 1] = OutcomeOf(reader.GetString(1));
             }
 
-            await reader.NextResultAsync();
+            reader.NextResult();
         }
 
         return outcomes;

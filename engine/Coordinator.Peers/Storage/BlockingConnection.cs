@@ -1,0 +1,71 @@
+using System.ComponentModel;
+using System.Data;
+using System.Runtime.InteropServices;
+using Npgsql;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>Runs the commands of a long-lived connection on the calling thread, without the thread pool.</summary>
+/// <remarks>
+/// Npgsql's synchronous methods are not enough. On Unix, its sockets never block, and .NET emulates a blocking read.
+/// That emulation waits for a pool thread if the response arrives just as the read starts to wait. On Linux, this class
+/// therefore makes the socket itself block. Invariant: a blocking socket never returns to the connection pool.
+/// </remarks>
+internal static class BlockingConnection
+{
+    private const int GetFlags = 3, SetFlags = 4, NonBlocking = 0x800;
+
+    /// <summary>
+    /// Waits while the thread pool opens a connection. Opening calls the application's password and certificate
+    /// callbacks, which must not run on the peers' threads.
+    /// </summary>
+    public static T Open<T>(Func<Task<T>> open) => Task.Run(open).GetAwaiter().GetResult();
+
+    /// <summary>Makes the connection's socket block. The caller must then close it with <see cref="Close"/>.</summary>
+    public static void Begin(NpgsqlConnection connection) => SetBlocking(connection, true);
+
+    /// <summary>Returns the connection to its pool.</summary>
+    public static void Close(NpgsqlConnection connection)
+    {
+        if (connection.State == ConnectionState.Open)
+            SetBlocking(connection, false);
+        connection.Dispose();
+    }
+
+    /// <summary>
+    /// Executes a batch. Npgsql's synchronous method sends every statement after the first from the thread pool. The
+    /// asynchronous method does not, and it completes on this thread because the socket blocks. The server cannot block
+    /// the sending, because the results of a write are a few bytes.
+    /// </summary>
+    public static NpgsqlDataReader ExecuteBlocking(this NpgsqlBatch batch) =>
+        batch.BatchCommands.Count == 1 ? batch.ExecuteReader() : batch.ExecuteReaderAsync().GetAwaiter().GetResult();
+
+    private static void SetBlocking(NpgsqlConnection connection, bool blocks)
+    {
+        if (!OperatingSystem.IsLinux())
+            return;
+        SafeHandle socket = ConnectionSocket.Of(connection).SafeHandle;
+        bool isReferenced = false;
+        try
+        {
+            socket.DangerousAddRef(ref isReferenced);
+            int descriptor = (int)socket.DangerousGetHandle();
+            int flags = Control(descriptor, GetFlags, 0);
+            if (flags < 0 || Control(descriptor, SetFlags, blocks ? flags & ~NonBlocking : flags | NonBlocking) < 0)
+                throw new IOException($"Failed to change the blocking mode of a database connection: {new Win32Exception().Message}.");
+        }
+        catch (ObjectDisposedException)
+        {
+            // A watchdog has closed the socket. The next command fails, and Npgsql then discards the connection.
+        }
+        finally
+        {
+            if (isReferenced)
+                socket.DangerousRelease();
+        }
+    }
+
+    [DllImport("libc", EntryPoint = "fcntl", SetLastError = true)]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static extern int Control(int descriptor, int command, int argument);
+}
