@@ -49,6 +49,27 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
         Assert.Empty((await ActivateAsync(second)).Entries);
     }
 
+    /// <summary>Only the first write of an activation uses the general statement.</summary>
+    [Theory]
+    [InlineData("UPDATE coordinator.peer SET epoch = epoch + 1", WriteOutcome.Fenced)]
+    [InlineData("DELETE FROM coordinator.peer", WriteOutcome.Missing)]
+    [InlineData("BEGIN; SELECT FROM coordinator.peer FOR UPDATE", WriteOutcome.Busy)]
+    public async Task Later_append_stores_nothing_if_the_row_changes_just_before_the_write_locks_it(string change, WriteOutcome expected)
+    {
+        PeerDatabase database = await OpenBootstrappedAsync();
+        LoadedPeer peer = await ActivateAsync(database);
+        await database.WriteAsync(Write(peer, 1, null, Entry(11)));
+        PausedWrites paused = await PausedWrites.AtAsync(Admin, WriteStep.BeforeRowLock);
+        Task<WriteOutcome> write = database.WriteAsync(Write(peer, 2, null, Entry(12)));
+        await UntilAsync(PausedWrites.OneIsPaused);
+
+        await ExecuteAsync(change);
+        await paused.ReleaseAsync();
+
+        Assert.Equal(expected, await write.WaitAsync(WaitTimeout));
+        Assert.Equal(11L, await QueryAsync<long>("SELECT max(index) FROM coordinator.log_entry"));
+    }
+
     [Theory]
     [InlineData(WriteStep.AfterRowLock)]
     [InlineData(WriteStep.AtCommit)]

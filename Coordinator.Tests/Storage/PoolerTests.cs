@@ -30,7 +30,7 @@ public sealed class PoolerTests(PostgresServer server) : StorageTest(server)
         await using var prepared = new NpgsqlCommand("SELECT count(*) FROM pg_prepared_statements", statement.Connection);
 
         Assert.Single(write.BatchCommands);
-        Assert.Equal(2L, await prepared.ExecuteScalarAsync());
+        Assert.Equal(3L, await prepared.ExecuteScalarAsync());
     }
 
     [Fact]

@@ -27,22 +27,31 @@ internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatche
     // If another transaction has locked the row, the statement skips the row instead of waiting. The statement never
     // needs to delete entries, because the log has no entries beyond last_index and the new entries are above the
     // stored commit index.
-    private const string Fence =
+    private const string Lock = "SELECT p.peer_id FROM coordinator.peer p WHERE p.group_id = $1 AND p.peer_id = $2 FOR UPDATE SKIP LOCKED";
+
+    private const string Update =
         """
-        /* write */ WITH locked AS MATERIALIZED (
-            SELECT p.peer_id FROM coordinator.peer p WHERE p.group_id = $1 AND p.peer_id = $2 FOR UPDATE SKIP LOCKED
-        ),
-        updated AS (
-            UPDATE coordinator.peer SET
-                write_seq = $4, term = $5, vote = $6, commit_index = $7, checksum = $8, last_index = $9, log_checksum = $10,
-                sightings = coalesce($11, sightings)
-            WHERE group_id = $1 AND peer_id = (SELECT l.peer_id FROM locked l)
-              AND epoch = $3 AND write_seq = $4 - 1
-              AND (term < $5 OR term = $5 AND (vote = 0 OR vote = $6))
-              AND commit_index <= $7 AND $7 <= $9
-              AND last_index = $9 - $12
-            RETURNING group_id, peer_id
-        ),
+        UPDATE coordinator.peer SET
+            write_seq = $4, term = $5, vote = $6, commit_index = $7, checksum = $8, last_index = $9, log_checksum = $10,
+            sightings = coalesce($11, sightings)
+        WHERE epoch = $3 AND write_seq = $4 - 1
+          AND (term < $5 OR term = $5 AND (vote = 0 OR vote = $6))
+          AND commit_index <= $7 AND $7 <= $9
+          AND last_index = $9 - $12
+        """;
+
+    private const string Fence =
+        $"""
+        /* write */ WITH locked AS MATERIALIZED ({Lock}),
+        updated AS ({Update} AND group_id = $1 AND peer_id = (SELECT l.peer_id FROM locked l) RETURNING group_id, peer_id),
+        """;
+
+    // The write of one peer whose entries fit in one row. It needs no arrays and returns only a row count.
+    private const string AppendOneBatch =
+        $"""
+        /* write */ WITH updated AS ({Update} AND group_id = $1 AND peer_id = ({Lock}) RETURNING group_id, peer_id)
+        INSERT INTO coordinator.log_batch (group_id, peer_id, first_index, last_index, entries, data)
+        SELECT u.group_id, u.peer_id, $9 - $12 + 1, $9, $12, $13 FROM updated u
         """;
 
     private const string AppendEntries =
@@ -75,8 +84,12 @@ internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatche
     // One batch for each possible number of peers.
     private readonly NpgsqlBatch[] _batches = [.. Enumerable.Range(0, MaxPeers + 1).Select(peers => NewBatch(connection, hasBatches, peers))];
 
+    private readonly NpgsqlBatch? _oneBatch = hasBatches ? NewOneBatch(connection) : null;
+
     public async Task PrepareAsync()
     {
+        if (_oneBatch is not null)
+            await _oneBatch.PrepareAsync();
         // All batches share one prepared statement on the server.
         for (int peers = 1; peers <= MaxPeers; peers++)
             await _batches[peers].PrepareAsync();
@@ -87,9 +100,25 @@ internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatche
     /// <returns>The outcome string that the server returned for each write.</returns>
     public string[] Execute(IReadOnlyList<PeerWrite> writes, long[] lastIndexes)
     {
+        List<LogBatch>[]? packed = hasBatches ? Column(writes, LogBatch.Pack) : null;
+        if (packed is [[var only]])
+        {
+            BindState(_oneBatch!.LastParameters(), writes[0], lastIndexes[0]);
+            Set(_oneBatch!.LastParameters(), 12, only.Bytes);
+            // If no row matched, nothing was written. The statement below repeats the same checks and names the cause.
+            if (_oneBatch!.CountBlocking() == 1)
+                return ["committed"];
+        }
         NpgsqlBatch batch = _batches[writes.Count];
         for (int i = 0; i < writes.Count; i++)
-            Bind(batch.BatchCommands[^(writes.Count - i)].Parameters, writes[i], lastIndexes[i]);
+        {
+            NpgsqlParameterCollection parameters = batch.BatchCommands[^(writes.Count - i)].Parameters;
+            BindState(parameters, writes[i], lastIndexes[i]);
+            if (packed is not null)
+                BindBatches(parameters, packed[i]);
+            else
+                BindEntries(parameters, writes[i].Key, writes[i].Entries);
+        }
         string[] responses = new string[writes.Count];
         // The commit is confirmed only after the data reader has consumed all results. See WriteStatement.
         using NpgsqlDataReader reader = batch.ExecuteBlocking();
@@ -100,6 +129,7 @@ internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatche
 
     public void Dispose()
     {
+        _oneBatch?.Dispose();
         foreach (NpgsqlBatch batch in _batches)
             batch.Dispose();
     }
@@ -110,9 +140,7 @@ internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatche
         for (int i = 0; i < peers; i++)
         {
             var command = new NpgsqlBatchCommand($"{Fence}\n{(hasBatches ? AppendBatches : AppendEntries)}\n{Outcome}");
-            command.Parameters
-                .With(0).With(0L).With(0L).With(0L).With(0L).With(0L).With(0L).With(0).With(0L).With(0).With<byte[]?>(null).With(0)
-                .With<long[]>([]).With<long[]>([]);
+            AddState(command.Parameters).With<long[]>([]).With<long[]>([]);
             if (hasBatches)
                 command.Parameters.With<byte[][]>([]);
             else
@@ -122,7 +150,17 @@ internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatche
         return batch;
     }
 
-    private void Bind(NpgsqlParameterCollection parameters, PeerWrite write, long lastIndex)
+    private static NpgsqlBatch NewOneBatch(NpgsqlConnection connection)
+    {
+        NpgsqlBatch batch = connection.CreateWrite(AppendOneBatch);
+        AddState(batch.LastParameters()).With<byte[]>([]);
+        return batch;
+    }
+
+    private static NpgsqlParameterCollection AddState(NpgsqlParameterCollection parameters) => parameters
+        .With(0).With(0L).With(0L).With(0L).With(0L).With(0L).With(0L).With(0).With(0L).With(0).With<byte[]?>(null).With(0);
+
+    private static void BindState(NpgsqlParameterCollection parameters, PeerWrite write, long lastIndex)
     {
         Set(parameters, 0, write.Key.Group);
         Set(parameters, 1, write.Key.Peer.Value);
@@ -136,10 +174,6 @@ internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatche
         Set(parameters, 9, RowChecksums.Log(write.Key, lastIndex));
         Set(parameters, 10, write.Sightings is { } sightings ? SightingsCodec.Encode(write.Key, sightings) : null);
         Set(parameters, 11, write.Entries.Count);
-        if (hasBatches)
-            BindBatches(parameters, LogBatch.Pack(write));
-        else
-            BindEntries(parameters, write.Key, write.Entries);
     }
 
     private static void BindBatches(NpgsqlParameterCollection parameters, List<LogBatch> batches)

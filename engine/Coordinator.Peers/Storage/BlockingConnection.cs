@@ -40,6 +40,10 @@ internal static class BlockingConnection
     public static NpgsqlDataReader ExecuteBlocking(this NpgsqlBatch batch) =>
         batch.BatchCommands.Count == 1 ? batch.ExecuteReader() : batch.ExecuteReaderAsync().GetAwaiter().GetResult();
 
+    /// <summary>Executes a batch like <see cref="ExecuteBlocking"/>, and counts the changed rows.</summary>
+    public static int CountBlocking(this NpgsqlBatch batch) =>
+        batch.BatchCommands.Count == 1 ? batch.ExecuteNonQuery() : batch.ExecuteNonQueryAsync().GetAwaiter().GetResult();
+
     private static void SetBlocking(NpgsqlConnection connection, bool blocks)
     {
         if (!OperatingSystem.IsLinux())
