@@ -163,6 +163,12 @@ public sealed class CoordinatorClientOptions
     internal Func<Uri, CoordinatorClientOptions, CancellationToken, Task<WebSocket>>? OpenSocket { get; set; }
 
     /// <summary>
+    /// Opens a connection to an endpoint from <see cref="Machine.ILocalServer.Route"/>, and returns null for any other
+    /// endpoint. The delegate receives the limit and the callback of <see cref="Connection.SocketStream"/>.
+    /// </summary>
+    internal Func<Uri, TimeSpan, Action, CancellationToken, Connection.IMessageSocket?>? OpenRoute { get; set; }
+
+    /// <summary>
     /// Whether this process is a member of the cluster and <see cref="OpenSocket"/> connects to the local server.
     /// </summary>
     internal bool IsWithinProcess { get; set; }
@@ -276,6 +282,7 @@ public sealed class CoordinatorClientOptions
             TokenProvider = TokenProvider,
             LoggerFactory = LoggerFactory,
             OpenSocket = OpenSocket,
+            OpenRoute = OpenRoute,
             IsWithinProcess = IsWithinProcess,
             LocalServer = LocalServer,
             IsOverGrains = IsOverGrains,

@@ -49,6 +49,13 @@ internal sealed partial class OrleansGroup
             return _remotePeers.GetValueOrDefault(peer)?.Silo;
     }
 
+    /// <summary>Returns the other silo whose leader serves requests, if there is one.</summary>
+    public SiloAddress? FindServingSilo()
+    {
+        lock (_publishing)
+            return _remotePeers.Values.Where(peer => peer is { Fact.Serves: true, IsStopping: false }).MaxBy(peer => peer.Fact.Term)?.Silo;
+    }
+
     /// <summary>Records the latest report of a peer on another silo. Does not block.</summary>
     /// <param name="reported">The report, or <see langword="null"/> if no reachable silo reports the peer.</param>
     public void UpdateRemotePeer(PeerId peer, RemotePeer? reported)

@@ -239,6 +239,9 @@ public sealed class OrleansGroups : IAsyncDisposable
     /// <summary>The ID of the key with which this silo encrypts secret values, or 0 if there is none.</summary>
     internal uint SecretKey { get; set; }
 
+    /// <inheritdoc cref="SiloFacts.StreamGreeting"/>
+    internal ByteString StreamGreeting { get; set; } = ByteString.Empty;
+
     /// <summary>
     /// Adds this silo's feature level, encryption key ID, unreachable databases and temporarily blocked peers to its
     /// status report. Other silos need this information before they place a peer on this silo or trust the data that
@@ -248,6 +251,7 @@ public sealed class OrleansGroups : IAsyncDisposable
     {
         facts.SupportedLevel = Options.Replica.SupportedLevel;
         facts.SecretKey = SecretKey;
+        facts.StreamGreeting = StreamGreeting;
         facts.Unreached.Add(_databases.FindUnreached());
         facts.Avoid.Add(Tombstones.Standing().Select(key => PeerStorageLocations.KeyOf(key.Group, key.Peer)));
     }

@@ -24,6 +24,8 @@ internal sealed class SocketDialer(
     {
         if (options.Platform is { } platform)
             return platform.Connect(uri);
+        if (options.OpenRoute?.Invoke(uri, maxStall, stalled, aborted) is { } routed)
+            return routed;
         if (options.OpenSocket is { } open)
             return new TaskWebSocket(open(uri, options, aborted).GetAwaiter().GetResult(), stalled, aborted);
         ClientWebSocket client = new();

@@ -95,11 +95,13 @@ internal sealed partial class ClientMachine
     /// </summary>
     private void ContinueMove()
     {
+        if (!IsStopping && _move.FollowRoute() && !MustKeepConnection)
+            _move.Open();
         if (_move.IsConnected && MustKeepConnection)
         {
             _move.Decline();
         }
-        else if (_move.IsConnected && !_open.All.Any(IsTransactionInFlight))
+        else if (_move.IsConnected && !_open.All.Any(MustDrain))
         {
             LeaveLink();
             _move.Finish();
@@ -108,8 +110,10 @@ internal sealed partial class ClientMachine
             _open.RemoveBarrier(_move);
     }
 
-    private static bool IsTransactionInFlight(Operation operation) =>
-        operation is WriteOperation { IsOnWire: true, Kind: Command.OperationOneofCase.Transaction };
+    // An application instance switches without being busy, so it also waits for other writes. The rejection of a resent
+    // write would be reported as an unknown outcome.
+    private bool MustDrain(Operation operation) =>
+        operation is WriteOperation { IsOnWire: true } write && (write.Kind == Command.OperationOneofCase.Transaction || _options.LocalServer is not null);
 
     private void CheckLink()
     {
@@ -138,7 +142,7 @@ internal sealed partial class ClientMachine
 
     private void OnLinkGone(string reason)
     {
-        _move.Cancel();
+        _move.OnLinkGone();
         _link.End(reason);
         LeaveLink();
     }

@@ -18,6 +18,12 @@ internal interface ILocalServer
     /// <summary>The reason why the server cannot serve requests, or null if no reason is known.</summary>
     string? Problem { get; }
 
+    /// <summary>
+    /// The endpoint of the primary instance if the client should connect to it, an empty string if the client should
+    /// connect to the server in its own process, or null if the client should keep its connection.
+    /// </summary>
+    string? Route { get; }
+
     /// <summary>The end of the grace period during which no locks are granted, or null if there is none.</summary>
     DateTimeOffset? GracePeriodEnd { get; }
 }

@@ -28,7 +28,9 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     /// </summary>
     public static readonly TimeSpan Window = TimeSpan.FromSeconds(10);
 
-    private readonly ExponentialBackoff _retryBackoff = new(TimeSpan.FromMinutes(1), TimeSpan.FromHours(1));
+    private readonly ExponentialBackoff _retryBackoff = options.LocalServer is null
+        ? new(TimeSpan.FromMinutes(1), TimeSpan.FromHours(1))
+        : new(TimeSpan.FromMilliseconds(250), TimeSpan.FromSeconds(30));
 
     // The maximum time to wait for transactions on the old connection to complete. It is short because new requests are
     // delayed during this time.
@@ -51,6 +53,8 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     /// </summary>
     public bool IsConnected { get; private set; }
 
+    private bool IsRouted => options.LocalServer is not null && link.Endpoint == _leader;
+
     public bool IsOpening(int number) => _number == number;
 
     /// <summary>
@@ -60,6 +64,8 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     /// <returns>Whether the client should now connect to the leader's server.</returns>
     public bool OnResponse(string leaderHint)
     {
+        if (IsRouted)
+            _retryBackoff.Reset();
         if (!options.FollowsLeader || _number is not null)
             return false;
         string? leader = ClientEndpoint.Hinted(leaderHint, link.Endpoint);
@@ -78,6 +84,30 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
         (_leader, _forwarded) = (leader, 1);
         _windowEnd = clock.Monotonic + backoff.Spread(Window);
         return isWorthIt;
+    }
+
+    /// <summary>Follows <see cref="ILocalServer.Route"/>, regardless of how busy the client is.</summary>
+    /// <returns>Whether the client should now connect to the endpoint of the route.</returns>
+    public bool FollowRoute()
+    {
+        if (!link.IsReady || options.LocalServer?.Route is not { } route)
+            return false;
+        string endpoint = route.Length > 0 ? route : options.Endpoints[0];
+        if (endpoint != _leader)
+        {
+            Cancel();
+            (_leader, _notBefore) = (endpoint, TimeSpan.MinValue);
+            _retryBackoff.Reset();
+        }
+        return _number is null && endpoint != link.Endpoint && clock.Monotonic >= _notBefore;
+    }
+
+    /// <summary>Cancels the switch, and delays the return to a primary instance whose connection has closed.</summary>
+    public void OnLinkGone()
+    {
+        if (IsRouted)
+            Rest();
+        Cancel();
     }
 
     public void Open()
@@ -108,7 +138,7 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     /// </summary>
     public void OnWelcome()
     {
-        if (link.Endpoint == _leader)
+        if (options.FollowsLeader && link.Endpoint == _leader)
             _retryBackoff.Reset();
     }
 

@@ -31,7 +31,7 @@ internal sealed class MachineHost
 
     public MachineHost(
         int group, int groups, string[]? endpoints = null, bool isSingleSession = false, int maxOpenRequests = 1024, int seed = 1,
-        bool followsLeader = false)
+        bool followsLeader = false, ILocalServer? localServer = null)
     {
         Options = new MachineOptions
         {
@@ -44,6 +44,7 @@ internal sealed class MachineHost
             IsSingleSession = isSingleSession,
             Seed = seed,
             FollowsLeader = followsLeader,
+            LocalServer = localServer,
             NextNonce = () => [++_nonce, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0],
         };
         Machine = new ClientMachine(Options, Now);

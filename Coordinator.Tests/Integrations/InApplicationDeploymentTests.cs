@@ -19,7 +19,7 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
     [InlineData(InstanceConnections.Direct)]
     [InlineData(InstanceConnections.ThroughDatabase)]
     [Trait("Category", "Slow")]
-    public async Task A_rolling_deployment_logs_no_warning_and_disconnects_no_client(InstanceConnections connections)
+    public async Task A_rolling_deployment_logs_no_warning_and_ends_no_session(InstanceConnections connections)
     {
         using Warnings warnings = new();
         List<(IHost Instance, Worker Worker)> running = [];
@@ -46,7 +46,10 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
             await worker.DisposeAsync();
             await StopAsync(instance);
         }
-        Assert.Equal(2 * Instances, warnings.Connections);
+        Assert.Equal(2 * Instances, warnings.Sessions);
+        // With direct connections, the clients reconnect to follow the primary instance.
+        if (connections == InstanceConnections.ThroughDatabase)
+            Assert.Equal(2 * Instances, warnings.Connections);
         Assert.True(warnings.All.IsEmpty, string.Join('\n', warnings.All));
     }
 
@@ -78,16 +81,20 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
     private sealed class Warnings : ILoggerProvider
     {
         private const int Connected = 4000;
+        private const int SessionOpened = 4010;
 
         // The event ids of the warnings that a slow test machine can cause: a late heartbeat, a slow database and a
         // slow start.
         private static readonly int[] OfSlowMachines = [3012, 3013, 3112, 4501, 4502];
         private int _connections;
+        private int _sessions;
 
         public ConcurrentQueue<string> All { get; } = [];
 
         /// <summary>The number of connections that clients have opened.</summary>
         public int Connections => _connections;
+
+        public int Sessions => _sessions;
 
         public ILogger CreateLogger(string categoryName) => new Warner(this, categoryName);
 
@@ -105,6 +112,8 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
             {
                 if (eventId.Id == Connected && category == "Coordinator.Client")
                     Interlocked.Increment(ref warnings._connections);
+                if (eventId.Id == SessionOpened && category == "Coordinator.Client")
+                    Interlocked.Increment(ref warnings._sessions);
                 if (logLevel > LogLevel.Information && !OfSlowMachines.Contains(eventId.Id))
                 {
                     warnings.All.Enqueue(

@@ -164,6 +164,7 @@ public static class CoordinatorHostApplicationBuilderExtensions
             {
                 OwnService.Connect(options, silo.OpenSocketAsync);
                 options.LocalServer = availability;
+                options.OpenRoute = availability.OpenRoute;
             });
         return builder;
     }

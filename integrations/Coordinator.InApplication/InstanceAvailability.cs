@@ -1,10 +1,11 @@
 using System.Diagnostics;
+using Coordinator.Client.Connection;
 using Coordinator.Client.Machine;
 using Coordinator.Hosting;
 using Coordinator.Peers;
 using Coordinator.Replica.State;
-using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;
+using Coordinator.Server.Instances.Streams;
 using Microsoft.Extensions.Logging;
 
 namespace Coordinator.InApplication;
@@ -26,7 +27,7 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
     private readonly Lock _gate = new();
     private readonly TaskCompletionSource _settled = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private (long Since, TimeSpan For) _start;
-    private volatile SiloHost? _host;
+    private volatile RunningHost? _running;
     private int? _level;
 
     /// <summary>Completes when the instance is first ready, or when waiting longer for it would be useless.</summary>
@@ -45,7 +46,13 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
 
     public string? Problem => outage.Begun is { IsCompleted: true } begun ? begun.Result : null;
 
-    public DateTimeOffset? GracePeriodEnd => _host?.HeldBackUntil;
+    public DateTimeOffset? GracePeriodEnd => _running?.Host.HeldBackUntil;
+
+    public string? Route => _running?.Route is { } route ? route.Endpoint : "";
+
+    /// <inheritdoc cref="Client.CoordinatorClientOptions.OpenRoute"/>
+    public IMessageSocket? OpenRoute(Uri uri, TimeSpan maxStall, Action stalled, CancellationToken aborted) => uri.Host != PrimaryRoute.Host ? null
+        : (_running?.Route ?? throw new IOException("This instance has no direct connections to other instances.")).Open(maxStall, stalled, aborted);
 
     /// <summary>Makes requests wait for a silo that is about to start.</summary>
     public void BeginStart() => LimitStart(MaxStart);
@@ -56,7 +63,7 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
     /// <summary>Follows the readiness of a host until the host must stop.</summary>
     public async Task FollowAsync(RunningHost running, InstanceDatabase database)
     {
-        _host = running.Host;
+        _running = running;
         bool hasJoined = false;
         long readyAt = Stopwatch.GetTimestamp();
         try
@@ -86,7 +93,7 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
         }
         catch (OperationCanceledException) when (running.Ending.IsCancellationRequested)
         {
-            _host = null;
+            _running = null;
         }
     }
 

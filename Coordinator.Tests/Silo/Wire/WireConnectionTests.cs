@@ -150,6 +150,30 @@ public sealed class WireConnectionTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_stopping_silo_responds_to_open_transactions_before_it_sends_goodbye()
+    {
+        PatientTime time = new(ResponseGrace);
+        await using HttpTestSilo silo = await HttpTestSilo.StartAsync([new HttpMemoryGateway()], time: time);
+        TaskCompletionSource<CommandAnswer> gate = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        silo.Group.Executing = (_, _) => gate.Task;
+        using WireTestClient client = await silo.ConnectAsync();
+        Transaction transaction = new() { Then = { new ConfigOperation { Put = new PutConfig { Key = "k" } } } };
+        await client.SendAsync(new ClientFrame { CorrelationId = 1, Command = new Command { Transaction = transaction } });
+        await WaitUntilAsync(() => silo.Group.Proposed.Count == 1);
+
+        Task stopped = silo.StopAsync();
+        while ((await client.AskAsync(Get(2))).Query.Error != ErrorCode.Stopping)
+            continue;
+        // The response is large enough for the low-priority queue.
+        gate.SetResult(new CommandAnswer { Result = new CommandResult { Version = 5 }, Message = new string('x', 100_000) });
+
+        Assert.Equal(5, (await client.ReceiveAsync())!.Command.Result.Version);
+        Assert.NotNull((await client.ReceiveAsync())!.Goodbye);
+        await client.Socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, CancellationToken.None);
+        await stopped.WaitAsync(TimeSpan.FromSeconds(60));
+    }
+
+    [Fact]
     public async Task A_plain_HTTP_request_to_the_WebSocket_path_gets_Upgrade_Required()
     {
         HttpReply response = await _silo.SendAsync("GET", "/v1/connect");

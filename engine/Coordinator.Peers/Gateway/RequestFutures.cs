@@ -14,13 +14,13 @@ internal sealed class CommandFuture : CommandTicket
     public CommandFuture(Command command)
         : base(command, command.ToByteArray()) => AwaitsDecision = command is { AcquireLock: not null, RequestId: 0 };
 
-    public Task<CommandAnswer> Response => _response.Task;
+    public Task<CommandAnswer> Response => _response.Task.InCallerContext();
 
     /// <summary>
     /// A task that completes when the acquire request joins the lock's wait queue. Its result is the log index that
     /// identifies the queued request.
     /// </summary>
-    public Task<long> Queued => _queued.Task;
+    public Task<long> Queued => _queued.Task.InCallerContext();
 
     public void SubmitTo(ReplicaMachine replica)
     {
@@ -57,7 +57,7 @@ internal sealed class QueryFuture(Query query) : QueryTicket(query)
 {
     private readonly TaskCompletionSource<QueryAnswer> _response = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    public Task<QueryAnswer> Response => _response.Task;
+    public Task<QueryAnswer> Response => _response.Task.InCallerContext();
 
     public void SetResponse(QueryAnswer response) => _response.TrySetResult(response);
 }
@@ -68,7 +68,7 @@ internal sealed class KeepAliveFuture(SessionKeepAlive request) : KeepAliveTicke
     private readonly TaskCompletionSource<KeepAliveAnswer> _response =
         new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    public Task<KeepAliveAnswer> Response => _response.Task;
+    public Task<KeepAliveAnswer> Response => _response.Task.InCallerContext();
 
     public void SetResponse(KeepAliveAnswer response) => _response.TrySetResult(response);
 }
@@ -82,7 +82,7 @@ internal sealed class WatchFuture(Watch watch) : WatchTicket(watch)
     /// A task that completes with the batch of watch events. The batch can be shared with other watches and must not be
     /// modified.
     /// </summary>
-    public Task<WatchPage> Page => _page.Task;
+    public Task<WatchPage> Page => _page.Task.InCallerContext();
 
     public void SetPage(WatchPage page) => _page.TrySetResult(page);
 }

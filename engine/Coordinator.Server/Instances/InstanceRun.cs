@@ -6,6 +6,7 @@ using Coordinator.Grains.Storage;
 using Coordinator.InApplication;
 using Coordinator.Peers.Startup;
 using Coordinator.Server.Hosts;
+using Coordinator.Server.Instances.Streams;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
 using Npgsql;
@@ -19,6 +20,9 @@ namespace Coordinator.Server.Instances;
 /// <param name="Ending">Canceled before the host stops.</param>
 internal sealed record RunningHost(SiloHost Host, Task<Guid> Bootstrapped, IPAddress? Address, CancellationToken Ending)
 {
+    /// <summary>The route to the primary instance, or null if the instances communicate through the database.</summary>
+    public PrimaryRoute? Route { get; } = (Host as OrleansHost)?.Services.GetService<PrimaryRoute>();
+
     public bool IsReady => Bootstrapped.IsCompletedSuccessfully && Host.IsReady;
 
     /// <summary>The reason why the database recently rejected a connection of the peer, or null.</summary>
@@ -177,6 +181,7 @@ internal sealed class InstanceRun(
             {
                 InstanceHeartbeat.AddTo(builder, tables, monitor.ReportSwitch, database.Invitations);
                 CompactOrleans.Configure(builder);
+                StreamServer.AddTo(builder, keys, interfaces, _log);
                 builder.Services.AddSingleton(new HeartbeatDeadlines(tables, _seenAlive, keys.IsRespondingAsync));
             },
             RenewsStorage = true,

@@ -39,6 +39,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
 
     private readonly NpgsqlDataSource _database;
     private readonly X509Certificate2 _own;
+    private readonly Lazy<SslStreamCertificateContext> _context;
     private readonly TimeProvider _time;
     private readonly ConcurrentDictionary<string, bool> _listed = new(StringComparer.Ordinal);
     private readonly CancellationTokenSource _stopping = new();
@@ -52,6 +53,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
     {
         _database = database;
         _own = own;
+        _context = new(() => SslStreamCertificateContext.Create(own, additionalCertificates: null, offline: true));
         _time = time;
         _renewing = RenewAsync();
     }
@@ -121,6 +123,28 @@ internal sealed class InstanceKeys : IAsyncDisposable
         connections.ConfigureSiloOutboundConnection(outbound => outbound.UseClientTls(tls));
     }
 
+    /// <summary>Performs the blocking handshake of an accepted connection that does not belong to Orleans.</summary>
+    /// <exception cref="AuthenticationException">The client has no registered certificate.</exception>
+    public void AuthenticateAsServer(SslStream tls) => tls.AuthenticateAsServer(new SslServerAuthenticationOptions
+    {
+        ServerCertificateContext = _context.Value,
+        ClientCertificateRequired = true,
+        RemoteCertificateValidationCallback = Validate,
+        CertificateChainPolicy = OfflinePolicy(),
+        AllowTlsResume = false,
+    });
+
+    /// <summary>Performs the blocking handshake of an outgoing connection that does not belong to Orleans.</summary>
+    /// <exception cref="AuthenticationException">The server has no registered certificate.</exception>
+    public void AuthenticateAsClient(SslStream tls) => tls.AuthenticateAsClient(new SslClientAuthenticationOptions
+    {
+        TargetHost = HostName,
+        ClientCertificateContext = _context.Value,
+        RemoteCertificateValidationCallback = Validate,
+        CertificateChainPolicy = OfflinePolicy(),
+        AllowTlsResume = false,
+    });
+
     /// <summary>
     /// Returns whether a silo with a registered certificate, possibly this silo, responds at the endpoint. A proxy that
     /// merely accepts the connection does not count.
@@ -189,6 +213,13 @@ internal sealed class InstanceKeys : IAsyncDisposable
         _own.Dispose();
         _stopping.Dispose();
     }
+
+    // Only the registration decides whether a certificate is trusted, so building its chain must not use the network.
+    private static X509ChainPolicy OfflinePolicy() =>
+        new() { TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck, DisableCertificateDownloads = true };
+
+    private bool Validate(object sender, X509Certificate? remote, X509Chain? chain, SslPolicyErrors errors) =>
+        remote is X509Certificate2 certificate && IsListed(certificate);
 
     private static void Accept(IConnectionBuilder inbound, TlsOptions tls)
     {

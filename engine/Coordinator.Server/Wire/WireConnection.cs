@@ -149,7 +149,10 @@ internal sealed class WireConnection : IDisposable
 
     private async Task SayGoodbyeAsync(Task reading, string reason)
     {
-        _requests.Stop();
+        // A client leaves when it reads the goodbye, and a resent transaction does not return the results of its steps
+        // again (safety rule 14). Therefore, respond to the open transactions first.
+        if (_requests.StopAsync() is { IsCompleted: false } transactions)
+            await Task.WhenAny(transactions, reading, Task.Delay(ResponseGrace, _settings.Time));
         _outbox.Send(new ServerFrame { Goodbye = new Goodbye { Reason = reason } });
         _requests.EndWatches();
         await Task.WhenAny(reading, Task.Delay(ResponseGrace, _settings.Time));

@@ -34,6 +34,11 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
     private TaskCompletionSource? _room;
     private long _waitingBytes;
 
+    // A goodbye could overtake the large response of a transaction, whose results would then be lost. On a connection
+    // that has such responses, the goodbye is therefore delayed until all other frames are sent.
+    private bool _hasLargeResults;
+    private IMessage? _delayedGoodbye;
+
     /// <summary>Whether the connection was aborted because the client did not read.</summary>
     public bool Overflowed { get; private set; }
 
@@ -139,6 +144,11 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
         {
             while (_waiting.Reader.TryRead(out (IMessage Frame, int Bytes) next))
                 Add(next.Frame, next.Bytes);
+            if (_delayedGoodbye is not null && _frames.IsEmpty)
+            {
+                _frames.Add(_delayedGoodbye);
+                _delayedGoodbye = null;
+            }
             long before = _frames.PendingBytes;
             int written = _frames.WriteMessage(_message);
             if (written == 0)
@@ -156,7 +166,10 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
     // in order.
     private void Add(IMessage frame, int bytes)
     {
-        if (bytes > MaxSmallBytes || frame is EncodedPageFrame or ServerFrame { WatchPage: not null })
+        _hasLargeResults |= bytes > MaxSmallBytes && frame is ServerFrame { Command: not null };
+        if (_hasLargeResults && frame is ServerFrame { Goodbye: not null })
+            _delayedGoodbye = frame;
+        else if (bytes > MaxSmallBytes || frame is EncodedPageFrame or ServerFrame { WatchPage: not null })
             _frames.AddBulk(frame, bytes);
         else
             _frames.Add(frame, bytes);

@@ -23,10 +23,20 @@ internal sealed class WireRequests(
     // blocked, and a shared budget would make queries wait behind them.
     private readonly ResponseBudget _readRoom = new(options.OutgoingBytesMax);
     private readonly ResponseBudget _transactionRoom = new(options.OutgoingBytesMax);
+    private readonly TaskCompletionSource _transactionsEnded = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile bool _stopping;
 
-    /// <summary>Rejects all further requests with the <c>Stopping</c> error.</summary>
-    public void Stop() => _stopping = true;
+    // The number of transactions without a queued response, plus one until StopAsync is called.
+    private int _transactions = 1;
+
+    /// <summary>Rejects all further requests with the <c>Stopping</c> error. Call this method once.</summary>
+    /// <returns>A task that completes when the responses to all accepted transactions are queued.</returns>
+    public Task StopAsync()
+    {
+        _stopping = true;
+        EndTransaction();
+        return _transactionsEnded.Task;
+    }
 
     /// <summary>
     /// Returns a task that completes when all requests are done. Call this once, after the last frame has been read.
@@ -35,7 +45,7 @@ internal sealed class WireRequests(
 
     public void AbandonAll() => _open.AbandonAll();
 
-    /// <summary>Ends all watches with the <c>Stopping</c> error. Call this method after <see cref="Stop"/>.</summary>
+    /// <summary>Ends all watches with the <c>Stopping</c> error. Call this after <see cref="StopAsync"/>.</summary>
     public void EndWatches() => _open.Cancel(OpenRequestKind.Watch);
 
     /// <summary>Handles one frame.</summary>
@@ -65,6 +75,9 @@ internal sealed class WireRequests(
         if (frame.CorrelationId <= 0)
             return new FramingError(ErrorCode.InvalidRequest, "A request's correlation id must be positive.");
         OpenRequestKind kind = RequestLimits.KindOf(frame);
+        // Count a transaction before reading _stopping, so that it is either rejected or awaited.
+        if (frame.Command?.Transaction is not null)
+            Interlocked.Increment(ref _transactions);
         ErrorCode? rejected = _stopping ? ErrorCode.Stopping : _limits.CheckLimit(kind, _open.CountOf(kind));
         if (_open.TryOpen(frame.CorrelationId, kind) is not { } request)
         {
@@ -73,11 +86,21 @@ internal sealed class WireRequests(
         }
 
         if (rejected is { } code)
+        {
             Send(request, _limits.Respond(frame, code));
-        else
-            // Do not await, so that requests run concurrently. The connection waits for all of them before it ends.
-            _ = kind == OpenRequestKind.Watch ? WatchAsync(request, frame.Group, frame.Watch) : RespondAsync(request, frame);
+            if (frame.Command?.Transaction is not null)
+                EndTransaction();
+            return null;
+        }
+        // Do not await, so that requests run concurrently. The connection waits for all of them before it ends.
+        _ = kind == OpenRequestKind.Watch ? WatchAsync(request, frame.Group, frame.Watch) : RespondAsync(request, frame);
         return null;
+    }
+
+    private void EndTransaction()
+    {
+        if (Interlocked.Decrement(ref _transactions) == 0)
+            _transactionsEnded.TrySetResult();
     }
 
     private async Task RespondAsync(OpenRequest request, ClientFrame frame)
@@ -113,6 +136,11 @@ internal sealed class WireRequests(
         {
             _open.Free(request);
             _open.Done();
+        }
+        finally
+        {
+            if (frame.Command?.Transaction is not null)
+                EndTransaction();
         }
     }
 

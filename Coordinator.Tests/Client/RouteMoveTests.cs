@@ -1,0 +1,96 @@
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
+
+namespace Coordinator.Tests.Client;
+
+/// <summary>Tests that the client of an application instance follows the route to the primary instance.</summary>
+public sealed class RouteMoveTests
+{
+    private const string Own = "http://this-instance";
+    private const string Primary = "http://primary-instance/1";
+
+    private readonly RoutingServer _server = new();
+    private readonly MachineHost _host;
+
+    public RouteMoveTests()
+    {
+        _host = new MachineHost(0, 1, [Own], localServer: _server);
+        _host.AcquireNow();
+    }
+
+    [Fact]
+    public void The_client_follows_the_route_as_soon_as_its_writes_have_completed()
+    {
+        object caller = _host.Submit(new WriteOperation(new Command { PutConfig = new PutConfig { Key = "k" } }));
+        ClientFrame put = _host.Take();
+        Route(Primary);
+        _host.Machine.Connected(_host.ConnectsBeside[0].Link, _host.Now);
+        _host.Pass(TimeSpan.Zero);
+        Assert.Equal(1, _host.Link);
+
+        _host.Respond(put, Outcome.Done);
+
+        Assert.IsType<Completion.Responded>(_host.Completed[caller]);
+        Assert.Equal((_host.Link, Primary), Assert.Single(_host.ConnectsBeside));
+        Welcome();
+        Route(null);
+        Assert.Single(_host.ConnectsBeside);
+        Route("");
+        Assert.Equal(Own, _host.ConnectsBeside[1].Endpoint);
+    }
+
+    [Fact]
+    public void After_a_lost_stream_the_client_uses_its_own_server_and_returns_after_a_delay()
+    {
+        Route(Primary);
+        _host.Machine.Connected(_host.ConnectsBeside[0].Link, _host.Now);
+        _host.Pass(TimeSpan.Zero);
+        Welcome();
+        _host.Pass(TimeSpan.FromSeconds(1));
+
+        _host.Disconnect();
+        _host.Connect();
+        _host.RespondToKeepAlive(_host.Take());
+
+        Assert.Equal([Own, Own], _host.Connects);
+        Assert.Single(_host.ConnectsBeside);
+        _host.Pass(TimeSpan.FromSeconds(1));
+        Assert.Equal(2, _host.ConnectsBeside.Count);
+    }
+
+    [Fact]
+    public void A_new_primary_instance_replaces_a_connection_attempt_that_hangs()
+    {
+        Route(Primary);
+        Route("http://primary-instance/2");
+
+        Assert.Equal([_host.ConnectsBeside[0].Link], _host.Disconnects);
+        Assert.Equal("http://primary-instance/2", _host.ConnectsBeside[1].Endpoint);
+    }
+
+    private void Route(string? route)
+    {
+        _server.Route = route;
+        _host.Pass(TimeSpan.Zero);
+    }
+
+    private void Welcome()
+    {
+        Assert.NotNull(_host.Take().Hello);
+        _host.Receive(new ServerFrame { Welcome = new Welcome { ProtocolVersion = 1, Groups = 1, SiloId = "b" } });
+        _host.RespondToKeepAlive(_host.Take());
+    }
+
+    private sealed class RoutingServer : ILocalServer
+    {
+        public bool IsStarting => false;
+
+        public bool IsResettable => false;
+
+        public string? Problem => null;
+
+        public string? Route { get; set; }
+
+        public DateTimeOffset? GracePeriodEnd => null;
+    }
+}

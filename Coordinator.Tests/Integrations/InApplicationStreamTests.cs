@@ -1,0 +1,146 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using System.Security.Cryptography;
+using System.Threading.Channels;
+using Coordinator.Client;
+using Coordinator.InApplication;
+using Coordinator.Server.Instances;
+using Coordinator.Server.Instances.Streams;
+using Coordinator.Server.Orleans;
+using Coordinator.Silo.Http;
+using Coordinator.Tests.Postgres;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Npgsql;
+
+namespace Coordinator.Tests.Integrations;
+
+/// <summary>Tests the stream between an instance's client and the primary instance.</summary>
+[Trait("Category", "Slow")]
+public sealed class InApplicationStreamTests(PostgresServer server) : InApplicationTest(server)
+{
+    [Fact]
+    public async Task A_client_uses_a_stream_and_keeps_its_lock_when_the_primary_instance_stops()
+    {
+        IHost primary = await StartAsync();
+        await PutAsync(primary, "1");
+        using Connections connections = new();
+        IHost other = await StartAsync(connections);
+        LockHandle held = await Of(other).Locks.AcquireAsync("orders", WaitTimeout);
+
+        await connections.WaitForAsync(PrimaryRoute.Host);
+
+        // The value needs several messages in each direction.
+        string large = new('x', 200_000);
+        await Of(other).Configuration.PutAsync("large", large);
+        Assert.Equal(large, (await Of(other).Configuration.GetAsync("large"))?.GetString());
+        Assert.Null(await Of(primary).Locks.TryAcquireAsync("orders"));
+        await StopAsync(primary);
+        await connections.WaitForAsync("this-instance");
+        await PutAsync(other, "2");
+        Assert.True(held.IsHeld);
+        await held.ReleaseAsync();
+    }
+
+    [Fact]
+    public async Task The_silo_port_rejects_invalid_streams_and_still_serves_grain_calls()
+    {
+        IHost primary = await StartAsync();
+        await PutAsync(primary, "1");
+        IPEndPoint port;
+        await using (NpgsqlConnection connection = await Server.ConnectAsync(Database))
+            port = Assert.Single(await InstanceReach.ReadAsync(connection, CancellationToken.None)).Place;
+        await using InstanceKeys listed = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await using InstanceKeys unlisted = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await ExecuteAsync($"DELETE FROM coordinator_orleans.instance_key WHERE hash = '\\x{Convert.ToHexString(SHA256.HashData(unlisted.Own.RawData))}'");
+        HttpInterfaceOptions different = new() { SecretPrefixes = ["private/"] };
+
+        await ConnectUntilAcceptedAsync(port, listed);
+        Assert.True(await Record.ExceptionAsync(() => ConnectAsync(port, listed, different)) is IOException or SocketException);
+        Assert.True(await Record.ExceptionAsync(() => ConnectAsync(port, unlisted, new HttpInterfaceOptions()))
+            is IOException or SocketException or AuthenticationException);
+        await SendUntilClosedAsync(port, [StreamProtocol.Preamble, .. "This is not a TLS handshake."u8]);
+        await SendUntilClosedAsync(port, [.. "This is not a TLS handshake either."u8]);
+
+        HostApplicationBuilder builder = Builder();
+        builder.Services.Configure<HttpInterfaceOptions>(options => options.SecretPrefixes = different.SecretPrefixes);
+        IHost other = await StartAsync(builder);
+        await PutAsync(other, "2");
+        Assert.Equal("2", (await Of(primary).Configuration.GetAsync("a"))?.GetString());
+        Assert.Empty(other.Services.GetRequiredService<InstanceAvailability>().Route ?? "");
+    }
+
+    private static Task ConnectAsync(IPEndPoint port, InstanceKeys keys, HttpInterfaceOptions options) => Task.Factory.StartNew(
+        () =>
+        {
+            using ClientStream stream = new(WaitTimeout, () => { }, _ => { });
+            stream.Connect(port, keys, StreamProtocol.Greeting(options).Span, CancellationToken.None);
+        },
+        CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).WaitAsync(WaitTimeout);
+
+    // A handshake can exceed its time limit on a busy machine.
+    private static async Task ConnectUntilAcceptedAsync(IPEndPoint port, InstanceKeys keys)
+    {
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        while (await Record.ExceptionAsync(() => ConnectAsync(port, keys, new HttpInterfaceOptions())) is not null)
+            await Task.Delay(20, timeout.Token);
+    }
+
+    private static async Task SendUntilClosedAsync(IPEndPoint port, byte[] bytes)
+    {
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        using Socket socket = new(SocketType.Stream, ProtocolType.Tcp);
+        await socket.ConnectAsync(port, timeout.Token);
+        await socket.SendAsync(bytes, timeout.Token);
+        try
+        {
+            while (await socket.ReceiveAsync(new byte[1024], timeout.Token) > 0)
+                continue;
+        }
+        catch (SocketException e) when (e.SocketErrorCode == SocketError.ConnectionReset)
+        {
+            // A reset also closes the connection.
+        }
+    }
+
+    private Task<IHost> StartAsync(Connections connections)
+    {
+        HostApplicationBuilder builder = Builder();
+        builder.Logging.AddProvider(connections).AddFilter("Coordinator.Client", LogLevel.Debug);
+        builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = WaitTimeout);
+        return StartAsync(builder);
+    }
+
+    /// <summary>Collects the messages that a client logs when it has connected.</summary>
+    private sealed class Connections : ILoggerProvider, ILogger
+    {
+        private const int Connected = 4000;
+
+        private readonly Channel<string> _messages = Channel.CreateUnbounded<string>();
+
+        public async Task WaitForAsync(string host)
+        {
+            using CancellationTokenSource timeout = new(WaitTimeout);
+            while (!(await _messages.Reader.ReadAsync(timeout.Token)).Contains(host, StringComparison.Ordinal))
+                continue;
+        }
+
+        public ILogger CreateLogger(string categoryName) => this;
+
+        public IDisposable? BeginScope<TState>(TState state) where TState : notnull => null;
+
+        public bool IsEnabled(LogLevel logLevel) => true;
+
+        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        {
+            if (eventId.Id == Connected)
+                _messages.Writer.TryWrite(formatter(state, exception));
+        }
+
+        public void Dispose()
+        {
+        }
+    }
+}

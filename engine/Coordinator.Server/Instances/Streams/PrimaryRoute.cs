@@ -1,0 +1,99 @@
+using System.Collections.Concurrent;
+using Coordinator.Client.Connection;
+using Coordinator.Grains;
+using Coordinator.Grains.Orleans;
+using Coordinator.Server.Orleans;
+using Orleans.Runtime;
+using SiloStatus = Orleans.Runtime.SiloStatus;
+
+namespace Coordinator.Server.Instances.Streams;
+
+/// <summary>
+/// Determines whether this instance's client can use a stream to the primary instance, and opens such streams. A stream
+/// is closed when its primary instance is declared dead or this silo has stopped. This type is thread-safe.
+/// </summary>
+internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
+{
+    /// <summary>The host in the endpoint of a stream. It is a placeholder that appears only in messages.</summary>
+    public const string Host = "primary-instance";
+
+    private readonly InstanceKeys _keys;
+    private readonly OrleansGroups _groups;
+    private readonly ISiloStatusOracle _silos;
+    private readonly ConcurrentDictionary<ClientStream, SiloAddress> _open = [];
+    private volatile Route _route = new(Changes: -1, Endpoint: null, Primary: null);
+    private volatile bool _isDisposed;
+
+    public PrimaryRoute(InstanceKeys keys, OrleansGroups groups, ISiloStatusOracle silos)
+    {
+        _keys = keys;
+        _groups = groups;
+        _silos = silos;
+        silos.SubscribeToSiloStatusEvents(this);
+    }
+
+    /// <inheritdoc cref="Client.Machine.ILocalServer.Route"/>
+    public string? Endpoint => Find().Endpoint;
+
+    /// <summary>Opens a stream to the current primary instance.</summary>
+    /// <inheritdoc cref="ClientStream(TimeSpan, Action, Action{ClientStream})"/>
+    public IMessageSocket Open(TimeSpan maxStall, Action stalled, CancellationToken aborted)
+    {
+        SiloAddress primary = Find().Primary ?? throw new IOException("No primary instance is known to accept a stream.");
+        ClientStream stream = new(maxStall, stalled, closed => _open.TryRemove(closed, out _));
+        try
+        {
+            // Register the stream before the check, so that a concurrent change cannot be missed.
+            _open[stream] = primary;
+            if (_isDisposed || _silos.IsDeadSilo(primary))
+                throw new IOException("This instance or the primary instance has left the cluster.");
+            stream.Connect(primary.Endpoint, _keys, _groups.StreamGreeting.Span, aborted);
+            return stream;
+        }
+        catch
+        {
+            stream.Dispose();
+            throw;
+        }
+    }
+
+    public void SiloStatusChangeNotification(SiloAddress updatedSilo, SiloStatus status)
+    {
+        if (status == SiloStatus.Dead)
+            Abort(updatedSilo.Equals);
+    }
+
+    public void Dispose()
+    {
+        _isDisposed = true;
+        _silos.UnSubscribeFromSiloStatusEvents(this);
+        Abort(_ => true);
+    }
+
+    private void Abort(Func<SiloAddress, bool> isAffected)
+    {
+        foreach ((ClientStream stream, SiloAddress primary) in _open)
+        {
+            if (isAffected(primary))
+                stream.Abort();
+        }
+    }
+
+    // The client asks before each batch of requests, so the route is cached until the leader may have changed.
+    private Route Find()
+    {
+        OrleansGroup group = _groups.Groups[0];
+        long changes = group.Gateway.Changes;
+        if (_route is var known && known.Changes == changes)
+            return known;
+        if (group.Gateway.Leader() is not null)
+            return _route = new Route(changes, "", null);
+        if (group.FindServingSilo() is not { } primary)
+            return _route = new Route(changes, null, null);
+        return _route = _groups.RemotePeers.FactsOf(primary)?.StreamGreeting is { IsEmpty: false } greeting && greeting == _groups.StreamGreeting
+            ? new Route(changes, $"http://{Host}/{primary.ToParsableString()}", primary)
+            : new Route(changes, "", null);
+    }
+
+    private sealed record Route(long Changes, string? Endpoint, SiloAddress? Primary);
+}

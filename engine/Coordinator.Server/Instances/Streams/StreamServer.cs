@@ -1,0 +1,160 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using Coordinator.Client.Connection;
+using Coordinator.Grains.Orleans;
+using Coordinator.Server.Orleans;
+using Coordinator.Silo.Http;
+using Google.Protobuf;
+using Microsoft.AspNetCore.Connections;
+using Orleans;
+using Orleans.Hosting;
+using Orleans.Runtime;
+
+namespace Coordinator.Server.Instances.Streams;
+
+/// <summary>
+/// Serves the streams of other instances' clients. Invariant: a stream is served only if the client has a registered
+/// certificate and the same <see cref="StreamProtocol.Greeting"/>. A rejected client uses grain calls instead.
+/// </summary>
+[SuppressMessage("Reliability", "CA2213", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
+internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions options, IServiceProvider services, ILogger log)
+    : IConnectionListenerFactory, ILifecycleParticipant<ISiloLifecycle>, IDisposable
+{
+    private const int MaxHandshakes = 16;
+    private const int MaxStreams = 256;
+
+    /// <summary>How long a write can make no progress before the stream is closed.</summary>
+    private static readonly TimeSpan MaxStall = TimeSpan.FromSeconds(10);
+
+    /// <summary>How long a stopping silo waits for the clients to close their streams.</summary>
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(1);
+
+    private readonly ByteString _greeting = StreamProtocol.Greeting(options);
+    private readonly ConcurrentDictionary<Socket, TaskCompletionSource> _open = [];
+    private readonly CancellationTokenSource _stopping = new();
+    private int _handshakes;
+    private SharedSiloPort? _port;
+
+    // The groups are resolved on use, because they depend on Orleans services that depend on this listener.
+    private OrleansGroups Groups => services.GetRequiredService<OrleansGroups>();
+
+    /// <summary>Makes a silo serve streams, and registers its <see cref="PrimaryRoute"/>.</summary>
+    public static void AddTo(ISiloBuilder silo, InstanceKeys keys, HttpInterfaceOptions options, ILogger log)
+    {
+        silo.Services.AddSingleton(services => new StreamServer(keys, options, services, log));
+        silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<PrimaryRoute>(services, keys));
+        silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<StreamServer>());
+        // Orleans registers the listeners of the silo port and the gateway port under internal keys. An instance has
+        // no gateway port.
+        foreach (ServiceDescriptor listener in silo.Services.Where(service => service.ServiceType == typeof(IConnectionListenerFactory)).ToArray())
+            silo.Services.AddKeyedSingleton<IConnectionListenerFactory>(listener.ServiceKey, (services, _) => services.GetRequiredService<StreamServer>());
+    }
+
+    public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
+    {
+        _port = SharedSiloPort.Bind((IPEndPoint)endpoint, Accept);
+        Groups.StreamGreeting = _greeting;
+        return new ValueTask<IConnectionListener>(_port);
+    }
+
+    /// <summary>Closes the streams before the peer stops, so that their open transactions can complete.</summary>
+    public void Participate(ISiloLifecycle lifecycle) =>
+        lifecycle.Subscribe(nameof(StreamServer), ServiceLifecycleStage.Active + 1, _ => Task.CompletedTask, StopAsync);
+
+    public void Dispose()
+    {
+        _stopping.Cancel();
+        _port?.Close();
+        foreach (Socket socket in _open.Keys)
+            socket.Dispose();
+    }
+
+    private async Task StopAsync(CancellationToken cancellationToken)
+    {
+        await _stopping.CancelAsync();
+        await Task.WhenAll(_open.Values.Select(closed => closed.Task))
+            .WaitAsync(StopTimeout, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private void Accept(Socket socket)
+    {
+        if (Volatile.Read(ref _handshakes) >= MaxHandshakes || _open.Count >= MaxStreams)
+        {
+            InstanceLog.StreamRejected(log, "Too many streams are open or opening.");
+            socket.Dispose();
+            return;
+        }
+        Interlocked.Increment(ref _handshakes);
+        _open[socket] = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        try
+        {
+            new Thread(() => Run(socket)) { IsBackground = true, Name = "Coordinator stream, reading" }.UnsafeStart();
+        }
+        catch (Exception e) when (e is OutOfMemoryException or ThreadStartException)
+        {
+            InstanceLog.StreamRejected(log, e.Message);
+            Interlocked.Decrement(ref _handshakes);
+            Close(socket);
+        }
+    }
+
+    private void Run(Socket socket)
+    {
+        try
+        {
+            using SslStream tls = Authenticate(socket);
+            using ServedStream stream = new(socket, tls);
+            stream.Run(served => OwnConnection.ServeAsync(served, Groups.Gateways, options, Groups.Founded.Result, log, _stopping.Token));
+        }
+        // Anyone who reaches the port can cause a failure, which must not end the process.
+        catch (Exception e)
+        {
+            InstanceLog.StreamRejected(log, e.Message);
+        }
+        finally
+        {
+            Close(socket);
+        }
+    }
+
+    private SslStream Authenticate(Socket socket)
+    {
+        SslStream? tls = null;
+        try
+        {
+            using CancellationTokenSource timeout = new(StreamProtocol.HandshakeTimeout);
+            using CancellationTokenRegistration registration = timeout.Token.Register(socket.Dispose);
+            SocketStream plain = new(socket, MaxStall, stalled: () => { });
+            tls = new SslStream(plain);
+            plain.LimitStalls();
+            plain.ReadByte();
+            keys.AuthenticateAsServer(tls);
+            Span<byte> greeting = stackalloc byte[_greeting.Length];
+            if (!greeting[..StreamProtocol.Read(tls, greeting)].SequenceEqual(_greeting.Span))
+                throw new IOException("The instances differ in their secret keys, secret prefixes or checked prefixes.");
+            if (_stopping.IsCancellationRequested || !Groups.Founded.IsCompletedSuccessfully)
+                throw new IOException("This instance is starting or stopping.");
+            StreamProtocol.WriteCopy(tls, _greeting.Span);
+            return tls;
+        }
+        catch
+        {
+            tls?.Dispose();
+            throw;
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _handshakes);
+        }
+    }
+
+    private void Close(Socket socket)
+    {
+        socket.Dispose();
+        if (_open.TryRemove(socket, out TaskCompletionSource? closed))
+            closed.SetResult();
+    }
+}
