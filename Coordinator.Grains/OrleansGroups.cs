@@ -132,6 +132,9 @@ public sealed class OrleansGroups : IAsyncDisposable
 
     internal SiloNames Names { get; }
 
+    /// <summary>Recognizes starved silos. Only application instances have this service.</summary>
+    internal IBusySilos? BusySilos { get; set; }
+
     internal PeerTombstones Tombstones { get; }
 
     internal ForwardedCalls Forwarded { get; } = new();

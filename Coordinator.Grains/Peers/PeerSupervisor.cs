@@ -93,6 +93,8 @@ internal sealed partial class PeerSupervisor(
         {
             Task<byte[]> response = others.AskAsync(other, silo.RemotePeers.VersionOf(other));
             await ((Task)response).WaitAsync(MaxResponse, silo.Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (silo.BusySilos?.OnPolled(other, response.IsCompletedSuccessfully) == true)
+                Hurry();
             if (!response.IsCompletedSuccessfully)
                 await DeclareDeadIfGoneAsync(other, stopping);
             reported = SiloFacts.Parser.ParseFrom(await response.WaitAsync(stopping));
@@ -105,7 +107,9 @@ internal sealed partial class PeerSupervisor(
         {
             OrleansLog.SiloNotReached(log, other.ToString(), e.Message);
         }
-        silo.RemotePeers.Update(other, reported);
+        // Keep the last report of a starved silo that still serves its streams.
+        if (reported is not null || silo.BusySilos?.IsAlive(other) != true)
+            silo.RemotePeers.Update(other, reported);
         if (!silo.IsReady)
             Hurry();
     }
@@ -121,6 +125,7 @@ internal sealed partial class PeerSupervisor(
         // Mark the other silo as unreachable now. Followers on this silo whose leader ran there can then start
         // elections without waiting for Orleans to update the membership table.
         silo.RemotePeers.Update(other, facts: null);
+        silo.BusySilos?.Forget(other);
         await deaths.DeclareAsync(other, OthersOf(Live()), stopping);
     }
 

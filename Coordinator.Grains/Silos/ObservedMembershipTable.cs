@@ -27,6 +27,9 @@ internal sealed class ObservedMembershipTable(IMembershipTable table, Membership
     /// <summary>Whether Orleans' heartbeats are discarded, because the host writes the heartbeats itself.</summary>
     public bool SkipsHeartbeats { get; set; }
 
+    /// <summary>Returns whether a vote against another silo must be rejected, because that silo is alive.</summary>
+    public Func<SiloAddress, bool>? IsSpared { get; set; }
+
     /// <summary>Called after each successful read of the table.</summary>
     public Action? Responded { get; set; }
 
@@ -51,6 +54,7 @@ internal sealed class ObservedMembershipTable(IMembershipTable table, Membership
     public Task<bool> UpdateRowAsync(
         MembershipEntry entry, string etag, TableVersion tableVersion, CancellationToken cancellationToken) =>
         Detached.IsCancellationRequested ? Task.FromResult(true)
+        : !entry.SiloAddress.Equals(own.SiloAddress) && IsSpared?.Invoke(entry.SiloAddress) == true ? Task.FromResult(false)
         : table.UpdateRowAsync(signs.Restore(entry, own.SiloAddress), etag, tableVersion, cancellationToken);
 
     public Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken) =>

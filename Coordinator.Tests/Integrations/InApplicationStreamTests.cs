@@ -4,16 +4,25 @@ using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Threading.Channels;
 using Coordinator.Client;
+using Coordinator.Grains;
 using Coordinator.InApplication;
+using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;
 using Coordinator.Server.Instances.Streams;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
+using Coordinator.Tests.Client;
+using Coordinator.Tests.EndToEnd;
+using Coordinator.Tests.PackageRuns;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using Npgsql;
+using Orleans;
+using Orleans.Runtime;
 
 namespace Coordinator.Tests.Integrations;
 
@@ -49,9 +58,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
     {
         IHost primary = await StartAsync();
         await PutAsync(primary, "1");
-        IPEndPoint port;
-        await using (NpgsqlConnection connection = await Server.ConnectAsync(Database))
-            port = Assert.Single(await InstanceReach.ReadAsync(connection, CancellationToken.None)).Place;
+        IPEndPoint port = await FindOnlyPortAsync();
         await using InstanceKeys listed = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
         await using InstanceKeys unlisted = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
         await ExecuteAsync($"DELETE FROM coordinator_orleans.instance_key WHERE hash = '\\x{Convert.ToHexString(SHA256.HashData(unlisted.Own.RawData))}'");
@@ -70,6 +77,78 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         await PutAsync(other, "2");
         Assert.Equal("2", (await Of(primary).Configuration.GetAsync("a"))?.GetString());
         Assert.Empty(other.Services.GetRequiredService<InstanceAvailability>().Route ?? "");
+    }
+
+    [Fact]
+    [Trait("Category", "Processes")]
+    public async Task A_probed_primary_instance_is_spared_and_a_killed_one_is_replaced()
+    {
+        using UserProcess primary = StarvingInstance.Start(ConnectionString, Folder);
+        await primary.ReadAsync("ready");
+        using Connections connections = new();
+        IHost other = await StartAsync(connections);
+        LockHandle held = await Of(other).Locks.AcquireAsync("orders", WaitTimeout);
+        await connections.WaitForAsync(PrimaryRoute.Host);
+        IServiceProvider services = ((OrleansHost)other.Services.GetRequiredService<InstanceSilo>().Running!).Services;
+        PrimaryRoute route = services.GetRequiredService<PrimaryRoute>();
+        ObservedMembershipTable table = (ObservedMembershipTable)services.GetRequiredService<IMembershipTable>();
+        FakeTimeProvider time = new();
+        BusyInstances busy = new(route, time, NullLogger.Instance);
+        (Func<SiloAddress, bool>? original, table.IsSpared) = (table.IsSpared, busy.Spare);
+
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        SiloAddress? silo;
+        while ((silo = route.Primary) is null || !busy.OnPolled(silo, isInTime: false) || !busy.IsAlive(silo))
+            await Task.Delay(20, timeout.Token);
+        MembershipTableData members = await table.ReadAllAsync(timeout.Token);
+        (MembershipEntry entry, string tag) = members.TryGet(silo)!;
+        entry.Status = global::Orleans.Runtime.SiloStatus.Dead;
+        Assert.False(await table.UpdateRowAsync(entry, tag, members.Version.Next(), timeout.Token));
+        time.Advance(BusyInstances.MaxBusy);
+        Assert.False(busy.OnPolled(silo, isInTime: false));
+
+        table.IsSpared = original;
+        UnixSignals.Send(primary.Pid, UnixSignal.Kill);
+        await connections.WaitForAsync("this-instance");
+        await PutAsync(other, "1");
+        Assert.True(held.IsHeld);
+    }
+
+    // The client belongs to no instance, so no silo can replace the starved instance.
+    [Fact]
+    [Trait("Category", "Processes")]
+    public async Task A_primary_instance_with_a_starved_thread_pool_accepts_a_stream_and_serves_locks()
+    {
+        using UserProcess primary = StarvingInstance.Start(ConnectionString, Folder);
+        await primary.ReadAsync("ready");
+        IPEndPoint port = await FindOnlyPortAsync();
+        await using InstanceKeys keys = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        // Orleans' connections normally make the instances look up each other's certificates.
+        await ConnectUntilAcceptedAsync(port, keys);
+        primary.Write("");
+        await primary.ReadAsync("starved");
+        CoordinatorClientOptions options = new() { Endpoints = ["http://unused"], SessionTtl = WaitTimeout, RequestTimeout = WaitTimeout };
+        options.OpenRoute = (_, maxStall, stalled, aborted) =>
+        {
+            ClientStream stream = new(maxStall, stalled, _ => { });
+            stream.Connect(port, keys, StreamProtocol.Greeting(new HttpInterfaceOptions()).Span, aborted);
+            return stream;
+        };
+        await using CoordinatorClient first = new(options), second = new(options);
+
+        LockHandle held = await first.Locks.AcquireAsync("orders", WaitTimeout);
+        Assert.Null(await second.Locks.TryAcquireAsync("orders"));
+        Task<LockHandle> waiting = second.Locks.AcquireAsync("orders", WaitTimeout);
+        await held.ReleaseAsync();
+
+        await using LockHandle next = await waiting;
+        Assert.True(next.FencingToken > held.FencingToken);
+    }
+
+    private async Task<IPEndPoint> FindOnlyPortAsync()
+    {
+        await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
+        return Assert.Single(await InstanceReach.ReadAsync(connection, CancellationToken.None)).Place;
     }
 
     private static Task ConnectAsync(IPEndPoint port, InstanceKeys keys, HttpInterfaceOptions options) => Task.Factory.StartNew(

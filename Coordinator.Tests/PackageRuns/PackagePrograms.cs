@@ -38,6 +38,9 @@ internal static class PackagePrograms
             case ("abandon", [var connectionString, var folder, var connections]):
                 AbandoningHolder.RunInApplicationAsync(connectionString, folder, connections).GetAwaiter().GetResult();
                 return true;
+            case ("starving", [var connectionString, var folder]):
+                StarvingInstance.Run(connectionString, folder);
+                return true;
             case ("load", _):
                 Upgrade.LoadProgram.RunAsync(args).GetAwaiter().GetResult();
                 return true;

@@ -42,6 +42,13 @@ internal static partial class InstanceLog
     [LoggerMessage(4541, LogLevel.Debug, "This instance rejected a client stream on its silo port: {Why}")]
     public static partial void StreamRejected(ILogger log, string why);
 
+    [LoggerMessage(4542, LogLevel.Debug, "The probe of the primary instance failed: {Why}")]
+    public static partial void ProbeFailed(ILogger log, string why);
+
+    [LoggerMessage(4543, LogLevel.Information,
+        "The instance at {Address} misses Orleans' probes but is alive, so it stays in the cluster. The primary instance's thread pool is probably starved")]
+    public static partial void BusyInstanceSpared(ILogger log, string address);
+
     [LoggerMessage(4504, LogLevel.Information, "Locks and settings are available in this instance again")]
     public static partial void ServesAgain(ILogger log);
 

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Text;
 using Coordinator.Client.Connection;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
@@ -35,27 +36,17 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
     /// <inheritdoc cref="Client.Machine.ILocalServer.Route"/>
     public string? Endpoint => Find().Endpoint;
 
+    /// <summary>The primary instance, if it is another instance and accepts a stream from this one.</summary>
+    public SiloAddress? Primary => Find().Primary;
+
     /// <summary>Opens a stream to the current primary instance.</summary>
     /// <inheritdoc cref="ClientStream(TimeSpan, Action, Action{ClientStream})"/>
-    public IMessageSocket Open(TimeSpan maxStall, Action stalled, CancellationToken aborted)
-    {
-        SiloAddress primary = Find().Primary ?? throw new IOException("No primary instance is known to accept a stream.");
-        ClientStream stream = new(maxStall, stalled, closed => _open.TryRemove(closed, out _));
-        try
-        {
-            // Register the stream before the check, so that a concurrent change cannot be missed.
-            _open[stream] = primary;
-            if (_isDisposed || _silos.IsDeadSilo(primary))
-                throw new IOException("This instance or the primary instance has left the cluster.");
-            stream.Connect(primary.Endpoint, _keys, _groups.StreamGreeting.Span, aborted);
-            return stream;
-        }
-        catch
-        {
-            stream.Dispose();
-            throw;
-        }
-    }
+    public IMessageSocket Open(TimeSpan maxStall, Action stalled, CancellationToken aborted) =>
+        Open(Primary ?? throw new IOException("No primary instance is known to accept a stream."), "", maxStall, stalled, aborted);
+
+    /// <summary>Opens a stream whose messages prove to the primary instance that this instance is alive.</summary>
+    public IMessageSocket OpenProbe(SiloAddress primary, CancellationToken aborted) =>
+        Open(primary, _groups.Address.ToParsableString(), StreamProtocol.HandshakeTimeout, stalled: () => { }, aborted);
 
     public void SiloStatusChangeNotification(SiloAddress updatedSilo, SiloStatus status)
     {
@@ -68,6 +59,25 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
         _isDisposed = true;
         _silos.UnSubscribeFromSiloStatusEvents(this);
         Abort(_ => true);
+    }
+
+    private ClientStream Open(SiloAddress primary, string prober, TimeSpan maxStall, Action stalled, CancellationToken aborted)
+    {
+        ClientStream stream = new(maxStall, stalled, closed => _open.TryRemove(closed, out _));
+        try
+        {
+            // Register the stream before the check, so that a concurrent change cannot be missed.
+            _open[stream] = primary;
+            if (_isDisposed || _silos.IsDeadSilo(primary))
+                throw new IOException("This instance or the primary instance has left the cluster.");
+            stream.Connect(primary.Endpoint, _keys, [.. _groups.StreamGreeting.Span, .. Encoding.UTF8.GetBytes(prober)], aborted);
+            return stream;
+        }
+        catch
+        {
+            stream.Dispose();
+            throw;
+        }
     }
 
     private void Abort(Func<SiloAddress, bool> isAffected)

@@ -12,7 +12,8 @@ namespace Coordinator.Server.Instances.Streams;
 /// complete together therefore share a message. Both threads have the same synchronization context, so that a received
 /// message is processed on the reading thread.
 /// </remarks>
-internal sealed class ServedStream(Socket socket, Stream stream) : WebSocket
+/// <param name="heard">Called when data arrives.</param>
+internal sealed class ServedStream(Socket socket, Stream stream, Action? heard) : WebSocket
 {
     private readonly WorkQueue _reads = new();
     private readonly WorkQueue _continuations = new();
@@ -87,7 +88,7 @@ internal sealed class ServedStream(Socket socket, Stream stream) : WebSocket
         try
         {
             using CancellationTokenRegistration registration = cancellationToken.Register(Abort);
-            length = StreamProtocol.Read(stream, buffer.Span);
+            length = StreamProtocol.Read(stream, buffer.Span, heard);
         }
         catch (Exception e)
         {

@@ -13,9 +13,9 @@ namespace Coordinator.Server.Instances.Streams;
 /// The format of a stream, which connects an instance's client to the primary instance through the silo port.
 /// </summary>
 /// <remarks>
-/// The client sends <see cref="Preamble"/>, completes a mutual TLS handshake and sends its <see cref="Greeting"/>. The
-/// primary instance accepts by repeating the greeting. The messages of the WebSocket protocol follow. Each message
-/// starts with its length, and an empty message closes the stream.
+/// The client sends <see cref="Preamble"/>, completes a mutual TLS handshake and sends its <see cref="Greeting"/>. A
+/// probe appends its silo address. The primary instance accepts by repeating the greeting. The messages of the
+/// WebSocket protocol follow. Each message starts with its length, and an empty message closes the stream.
 /// </remarks>
 internal static class StreamProtocol
 {

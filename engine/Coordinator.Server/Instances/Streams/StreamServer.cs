@@ -3,7 +3,9 @@ using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using System.Text;
 using Coordinator.Client.Connection;
+using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
@@ -25,6 +27,7 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
 {
     private const int MaxHandshakes = 16;
     private const int MaxStreams = 256;
+    private const int MaxGreetingBytes = 256;
 
     /// <summary>How long a write can make no progress before the stream is closed.</summary>
     private static readonly TimeSpan MaxStall = TimeSpan.FromSeconds(10);
@@ -41,11 +44,14 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
     // The groups are resolved on use, because they depend on Orleans services that depend on this listener.
     private OrleansGroups Groups => services.GetRequiredService<OrleansGroups>();
 
+    private BusyInstances Busy => services.GetRequiredService<BusyInstances>();
+
     /// <summary>Makes a silo serve streams, and registers its <see cref="PrimaryRoute"/>.</summary>
     public static void AddTo(ISiloBuilder silo, InstanceKeys keys, HttpInterfaceOptions options, ILogger log)
     {
         silo.Services.AddSingleton(services => new StreamServer(keys, options, services, log));
         silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<PrimaryRoute>(services, keys));
+        silo.Services.AddSingleton(services => new BusyInstances(services.GetRequiredService<PrimaryRoute>(), TimeProvider.System, log));
         silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<StreamServer>());
         // Orleans registers the listeners of the silo port and the gateway port under internal keys. An instance has
         // no gateway port.
@@ -60,9 +66,13 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
         return new ValueTask<IConnectionListener>(_port);
     }
 
-    /// <summary>Closes the streams before the peer stops, so that their open transactions can complete.</summary>
-    public void Participate(ISiloLifecycle lifecycle) =>
+    public void Participate(ISiloLifecycle lifecycle)
+    {
+        Groups.BusySilos = Busy;
+        ((ObservedMembershipTable)services.GetRequiredService<IMembershipTable>()).IsSpared = Busy.Spare;
+        // Close the streams before the peer stops, so that their open transactions can complete.
         lifecycle.Subscribe(nameof(StreamServer), ServiceLifecycleStage.Active + 1, _ => Task.CompletedTask, StopAsync);
+    }
 
     public void Dispose()
     {
@@ -105,8 +115,9 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
     {
         try
         {
-            using SslStream tls = Authenticate(socket);
-            using ServedStream stream = new(socket, tls);
+            using SslStream tls = Authenticate(socket, out SiloAddress? prober);
+            BusyInstances busy = Busy;
+            using ServedStream stream = new(socket, tls, prober is null ? null : () => busy.OnAlive(prober));
             stream.Run(served => OwnConnection.ServeAsync(served, Groups.Gateways, options, Groups.Founded.Result, log, _stopping.Token));
         }
         // Anyone who reaches the port can cause a failure, which must not end the process.
@@ -120,7 +131,7 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
         }
     }
 
-    private SslStream Authenticate(Socket socket)
+    private SslStream Authenticate(Socket socket, out SiloAddress? prober)
     {
         SslStream? tls = null;
         try
@@ -132,11 +143,13 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
             plain.LimitStalls();
             plain.ReadByte();
             keys.AuthenticateAsServer(tls);
-            Span<byte> greeting = stackalloc byte[_greeting.Length];
-            if (!greeting[..StreamProtocol.Read(tls, greeting)].SequenceEqual(_greeting.Span))
+            Span<byte> greeting = stackalloc byte[MaxGreetingBytes];
+            greeting = greeting[..StreamProtocol.Read(tls, greeting)];
+            if (!greeting.StartsWith(_greeting.Span))
                 throw new IOException("The instances differ in their secret keys, secret prefixes or checked prefixes.");
             if (_stopping.IsCancellationRequested || !Groups.Founded.IsCompletedSuccessfully)
                 throw new IOException("This instance is starting or stopping.");
+            prober = greeting.Length > _greeting.Length ? SiloAddress.FromParsableString(Encoding.UTF8.GetString(greeting[_greeting.Length..])) : null;
             StreamProtocol.WriteCopy(tls, _greeting.Span);
             return tls;
         }
