@@ -15,8 +15,8 @@ namespace Coordinator.Server.Instances.Streams;
 /// <param name="heard">Called when data arrives.</param>
 internal sealed class ServedStream(Socket socket, Stream stream, Action? heard) : WebSocket
 {
-    private readonly WorkQueue _reads = new();
-    private readonly WorkQueue _continuations = new();
+    private readonly ThreadContext _reads = new();
+    private readonly ThreadContext _continuations = new();
     private readonly byte[] _message = GC.AllocateUninitializedArray<byte>(StreamProtocol.HeaderBytes + Limits.MessageBytesMax);
     private volatile bool _isAborted;
 

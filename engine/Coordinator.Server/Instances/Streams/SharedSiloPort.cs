@@ -17,6 +17,7 @@ internal sealed class SharedSiloPort : IConnectionListener
     /// <summary>The maximum number of connections that have sent nothing yet. The oldest is closed first.</summary>
     private const int MaxUnassigned = 256;
     private const int Backlog = 512;
+    private const int KeepAliveSeconds = 90;
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan AcceptRetryDelay = TimeSpan.FromMilliseconds(10);
 
@@ -140,6 +141,20 @@ internal sealed class SharedSiloPort : IConnectionListener
             _unassigned.Add((_listener.Accept(), Stopwatch.GetTimestamp()));
     }
 
+    /// <summary>Makes TCP close the connection if the other machine has disappeared.</summary>
+    private static void EnableKeepAlive(Socket socket)
+    {
+        try
+        {
+            socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
+            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, KeepAliveSeconds);
+        }
+        catch (SocketException)
+        {
+            // A sandbox might not support the options. The connection works without them.
+        }
+    }
+
     private void Assign(Socket socket)
     {
         Span<byte> first = stackalloc byte[1];
@@ -152,9 +167,7 @@ internal sealed class SharedSiloPort : IConnectionListener
                 return;
             }
             socket.NoDelay = true;
-            // TCP keep-alives close the connection of a machine that has disappeared.
-            socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
-            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, 90);
+            EnableKeepAlive(socket);
         }
         catch (SocketException)
         {

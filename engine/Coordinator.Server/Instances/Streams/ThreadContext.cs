@@ -4,7 +4,7 @@ namespace Coordinator.Server.Instances.Streams;
 /// A synchronization context that runs its callbacks on the thread that calls <see cref="Run"/>. Invariant: every
 /// callback runs. The thread pool runs the callbacks that are posted after <see cref="Complete"/>.
 /// </summary>
-internal sealed class WorkQueue : SynchronizationContext
+internal sealed class ThreadContext : SynchronizationContext
 {
     private readonly Queue<(SendOrPostCallback Callback, object? State)> _work = [];
     private bool _isCompleted;
