@@ -20,7 +20,7 @@ internal sealed partial class PeerSupervisor
     public void Hurry()
     {
         if (silo.Options.IsCompact && silo.Time.GetElapsedTime(Interlocked.Exchange(ref _disturbedAt, silo.Time.GetTimestamp())) > CalmAfter)
-            Interlocked.Exchange(ref _nextDisturbance, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+            PollNow();
     }
 
     public async Task FollowMembershipAsync(CancellationToken stopping)
@@ -30,10 +30,17 @@ internal sealed partial class PeerSupervisor
         {
             // Orleans also publishes a snapshot in which only the heartbeats are newer.
             if (snapshot.Version != known)
+            {
                 Hurry();
+                // The peers of a silo that has left can be activated now.
+                PollNow();
+            }
             known = snapshot.Version;
         }
     }
+
+    private void PollNow() =>
+        Interlocked.Exchange(ref _nextDisturbance, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
 
     private TimeSpan NextInterval()
     {

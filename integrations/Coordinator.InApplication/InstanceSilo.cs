@@ -5,6 +5,7 @@ using Coordinator.Client;
 using Coordinator.Contracts;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;
+using Coordinator.Server.Instances.WarmUp;
 using Coordinator.Silo.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -97,7 +98,13 @@ internal sealed class InstanceSilo(
 
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    /// <summary>Prepares for a takeover, unless this instance already runs the primary instance's code.</summary>
+    public Task StartedAsync(CancellationToken cancellationToken)
+    {
+        if (Running?.Groups.Any(group => group.Leader() is not null) != true)
+            TakeoverWarmUp.Start(_log);
+        return Task.CompletedTask;
+    }
 
     public Task StoppingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 

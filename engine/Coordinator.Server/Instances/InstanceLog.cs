@@ -52,6 +52,9 @@ internal static partial class InstanceLog
     [LoggerMessage(4504, LogLevel.Information, "Locks and settings are available in this instance again")]
     public static partial void ServesAgain(ILogger log);
 
+    [LoggerMessage(4549, LogLevel.Debug, "The takeover code was not compiled in advance, so this instance's first takeover will be slower")]
+    public static partial void WarmUpFailed(ILogger log, Exception exception);
+
     [LoggerMessage(4505, LogLevel.Warning,
         "This instance is stopping without waiting for its unavailable database. Its locks are released when its session expires. {Why}")]
     public static partial void StopsWithoutDatabase(ILogger log, string why);
