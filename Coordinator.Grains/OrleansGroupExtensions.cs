@@ -51,6 +51,7 @@ internal static class OrleansGroupExtensions
         builder.Services.AddSingleton(CreateWithLogger<SiloDeaths>);
         builder.Services.AddSingleton(CreateWithLogger<PeerSupervisor>);
         builder.Services.AddSingleton(CreateWithLogger<PeerBalancer>);
+        builder.Services.AddSingleton(CreateWithLogger<PrimaryMonitor>);
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, OrleansGroupLifecycle>();
         return builder;
     }
@@ -67,8 +68,8 @@ internal static class OrleansGroupExtensions
 /// peers. The groups are disposed last, when no grain can use them anymore.
 /// </remarks>
 internal sealed class OrleansGroupLifecycle(
-    OrleansGroups groups, OwnMembershipMonitor standing, PeerSupervisor supervisor, PeerBalancer balancer, IServiceProvider services,
-    ILogger<OrleansGroups> log)
+    OrleansGroups groups, OwnMembershipMonitor standing, PeerSupervisor supervisor, PeerBalancer balancer, PrimaryMonitor primary,
+    IServiceProvider services, ILogger<OrleansGroups> log)
     : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
@@ -93,7 +94,7 @@ internal sealed class OrleansGroupLifecycle(
         foreach (GroupGateway gateway in groups.Gateways)
             gateway.Doubt = standing.Doubt;
         _standing = Task.Run(() => standing.RunAsync(_stopping.Token), cancellationToken);
-        groups.Start(supervisor, balancer);
+        groups.Start(supervisor, balancer, primary);
         return Task.CompletedTask;
     }
 

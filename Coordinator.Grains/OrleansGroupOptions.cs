@@ -32,6 +32,12 @@ public sealed record OrleansGroupOptions
     internal bool IsCompact { get; init; }
 
     /// <summary>
+    /// The interval of <see cref="PrimaryMonitor"/> in a cluster with one peer, or <see langword="null"/> to rely on
+    /// Orleans' probes.
+    /// </summary>
+    internal TimeSpan? PrimaryProbeInterval { get; init; }
+
+    /// <summary>
     /// Gets the connection strings of the peer databases, by name. Every silo must be able to reach all of them.
     /// </summary>
     /// <remarks>

@@ -139,6 +139,8 @@ public sealed class OrleansGroups : IAsyncDisposable
 
     internal ForwardedCalls Forwarded { get; } = new();
 
+    internal MissedProbes PrimaryProbes { get; } = new();
+
     internal TimeProvider Time { get; } = TimeProvider.System;
 
     internal SiloAddress Address { get; }
@@ -172,10 +174,10 @@ public sealed class OrleansGroups : IAsyncDisposable
     /// <summary>
     /// Loads the existing groups or bootstraps new ones, and keeps their peers running until the silo stops.
     /// </summary>
-    internal void Start(PeerSupervisor supervisor, PeerBalancer balancer)
+    internal void Start(PeerSupervisor supervisor, PeerBalancer balancer, PrimaryMonitor primary)
     {
         _supervisor = supervisor;
-        _running = Task.Run(() => RunAsync(supervisor, balancer));
+        _running = Task.Run(() => RunAsync(supervisor, balancer, primary));
     }
 
     /// <summary>
@@ -390,7 +392,7 @@ public sealed class OrleansGroups : IAsyncDisposable
         await Task.WhenAll(Groups.Select(group => group.StopPeersAsync()));
     }
 
-    private async Task RunAsync(PeerSupervisor supervisor, PeerBalancer balancer)
+    private async Task RunAsync(PeerSupervisor supervisor, PeerBalancer balancer, PrimaryMonitor primary)
     {
         try
         {
@@ -403,7 +405,8 @@ public sealed class OrleansGroups : IAsyncDisposable
                 (group, member) => Groups[group.Number].FindSilo(new PeerId(member.PeerId))?.ToString()));
             await Task.WhenAll(
                 supervisor.RunAsync(_stopping.Token), supervisor.CheckForwardedAsync(_stopping.Token), supervisor.FollowMembershipAsync(_stopping.Token),
-                balancer.RunAsync(_stopping.Token), catalogue.RunAsync(_stopping.Token), _bootstrap.FollowAsync(_stopping.Token));
+                balancer.RunAsync(_stopping.Token), primary.RunAsync(_stopping.Token), catalogue.RunAsync(_stopping.Token),
+                _bootstrap.FollowAsync(_stopping.Token));
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {

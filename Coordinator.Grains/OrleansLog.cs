@@ -90,6 +90,11 @@ internal static partial class OrleansLog
     [LoggerMessage(3123, LogLevel.Warning, "Declaring silo {Silo} dead because it exited without leaving the cluster")]
     public static partial void SiloIsGone(ILogger log, string silo);
 
+    [LoggerMessage(3129, LogLevel.Warning,
+        "Declaring silo {Silo} dead because it is the primary instance and did not respond in time for the short SessionTtl. "
+        + "If that instance was only busy, increase SessionTtl")]
+    public static partial void PrimaryIsUnresponsive(ILogger log, string silo);
+
     [LoggerMessage(3124, LogLevel.Warning,
         "A single silo with a wrong clock could declare the other silos dead. Call UseCoordinatorMembership after configuring the application's clustering")]
     public static partial void MembershipNotObserved(ILogger log);

@@ -32,6 +32,12 @@ internal interface IPeersHereService : IGrainService
     [ResponseTimeout("00:00:03")]
     Task<bool> IsDesertedAsync(string silo);
 
+    /// <summary>Returns whether a third silo, the primary instance, has also missed the called silo's probes.</summary>
+    /// <param name="silo">The silo to check, formatted with <see cref="SiloAddress.ToParsableString"/>.</param>
+    [Alias("IsUnresponsive")]
+    [ResponseTimeout("00:00:03")]
+    Task<bool> IsUnresponsiveAsync(string silo);
+
     /// <summary>Looks up forwarded requests by number.</summary>
     /// <returns>The numbers of the requests that are pending on the called silo.</returns>
     [Alias("FindOpen")]
@@ -51,6 +57,8 @@ internal sealed class PeersHereService(
         SiloAddress.FromParsableString(silo) is var asked && whereabouts.OtherPossibleSilos().Contains(asked)
         && await SiloEndpoint.IsDesertedAsync(asked.Endpoint, CancellationToken.None));
 
+    public Task<bool> IsUnresponsiveAsync(string silo) => Task.FromResult(groups.PrimaryProbes.Confirms(SiloAddress.FromParsableString(silo)));
+
     public Task<long[]> FindOpenAsync(long[] forwarded) => Task.Run(() => groups.Forwarded.FindOpen(forwarded));
 }
 
@@ -61,6 +69,9 @@ internal sealed class PeersHereClient(IServiceProvider services) : GrainServiceC
 
     public Task<bool> IsDesertedAsync(SiloAddress silo, SiloAddress other) =>
         GetGrainService(silo).IsDesertedAsync(other.ToParsableString());
+
+    public Task<bool> IsUnresponsiveAsync(SiloAddress silo, SiloAddress other) =>
+        GetGrainService(silo).IsUnresponsiveAsync(other.ToParsableString());
 
     public Task<long[]> FindOpenAsync(SiloAddress silo, long[] forwarded) => GetGrainService(silo).FindOpenAsync(forwarded);
 }

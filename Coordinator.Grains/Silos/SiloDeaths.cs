@@ -6,11 +6,13 @@ using Orleans.Runtime;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Declares a silo dead after confirming that its port is closed (<c>ECONNREFUSED</c>).
+/// Declares a silo dead after confirming that its port is closed (<c>ECONNREFUSED</c>), or that it is an unresponsive
+/// primary instance.
 /// </summary>
 /// <remarks>
 /// Invariant: a second silo must confirm the failure, unless the failed silo's process ran on this machine and has
-/// exited. Without a confirmation, the decision is left to the Orleans probes.
+/// exited. Without a confirmation, the decision is left to the Orleans probes. As with those probes, an unresponsive
+/// silo needs no confirmation in a cluster of two.
 /// </remarks>
 internal sealed class SiloDeaths(
     SiloSigns signs, PeersHereClient others, IClusterMembershipService membership, TimeProvider time, ILogger log)
@@ -36,6 +38,19 @@ internal sealed class SiloDeaths(
             OrleansLog.SiloIsGone(log, rejecting.ToString());
     }
 
+    /// <summary>Declares a silo dead that has missed the probes of <see cref="PrimaryMonitor"/>.</summary>
+    /// <param name="live">The other members, which may include the suspected silo.</param>
+    /// <param name="timeout">How long to wait for a confirmation.</param>
+    public async Task DeclareUnresponsiveAsync(SiloAddress suspect, IReadOnlyList<SiloAddress> live, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        if (!live.Contains(suspect))
+            return;
+        bool isConfirmed = live.Count == 1 || await IsConfirmedElsewhereAsync(
+            suspect, live, other => others.IsUnresponsiveAsync(other, suspect).WaitAsync(timeout, time, cancellationToken), cancellationToken);
+        if (isConfirmed && await membership.TryKill(suspect) && _reported.TryAdd(suspect, true))
+            OrleansLog.PrimaryIsUnresponsive(log, suspect.ToString());
+    }
+
     private async Task<bool> IsConfirmedAsync(SiloAddress rejecting, IEnumerable<SiloAddress> live, CancellationToken cancellationToken)
     {
         for (int look = 0; look < Looks; look++)
@@ -45,17 +60,17 @@ internal sealed class SiloDeaths(
                 case true:
                     return true;
                 case null:
-                    return await IsRejectedElsewhereAsync(rejecting, live, cancellationToken);
+                    return await IsConfirmedElsewhereAsync(rejecting, live, other => others.IsDesertedAsync(other, rejecting), cancellationToken);
             }
             await Task.Delay(LookInterval, time, cancellationToken);
         }
         return false;
     }
 
-    private async Task<bool> IsRejectedElsewhereAsync(
-        SiloAddress rejecting, IEnumerable<SiloAddress> live, CancellationToken cancellationToken)
+    private async Task<bool> IsConfirmedElsewhereAsync(
+        SiloAddress suspect, IEnumerable<SiloAddress> live, Func<SiloAddress, Task<bool>> confirms, CancellationToken cancellationToken)
     {
-        Task<bool>[] asked = [.. live.Where(other => !other.Equals(rejecting)).Select(other => AskAsync(other, rejecting, cancellationToken))];
+        Task<bool>[] asked = [.. live.Where(other => !other.Equals(suspect)).Select(other => AskAsync(other, confirms, cancellationToken))];
         await foreach (Task<bool> response in Task.WhenEach(asked).WithCancellation(cancellationToken))
         {
             if (await response)
@@ -64,11 +79,11 @@ internal sealed class SiloDeaths(
         return false;
     }
 
-    private async Task<bool> AskAsync(SiloAddress other, SiloAddress rejecting, CancellationToken cancellationToken)
+    private async Task<bool> AskAsync(SiloAddress other, Func<SiloAddress, Task<bool>> confirms, CancellationToken cancellationToken)
     {
         try
         {
-            return await others.IsDesertedAsync(other, rejecting).WaitAsync(cancellationToken);
+            return await confirms(other).WaitAsync(cancellationToken);
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
         {

@@ -206,7 +206,10 @@ internal sealed class InstanceSilo(
             try
             {
                 run ??= new InstanceRun(
-                    options.Value, interfaces.Value, Database, availability.IsResettable, loggers, ServeAsync, availability.Report, _stopping.Token);
+                    options.Value, interfaces.Value, Database, availability.IsResettable, loggers, ServeAsync, availability.Report, _stopping.Token)
+                {
+                    SessionTtl = services.GetRequiredService<IOptionsMonitor<CoordinatorClientOptions>>().CurrentValue.SessionTtl,
+                };
                 await run.RunAsync();
                 // The connection mode or the contents of the database have changed, so restart immediately.
                 pause = MinPause;

@@ -272,6 +272,7 @@ internal sealed class OrleansHost : SiloHost
                 Tables = orleans.Tables,
                 IsCompact = options.IsCompact,
                 RenewsStorage = orleans.RenewsStorage,
+                PrimaryProbeInterval = orleans.PrimaryProbeInterval,
                 Url = url?.GetLeftPart(UriPartial.Authority),
                 Databases = orleans.Databases,
                 ReplaceLostPeersAfter = orleans.ReplaceLostPeersAfter,

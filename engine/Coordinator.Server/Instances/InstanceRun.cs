@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Security.Cryptography;
 using System.Text;
+using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Coordinator.InApplication;
 using Coordinator.Peers.Startup;
@@ -55,6 +56,9 @@ internal sealed class InstanceRun(
     private ClusterGuard? _guard;
     private volatile RunningHost? _running;
     private bool _hasWarned;
+
+    /// <summary>The session TTL of the application's client. A short TTL speeds up failure detection.</summary>
+    public TimeSpan SessionTtl { get; init; } = TimeSpan.MaxValue;
 
     /// <summary>
     /// Runs the silo until the instances switch to the other connection mode, or until the database loses the cluster.
@@ -185,6 +189,7 @@ internal sealed class InstanceRun(
                 builder.Services.AddSingleton(new HeartbeatDeadlines(tables, _seenAlive, keys.IsRespondingAsync));
             },
             RenewsStorage = true,
+            PrimaryProbeInterval = PrimaryMonitor.IntervalFor(SessionTtl),
             DatabaseLost = lost,
             Secure = keys.Use,
             FirstPort = FirstPort,

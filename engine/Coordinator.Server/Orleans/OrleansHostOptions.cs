@@ -36,6 +36,9 @@ internal record OrleansHostOptions
     /// </summary>
     public bool RenewsStorage { get; init; }
 
+    /// <summary>The interval at which the primary instance is probed, or null to rely on Orleans' probes.</summary>
+    public TimeSpan? PrimaryProbeInterval { get; init; }
+
     /// <summary>
     /// Canceled when the database no longer contains the cluster. The silo then stops without using the database.
     /// </summary>
