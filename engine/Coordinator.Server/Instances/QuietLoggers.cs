@@ -51,8 +51,17 @@ internal sealed class QuietLoggers(ILoggerFactory application, bool isResettable
             bool isFromReset = isResettable && PeerFailureEventIds.Contains(eventId.Id)
                 && formatter(state, exception).Contains("missing", StringComparison.OrdinalIgnoreCase);
             LogLevel level = isFromReset || OutageEventIds.Contains(eventId.Id) ? LogLevel.Debug : LevelOf(logLevel);
-            if (IsEnabled(logLevel))
-                log.Log(level, eventId, state, exception, formatter);
+            try
+            {
+                if (IsEnabled(logLevel))
+                    log.Log(level, eventId, state, exception, formatter);
+            }
+            catch (Exception)
+            {
+                // A failed log provider cannot be reported. Its exception would permanently stop the writer or the peer
+                // loop that logged, and with it the locks of all instances.
+                return;
+            }
         }
 
         private LogLevel LevelOf(LogLevel logLevel) => isOfOrleans ? LogLevel.Debug : logLevel;
