@@ -19,7 +19,8 @@ namespace Coordinator.Grains;
 /// </summary>
 /// <remarks>
 /// Invariants: a turn never waits, so a slow caller or database cannot block Raft. Turns run on the database's
-/// <see cref="PeerThreads"/>, where the continuations of requests never run.
+/// <see cref="PeerThreads"/>, where the continuations of requests never run. Only a peer that has other peers also runs
+/// turns on the thread pool.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class PeerLoop : IAsyncDisposable
@@ -144,6 +145,10 @@ public sealed class PeerLoop : IAsyncDisposable
 
     private bool IsAlone => _status.Membership.Peers.Count == 1;
 
+    // Each turn sends messages to the other peers, so it pays to let the pool's queued work add its requests first. A
+    // dedicated thread would start at the first request, which doubles the messages under load.
+    private bool BatchesOnPool => !IsAlone && Thread.CurrentThread.IsThreadPoolThread;
+
     /// <summary>
     /// Queues a Raft message. Returns <see langword="false"/> and drops the message if the inbox is full.
     /// </summary>
@@ -196,7 +201,7 @@ public sealed class PeerLoop : IAsyncDisposable
     private bool TryPostRequest<TFuture>(TFuture future, Action<ReplicaMachine, TFuture> submit)
     {
         if (Interlocked.Increment(ref _requests) <= MaxRequests
-            && _inbox.TryAdd(new PeerInput.Request<TFuture>(future, submit)))
+            && _inbox.TryAdd(new PeerInput.Request<TFuture>(future, submit), afterPoolWork: BatchesOnPool))
         {
             return true;
         }

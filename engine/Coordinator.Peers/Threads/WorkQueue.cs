@@ -30,7 +30,10 @@ internal sealed class WorkQueue<T>
     }
 
     /// <summary>Adds an item, or returns <see langword="false"/> if the queue is closed.</summary>
-    public bool TryAdd(T item)
+    /// <param name="afterPoolWork">
+    /// Whether an idle consumer runs on the thread pool instead, behind the work that is already queued there.
+    /// </param>
+    public bool TryAdd(T item, bool afterPoolWork = false)
     {
         lock (_gate)
         {
@@ -41,7 +44,10 @@ internal sealed class WorkQueue<T>
                 return true;
             _isScheduled = true;
         }
-        _threads.Schedule(_run);
+        if (afterPoolWork)
+            ThreadPool.UnsafeQueueUserWorkItem(static run => run(), _run, preferLocal: false);
+        else
+            _threads.Schedule(_run);
         return true;
     }
 
