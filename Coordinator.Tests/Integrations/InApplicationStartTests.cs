@@ -142,8 +142,9 @@ public sealed class InApplicationStartTests(PostgresServer server) : InApplicati
 
         Exception[] failures =
         [
-            await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.AcquireAsync("orders", Brief)),
+            // The try goes first, so that the brief wait does not include connecting and creating the session.
             await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.TryAcquireAsync("orders")),
+            await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.AcquireAsync("orders", Brief)),
             await Assert.ThrowsAsync<CoordinatorException>(() => client.Leases.TryAcquireAsync("nightly", "test", WaitTimeout)),
         ];
         Assert.All(failures, failure => Assert.Matches(@"until \d{4}-\d\d-\d\d \d\d:\d\d:\d\dZ, the end of the grace period", failure.Message));
