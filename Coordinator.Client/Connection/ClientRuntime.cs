@@ -111,7 +111,7 @@ internal sealed class ClientRuntime : IAsyncDisposable
     /// Releases a lock or other grant. The task completes when the cluster confirms the release, when no confirmation
     /// is needed, or when the wait times out.
     /// </summary>
-    public Task ReleaseAsync(Holding holding) => FinishAsync(new ReleaseOperation(holding));
+    public Task ReleaseAsync(Holding holding, ReleaseMode mode) => FinishAsync(new ReleaseOperation(holding) { Mode = mode });
 
     /// <summary>
     /// Waits without a timeout until the cluster has confirmed an earlier release or has ended the session.
@@ -119,7 +119,7 @@ internal sealed class ClientRuntime : IAsyncDisposable
     public Task ReleasedAsync(Holding holding, CancellationToken cancellationToken) =>
         SubmitAsync(new ReleaseOperation(holding) { IsPatient = true }, cancellationToken);
 
-    /// <inheritdoc cref="ReleaseAsync(Holding)"/>
+    /// <inheritdoc cref="ReleaseAsync(Holding, ReleaseMode)"/>
     public Task ReleaseAsync(Lease lease) => FinishAsync(new ReleaseLeaseOperation(lease.Name, lease.Id, lease));
 
     /// <summary>Requests a shutdown and waits until the loop has finished its cleanup.</summary>

@@ -19,8 +19,13 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
 {
     private readonly LossMonitor _monitor;
     private readonly ForgottenHandle _forgotten;
-    private readonly Lazy<Task> _release;
+    private readonly Lock _gate = new();
     private readonly long _heldSince = ClientMetrics.Now();
+
+    /// <summary>The first release request. If a disposal started it, it can complete before the commit.</summary>
+    private Task? _release;
+    private Task? _committed;
+    private volatile bool _hasReleaseStarted;
 
     private protected HoldingHandle(ClientRuntime runtime, Holding holding)
     {
@@ -28,7 +33,6 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
         Holding = holding;
         _monitor = (LossMonitor)holding.Monitor!;
         _forgotten = new ForgottenHandle(runtime.Loop, _monitor);
-        _release = new Lazy<Task>(BeginRelease);
     }
 
     /// <summary>Initializes a new instance of the <see cref="HoldingHandle"/> class for mocking.</summary>
@@ -38,7 +42,6 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
         Holding = null!;
         _monitor = null!;
         _forgotten = null!;
-        _release = null!;
     }
 
     /// <summary>
@@ -84,7 +87,7 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// A token that is linked to <see cref="LostToken"/> can be canceled slightly later than this property changes. The
     /// property can block briefly, as described for <see cref="LostToken"/>.
     /// </remarks>
-    public virtual bool IsHeld => _release is not { IsValueCreated: true } && !LostToken.IsCancellationRequested;
+    public virtual bool IsHeld => !_hasReleaseStarted && !LostToken.IsCancellationRequested;
 
     /// <summary>
     /// Gets a token that is canceled when another client requests the release of the grant. The grant remains held, and
@@ -128,7 +131,7 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// </summary>
     internal void LeaveUnused() => Holding.IsHandedOut = false;
 
-    private protected bool HasReleaseStarted => _release is { IsValueCreated: true };
+    private protected bool HasReleaseStarted => _hasReleaseStarted;
 
     internal ClientRuntime Runtime { get; }
 
@@ -162,7 +165,10 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     public virtual Task RunAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken = default) =>
         WorkWhileHeld.RunAsync(Name, work, () => IsHeld, LostToken, cancellationToken);
 
-    /// <summary>Releases the grant. You can call this method more than once.</summary>
+    /// <summary>
+    /// Releases the grant and waits until the release is durable. You can call this method more than once, and also
+    /// after <see cref="DisposeAsync"/>.
+    /// </summary>
     /// <remarks>
     /// The method does not throw if the grant is already lost, or if the cluster does not respond within the request
     /// timeout. After a timeout, the client retries the release in the background. At the latest, the grant is released
@@ -174,14 +180,25 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// </returns>
     [AsyncMethodBuilder(typeof(CallerTask))]
     public virtual async Task ReleaseAsync(CancellationToken cancellationToken = default) =>
-        await _release.Value.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await Release(ReleaseMode.Committed).WaitAsync(cancellationToken).ConfigureAwait(false);
 
-    /// <summary>Releases the grant by calling <see cref="ReleaseAsync"/>.</summary>
+    /// <summary>Releases the grant, without waiting until an uncontended release is durable.</summary>
+    /// <remarks>
+    /// <para>For a single lock or semaphore without waiters, the method can complete as soon as the leader has ordered
+    /// the release. The leader writes the release with its next log entry, or within about 0.1 seconds. Later acquires,
+    /// tries and linearizable reads of all clients see the release. Serializable reads and watches see it only after
+    /// it is written.</para>
+    /// <para>If the leader changes before the write, other clients can find the grant still held until this client has
+    /// repeated the release. This client's own later requests wait for that repetition. If this process also dies, the
+    /// grant ends with its session. Call <see cref="ReleaseAsync"/> to wait until the release is durable. For all other
+    /// grants, and for errors and timeouts, the two methods behave the same.</para>
+    /// </remarks>
     /// <returns>A task that represents the asynchronous operation.</returns>
     public virtual ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);
-        return new ValueTask(ReleaseAsync());
+        // A mock has no grant, and can override ReleaseAsync alone.
+        return new ValueTask(Holding is null ? ReleaseAsync() : ReleaseOrderedAsync());
     }
 
     /// <inheritdoc cref="CoordinatorClient.Dispose"/>
@@ -230,11 +247,29 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
             .Any(holder => holder.SessionId == SessionId && holder.Token == FencingToken);
     }
 
-    private Task BeginRelease()
+    [AsyncMethodBuilder(typeof(CallerTask))]
+    private async Task ReleaseOrderedAsync() => await Release(ReleaseMode.Ordered).ConfigureAwait(false);
+
+    private Task Release(ReleaseMode mode)
     {
-        _forgotten.Dispose();
-        _monitor.Dispose();
-        ClientMetrics.Released(Holding.Request.Kind, _heldSince);
-        return Runtime.ReleaseAsync(Holding);
+        lock (_gate)
+        {
+            if (_release is not null)
+                return mode == ReleaseMode.Ordered ? _release : _committed ??= ConfirmAsync(_release);
+            _hasReleaseStarted = true;
+            _forgotten.Dispose();
+            _monitor.Dispose();
+            ClientMetrics.Released(Holding.Request.Kind, _heldSince);
+            _release = Runtime.ReleaseAsync(Holding, mode);
+            _committed = mode == ReleaseMode.Committed ? _release : null;
+            return _release;
+        }
+    }
+
+    /// <summary>Waits until the release that a disposal started is committed.</summary>
+    private async Task ConfirmAsync(Task disposal)
+    {
+        await disposal.ConfigureAwait(false);
+        await Runtime.ReleaseAsync(Holding, ReleaseMode.Repeated).ConfigureAwait(false);
     }
 }

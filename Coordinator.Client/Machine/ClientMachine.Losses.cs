@@ -143,6 +143,13 @@ internal sealed partial class ClientMachine
                 continue;
             if (!isOverInLog && command is RevokeOperation or ReleaseOperation { Holding.Result: not null })
                 continue;
+            // The caller was informed of this release, so confirm it even if the session is left to expire (rule 32).
+            if (!isOverInLog && command is ReleaseOperation { Unconfirmed: not null } ordered)
+            {
+                _callers.Complete(ordered, new Completion.Released());
+                _open.Repeat(ordered);
+                continue;
+            }
             // Keep this delayed release request open so that it is still sent. Otherwise, the lock could stay held
             // until the session expires in the cluster.
             if (!isOverInLog && command is ReleaseOperation && _open.IsHeld(command))

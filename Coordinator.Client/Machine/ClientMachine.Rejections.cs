@@ -19,7 +19,11 @@ internal sealed partial class ClientMachine
             _open.RetryLater(operation);
         if (code == ErrorCode.Overloaded && operation is not AcquireOperation { IsTry: false })
             AbandonNewestWait();
-        OnRejection(code, message, leaderHint);
+        // A new leader might lack the releases that this command must follow. The server is healthy (safety rule 32).
+        if (code == ErrorCode.ReplicaBehind && operation is CommandOperation { OrderedTerm: not 0 })
+            RepeatReleases();
+        else
+            OnRejection(code, message, leaderHint);
     }
 
     /// <summary>Handles a rejection that is caused by the state of the server, not by the request.</summary>

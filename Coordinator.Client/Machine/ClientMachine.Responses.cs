@@ -73,6 +73,11 @@ internal sealed partial class ClientMachine
         if (operation is not CommandOperation command || (result.Error == ErrorCode.Ok && result.Outcome == Outcome.Queued))
             return;
         _open.OffWire(command);
+        if (result.Outcome == Outcome.Ordered && command is ReleaseOperation release)
+        {
+            OnOrdered(release, response);
+            return;
+        }
         if (!ErrorRules.IsTransient(result.Error) || result.Error == ErrorCode.TooManyOpenRequests)
             command.Session!.Window.OnCompleted(command.Slot!);
         if (ErrorRules.IsTransient(result.Error))
@@ -86,6 +91,8 @@ internal sealed partial class ClientMachine
         OnServed(response.LeaderHint);
         _quorum.OnHeard();
         _cluster.Saw(response.Position);
+        if (result.Error == ErrorCode.Ok)
+            ConfirmReleases(command, response);
         if (result.Outcome == Outcome.Granted && _holdings.IsInDoubt(command))
             _open.RetryLater(command);
         else if (result.Error == ErrorCode.SessionNotFound)
@@ -201,6 +208,12 @@ internal sealed partial class ClientMachine
             if (_quorum.IsQuorumCheck(query))
                 _quorum.OnRejected(response.Error);
             OnTransientRejection(query, response.Error, response.Message, response.LeaderHint);
+            return;
+        }
+        if (UnconfirmedReleases.WasOvertakenBy(query, response.Position))
+        {
+            RepeatReleases();
+            _open.RetryLater(query);
             return;
         }
         // Do not count a successful quorum check as a normal successful response. The server might still reject the

@@ -111,6 +111,9 @@ internal sealed partial class ClientMachine
             }
             _open.Add(operation);
         }
+        // Unconfirmed releases occupy the request window, and can keep out the commands that would confirm them.
+        if (_open.FirstUnsent is not null && _open.Unconfirmed.NeedsRepetition)
+            RepeatReleases();
     }
 
     /// <summary>

@@ -149,6 +149,12 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
     /// </summary>
     public List<ReleaseOperation> Releasing { get; } = [];
 
+    /// <summary>
+    /// Whether the release can be acknowledged before it is committed (safety rule 32). That excludes releases with
+    /// several commands, and releases that observers or a job's history depend on.
+    /// </summary>
+    public bool CanReleaseOrdered => IsHandedOut && Request is { Kind: HoldingKind.Lock or HoldingKind.Semaphore, Names.Count: 1, Run: null };
+
     public void Take(CommandResult result)
     {
         Grant = new Grant(result.Token, [result.Floor, .. result.AlsoFloors]);

@@ -12,16 +12,22 @@ internal sealed partial class Holdings
     public void BeginRelease(ReleaseOperation release)
     {
         Holding holding = release.Holding;
-        if (holding.Node is null)
+        // A repetition only waits for an earlier release. If that release cached the lock, another caller may hold it.
+        if (holding.Node is null || release.Mode == ReleaseMode.Repeated)
         {
             // If the client has already started its own release, the caller waits for that release.
             if (holding.Releasing.Count > 0)
+            {
                 PassCaller(release, holding.Releasing[0]);
+                open.Repeat(holding.Releasing[0]);
+            }
             callers.Complete(release, new Completion.Released());
             return;
         }
         if (Keep(release))
             return;
+        if (!holding.CanReleaseOrdered)
+            release.Mode = ReleaseMode.Committed;
         AwaitDowngrade(holding);
         holding.Releasing.Add(release);
         for (int part = 1; part < holding.Request.Names.Count; part++)

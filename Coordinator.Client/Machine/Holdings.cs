@@ -40,7 +40,12 @@ internal sealed partial class Holdings(
             // Retry a rejected release indefinitely. Otherwise, the lock would be held until the session ends.
             case ReleaseOperation when !ErrorRules.MeansNotHeld(result.Error):
                 effects.Log(new ClientEvent.ReleaseRefused(result.Error, response.Message));
-                open.Reissue(command);
+                // A rejection from outside the log does not undo an ordered release. Under a new request ID, that
+                // release could end a second hold of the same grant.
+                if (command is ReleaseOperation { Mode: ReleaseMode.Repeated } && response.Position is not { Index: > 0 })
+                    open.RetryLater(command);
+                else
+                    open.Reissue(command);
                 break;
             case ReleaseOperation release:
                 EndRelease(release);

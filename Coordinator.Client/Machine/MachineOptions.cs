@@ -112,6 +112,12 @@ internal sealed record MachineOptions
     public TimeSpan MaxBackoff => Min(SessionTtl / 6, TimeSpan.FromSeconds(2));
 
     /// <summary>
+    /// How long an ordered release waits for a later command to confirm it before the client repeats it. The leader has
+    /// normally written the release by then, so the repetition needs no log entry.
+    /// </summary>
+    public TimeSpan ReleaseRepeatDelay => Min(MaxBackoff, TimeSpan.FromMilliseconds(250));
+
+    /// <summary>
     /// The smallest change in the difference between the wall clock and the monotonic clock that counts as a clock
     /// jump. A smaller change is negligible even for the shortest TTL.
     /// </summary>

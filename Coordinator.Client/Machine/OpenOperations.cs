@@ -25,6 +25,8 @@ internal sealed class OpenOperations(
 
     public CommandOperation? FirstUnsent => _unsent.First?.Value;
 
+    public UnconfirmedReleases Unconfirmed { get; } = new();
+
     public TimeSpan NextDue => _timers.NextDue;
 
     public long NewId() => ++_lastId;
@@ -136,6 +138,7 @@ internal sealed class OpenOperations(
             return;
         if (operation is StreamOperation stream)
             Renew(stream);
+        Unconfirmed.Prepare(operation);
         operation.IsOnWire = true;
         operation.Sends++;
         operation.FirstSent ??= clock.Now;
@@ -217,6 +220,20 @@ internal sealed class OpenOperations(
     {
         operation.RetryAt = clock.Monotonic + backoff.Pause(++operation.Failures);
         Arm(operation);
+    }
+
+    /// <summary>
+    /// Requests the confirmation that an ordered release is committed. A release that is in flight or backing off after
+    /// a rejection is not sent earlier.
+    /// </summary>
+    public void Repeat(ReleaseOperation release)
+    {
+        if (release.Mode == ReleaseMode.Ordered)
+            release.Mode = ReleaseMode.Repeated;
+        if (release is not { Mode: ReleaseMode.Repeated, IsOnWire: false, Failures: 0 } || !link.IsReady)
+            return;
+        Send(release);
+        Arm(release);
     }
 
     /// <summary>
@@ -313,6 +330,8 @@ internal sealed class OpenOperations(
     private void CloseCommand(CommandOperation command)
     {
         Dequeue(command);
+        if (command is ReleaseOperation release)
+            Unconfirmed.Remove(release);
         if (command.Session is not { } session)
             return;
         // Do not acknowledge an acquire request's ID while a request to cancel it is open. The cancel request still

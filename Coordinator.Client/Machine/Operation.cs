@@ -4,8 +4,8 @@ namespace Coordinator.Client.Machine;
 
 /// <summary>
 /// A request in progress. Invariant: the request's frame is created once per request ID. A resend changes only the
-/// field that acknowledges earlier responses. The cluster therefore always recognizes a resend as the same request
-/// (safety rule 14).
+/// fields that acknowledge earlier responses or concern ordered releases. The cluster therefore always recognizes a
+/// resend as the same request (safety rule 14).
 /// </summary>
 internal abstract class Operation : ITimed
 {
@@ -45,6 +45,11 @@ internal abstract class Operation : ITimed
     /// The time at which the frame was last sent. A response on the current connection always belongs to that send.
     /// </summary>
     public ClientInstant LastSent { get; set; }
+
+    /// <summary>
+    /// The term of the <see cref="UnconfirmedReleases"/> that the last attempt had to follow, or 0 if there were none.
+    /// </summary>
+    public long OrderedTerm { get; set; }
 
     /// <summary>The number of consecutive transient rejections.</summary>
     public int Failures { get; set; }
@@ -154,6 +159,12 @@ internal abstract class CommandOperation : Operation
 
     public RequestSlot? Slot { get; set; }
 
+    /// <summary>
+    /// The <see cref="ReleaseOperation.Number"/> of the last unconfirmed release when this command was first sent, or 0
+    /// if there was none.
+    /// </summary>
+    public long FollowsRelease { get; set; }
+
     /// <summary>The node in the queue of commands that are waiting for a session.</summary>
     public LinkedListNode<CommandOperation>? Unsent { get; set; }
 
@@ -190,6 +201,18 @@ internal sealed class ReleaseOperation(Holding holding, int part = 0) : CommandO
 
     /// <summary>Whether the caller waits for the cluster's confirmation without a timeout.</summary>
     public bool IsPatient { get; init; }
+
+    /// <summary>
+    /// Whether the caller waits only until the leader has ordered the release (safety rule 32). The mode changes to
+    /// <see cref="ReleaseMode.Repeated"/> when the client needs to know that such a release is committed.
+    /// </summary>
+    public ReleaseMode Mode { get; set; }
+
+    /// <summary>The position of this release among all releases that were acknowledged as ordered.</summary>
+    public long Number { get; set; }
+
+    /// <summary>The node in <see cref="UnconfirmedReleases"/>, or <see langword="null"/> if there is none.</summary>
+    public LinkedListNode<ReleaseOperation>? Unconfirmed { get; set; }
 
     public override bool BypassesRequestLimit => true;
 

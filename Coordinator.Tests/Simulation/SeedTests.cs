@@ -1,4 +1,5 @@
 using Coordinator.Simulation.Bugs;
+using Coordinator.Simulation.Cluster;
 using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Faults;
 using Coordinator.Simulation.Partitions;
@@ -16,6 +17,8 @@ public sealed class SeedTests
     private const ulong Count = 60;
     private const ulong EverydayReleasesCount = 4;
     private const ulong ReleasesCount = 30;
+    private const ulong EverydayOrderedCount = 2;
+    private const ulong OrderedCount = 8;
 
     /// <summary>Simulation events that are too rare to be expected within the few seeds that these tests run.</summary>
     private static readonly Happening[] Rare =
@@ -66,6 +69,22 @@ public sealed class SeedTests
     {
         Assert.Empty(RunAll(ReleaseWorkload.FirstSeed, ReleasesCount).Missing(ofReleases: true));
         Assert.All(TestSeeds.OfToday(first: 0, count: 10), seed => Run(ReleaseWorkload.FirstSeed + (ulong)seed));
+    }
+
+    [Fact]
+    public void Ordered_releases_take_effect_under_faults()
+    {
+        Happenings total = RunAll(Scenario.OrderedReleasesFrom, EverydayOrderedCount);
+        Assert.NotEqual(0, total[Happening.ReleaseOrdered]);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public void Ordered_releases_take_effect_over_more_seeds_and_daily_seeds()
+    {
+        Happenings total = RunAll(Scenario.OrderedReleasesFrom, OrderedCount);
+        Assert.DoesNotContain(0, Happenings.OfOrderedReleases.Select(happening => total[happening]));
+        Assert.All(TestSeeds.OfToday(first: 0, count: 3), seed => Run(Scenario.OrderedReleasesFrom + (ulong)seed));
     }
 
     [Fact]

@@ -14,7 +14,8 @@ namespace Coordinator.Replica;
 /// The replica is a pure state machine. The host drives it in steps called turns. A turn consists of
 /// <see cref="BeginTurn(long, long)"/>, any number of input events and <see cref="EndTurn"/>. The last call returns the
 /// work for the host as <see cref="ReplicaEffects"/>. A message that depends on a term, vote or log entry is sent only
-/// after that state is durable. A command completes only after a quorum has stored it.
+/// after that state is durable. A command completes only after a quorum has stored it, except for an ordered release
+/// (safety rule 32).
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ReplicaMachine
@@ -34,6 +35,7 @@ public sealed class ReplicaMachine
     private readonly StateComparison _comparison;
     private readonly ReplicaSnapshots _snapshots;
     private readonly CommandResponses _commands;
+    private readonly OrderedReleases _ordered;
     private readonly Proposer _proposer;
     private readonly FeatureLevelRaises _raises;
     private readonly ReadResponses _reads;
@@ -85,7 +87,8 @@ public sealed class ReplicaMachine
         _commands = new CommandResponses(_replica, _time);
         _raises = new FeatureLevelRaises(_replica, _peers, _commands);
         var peerChanges = new PeerChangeRequests(_replica, _peers, _quiescence, _commands);
-        _proposer = new Proposer(_replica, _time, _commands, new CommandChecks(_replica, _commands), _transfer, peerChanges, _raises);
+        _ordered = new OrderedReleases(_replica, _commands, rounds);
+        _proposer = new Proposer(_replica, _time, _commands, new CommandChecks(_replica, _commands), _transfer, peerChanges, _raises, _ordered);
         _watches = new WatchResponses(_replica, rounds, _quiescence, _time);
         _reads = new ReadResponses(_replica, rounds, _epochs, _time, _snapshots, _watches);
         _service = new ReplicaService(_replica, _quiescence, _time, _history, _commands, _proposer, _reads, _watches);
@@ -189,6 +192,7 @@ public sealed class ReplicaMachine
         // Applying entries may have taken the replica out of service.
         if (Service == ServiceState.Running)
         {
+            _ordered.ConfirmReads();
             _reads.Serve();
             BeginStorageWork();
         }
@@ -242,6 +246,8 @@ public sealed class ReplicaMachine
     public void Receive(Envelope envelope)
     {
         ArgumentNullException.ThrowIfNull(envelope);
+        if (envelope.Message.Type == MessageType.ReadIndex)
+            _ordered.EndDelay();
         _incoming.Receive(envelope);
     }
 
@@ -300,7 +306,7 @@ public sealed class ReplicaMachine
         if (Service != ServiceState.Running)
             return;
         _quiescence.Touch();
-        _transfer.Ask(to);
+        _proposer.TransferLeadership(to);
     }
 
     /// <summary>
@@ -607,7 +613,12 @@ public sealed class ReplicaMachine
             if (ready.SoftState is { } soft)
                 RoleChanged(soft);
             foreach (ReadState read in ready.ReadStates)
-                _reads.QuorumConfirmed(read);
+            {
+                if (_ordered.AffectsReads)
+                    ConfirmAfterReleases(read);
+                else
+                    _reads.QuorumConfirmed(read);
+            }
             foreach (Message message in ready.Messages)
                 Dispatch(message);
             _outgoing.EndReady();
@@ -618,11 +629,20 @@ public sealed class ReplicaMachine
     {
         if (message.To == PeerId.LocalApplyThread)
             _applier.Apply(message);
+        else if (message.Type == MessageType.ReadIndexResp && _ordered.AffectsReads)
+            ConfirmAfterReleases(message);
         else if (message.To != PeerId.LocalAppendThread)
             _outgoing.Send(message);
         else if (message.Snapshot is not { } snapshot || _applier.MayInstall(snapshot))
             _outgoing.Store(message);
     }
+
+    // A linearizable read must see every release that this leader has acknowledged (safety rule 32).
+    private void ConfirmAfterReleases(ReadState read) =>
+        _ordered.ConfirmAfterCommit(index => _reads.QuorumConfirmed(read with { Index = Math.Max(read.Index, index) }));
+
+    private void ConfirmAfterReleases(Message response) =>
+        _ordered.ConfirmAfterCommit(index => _outgoing.Send(response with { Index = Math.Max(response.Index, index) }));
 
     private void RoleChanged(SoftState soft)
     {

@@ -90,6 +90,13 @@ public sealed record ReplicaOptions
     public long KeepAliveGatherUs { get; init; } = 50_000;
 
     /// <summary>
+    /// How long an acknowledged release waits for another entry (safety rule 32). The first turn after this delay
+    /// writes the release, which can be one tick later. A value of 0 means that every release is committed before it
+    /// is acknowledged.
+    /// </summary>
+    public long ReleaseDelayUs { get; init; } = 5_000;
+
+    /// <summary>
     /// The size above which snapshots are written less often. A snapshot of up to this size is written every
     /// <see cref="SnapshotEntries"/> log entries. For a snapshot that is n times as large, the interval is n times as
     /// long. The factor n is at most <see cref="MaxSnapshotStretch"/>.

@@ -30,8 +30,8 @@ internal sealed class CommandFuture : CommandTicket
 
     public void SetResponse(CommandAnswer response)
     {
-        // Measure only successful commands, because a rejected one may never have reached the log.
-        if (response.Result.Error == ErrorCode.Ok)
+        // Measure only committed commands. A rejected command or an ordered release may not have reached the log.
+        if (response.Result is { Error: ErrorCode.Ok, Outcome: not Outcome.Ordered })
             Applied();
         _response.TrySetResult(response);
     }

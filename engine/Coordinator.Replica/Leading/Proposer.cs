@@ -11,7 +11,7 @@ namespace Coordinator.Replica;
 /// </summary>
 internal sealed class Proposer(
     ReplicaContext replica, LogTime time, CommandResponses responses, CommandChecks checks, LeadershipTransfer transfer,
-    PeerChangeRequests peerChanges, FeatureLevelRaises raises)
+    PeerChangeRequests peerChanges, FeatureLevelRaises raises, OrderedReleases ordered)
 {
     /// <summary>
     /// The maximum number of lease renewals in one log entry. With the longest possible lease names, such an entry is
@@ -24,6 +24,9 @@ internal sealed class Proposer(
     private Proposal[] _proposals = new Proposal[256];
     private long _keepAlivesSinceUs;
     private long _proposedStampUs;
+
+    /// <summary>The target of a leadership transfer that starts after this turn's proposals.</summary>
+    private PeerId _transferTo;
 
     public bool IsEmpty => _commands.Count + _keepAlives.Count == 0 && peerChanges.IsEmpty && raises.IsEmpty;
 
@@ -59,7 +62,28 @@ internal sealed class Proposer(
     }
 
     /// <summary>Resets the proposer when this replica becomes the leader.</summary>
-    public void Restart() => _proposedStampUs = 0;
+    public void Restart()
+    {
+        _proposedStampUs = 0;
+        _commands.RemoveAll(ticket => ticket.IsOrdered);
+        ordered.Reset();
+    }
+
+    /// <summary>
+    /// Requests a leadership transfer. A transfer blocks all proposals, so ordered releases are proposed first.
+    /// </summary>
+    public void TransferLeadership(PeerId to)
+    {
+        if (_commands.Exists(ticket => ticket.IsOrdered))
+        {
+            ordered.EndDelay();
+            _transferTo = to;
+        }
+        else
+        {
+            transfer.Ask(to);
+        }
+    }
 
     public void Propose()
     {
@@ -71,11 +95,19 @@ internal sealed class Proposer(
         if (replica.State.FeatureLevel >= FeatureLevels.TimesOfDay)
         {
             foreach (CommandTicket ticket in _commands)
-                TimeOfDay.Set(ticket, replica.UnixMs);
+            {
+                // An ordered release keeps the time of the turn that acknowledged it.
+                if (!ticket.IsOrdered)
+                    TimeOfDay.Set(ticket, replica.UnixMs);
+            }
         }
+        ordered.Respond(_commands);
         ProposeCommandsAndTime();
         peerChanges.Propose();
         raises.Propose();
+        if (!_transferTo.IsNone)
+            transfer.Ask(_transferTo);
+        _transferTo = PeerId.None;
     }
 
     /// <summary>
@@ -88,6 +120,8 @@ internal sealed class Proposer(
         foreach (CommandTicket ticket in _commands)
             responses.Reject(ticket, code);
         _commands.Clear();
+        ordered.Reset();
+        _transferTo = PeerId.None;
         peerChanges.Reject(code);
         raises.Reject(code);
         foreach (KeepAliveTicket ticket in _keepAlives)
@@ -111,10 +145,11 @@ internal sealed class Proposer(
             || (_keepAlives.Count > 0 && (hurries || replica.NowUs - _keepAlivesSinceUs >= replica.Options.KeepAliveGatherUs)))
         {
             ProposeKeepAlives(renewed, shared);
+            ordered.EndDelay();
         }
-        if (_commands.Count > 0)
+        if (_commands.Count > 0 && (due || !ordered.CanDelay(_commands)))
             ProposeCommands();
-        else if (due || IsStartUnwritten())
+        else if (_commands.Count == 0 && (due || IsStartUnwritten()))
             ProposeAdvanceTime();
     }
 
@@ -176,6 +211,9 @@ internal sealed class Proposer(
         {
             foreach (CommandTicket ticket in _commands)
                 responses.Reject(ticket, Rejections.CodeOf(result));
+            // An ordered release stays ahead of all later commands of this term (safety rule 32).
+            _commands.RemoveAll(ticket => !ticket.IsOrdered);
+            return;
         }
         _commands.Clear();
     }

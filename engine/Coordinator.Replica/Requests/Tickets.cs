@@ -37,6 +37,9 @@ public class CommandTicket(Command command, ReadOnlyMemory<byte> payload)
 
     internal bool IsCompleted { get; set; }
 
+    /// <summary>Whether the command is a release that was acknowledged before it was appended.</summary>
+    internal bool IsOrdered { get; set; }
+
     /// <summary>
     /// The wall-clock time that the leader wrote into the log entry, or <see langword="null"/> to use the time in the
     /// command.

@@ -175,6 +175,12 @@ public sealed partial class CoordinationState
 
     public bool HasSession(long sessionId) => Sessions.Find(sessionId) is not null;
 
+    /// <summary>
+    /// Returns whether a command releases a resource that the caller's own session holds and no request waits for.
+    /// </summary>
+    internal bool IsUncontendedRelease(Command command) => command.ReleaseLock is { } release && Sessions.Find(command.SessionId) is { } session
+        && Access.IsOwn(session.Owner, command.Identity) && Holdings.IsUncontended(session, release);
+
     /// <inheritdoc cref="JobTable.IsEarly"/>
     internal bool IsEarly(Command command, long unixMs) => command.AcquireLock is { Run: not null } acquire
         && Jobs.IsEarly(acquire, unixMs) && !Jobs.IsRunInProgress(acquire, out _);

@@ -116,6 +116,9 @@ public static class FeatureLevels
     /// <summary>The level from which a server can expire the session of a process that has exited.</summary>
     internal const int ExpiryOnExit = 11;
 
+    /// <summary>The leader can acknowledge a release before it writes the release (safety rule 32).</summary>
+    internal const int OrderedReleases = 11;
+
     /// <summary>The level from which an operator can end the grace period of a restored group early.</summary>
     public const int HoldBackEnds = 10;
 

@@ -36,7 +36,8 @@ internal sealed class TestSilo(TestGroup group, int number, MemoryRow row)
     public void Start()
     {
         row.Epoch++;
-        ReplicaOptions options = new() { Seed = (ulong)((Number * 1_000) + row.Epoch), KeepAliveGatherUs = 0 };
+        // Delay no entry, because the clock advances only when the test advances it.
+        ReplicaOptions options = new() { Seed = (ulong)((Number * 1_000) + row.Epoch), KeepAliveGatherUs = 0, ReleaseDelayUs = 0 };
         Machine = new ReplicaMachine(options, row.Load(), group.NowUs);
     }
 

@@ -95,7 +95,7 @@ internal sealed partial class LibraryClient
             // The client stops relying on a lock before it releases it.
             StopBelieving(holding);
             if (machine == _machine && !_isDraining)
-                Submit(new ReleaseOperation(holding), _ => { });
+                Release(holding);
         }));
     }
 
@@ -138,7 +138,10 @@ internal sealed partial class LibraryClient
     private void Read(Query query, Action confirmed) => Submit(new QueryOperation(query), completion =>
     {
         if (completion is Completion.Read { Response: var response })
+        {
             _config.Note(query, response);
+            Invariants.ReadReturned(this, query, response);
+        }
         if (completion is Completion.Read && !query.Serializable)
             confirmed();
         if (!query.Serializable)

@@ -139,7 +139,7 @@ internal sealed partial class LibraryClient
         world.Events.After(random.Chance(0.2) ? random.Between(1, 20) * 1_000_000 : random.Skewed(1_000, 4_000_000), () => WhenAwake(() =>
         {
             if (machine == _machine && !_isResting && !_isDraining)
-                Submit(new ReleaseOperation(holding), _ => { });
+                Release(holding);
         }));
 
     /// <summary>

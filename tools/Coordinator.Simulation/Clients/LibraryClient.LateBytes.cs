@@ -64,7 +64,7 @@ internal sealed partial class LibraryClient
         Submit(downgrade, _ => { });
         CancelLater(downgrade, fault.Skewed(1_000, 300_000), then: () =>
         {
-            Submit(new ReleaseOperation(holding), _ => { });
+            Release(holding);
             AcquireThen(holding.Request, again => ReleaseLater(_machine!, again));
         });
     }

@@ -55,7 +55,7 @@ internal sealed partial class LibraryClient
             if (remaining == 0 || outer.Node is null)
             {
                 if (--running == 0)
-                    Submit(new ReleaseOperation(outer), _ => { });
+                    Release(outer);
                 return;
             }
             Submit(new AcquireOperation(outer.Request, TimeSpan.FromSeconds(2)), completion => Later(1, () =>
@@ -63,7 +63,7 @@ internal sealed partial class LibraryClient
                 if (completion is Completion.Acquired { Holding: var inner })
                 {
                     _nestedEntries++;
-                    Submit(new ReleaseOperation(inner), _ => { });
+                    Release(inner);
                 }
                 Enter(completion is Completion.Acquired ? remaining - 1 : 0);
             }));

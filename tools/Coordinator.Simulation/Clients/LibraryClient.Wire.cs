@@ -44,6 +44,8 @@ internal sealed partial class LibraryClient
                 ClientFrame first = isRepeat ? before.Frame : frame;
                 _asked[frame.CorrelationId] = new Asked(first, 0, isRepeat);
                 Invariants.CommandSent(this, first.Command);
+                if (!isRepeat)
+                    Invariants.CommandFirstSent(this, frame.Command);
                 break;
             case ClientFrame.BodyOneofCase.Watch:
                 _asked[frame.CorrelationId] = new Asked(frame, 0, false);
@@ -91,7 +93,9 @@ internal sealed partial class LibraryClient
     private void Check(Asked asked, CommandAnswer response)
     {
         Command command = asked.Frame.Command;
-        if (!IsRejection(response.Result.Error))
+        if (response.Result.Error == ErrorCode.ReplicaBehind)
+            world.Happenings.Count(Engine.Happening.CommandAwaitedRelease);
+        if (!IsRejection(response.Result.Error) && response.Result.Outcome != Outcome.Ordered)
             Invariants.CommandCompleted(this, command, response);
         if (response.Result.Error != ErrorCode.SessionNotFound)
             return;

@@ -30,6 +30,8 @@ internal sealed partial class LibraryClient(World world, int number, NodeClock c
         ScheduleActivity();
         if (world.Scenario.LetsLeasesRunOut)
             ScheduleShortLeases();
+        if (world.Scenario.OrdersReleases)
+            ScheduleUncontended();
     }
 
     public override void Drain()
@@ -53,6 +55,7 @@ internal sealed partial class LibraryClient(World world, int number, NodeClock c
 
     private void Restart()
     {
+        Starts++;
         _asked.Clear();
         _givenUp.Clear();
         _sentAtUs.Clear();

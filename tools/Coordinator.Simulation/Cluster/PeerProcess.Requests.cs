@@ -18,6 +18,13 @@ internal sealed partial class PeerProcess
 
     private readonly List<SiloConnection> _connections = [];
 
+    /// <summary>Whether the scenario lets a silo forward requests instead of redirecting its clients.</summary>
+    public bool CanForward => _world.Scenario.OrdersReleases;
+
+    /// <summary>The running process of the leader that this replica knows, or this process if there is none.</summary>
+    public PeerProcess KnownLeader =>
+        Machine?.GetStatus().Leader is { IsNone: false } leader && leader != Peer && _world.PeerOf(leader)?.Newest is { IsAlive: true } known ? known : this;
+
     public CommandTicket Submit(Command command, Action<PeerProcess, CommandAnswer> responded)
     {
         Command asked = command;

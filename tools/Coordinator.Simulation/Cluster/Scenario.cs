@@ -20,6 +20,12 @@ internal sealed record Scenario
     /// </summary>
     public const ulong SharedRenewalsFrom = 1_000_000;
 
+    /// <summary>
+    /// The lowest seed for which clients request ordered releases (safety rule 32). The range ends at the first seed
+    /// that simulates settings rollouts.
+    /// </summary>
+    public const ulong OrderedReleasesFrom = 500_000_000;
+
     public required ulong Seed { get; init; }
 
     public required int Peers { get; init; }
@@ -93,6 +99,9 @@ internal sealed record Scenario
     /// <summary>Whether application instances with scheduled jobs are deployed and replaced.</summary>
     public required bool HasJobs { get; init; }
 
+    /// <summary>Whether library clients usually wait only until the leader has ordered a release.</summary>
+    public bool OrdersReleases => Seed is >= OrderedReleasesFrom and < ReleaseWorkload.FirstSeed;
+
     /// <summary>Whether settings are rolled out to application instances.</summary>
     public bool HasReleases => Seed >= ReleaseWorkload.FirstSeed && !HasPartitions;
 
@@ -114,6 +123,8 @@ internal sealed record Scenario
                     ? (int)rest.Between(1, 3)
                     : 0,
                 SharedRenewalsMin = seed >= SharedRenewalsFrom && seed < ReleaseWorkload.FirstSeed && seed % 2 == 0 ? 1 : int.MaxValue,
+                // A long delay makes it likely that a leader fails with an unwritten release.
+                ReleaseDelayUs = StreamOf(seed, nameof(ReplicaOptions.ReleaseDelayUs)).Between(1, 400) * 1_000,
                 TailBytes = StreamOf(seed, nameof(ReplicaOptions.TailBytes)) is var tail && tail.Chance(0.3)
                     ? tail.Between(0, 2_000)
                     : 64L * 1024 * 1024,

@@ -12,7 +12,8 @@ namespace Coordinator.Simulation.Cluster;
 /// </summary>
 /// <remarks>
 /// Commands and reads go to this silo's replica. If that replica is not the leader, the client receives a leader hint,
-/// or a no-quorum error after a timeout.
+/// or a no-quorum error after a timeout. In some seeds, the silo instead forwards commands and keep-alives, so that the
+/// leader can change while the connection stays open.
 /// </remarks>
 internal sealed class SiloConnection(
     PeerProcess process, SimulatedStream stream, EventQueue events, Prng random, Action<ServerFrame> deliver)
@@ -21,10 +22,13 @@ internal sealed class SiloConnection(
 
     /// <summary>How long a request waits for a leader.</summary>
     private readonly long _timeoutUs = random.Skewed(100_000, 5_000_000);
-    private readonly Dictionary<long, CommandTicket> _open = [];
+    private readonly bool _forwards = process.CanForward && random.Chance(0.7);
+    private readonly Dictionary<long, (PeerProcess Server, CommandTicket Ticket)> _open = [];
     private readonly SortedDictionary<long, SiloWatch> _watches = [];
     private readonly HashSet<long> _watched = [];
     private bool _isClosed;
+
+    private PeerProcess Server => _forwards ? process.KnownLeader : process;
 
     public void Receive(ClientFrame frame)
     {
@@ -54,8 +58,8 @@ internal sealed class SiloConnection(
             case ClientFrame.BodyOneofCase.Abandon:
                 if (_watches.Remove(frame.CorrelationId, out SiloWatch? watch))
                     watch.End();
-                if (_open.Remove(frame.CorrelationId, out CommandTicket? ticket))
-                    process.Forget(ticket);
+                if (_open.Remove(frame.CorrelationId, out (PeerProcess Server, CommandTicket Ticket) open))
+                    open.Server.Forget(open.Ticket);
                 break;
         }
     }
@@ -76,8 +80,8 @@ internal sealed class SiloConnection(
     public void Close()
     {
         _isClosed = true;
-        foreach (CommandTicket ticket in _open.OrderBy(open => open.Key).Select(open => open.Value))
-            process.Forget(ticket);
+        foreach ((PeerProcess server, CommandTicket ticket) in _open.OrderBy(open => open.Key).Select(open => open.Value))
+            server.Forget(ticket);
         _open.Clear();
         foreach (SiloWatch watch in _watches.Values)
             watch.End();
@@ -85,7 +89,7 @@ internal sealed class SiloConnection(
         process.Closed(this);
     }
 
-    private void Submit(long correlationId, Command command, long untilUs) => _open[correlationId] = process.Submit(command, (_, response) =>
+    private void Submit(long correlationId, Command command, long untilUs) => _open[correlationId] = (Server, Server.Submit(command, (_, response) =>
     {
         if (response.Result.Error == ErrorCode.NotLeader)
         {
@@ -95,7 +99,7 @@ internal sealed class SiloConnection(
         }
         _open.Remove(correlationId);
         Send(new ServerFrame { CorrelationId = correlationId, Command = response });
-    });
+    }));
 
     private void Submit(long correlationId, Query query, long untilUs) => process.Submit(query, (_, response) =>
     {
@@ -108,7 +112,7 @@ internal sealed class SiloConnection(
         Send(new ServerFrame { CorrelationId = correlationId, Query = response });
     });
 
-    private void KeepAlive(long correlationId, long sessionId, long untilUs) => process.KeepAlive(sessionId, (_, response) =>
+    private void KeepAlive(long correlationId, long sessionId, long untilUs) => Server.KeepAlive(sessionId, (_, response) =>
     {
         if (response.Error == ErrorCode.NotLeader)
         {
@@ -124,7 +128,7 @@ internal sealed class SiloConnection(
     /// <summary>Schedules a retry if no leader is known and the timeout has not elapsed.</summary>
     private bool ScheduleRetry(long untilUs, Func<bool> isWanted, Action ask)
     {
-        if (_isClosed || LeaderHint().Length > 0 || events.NowUs >= untilUs)
+        if (_isClosed || (LeaderHint().Length > 0 && !_forwards) || events.NowUs >= untilUs)
             return false;
         events.After(AskAgainUs, () =>
         {

@@ -183,6 +183,11 @@ internal enum Happening
     InstanceCaughtUpWithRelease,
     InstanceHadTwoReleases,
 
+    // Ordered releases, which are simulated only in a separate range of seeds
+    ReleaseOrdered,
+    OrderedReleaseLost,
+    CommandAwaitedRelease,
+
     // End of the run
     Healed,
     Converged,

@@ -9,6 +9,7 @@ internal sealed class Happenings
 {
     public static readonly Happening[] All = Enum.GetValues<Happening>();
     public static readonly Happening[] OfReleases = [.. All.Where(one => one is >= Happening.ReleasedToAll and <= Happening.InstanceHadTwoReleases)];
+    public static readonly Happening[] OfOrderedReleases = [Happening.ReleaseOrdered, Happening.OrderedReleaseLost, Happening.CommandAwaitedRelease];
     public static readonly FaultKind[] AllFaults = Enum.GetValues<FaultKind>();
 
     private readonly long[] _counts = new long[All.Length];
@@ -33,10 +34,10 @@ internal sealed class Happenings
     /// <summary>Returns the coverage events that never occurred.</summary>
     /// <param name="ofReleases">
     /// <see langword="true"/> to check only the events of settings rollouts, or <see langword="false"/> to check all
-    /// other events.
+    /// other events except those of ordered releases.
     /// </param>
     public IEnumerable<Happening> Missing(bool ofReleases = false) =>
-        (ofReleases ? OfReleases : All.Except(OfReleases)).Where(happening => this[happening] == 0);
+        (ofReleases ? OfReleases : All.Except(OfReleases).Except(OfOrderedReleases)).Where(happening => this[happening] == 0);
 
     public IEnumerable<FaultKind> MissingFaults() => AllFaults.Where(kind => this[kind] == 0);
 }

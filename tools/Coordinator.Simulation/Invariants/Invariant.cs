@@ -100,6 +100,21 @@ internal abstract class Invariant
     {
     }
 
+    /// <summary>Called for the first attempt of the client library to send a command.</summary>
+    public virtual void CommandFirstSent(LibraryClient client, Command command)
+    {
+    }
+
+    /// <summary>Called when the library completes a release that is ordered but not known to be committed.</summary>
+    public virtual void OrderedReleaseReturned(LibraryClient client, Command command)
+    {
+    }
+
+    /// <summary>Called when the library returns the response to a read to its caller.</summary>
+    public virtual void ReadReturned(LibraryClient client, Query query, QueryAnswer response)
+    {
+    }
+
     /// <summary>Called for each attempt of a client to send a query.</summary>
     public virtual void QuerySent(SimulatedClient client, Query query)
     {

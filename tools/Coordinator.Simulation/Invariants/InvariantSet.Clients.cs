@@ -23,6 +23,12 @@ internal sealed partial class InvariantSet
             invariant.CommandSent(client, command);
     }
 
+    public void CommandFirstSent(LibraryClient client, Command command) => Report(invariant => invariant.CommandFirstSent(client, command));
+
+    public void OrderedReleaseReturned(LibraryClient client, Command command) => Report(invariant => invariant.OrderedReleaseReturned(client, command));
+
+    public void ReadReturned(LibraryClient client, Query query, QueryAnswer response) => Report(invariant => invariant.ReadReturned(client, query, response));
+
     public void QuerySent(SimulatedClient client, Query query)
     {
         foreach (Invariant invariant in _all)

@@ -74,7 +74,7 @@ internal sealed partial class InvariantSet
             new LevelSupportedByAll(world), new LevelConfirmed(world), new DivergenceIsFound(), new OldStorageSendsNothing(),
             new QuiescedPeersHaveNothingPending(world), new PermissionsAreEnforced(Rights, Ledger, happenings),
             new QuotasAreEnforced(Rights, Ledger, Config, happenings), new EachDueRunIsStartedOnce(Ledger, world, happenings),
-            new PartitionsHaveOneOwner(),
+            new PartitionsHaveOneOwner(), new OrderedReleasesTakeEffect(Ledger, happenings),
             new InstancesHaveOneVersion(Releases, Config, happenings),
         ];
     }

@@ -1,4 +1,5 @@
 using Coordinator.Simulation.Bugs;
+using Coordinator.Simulation.Cluster;
 using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Partitions;
 using Coordinator.Simulation.Releases;
@@ -41,7 +42,8 @@ internal static class BugHunt
     {
         var others = new SortedSet<string>(StringComparer.Ordinal);
         ulong first = bug.Seed >= PartitionWorkload.FirstSeed ? PartitionWorkload.FirstSeed
-            : bug.Seed >= ReleaseWorkload.FirstSeed ? ReleaseWorkload.FirstSeed : 1;
+            : bug.Seed >= ReleaseWorkload.FirstSeed ? ReleaseWorkload.FirstSeed
+            : bug.Seed >= Scenario.OrderedReleasesFrom ? Scenario.OrderedReleasesFrom : 1;
         foreach (ulong seed in Enumerable.Range(0, (int)limit).Select(seed => first + (ulong)seed).Prepend(bug.Seed))
         {
             try

@@ -18,7 +18,7 @@ internal static class CommandLine
         Coordinator.Simulation: simulates entire clusters with virtual time, network and storage.
 
           --seeds N [--from S]   Run seeds S (default 1) to S + N - 1, and stop at the first invariant violation.
-                                 Seeds from 1000000000 upward also roll out settings.
+                                 Seeds from 500000000 use ordered releases. Seeds from 1000000000 roll out settings instead.
           --twice                Run each seed twice and compare the traces byte for byte.
           --seed S [--trace] [--only NAME]
                                  Run one seed. --trace prints every event, and --only plants the named bug.

@@ -58,6 +58,10 @@ internal sealed partial class HoldingTable
         return released with { Holds = held.Holds };
     }
 
+    /// <summary>Returns whether a session holds the resource of a release, and no request waits for it.</summary>
+    public bool IsUncontended(Session session, ReleaseLock release) =>
+        Find(release.Kind, release.Name) is { Queue.Count: 0 } resource && session.FirstHoldingOf(resource) is not null;
+
     public OperationResult Downgrade(Session session, DowngradeLock downgrade, in ApplyContext context)
     {
         if (FindHeld(session, HoldingKind.Lock, downgrade.Name, downgrade.Token) is not { } held)
