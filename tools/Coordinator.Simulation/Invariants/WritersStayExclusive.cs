@@ -12,15 +12,22 @@ namespace Coordinator.Simulation.Invariants;
 /// </summary>
 internal sealed class WritersStayExclusive(HoldingLedger ledger, Func<World> world) : Invariant
 {
+    /// <summary>The grants that a downgrade made shared below <see cref="FeatureLevels.HoldsApart"/>.</summary>
+    private readonly HashSet<(string Name, long Token)> _sharedAsWhole = [];
+
     protected override string Name => "writers stay exclusive";
 
     public override void Committed(PeerProcess process, CommittedEntry entry)
     {
-        // Skip this check below FeatureLevels.HoldsApart, where a downgrade applies to all of the session's
-        // acquisitions of the lock.
-        if (entry.Command is not { DowngradeLock.Name: var name } command || ledger.Level < FeatureLevels.HoldsApart)
+        if (entry.Command is not { DowngradeLock.Name: var name } command)
             return;
         if (ledger.View(HoldingKind.Lock, name).Holders.Find(held => held.SessionId == command.SessionId) is not { IsShared: true } shared)
+            return;
+        // Below FeatureLevels.HoldsApart, a downgrade applies to all of the session's acquisitions of the lock. The
+        // grant stays shared when the level rises, and a late copy of that downgrade changes nothing.
+        if (ledger.Level < FeatureLevels.HoldsApart)
+            _sharedAsWhole.Add((name, shared.Token));
+        if (_sharedAsWhole.Contains((name, shared.Token)))
             return;
         foreach (LibraryClient client in world().Clients.OfType<LibraryClient>())
         {
