@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Coordinator.Client;
 using Coordinator.Configuration;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
@@ -15,6 +16,7 @@ internal static class FailingCanary
     {
         HostApplicationBuilder builder = Builder(new("ConnectionStrings:shop", connectionString));
         builder.AddCoordinator("shop", options => options.DataFolder = folder);
+        builder.Services.Configure<CoordinatorClientOptions>(options => options.RequestTimeout = TimeSpan.FromMinutes(1));
         Run(builder, prefix);
     }
 
@@ -35,6 +37,8 @@ internal static class FailingCanary
             builder.Services.AddHostedService<Killer>();
         using (IHost host = builder.Build())
         {
+            // Join the cluster first. The host waits only briefly for its silo and for the report of the rollout.
+            host.Services.GetService<CoordinatorClient>()?.Configuration.GetAsync("a").GetAwaiter().GetResult();
             host.Start();
             host.StopAsync().Wait();
         }
