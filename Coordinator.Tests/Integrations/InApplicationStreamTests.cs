@@ -93,7 +93,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         PrimaryRoute route = services.GetRequiredService<PrimaryRoute>();
         ObservedMembershipTable table = (ObservedMembershipTable)services.GetRequiredService<IMembershipTable>();
         FakeTimeProvider time = new();
-        BusyInstances busy = new(route, time, NullLogger.Instance);
+        BusyInstances busy = new(route, monitorInterval: null, time, NullLogger.Instance);
         (Func<SiloAddress, bool>? original, table.IsSpared) = (table.IsSpared, busy.Spare);
 
         using CancellationTokenSource timeout = new(WaitTimeout);
@@ -112,6 +112,25 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         await connections.WaitForAsync("this-instance");
         await PutAsync(other, "1");
         Assert.True(held.IsHeld);
+    }
+
+    [Fact]
+    public async Task A_late_primary_instance_is_not_probed_while_another_instance_cannot_use_a_stream()
+    {
+        await PutAsync(await StartAsync(), "1");
+        HostApplicationBuilder different = Builder();
+        different.Services.Configure<HttpInterfaceOptions>(options => options.SecretPrefixes = ["private/"]);
+        await PutAsync(await StartAsync(different), "2");
+        IHost standby = await StartAsync();
+        await PutAsync(standby, "3");
+        PrimaryRoute route = ((OrleansHost)standby.Services.GetRequiredService<InstanceSilo>().Running!).Services.GetRequiredService<PrimaryRoute>();
+        BusyInstances busy = new(route, monitorInterval: null, new FakeTimeProvider(), NullLogger.Instance);
+
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        while (!route.HasIncompatibleInstance)
+            await Task.Delay(20, timeout.Token);
+
+        Assert.False(route.Primary is { } primary && busy.OnPolled(primary, isInTime: false));
     }
 
     // The client belongs to no instance, so no silo can replace the starved instance.

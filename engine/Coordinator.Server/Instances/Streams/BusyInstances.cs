@@ -12,28 +12,29 @@ namespace Coordinator.Server.Instances.Streams;
 /// to both instances that the other one is alive, so that neither votes to declare the other dead.
 /// </summary>
 /// <remarks>
-/// Invariant: a proof expires sooner than Orleans' probes can fail, so it never delays the replacement of a healthy
-/// primary instance that is paused or killed.
+/// Invariant: a proof expires by the time the probes of Orleans or of <see cref="PrimaryMonitor"/> have failed, so it
+/// does not delay the replacement of a primary instance that is paused or killed.
 /// </remarks>
-internal sealed class BusyInstances(PrimaryRoute route, TimeProvider time, ILogger log) : IBusySilos
+/// <param name="monitorInterval">The interval of <see cref="PrimaryMonitor"/>, or null if it does not run.</param>
+internal sealed class BusyInstances(PrimaryRoute route, TimeSpan? monitorInterval, TimeProvider time, ILogger log) : IBusySilos
 {
-    public static readonly TimeSpan ProofValidity = TimeSpan.FromSeconds(2);
-
     /// <summary>
     /// How long a primary instance is probed. It is replaced afterward, because it does not serve grain calls.
     /// </summary>
     public static readonly TimeSpan MaxBusy = TimeSpan.FromSeconds(30);
 
-    private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan MaxProbeInterval = TimeSpan.FromMilliseconds(500);
 
-    private readonly ConcurrentDictionary<SiloAddress, long> _provedAt = [];
+    private readonly TimeSpan _probeInterval = monitorInterval < MaxProbeInterval ? monitorInterval.Value : MaxProbeInterval;
+    private readonly ConcurrentDictionary<SiloAddress, (long At, TimeSpan Validity)> _proofs = [];
     private readonly Lock _gate = new();
     private (SiloAddress Silo, long Since)? _late;
     private bool _isProbing;
 
     public bool OnPolled(SiloAddress silo, bool isInTime)
     {
-        bool isPrimary = !isInTime && silo.Equals(route.Primary);
+        // An instance that cannot use a stream would lose its sessions while a starved primary instance is kept.
+        bool isPrimary = !isInTime && silo.Equals(route.Primary) && !route.HasIncompatibleInstance;
         lock (_gate)
         {
             if (isInTime && silo.Equals(_late?.Silo))
@@ -48,17 +49,16 @@ internal sealed class BusyInstances(PrimaryRoute route, TimeProvider time, ILogg
         }
     }
 
-    /// <summary>Records a proof that the silo is alive.</summary>
-    public void OnAlive(SiloAddress silo)
-    {
-        foreach (SiloAddress expired in _provedAt.Keys.Where(known => !IsAlive(known)))
-            Forget(expired);
-        _provedAt[silo] = time.GetTimestamp();
-    }
+    /// <summary>Records a probe from another instance, whose session TTL and probe interval can differ.</summary>
+    public void OnProbeReceived(SiloAddress prober) => AddProof(prober, MaxProbeInterval);
 
-    public void Forget(SiloAddress silo) => _provedAt.TryRemove(silo, out _);
+    /// <summary>Records that the primary instance has committed a probe of this instance.</summary>
+    public void OnProbeCommitted(SiloAddress primary) => AddProof(primary, _probeInterval);
 
-    public bool IsAlive(SiloAddress silo) => _provedAt.TryGetValue(silo, out long provedAt) && time.GetElapsedTime(provedAt) < ProofValidity;
+    public void Forget(SiloAddress silo) => _proofs.TryRemove(silo, out _);
+
+    public bool IsAlive(SiloAddress silo) =>
+        _proofs.TryGetValue(silo, out (long At, TimeSpan Validity) proof) && time.GetElapsedTime(proof.At) < proof.Validity;
 
     /// <inheritdoc cref="ObservedMembershipTable.IsSpared"/>
     public bool Spare(SiloAddress silo)
@@ -67,6 +67,13 @@ internal sealed class BusyInstances(PrimaryRoute route, TimeProvider time, ILogg
             return false;
         InstanceLog.BusyInstanceSpared(log, silo.Endpoint.ToString());
         return true;
+    }
+
+    private void AddProof(SiloAddress silo, TimeSpan interval)
+    {
+        foreach (SiloAddress expired in _proofs.Keys.Where(known => !IsAlive(known)))
+            Forget(expired);
+        _proofs[silo] = (time.GetTimestamp(), (MissedProbes.Limit + 1) * interval);
     }
 
     private bool MustProbe(SiloAddress silo)
@@ -113,8 +120,8 @@ internal sealed class BusyInstances(PrimaryRoute route, TimeProvider time, ILogg
             }
             if (frames[^1].Command?.Result?.Error != ErrorCode.SessionNotFound)
                 throw new IOException($"The primary instance responded with {frames[^1]}.");
-            OnAlive(primary);
-            Thread.Sleep(ProbeInterval);
+            OnProbeCommitted(primary);
+            Thread.Sleep(_probeInterval);
         }
     }
 }

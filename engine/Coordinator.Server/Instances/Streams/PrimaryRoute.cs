@@ -39,6 +39,10 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
     /// <summary>The primary instance, if it is another instance and accepts a stream from this one.</summary>
     public SiloAddress? Primary => Find().Primary;
 
+    /// <summary>Whether a reachable instance is of an earlier version or has other secret settings.</summary>
+    public bool HasIncompatibleInstance => _silos.GetApproximateSiloStatuses(onlyActive: true).Keys
+        .Any(silo => _groups.RemotePeers.FactsOf(silo) is { } facts && facts.StreamGreeting != _groups.StreamGreeting);
+
     /// <summary>Opens a stream to the current primary instance.</summary>
     /// <inheritdoc cref="ClientStream(TimeSpan, Action, Action{ClientStream})"/>
     public IMessageSocket Open(TimeSpan maxStall, Action stalled, CancellationToken aborted) =>

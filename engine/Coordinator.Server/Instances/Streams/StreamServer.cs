@@ -51,7 +51,8 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
     {
         silo.Services.AddSingleton(services => new StreamServer(keys, options, services, log));
         silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<PrimaryRoute>(services, keys));
-        silo.Services.AddSingleton(services => new BusyInstances(services.GetRequiredService<PrimaryRoute>(), TimeProvider.System, log));
+        silo.Services.AddSingleton(services => new BusyInstances(
+            services.GetRequiredService<PrimaryRoute>(), services.GetRequiredService<OrleansGroups>().Options.PrimaryProbeInterval, TimeProvider.System, log));
         silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<StreamServer>());
         // Orleans registers the listeners of the silo port and the gateway port under internal keys. An instance has
         // no gateway port.
@@ -117,7 +118,7 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
         {
             using SslStream tls = Authenticate(socket, out SiloAddress? prober);
             BusyInstances busy = Busy;
-            using ServedStream stream = new(socket, tls, prober is null ? null : () => busy.OnAlive(prober));
+            using ServedStream stream = new(socket, tls, prober is null ? null : () => busy.OnProbeReceived(prober));
             stream.Run(served => OwnConnection.ServeAsync(served, Groups.Gateways, options, Groups.Founded.Result, log, _stopping.Token));
         }
         // Anyone who reaches the port can cause a failure, which must not end the process.
