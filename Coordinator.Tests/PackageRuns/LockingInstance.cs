@@ -52,9 +52,9 @@ internal sealed class LockingInstance(CoordinatorClient client) : BackgroundServ
                 await Task.Delay(Work, CancellationToken.None);
                 Report(held);
             }
-            catch (CoordinatorException)
+            catch (Exception e) when (e is CoordinatorException or CoordinatorTimeoutException)
             {
-                // A failover can outlast the session. The test fails if the worker never holds the lock again.
+                // A start or a failover can outlast a timeout. The test fails if the worker never holds the lock again.
                 await Task.Delay(Work, stopping);
             }
         }
