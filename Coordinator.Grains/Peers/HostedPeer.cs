@@ -173,7 +173,9 @@ internal sealed class HostedPeer : IAsyncDisposable
         if (Interlocked.Exchange(ref _isOver, 1) != 0)
             return;
         TimeSpan ran = _ranSince == 0 ? TimeSpan.Zero : _group.Time.GetElapsedTime(_ranSince);
-        OrleansLog.Tombstone(_log, level, Key.ToString(), _group.Tombstones.Lay(Key, ran), why);
+        TimeSpan delay = _group.Tombstones.Lay(Key, ran);
+        string peer = Key.ToString();
+        OrleansLog.Tombstone(_log, level, peer, delay, why);
         BeginLeaving(why);
     }
 

@@ -25,7 +25,9 @@ internal static class StarvedPeerProgram
             // The short check interval makes the read-only check run on both connections.
             Database = new PeerDatabaseOptions
             {
-                ConnectionString = connectionString, WriteTimeout = TimeSpan.FromMinutes(1), CheckInterval = TimeSpan.FromSeconds(1),
+                ConnectionString = connectionString,
+                WriteTimeout = TimeSpan.FromMinutes(1),
+                CheckInterval = TimeSpan.FromSeconds(1),
             },
             SiloId = "test",
             Peers = 1,
