@@ -102,7 +102,7 @@ internal sealed class InstanceSilo(
     public Task StartedAsync(CancellationToken cancellationToken)
     {
         if (Running?.Groups.Any(group => group.Leader() is not null) != true)
-            TakeoverWarmUp.Start(_log);
+            TakeoverWarmUp.Start(new GuardedLogger(_log));
         return Task.CompletedTask;
     }
 

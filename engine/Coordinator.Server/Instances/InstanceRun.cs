@@ -185,7 +185,7 @@ internal sealed class InstanceRun(
             {
                 InstanceHeartbeat.AddTo(builder, tables, monitor.ReportSwitch, database.Invitations);
                 CompactOrleans.Configure(builder);
-                StreamServer.AddTo(builder, keys, interfaces, _log);
+                StreamServer.AddTo(builder, keys, interfaces, new GuardedLogger(_log));
                 builder.Services.AddSingleton(new HeartbeatDeadlines(tables, _seenAlive, keys.IsRespondingAsync));
             },
             RenewsStorage = true,

@@ -28,7 +28,7 @@ internal sealed class QuietLoggers(ILoggerFactory application, bool isResettable
     private static readonly FrozenSet<int> OutageEventIds = FrozenSet.Create(2005, 2008, 2009, 2011, 3003, 3118);
 
     public ILogger CreateLogger(string categoryName) => new Quiet(
-        application.CreateLogger(categoryName), isResettable,
+        new GuardedLogger(application.CreateLogger(categoryName)), isResettable,
         // Treat Polly's messages as Orleans messages, because only Orleans uses Polly within the silo. The silo's own
         // host would report a canceled start as if the application had failed to start.
         isOfOrleans: categoryName is "Polly" or "Microsoft.Extensions.Hosting.Internal.Host" || categoryName.StartsWith("Orleans.", StringComparison.Ordinal));
@@ -51,17 +51,8 @@ internal sealed class QuietLoggers(ILoggerFactory application, bool isResettable
             bool isFromReset = isResettable && PeerFailureEventIds.Contains(eventId.Id)
                 && formatter(state, exception).Contains("missing", StringComparison.OrdinalIgnoreCase);
             LogLevel level = isFromReset || OutageEventIds.Contains(eventId.Id) ? LogLevel.Debug : LevelOf(logLevel);
-            try
-            {
-                if (IsEnabled(logLevel))
-                    log.Log(level, eventId, state, exception, formatter);
-            }
-            catch (Exception)
-            {
-                // A failed log provider cannot be reported. Its exception would permanently stop the writer or the peer
-                // loop that logged, and with it the locks of all instances.
-                return;
-            }
+            if (IsEnabled(logLevel))
+                log.Log(level, eventId, state, exception, formatter);
         }
 
         private LogLevel LevelOf(LogLevel logLevel) => isOfOrleans ? LogLevel.Debug : logLevel;
