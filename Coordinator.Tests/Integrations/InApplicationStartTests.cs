@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Coordinator.Client;
 using Coordinator.Grains.Orleans;
 using Coordinator.InApplication;
+using Coordinator.Tests.Backup;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
@@ -142,9 +143,8 @@ public sealed class InApplicationStartTests(PostgresServer server) : InApplicati
 
         Exception[] failures =
         [
-            // The try goes first, so that the brief wait does not include connecting and creating the session.
             await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.TryAcquireAsync("orders")),
-            await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.AcquireAsync("orders", Brief)),
+            await GracePeriod.RejectionOfWaitAsync(client, "orders"),
             await Assert.ThrowsAsync<CoordinatorException>(() => client.Leases.TryAcquireAsync("nightly", "test", WaitTimeout)),
         ];
         Assert.All(failures, failure => Assert.Matches(@"until \d{4}-\d\d-\d\d \d\d:\d\d:\d\dZ, the end of the grace period", failure.Message));
