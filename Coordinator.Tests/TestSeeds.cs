@@ -23,6 +23,9 @@ internal static class TestSeeds
     /// <summary>Returns seeds that change daily.</summary>
     public static IEnumerable<int> OfToday(int first, int count) => Enumerable.Range((Today * PerDay) + first, count);
 
+    /// <summary>Returns today's share of some cases, so that each case runs once in the given number of days.</summary>
+    public static IEnumerable<T> ShareOfToday<T>(IEnumerable<T> cases, int days) => cases.Where((_, i) => i % days == Today % days);
+
     /// <summary>Runs a test for each seed.</summary>
     /// <exception cref="XunitException">A seed failed. The inner exception is the original failure.</exception>
     public static void Run(

@@ -40,7 +40,9 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
 
     public static TheoryData<string> Few => [.. Everyday];
 
-    public static TheoryData<string> Others => [.. PlantedBugs.All.Select(bug => bug.Name).Except([.. Everyday, .. Rare])];
+    /// <summary>A different third each day, because each bug takes seconds to compile.</summary>
+    public static TheoryData<string> Others =>
+        [.. TestSeeds.ShareOfToday(PlantedBugs.All.Select(bug => bug.Name).Except([.. Everyday, .. Rare]), days: 3)];
 
     [Theory]
     [MemberData(nameof(Few))]
@@ -50,7 +52,7 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
     [Theory]
     [Trait("Category", "Long")]
     [MemberData(nameof(Others))]
-    public void Each_remaining_planted_bug_is_detected_by_one_of_its_expected_invariants(string name) => AssertNoticed(name);
+    public void The_planted_bugs_of_the_day_are_detected_by_their_expected_invariants(string name) => AssertNoticed(name);
 
     [Fact]
     public void The_source_contains_the_lines_that_each_planted_bug_changes()
