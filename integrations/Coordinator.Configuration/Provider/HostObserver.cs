@@ -75,13 +75,17 @@ internal sealed class HostObserver : IObserver<DiagnosticListener>, IObserver<Ke
 
     public void Dispose()
     {
+        IDisposable[] subscriptions;
         lock (_gate)
         {
             _isDisposed = true;
-            foreach (IDisposable subscription in _subscriptions)
-                subscription.Dispose();
+            subscriptions = [.. _subscriptions];
             _subscriptions.Clear();
         }
+        // Unsubscribe outside the lock to avoid a deadlock. Unsubscribing takes the process-wide lock that
+        // DiagnosticListener holds while it calls OnNext.
+        foreach (IDisposable subscription in subscriptions)
+            subscription.Dispose();
     }
 
     private void Guard(Action look)
@@ -101,11 +105,13 @@ internal sealed class HostObserver : IObserver<DiagnosticListener>, IObserver<Ke
     {
         lock (_gate)
         {
-            if (_isDisposed)
-                subscription.Dispose();
-            else
+            if (!_isDisposed)
+            {
                 _subscriptions.Add(subscription);
+                return;
+            }
         }
+        subscription.Dispose();
     }
 
     // Also search chained configurations, because the host's configuration may wrap the one that has this provider.
