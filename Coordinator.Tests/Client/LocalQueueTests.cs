@@ -124,7 +124,7 @@ public sealed class LocalQueueTests
     }
 
     [Theory]
-    [InlineData(FeatureLevels.KnownBefore)]
+    [InlineData(FeatureLevels.YieldingReservations - 1)]
     [InlineData(FeatureLevels.Known)]
     public void A_burst_of_readers_does_not_overtake_a_writer_of_another_client(int level)
     {

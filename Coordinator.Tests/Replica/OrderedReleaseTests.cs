@@ -52,7 +52,7 @@ public sealed class OrderedReleaseTests
     [Theory]
     [InlineData(ReleaseMode.Committed, FeatureLevels.Known, false)]
     [InlineData(ReleaseMode.Repeated, FeatureLevels.Known, false)]
-    [InlineData(ReleaseMode.Ordered, FeatureLevels.KnownBefore, false)]
+    [InlineData(ReleaseMode.Ordered, FeatureLevels.OrderedReleases - 1, false)]
     [InlineData(ReleaseMode.Ordered, FeatureLevels.Known, true)]
     public void Any_other_release_is_written_immediately_and_acknowledged_after_its_commit(ReleaseMode mode, int level, bool hasWaiter)
     {

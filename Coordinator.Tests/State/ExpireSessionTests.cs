@@ -48,7 +48,7 @@ public sealed class ExpireSessionTests
     [Fact]
     public void The_command_is_unknown_below_its_feature_level()
     {
-        Group earlier = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.KnownBefore));
+        Group earlier = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.ExpiryOnExit - 1));
         long session = earlier.Create(Ttl, Nonce);
 
         Group.IsRejected(earlier.Apply(Expire(Nonce)), ErrorCode.InvalidRequest);

@@ -41,7 +41,7 @@ internal sealed class EarlierProgram
     /// The release that a cluster can be rolled back to until the upgrade is confirmed. Its build includes
     /// <see cref="LoadProgram"/>.
     /// </summary>
-    public static EarlierProgram PreviousRelease { get; } = new("c987366eab88413c2a268c4cfe0f63d99649c707", AddLoadProjectAsync);
+    public static EarlierProgram PreviousRelease { get; } = new("1229537c663f05b2e6650f39ddb57653e300ea20", AddLoadProjectAsync);
 
     /// <summary>The reason why the release cannot be built, or null if it can.</summary>
     public string? SkipReason => _obstacle.Value;

@@ -151,14 +151,19 @@ public static class FeatureLevels
     /// </summary>
     public const int YieldingReservations = 11;
 
+    /// <summary>
+    /// The level from which servers with a database per peer keep Orleans membership in a majority of those databases.
+    /// </summary>
+    internal const int QuorumMembership = 12;
+
     /// <summary>The highest level that this version supports.</summary>
-    public const int Known = YieldingReservations;
+    public const int Known = QuorumMembership;
 
     /// <summary>
     /// The highest feature level that the previous product release supports. That release can serve a group up to this
     /// level, provided that the database schema has not been migrated for a higher level.
     /// </summary>
-    public const int KnownBefore = ReleasesAlwaysPass;
+    public const int KnownBefore = YieldingReservations;
 
     /// <summary>Returns the lowest level at which a group can apply an operation.</summary>
     public static int Required(Command.OperationOneofCase operation) => operation switch

@@ -141,7 +141,7 @@ internal sealed record Scenario
             Names = (int)random.Between(1, 5),
             BaseIndex = random.Chance(0.3) ? random.Between(1, 10) : random.Between(1, 1L << 50),
             FirstLevel = random.Chance(0.3) ? FeatureLevels.First
-                : StreamOf(seed, nameof(FirstLevel)).Chance(0.2) ? FeatureLevels.KnownBefore : FeatureLevels.Known,
+                : StreamOf(seed, nameof(FirstLevel)).Chance(0.2) ? FeatureLevels.ReleasesAlwaysPass : FeatureLevels.Known,
             State = DrawLimits(DrawState(random), StreamOf(seed, nameof(DrawLimits))),
             KeepsLocks = StreamOf(seed, nameof(KeepsLocks)).Chance(0.4),
             WindowReserve = StreamOf(seed, nameof(WindowReserve)) is var window && window.Chance(0.5) ? (int)window.Between(0, 3) : 16,
