@@ -43,7 +43,7 @@ internal sealed partial class OrleansGroup
 
     private string DurabilityMarkers => _silo.Locations.IsShared
         ? (_silo.DurabilityMarker.IsKept ? "the durability marker file and the clients" : "the clients")
-        : "the grain directory's database (if it is on another server) and the clients";
+        : "the durability markers outside it and the clients";
 
     private static PeerId[] IdsOf(GroupView view, Func<MemberFact, bool> isWanted) =>
         [.. view.Members.Where(isWanted).Select(member => new PeerId(member.PeerId))];

@@ -67,12 +67,12 @@ public sealed record OrleansGroupOptions
     public ReplicaOptions Replica { get; init; } = new() { QuiesceElections = 2 };
 
     /// <summary>
-    /// Gets the directory for the durability marker files, which detect a rollback of the shared database, or
+    /// Gets the directory for the durability marker files, which detect a rollback of a database, or
     /// <see langword="null"/> to keep no files.
     /// </summary>
     /// <remarks>
-    /// Silos on the same machine can share the directory. This option applies only if <see cref="Databases"/> is empty.
-    /// Otherwise, the markers are stored in the grain directory's database.
+    /// Silos on the same machine can share the directory. With <see cref="Databases"/>, every database also stores a
+    /// copy of the markers.
     /// </remarks>
     public string? WitnessFolder { get; init; }
 

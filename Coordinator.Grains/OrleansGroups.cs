@@ -31,6 +31,7 @@ public sealed class OrleansGroups : IAsyncDisposable
 
     private readonly PeerDatabases _databases;
     private readonly DurabilityMarkerTable? _durabilityMarkers;
+    private readonly DurabilityMarkerCopies? _markerCopies;
     private readonly PeerSender _sender;
     private readonly IGrainFactory _grains;
 
@@ -65,9 +66,10 @@ public sealed class OrleansGroups : IAsyncDisposable
         // and the files.
         PeerDatabaseOptions markers =
             new() { ConnectionString = options.ConnectionString, AllowFsyncOff = options.AllowFsyncOff, IsCompact = options.IsCompact };
-        _durabilityMarkers = !Locations.IsShared ? new DurabilityMarkerTable(markers, isOnSameServer: false, Time, _log)
-            : options.RenewsStorage ? new DurabilityMarkerTable(markers with { DataSource = options.DataSource }, isOnSameServer: true, Time, _log)
-            : null;
+        if (!Locations.IsShared)
+            _markerCopies = new DurabilityMarkerCopies(options, Time, _log);
+        else if (options.RenewsStorage)
+            _durabilityMarkers = new DurabilityMarkerTable(markers with { DataSource = options.DataSource }, isOnSameServer: true, Time, _log);
         _databases = new PeerDatabases(options, Locations, Locations.IsShared ? _durabilityMarkers?.Connections : null, Time, logs, _log);
         DurabilityMarker = new WitnessOptions
         {
@@ -75,9 +77,9 @@ public sealed class OrleansGroups : IAsyncDisposable
             AcceptsReset = options.AcceptsReset,
             IsShared = Locations.IsShared,
             Renews = options.RenewsStorage,
-            Folder = Locations.IsShared ? options.WitnessFolder : null,
-            Rows = _durabilityMarkers is { } table ? options.RenewsStorage ? Renewable : table.Of : null,
-            HasPromisesAsync = !Locations.IsShared ? _durabilityMarkers!.HasPromisesAsync : null,
+            Folder = options.WitnessFolder,
+            Rows = _markerCopies is not null ? _markerCopies.Of : _durabilityMarkers is not null ? Renewable : null,
+            HasPromisesAsync = _markerCopies is null ? null : _markerCopies.HasPromisesAsync,
         };
         if (options.TrustStorage)
             HostLog.StorageTrusted(_log);
@@ -169,6 +171,8 @@ public sealed class OrleansGroups : IAsyncDisposable
         await _databases.DisposeAsync();
         if (_durabilityMarkers is not null)
             await _durabilityMarkers.DisposeAsync();
+        if (_markerCopies is not null)
+            await _markerCopies.DisposeAsync();
     }
 
     /// <summary>

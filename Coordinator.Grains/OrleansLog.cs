@@ -69,13 +69,15 @@ internal static partial class OrleansLog
     public static partial void LookoutWaits(ILogger log, Exception problem);
 
     [LoggerMessage(3117, LogLevel.Warning,
-        "Peer {Peer} is stored on the same PostgreSQL server as the grain directory, so its durability marker cannot detect a rollback. "
-        + "Every activation of a peer on that server must wait for all other voters to respond. Move the grain directory to a separate server")]
+        "Peer {Peer} and all copies of its durability marker are on one PostgreSQL server, or on clones with the same system identifier. "
+        + "Every activation of the peer must wait for all other voters. Use separate servers, each created with its own initdb")]
     public static partial void WitnessOnSameServer(ILogger log, string peer);
 
-    [LoggerMessage(3118, LogLevel.Warning,
-        "A peer activation is waiting because the durability marker table is unavailable: {Why}")]
+    [LoggerMessage(3118, LogLevel.Warning, "A table of durability markers is unavailable: {Why}")]
     public static partial void WitnessWaits(ILogger log, string why);
+
+    [LoggerMessage(3150, LogLevel.Warning, "Peer {Peer} cannot use one copy of its durability marker and relies on the other copies: {Why}")]
+    public static partial void MarkerCopySkipped(ILogger log, string peer, string why);
 
     [LoggerMessage(3120, LogLevel.Error, "Database {Place} was rejected and will not be used: {Why}")]
     public static partial void PlaceRefused(ILogger log, string place, string why);

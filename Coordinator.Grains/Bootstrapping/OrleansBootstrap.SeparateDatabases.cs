@@ -209,7 +209,12 @@ internal sealed partial class OrleansBootstrap
             throw new GroupStartException("The configured databases belong to different clusters.");
         PeerDatabase database = await databases.OpenAsync(location.SiloId, cancellationToken);
         foreach (StoredPeer peer in (await database.ReadClusterAsync(cancellationToken))?.Peers ?? [])
+        {
             locations.Learn(peer.Key, location.SiloId);
+            // An old marker file would quarantine a trusted peer when the peer later moves to this silo.
+            if (marker.TrustStorage)
+                await PeerActivation.ForgetAsync(peer.Key, peer.StorageId, marker with { Rows = null }, log, cancellationToken);
+        }
         _settled[location.SiloId] = location;
     }
 

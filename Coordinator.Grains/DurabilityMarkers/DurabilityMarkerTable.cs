@@ -1,5 +1,6 @@
 using System.Threading.Channels;
 using Coordinator.Contracts;
+using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
@@ -9,15 +10,14 @@ using Npgsql;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// The table in which all silos store the durability markers of their peers (safety rule 4). The table is in the grain
-/// directory's database. This type is thread-safe.
+/// The table of durability markers in one database, which all silos share (safety rule 4). This type is thread-safe.
 /// </summary>
 /// <remarks>
 /// Invariants: the storage position in a row never moves backward, even if a write arrives late (see
 /// <see cref="DurabilityMarkerStatements"/>). A marker can prove that a peer's storage is intact only if the marker and
 /// the storage are on different PostgreSQL servers. On one server, both would be rolled back together.
-/// <see cref="RenewableDurabilityMarker"/> is the exception to this rule. Writes are batched, so a silo uses two
-/// connections regardless of how many peers it hosts.
+/// <see cref="RenewableDurabilityMarker"/> is the exception to this rule. Writes are batched, so a silo uses at most
+/// two connections regardless of how many peers it hosts. During an outage, the queue holds one change for each row.
 /// </remarks>
 internal sealed class DurabilityMarkerTable : IAsyncDisposable
 {
@@ -35,15 +35,15 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     private readonly ILogger _log;
     private readonly CancellationTokenSource _stopping = new();
     private readonly SemaphoreSlim _reading = new(1);
-    private readonly Channel<PendingMark> _waiting =
-        Channel.CreateUnbounded<PendingMark>(new UnboundedChannelOptions { SingleReader = true });
+    private readonly string _connectionString;
+    private readonly Channel<PendingChange> _waiting =
+        Channel.CreateUnbounded<PendingChange>(new UnboundedChannelOptions { SingleReader = true });
 
+    private readonly Lock _gate = new();
+    private readonly Dictionary<(PeerKey, Guid), PendingChange> _queued = [];
     private readonly Task _writing;
-    private bool _warnedOfSameServer;
+    private string? _loggedProblem;
 
-    /// <param name="connectionString">
-    /// The connection string of the grain directory's database, in which the tables are installed.
-    /// </param>
     /// <exception cref="DatabaseRefusedException">The connection string is invalid.</exception>
     public DurabilityMarkerTable(string connectionString, TimeProvider time, ILogger log)
         : this(new PeerDatabaseOptions { ConnectionString = connectionString }, isOnSameServer: false, time, log)
@@ -57,6 +57,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     public DurabilityMarkerTable(PeerDatabaseOptions database, bool isOnSameServer, TimeProvider time, ILogger log)
     {
         _connections = new DatabaseConnections(database, time);
+        _connectionString = database.ConnectionString;
         _isOnSameServer = isOnSameServer;
         _time = time;
         _log = log;
@@ -65,6 +66,15 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
 
     /// <summary>The connection pool, which peers in the same database can share while the table is open.</summary>
     public DatabaseConnections Connections => _connections;
+
+    /// <summary>Whether to log outages. The peers log the outages of their own databases.</summary>
+    public bool LogsOutages { get; init; } = true;
+
+    /// <summary>Whether a caller has stopped waiting for this table. The next response clears the value.</summary>
+    public bool IsLagging { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+    /// <summary>The system identifier that the PostgreSQL server last reported, or 0.</summary>
+    public long Server { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
 
     public IDurabilityMarker Of(PeerKey key, Guid storageId) => new TableDurabilityMarker(this, key, storageId);
 
@@ -89,7 +99,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
         }
         catch (CorruptRowException)
         {
-            await DeleteAsync(key, storageId, cancellationToken);
+            await AskAsync(connection => DurabilityMarkerStatements.DeleteAsync(connection, key, storageId), cancellationToken);
             throw;
         }
     }
@@ -103,16 +113,25 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     /// position, the row keeps that position.
     /// </summary>
     /// <returns>The storage position that the row now contains.</returns>
-    public async Task<StorageMark> WriteAsync(PeerKey key, StorageWitness marker, CancellationToken cancellationToken)
-    {
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
-        var noted = new PendingMark(key, marker);
-        _waiting.Writer.TryWrite(noted);
-        return await noted.Held.Task.WaitAsync(either.Token);
-    }
+    public Task<StorageMark> WriteAsync(PeerKey key, StorageWitness marker, CancellationToken cancellationToken) =>
+        QueueAsync(key, marker.Mark.StorageId, marker).WaitAsync(cancellationToken);
 
     public Task DeleteAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken) =>
-        AskAsync(connection => DurabilityMarkerStatements.DeleteAsync(connection, key, storageId), cancellationToken);
+        QueueAsync(key, storageId, marker: null).WaitAsync(cancellationToken);
+
+    /// <summary>Queues a change of a row, which is retried until it commits or the table is disposed.</summary>
+    /// <param name="marker">The marker to write, or <see langword="null"/> to delete the row.</param>
+    /// <returns>The storage position that the row contains after all of its queued changes.</returns>
+    public Task<StorageMark> QueueAsync(PeerKey key, Guid storageId, StorageWitness? marker)
+    {
+        lock (_gate)
+        {
+            if (!_queued.TryGetValue((key, storageId), out PendingChange? change))
+                _waiting.Writer.TryWrite(change = _queued[(key, storageId)] = new PendingChange(key, storageId, _stopping.Token));
+            change.Add(marker);
+            return change.Held;
+        }
+    }
 
     /// <summary>Closes the connections. Queued writes are discarded.</summary>
     public async ValueTask DisposeAsync()
@@ -134,63 +153,93 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     {
         while (await _waiting.Reader.WaitToReadAsync(_stopping.Token))
         {
-            List<PendingMark> gathered = Gather();
+            List<PendingChange> gathered = Gather();
             try
             {
-                StorageMark[] held = await UntilAsync(connection => WriteAsync(connection, gathered), _stopping.Token);
-                for (int i = 0; i < held.Length; i++)
-                    gathered[i].Held.SetResult(held[i]);
+                StorageMark[] held = await UntilAsync(() => ApplyAsync(gathered), isWrite: true, _stopping.Token);
+                int next = 0;
+                gathered.ForEach(change => change.Completion.SetResult(change.Marker is null ? default : held[next++]));
             }
             catch (Exception e) when (!_stopping.IsCancellationRequested)
             {
                 // This error is unexpected, because database failures are retried. Fail only the writes in this batch
                 // and keep the loop running. The peers that requested those writes will stop.
-                gathered.ForEach(noted => noted.Held.SetException(e));
+                gathered.ForEach(change => change.Completion.SetException(e));
             }
             await Task.Delay(Pause, _time, _stopping.Token);
         }
     }
 
-    /// <summary>Dequeues the next batch in arrival order, with at most one write per row.</summary>
-    private List<PendingMark> Gather()
+    private List<PendingChange> Gather()
     {
-        List<PendingMark> gathered = [];
-        HashSet<(PeerKey, Guid)> rows = [];
-        while (gathered.Count < MaxRows && _waiting.Reader.TryPeek(out PendingMark? next)
-            && rows.Add((next.Key, next.DurabilityMarker.Mark.StorageId)))
+        List<PendingChange> gathered = [];
+        lock (_gate)
         {
-            _waiting.Reader.TryRead(out _);
-            gathered.Add(next);
+            while (gathered.Count < MaxRows && _waiting.Reader.TryRead(out PendingChange? next))
+            {
+                _queued.Remove((next.Key, next.StorageId));
+                gathered.Add(next);
+            }
         }
         return gathered;
     }
 
-    private async Task<StorageMark[]> WriteAsync(NpgsqlConnection connection, List<PendingMark> gathered)
+    private async Task<StorageMark[]> ApplyAsync(List<PendingChange> changes)
+    {
+        try
+        {
+            return await UseAsync(connection => ApplyAsync(connection, changes), _stopping.Token);
+        }
+        catch (PostgresException e) when (IsMissingCopy(e))
+        {
+            await OrleansTables.InstallAsync(_connectionString, _stopping.Token);
+            return await UseAsync(connection => ApplyAsync(connection, changes), _stopping.Token);
+        }
+    }
+
+    private async Task<StorageMark[]> ApplyAsync(NpgsqlConnection connection, List<PendingChange> changes)
     {
         long server = await SystemOfAsync(connection);
-        if (!_warnedOfSameServer && !_isOnSameServer && gathered.Find(one => one.DurabilityMarker.Moment.System == server) is { } here)
-        {
-            _warnedOfSameServer = true;
-            OrleansLog.WitnessOnSameServer(_log, here.Key.ToString());
-        }
-        return await DurabilityMarkerStatements.WriteAsync(connection, [.. gathered.Select(one => (one.Key, ForServer(server, one.DurabilityMarker)))]);
+        foreach (PendingChange change in changes.Where(change => change.DeletesFirst))
+            await DurabilityMarkerStatements.DeleteAsync(connection, change.Key, change.StorageId);
+        (PeerKey, StorageWitness)[] rows = [.. changes.Where(one => one.Marker is not null).Select(one => (one.Key, ForServer(server, one.Marker!)))];
+        return rows.Length == 0 ? [] : await DurabilityMarkerStatements.WriteAsync(connection, rows);
     }
+
+    /// <summary>
+    /// Returns whether the database is new or was emptied. If the peers are stored in the same database, the host
+    /// handles that case.
+    /// </summary>
+    private bool IsMissingCopy(PostgresException e) => !_isOnSameServer && e.SqlState == PostgresErrorCodes.UndefinedTable;
 
     /// <summary>
     /// Returns the PostgreSQL server's system identifier. The query is skipped when the value is not needed, because
     /// the extra query would delay a peer that is moving between silos.
     /// </summary>
     private async Task<long> SystemOfAsync(NpgsqlConnection connection) =>
-        _isOnSameServer ? 0 : (await ServerHistory.ReadMomentAsync(connection)).System;
+        Server = _isOnSameServer ? 0 : (await ServerHistory.ReadMomentAsync(connection)).System;
 
-    /// <summary>Runs a command other than a marker write. Such commands run one at a time.</summary>
-    private async Task<T> AskAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken)
+    /// <summary>Runs a command that is not queued. Such commands run one at a time.</summary>
+    /// <returns>The command's result, or the default value if the table is missing.</returns>
+    private async Task<T?> AskAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken)
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
+        async Task<T?> TryAsync()
+        {
+            try
+            {
+                return await UseAsync(command, either.Token);
+            }
+            catch (PostgresException e) when (IsMissingCopy(e))
+            {
+                return default;
+            }
+        }
+
         await _reading.WaitAsync(either.Token);
         try
         {
-            return await UntilAsync(command, either.Token);
+            return await UntilAsync(TryAsync, isWrite: false, either.Token);
         }
         finally
         {
@@ -198,45 +247,60 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
         }
     }
 
-    /// <summary>
-    /// Retries a command for as long as the database is unavailable. The retries delay a peer that is being activated,
-    /// but do not block a peer that is already running.
-    /// </summary>
-    private async Task<T> UntilAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken)
+    private Task<T> UseAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken) => _connections.UseAsync(
+        async connection =>
+        {
+            // Check that the database is still writable. After a switchover, a pooled connection can still lead to the
+            // old, read-only database.
+            if (_isOnSameServer)
+                await _connections.RequireWritableAsync(connection);
+            return await command(connection);
+        },
+        cancellationToken);
+
+    /// <summary>Retries an attempt for as long as the database is unavailable.</summary>
+    /// <param name="isWrite">Whether a damaged table counts as unavailable, so that it stops no peer.</param>
+    private async Task<T> UntilAsync<T>(Func<Task<T>> attempt, bool isWrite, CancellationToken cancellationToken)
     {
         ExponentialBackoff backoff = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(2));
         while (true)
         {
             try
             {
-                T result = await _connections.UseAsync(
-                    async connection =>
-                    {
-                        // Check that the database is still writable. After a switchover, a pooled connection can still
-                        // lead to the old, read-only database.
-                        if (_isOnSameServer)
-                            await _connections.RequireWritableAsync(connection);
-                        return await command(connection);
-                    },
-                    cancellationToken);
+                T result = await attempt();
                 _connections.Outage.End(_log);
+                (IsLagging, _loggedProblem) = (false, null);
                 return result;
             }
-            catch (Exception e) when (e is not CorruptRowException && DatabaseConnections.IsFault(e))
+            catch (Exception e) when ((isWrite || e is not CorruptRowException) && DatabaseConnections.IsFault(e))
             {
-                if (!_connections.Outage.Report(_log, e))
-                    OrleansLog.WitnessWaits(_log, e.Message);
+                bool isOutage = LogsOutages ? _connections.Outage.Report(_log, e) : DatabaseOutage.IsOutage(e);
+                if (!isOutage && Interlocked.Exchange(ref _loggedProblem, e.Message) != e.Message)
+                    OrleansLog.WitnessWaits(_log, $"{_connections.Outage.Name}: {e.Message}");
             }
             await Task.Delay(backoff.NextDelay(), _time, cancellationToken);
         }
     }
 
-    /// <summary>
-    /// A queued write of a durability marker. The record's task returns the storage position that the row contains
-    /// after the write.
-    /// </summary>
-    private sealed record PendingMark(PeerKey Key, StorageWitness DurabilityMarker)
+    /// <summary>The queued changes of one row, combined so that they have the same effect as in sequence.</summary>
+    private sealed class PendingChange(PeerKey key, Guid storageId, CancellationToken stopping)
     {
-        public TaskCompletionSource<StorageMark> Held { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        public PeerKey Key => key;
+
+        public Guid StorageId => storageId;
+
+        public bool DeletesFirst { get; private set; }
+
+        public StorageWitness? Marker { get; private set; }
+
+        public TaskCompletionSource<StorageMark> Completion { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public Task<StorageMark> Held => field ??= Completion.Task.WaitAsync(stopping);
+
+        public void Add(StorageWitness? next)
+        {
+            DeletesFirst |= next is null;
+            Marker = next is null || Marker is null ? next : (next.Mark.Covers(Marker.Mark) ? next : Marker) with { Verdict = Marker.Verdict ?? next.Verdict };
+        }
     }
 }

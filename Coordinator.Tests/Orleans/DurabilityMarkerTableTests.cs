@@ -169,7 +169,6 @@ public sealed class DurabilityMarkerTableTests(PostgresServer server) : StorageT
         StorageWitness stored = (await ReadAsync(row))!;
         Assert.Equal(Known(9, 5, "why") with { Moment = default }, stored);
         Assert.False(here.Continues(stored.Moment));
-        Assert.True(_events.ContainsKey(3117));
         // The marker is also not accepted as proof if the peer's database was moved to this server after the marker was
         // written.
         var moved = new StorageWitness(new StorageMark(StorageId, 10, 1), Elsewhere with { System = here.System });

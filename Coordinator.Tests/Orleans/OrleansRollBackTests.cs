@@ -160,6 +160,28 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
         Assert.False(_events.ContainsKey(3117));
     }
 
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task Two_databases_vouch_for_each_other_after_the_first_database_was_emptied()
+    {
+        OrleansGroupOptions options = await WithDatabasesAsync("");
+        options = options with
+        {
+            ConnectionString = options.Databases["east"],
+            Databases = new Dictionary<string, string>(options.Databases) { ["west"] = await CreateDirectoryAsync() },
+        };
+        TestSilo silo = await StartAsync(options);
+        await PutAsync(silo, "kept");
+        await RestAsync(silo);
+        await StopAsync(silo);
+        await EmptyDatabaseAsync(options.ConnectionString);
+        await ForgetAsync(options with { Databases = new Dictionary<string, string>() });
+
+        silo = await StartAsync(options);
+        await AreAsync(silo, ServiceState.Running, 2, 3);
+        Assert.Equal("kept", await GetAsync(silo));
+    }
+
     protected override OrleansGroupOptions Options() => base.Options() with
     {
         Replica = new ReplicaOptions { TickUs = 50_000, QuiesceElections = 2 },
@@ -225,9 +247,12 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
 
     private static async Task ForgetAsync(OrleansGroupOptions options)
     {
-        await using NpgsqlDataSource directory = NpgsqlDataSource.Create(options.ConnectionString);
-        await using NpgsqlCommand forget = directory.CreateCommand("TRUNCATE coordinator_orleans.peer_witness");
-        await forget.ExecuteNonQueryAsync();
+        foreach (string connectionString in options.Databases.Values.Append(options.ConnectionString))
+        {
+            await using NpgsqlDataSource database = NpgsqlDataSource.Create(connectionString);
+            await using NpgsqlCommand forget = database.CreateCommand("DROP TABLE IF EXISTS coordinator_orleans.peer_witness");
+            await forget.ExecuteNonQueryAsync();
+        }
     }
 
     private static async Task<long> CountRowsAsync(OrleansGroupOptions options)

@@ -93,6 +93,21 @@ public sealed class StorageComparisonTests
         Assert.True(Sent(peer).Count == 0, what);
     }
 
+    [Theory]
+    [InlineData(StoredEpoch - 1, StoredWrite, ServiceState.Running)]
+    [InlineData(StoredEpoch - 1, StoredWrite + 1, ServiceState.Quarantined)]
+    [InlineData(StoredEpoch + 1, StoredWrite, ServiceState.Comparing)]
+    public void Late_copy_of_the_marker_counts_unless_a_successor_might_have_written_it(long epoch, long writeSeq, ServiceState expected)
+    {
+        MachineUnderTest peer = Activated((StorageWitness?)null);
+        peer.Turn();
+        Respond(peer, 2, StoredEpoch - 1, StoredWrite);
+        peer.Turn(machine => machine.WitnessRead(File() with { Mark = Mark(epoch, writeSeq) }), Options.ElectionTimeoutUs);
+        if (peer.Effects.RecordWitness is { } record)
+            peer.Turn(machine => machine.WitnessRecorded(record.Mark));
+        Assert.Equal(expected, peer.Machine.Service);
+    }
+
     [Fact]
     public void Peer_with_a_matching_durability_marker_needs_only_a_majority_after_an_election_timeout()
     {

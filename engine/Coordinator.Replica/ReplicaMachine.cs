@@ -497,6 +497,14 @@ public sealed class ReplicaMachine
             Receive(envelope);
     }
 
+    /// <summary>Reports the durability marker again, because one of its copies was read after the activation.</summary>
+    public void WitnessRead(StorageWitness marker)
+    {
+        ArgumentNullException.ThrowIfNull(marker);
+        if (!_history.IsOutdated && _history.Reconsider(marker) is { } verdict)
+            WentBack(verdict);
+    }
+
     /// <summary>Quarantines the replica because its storage was rolled back (safety rule 4).</summary>
     public void WentBack(string why) => _service.WentBack(why);
 

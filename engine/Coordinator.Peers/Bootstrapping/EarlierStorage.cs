@@ -28,11 +28,11 @@ internal static class EarlierStorage
 
     /// <summary>
     /// Performs the same check as <see cref="BootstrapProblem"/> for a host in which each peer has its own database.
-    /// In that host, the durability markers are rows in the database of the Orleans grain directory.
+    /// In that host, the durability markers are rows in all configured databases.
     /// </summary>
     public static async Task<string?> FindBootstrapProblemAsync(WitnessOptions marker, bool restores, CancellationToken cancellationToken) =>
         !restores && !marker.TrustStorage && marker.HasPromisesAsync is { } know && await know(cancellationToken)
-            ? $"The databases are empty, but the grain directory's database shows that peers were stored before. "
+            ? $"The databases are empty, but the durability markers show that peers were stored before. "
                 + $"The databases were emptied or are the wrong ones. {RecoveryAdvice} To restore a backup, use --restore."
             : null;
 

@@ -30,11 +30,13 @@ internal sealed class PeerStorageWorker(
     private Task _reactivation = Task.CompletedTask;
     private Task _cleaning = Task.CompletedTask;
     private Task _recording = Task.CompletedTask;
+    private Task? _lateCopies;
 
     private SnapshotStorer Snapshots => new(key, database, time, log);
 
     public void Begin(ReplicaEffects effects)
     {
+        _lateCopies ??= GuardAsync(ReadLateCopiesAsync());
         if (effects.Persist is { } write)
             BeginWrite(write);
         if (effects.ReadEpoch is { } epoch)
@@ -52,7 +54,7 @@ internal sealed class PeerStorageWorker(
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
-        await Task.WhenAll(_write, _epochRead, _snapshot, _reactivation, _cleaning, _recording);
+        await Task.WhenAll(_write, _epochRead, _snapshot, _reactivation, _cleaning, _recording, _lateCopies ?? Task.CompletedTask);
         await _epochFailure;
         _stopping.Dispose();
     }
@@ -130,6 +132,19 @@ internal sealed class PeerStorageWorker(
         await before.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         long? bytes = await Snapshots.WriteAsync(snapshot, _stopping.Token);
         post(new PeerInput.SnapshotWritten(snapshot.Epoch, snapshot.Id, bytes));
+    }
+
+    private async Task ReadLateCopiesAsync()
+    {
+        try
+        {
+            while (marker is not null && await marker.ReadLateCopyAsync(_stopping.Token) is { } late)
+                post(new PeerInput.Call(replica => replica.WitnessRead(late)));
+        }
+        catch (OperationCanceledException)
+        {
+            // The peer or its silo is stopping.
+        }
     }
 
     /// <summary>

@@ -84,7 +84,8 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
         cancellationToken);
 
     /// <summary>Deletes the marker file. The lock file is kept, because another process may have it open.</summary>
-    public Task DeleteAsync(CancellationToken cancellationToken) => Task.Run(() => File.Delete(_path), cancellationToken);
+    public Task DeleteAsync(CancellationToken cancellationToken) =>
+        Directory.Exists(_folder) ? Task.Run(() => File.Delete(_path), cancellationToken) : Task.CompletedTask;
 
     /// <summary>Acquires the lock file.</summary>
     /// <exception cref="IOException">

@@ -5,8 +5,8 @@ namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// A durability marker, which records the latest storage position of one peer outside the peer's database (safety rule
-/// 4). The marker is a file on the silo's machine. If peers can move between silos, the marker is instead a database
-/// row that all silos can reach.
+/// 4). The marker is a file on the silo's machine. If peers can move between silos, the marker also has database
+/// rows that all silos can reach.
 /// </summary>
 /// <remarks>Invariant: when a write completes, the marker is durable and its position has not moved backward.</remarks>
 internal interface IDurabilityMarker
@@ -16,6 +16,10 @@ internal interface IDurabilityMarker
     /// The marker is corrupt, so a record of data loss might be missing.
     /// </exception>
     Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken);
+
+    /// <summary>Waits for a copy of the marker that was unavailable during <see cref="ReadAsync"/>.</summary>
+    /// <returns>The marker including that copy, or <see langword="null"/> if all copies have been read.</returns>
+    Task<StorageWitness?> ReadLateCopyAsync(CancellationToken cancellationToken) => Task.FromResult<StorageWitness?>(null);
 
     /// <summary>Creates the marker before any data of the peer is stored. An existing marker is kept.</summary>
     /// <param name="moment">The current identity and position of the peer's database.</param>

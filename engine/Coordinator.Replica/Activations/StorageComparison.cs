@@ -52,6 +52,16 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
             : null;
     }
 
+    /// <summary>Replaces the durability marker with one that was read after the activation.</summary>
+    /// <returns>A description of the rollback, or <see langword="null"/> if the marker proves none.</returns>
+    public string? Reconsider(StorageWitness marker)
+    {
+        // This activation or a successor might have written such a position, so it neither proves nor vouches.
+        bool isAmbiguous = marker.Verdict is null && marker.Mark.Epoch >= loaded.Epoch;
+        evidence = evidence with { File = isAmbiguous ? null : marker };
+        return evidence.VerdictOn(loaded);
+    }
+
     public bool IsOver(long atUs)
     {
         if (!evidence.AsksOthers)

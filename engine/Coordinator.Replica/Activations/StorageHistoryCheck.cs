@@ -85,6 +85,9 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
         return null;
     }
 
+    /// <inheritdoc cref="StorageComparison.Reconsider"/>
+    public string? Reconsider(StorageWitness marker) => _comparison?.Reconsider(marker);
+
     /// <summary>Records that the storage was rolled back.</summary>
     public void WentBack(string why)
     {

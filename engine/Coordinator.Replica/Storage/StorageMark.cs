@@ -20,4 +20,8 @@ public readonly record struct StorageMark(Guid StorageId, long Epoch, long Write
     /// because each activation starts with all writes of the previous activations.
     /// </summary>
     public bool Covers(StorageMark then) => Epoch >= then.Epoch && WriteSeq >= then.WriteSeq;
+
+    /// <summary>Returns the lowest position that covers both positions, with the storage ID of the first.</summary>
+    public static StorageMark Max(StorageMark first, StorageMark second) =>
+        new(first.StorageId, Math.Max(first.Epoch, second.Epoch), Math.Max(first.WriteSeq, second.WriteSeq));
 }

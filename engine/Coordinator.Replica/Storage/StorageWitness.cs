@@ -4,8 +4,8 @@ namespace Coordinator.Replica.Storage;
 
 /// <summary>
 /// The contents of the durability marker. The marker records a peer's storage position outside the peer's database, so
-/// that a database rollback can be detected. The marker is a file on the silo or, in the Orleans host, a row in the
-/// grain directory's database.
+/// that a database rollback can be detected. The marker is a file on the silo or, in the Orleans host, rows in the
+/// other databases.
 /// </summary>
 /// <remarks>An activation is recorded in the marker before the activation sends any vote or acknowledgment.</remarks>
 /// <param name="Moment">The database position when that activation started.</param>

@@ -1,0 +1,109 @@
+using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
+using Coordinator.Replica.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// The durability marker of a peer that has its own database. The marker has a copy in each of the
+/// <see cref="DurabilityMarkerCopies"/> and in an optional file on this machine.
+/// </summary>
+/// <remarks>
+/// Invariants: any copy can prove a rollback. Only a row on another PostgreSQL server can vouch for the storage. The
+/// file cannot, because it might have been reverted with the peer's machine. Reads never create a missing copy. The
+/// next write does, and a peer writes only a verdict or a position that it has verified (safety rule 4).
+/// </remarks>
+internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopies copies, PeerKey key, Guid storageId, string? folder, ILogger log)
+    : IDurabilityMarker
+{
+    private readonly DurabilityMarkerFile? _file = folder is null ? null : new DurabilityMarkerFile(folder, storageId);
+    private readonly List<Task<StorageWitness?>> _unread = [];
+    private volatile StorageWitness? _read;
+
+    /// <summary>The epoch of the copy from which <see cref="_read"/> has its database position.</summary>
+    private long _vouchingEpoch = -1;
+    private bool _hasWarned;
+
+    public async Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken)
+    {
+        // A read outlives the caller's token, because a late copy is still evidence. Disposing the table ends the read.
+        Task<StorageWitness?>[] reads = [.. copies.Tables.Select(table => OrMissingAsync(table.ReadAsync(key, storageId, CancellationToken.None)))];
+        if (_file is not null && await OrMissingAsync(_file.ReadAsync(cancellationToken)) is { } local)
+            Merge(local with { Moment = default });
+        await copies.WaitAsync(reads, (_, row) => row is not null && row.Moment != default, cancellationToken);
+        foreach (Task<StorageWitness?> read in reads)
+        {
+            if (!read.IsCompleted)
+                _unread.Add(read);
+            else if (await read is { } row)
+                Merge(row);
+        }
+        return _read;
+    }
+
+    public async Task<StorageWitness?> ReadLateCopyAsync(CancellationToken cancellationToken)
+    {
+        while (_unread.Count > 0)
+        {
+            Task<StorageWitness?> read = await Task.WhenAny(_unread).WaitAsync(cancellationToken);
+            _unread.Remove(read);
+            if (await read is { } row)
+            {
+                Merge(row);
+                return _read;
+            }
+        }
+        return null;
+    }
+
+    public Task PrepareAsync(DatabaseMoment moment, CancellationToken cancellationToken) =>
+        WriteRowsAsync(new StorageWitness(new StorageMark(storageId, 0, 0), moment), cancellationToken);
+
+    public async Task<StorageMark> WriteAsync(StorageWitness marker, CancellationToken cancellationToken)
+    {
+        StorageMark[] held = await Task.WhenAll(
+            WriteRowsAsync(marker, cancellationToken),
+            _file is null ? Task.FromResult(marker.Mark) : OrMissingAsync(_file.WriteAsync(marker, cancellationToken)));
+        return held.Aggregate(_read?.Mark ?? marker.Mark, StorageMark.Max);
+    }
+
+    public async Task DeleteAsync(CancellationToken cancellationToken)
+    {
+        Task<StorageMark>[] deletions = [.. copies.Tables.Select(table => table.QueueAsync(key, storageId, marker: null))];
+        await copies.WaitAsync(deletions, (_, _) => false, cancellationToken);
+        if (_file is not null)
+            await _file.DeleteAsync(cancellationToken);
+    }
+
+    private async Task<StorageMark> WriteRowsAsync(StorageWitness marker, CancellationToken cancellationToken)
+    {
+        Task<StorageMark>[] writes = [.. copies.Tables.Select(table => table.QueueAsync(key, storageId, marker))];
+        await copies.WaitAsync(writes, (table, _) => table.Server != marker.Moment.System, cancellationToken);
+        copies.WarnIfAllOn(marker.Moment.System, key);
+        return (await Task.WhenAll(writes.Where(write => write.IsCompleted))).Aggregate(marker.Mark, StorageMark.Max);
+    }
+
+    private void Merge(StorageWitness copy)
+    {
+        StorageWitness merged = _read is { } known ? new(StorageMark.Max(known.Mark, copy.Mark), known.Moment, known.Verdict ?? copy.Verdict) : copy;
+        if (copy.Moment != default && copy.Mark.Epoch > _vouchingEpoch)
+            (merged, _vouchingEpoch) = (merged with { Moment = copy.Moment }, copy.Mark.Epoch);
+        _read = merged;
+    }
+
+    /// <summary>Treats a corrupt or inaccessible copy as missing, because the other copies replace it.</summary>
+    private async Task<T?> OrMissingAsync<T>(Task<T> access)
+    {
+        try
+        {
+            return await access;
+        }
+        catch (Exception e) when (e is CorruptRowException or IOException or UnauthorizedAccessException)
+        {
+            if (!Interlocked.Exchange(ref _hasWarned, true))
+                OrleansLog.MarkerCopySkipped(log, key.ToString(), e.Message);
+            return default;
+        }
+    }
+}
