@@ -275,6 +275,46 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
+    public async Task A_silo_that_is_cut_from_the_leader_serves_through_the_third_silo()
+    {
+        await _silos.StartAsync(SilosInMemory.Ids);
+        await OneClusterAsync();
+        await PutAsync("a", "before");
+        (string leader, string other) = await LeaderAndOtherAsync();
+
+        _silos.Cut(leader, other);
+
+        await PutAsync(other, "relayed");
+        Assert.Equal(ErrorCode.SessionNotFound, (await _silos[other].Gateway.KeepAliveAsync(1, CancellationToken.None)).Error);
+    }
+
+    [Fact]
+    public async Task Reads_and_watches_leave_a_follower_whose_database_hangs()
+    {
+        await _silos.StartAsync(SilosInMemory.Ids);
+        await OneClusterAsync();
+        await PutAsync("a", "before");
+        (string leader, string other) = await LeaderAndOtherAsync();
+        GroupGateway stalled = _silos[other].Gateway;
+        using var leaving = new CancellationTokenSource(WaitTimeout);
+        await using IAsyncEnumerator<WatchPage> pages =
+            stalled.WatchAsync(new Watch { Config = new WatchConfig { Key = "key" } }, leaving.Token).GetAsyncEnumerator(leaving.Token);
+        Assert.True(await pages.MoveNextAsync());
+        await using Npgsql.NpgsqlConnection locker = await server.ConnectAsync(await _silos.DatabaseOfAsync(other));
+        await using (var hang = new Npgsql.NpgsqlCommand("BEGIN; LOCK coordinator.peer", locker))
+            await hang.ExecuteNonQueryAsync();
+
+        await ExecuteAsync(leader, Put("after"));
+
+        // The read is not retried, so it fails if it waits on the stalled peer for the query timeout.
+        Assert.Equal(ErrorCode.Ok, (await stalled.QueryAsync(new Query { GetConfig = new GetConfig { Key = "key" } }, leaving.Token)).Error);
+        while (pages.Current.Events.Count == 0)
+            Assert.True(await pages.MoveNextAsync());
+        while (_silos[leader].Gateway.FindOutage() is null)
+            await Task.Delay(20, leaving.Token);
+    }
+
+    [Fact]
     public async Task A_silo_that_lost_its_peer_serves_watches_through_the_leader_even_when_the_leader_changes()
     {
         _silos.LeaderTimeout = TimeSpan.FromSeconds(3);

@@ -26,6 +26,7 @@ internal sealed class SilosInMemory(PostgresServer server)
     private readonly Dictionary<string, (Task<Guid> Joined, CancellationTokenSource Stopping)> _joining = [];
     private readonly Dictionary<string, string> _databases = [];
     private readonly ConcurrentDictionary<string, SiloFacts> _reported = new(StringComparer.Ordinal);
+    private volatile string[] _cut = [];
 
     /// <summary>
     /// Intercepts a request before it is delivered. Returns a substitute response, or null to deliver the request.
@@ -167,6 +168,14 @@ internal sealed class SilosInMemory(PostgresServer server)
         }
     }
 
+    /// <summary>Cuts the link between two silos, which both notice.</summary>
+    public void Cut(string one, string other)
+    {
+        _cut = [one, other];
+        _up[one].LinkLost(other);
+        _up[other].LinkLost(one);
+    }
+
     /// <summary>Drops the silo's database. The silo gets a new, empty database on its next start.</summary>
     public async Task LoseDatabaseAsync(string silo)
     {
@@ -182,25 +191,27 @@ internal sealed class SilosInMemory(PostgresServer server)
         _folder.Delete(recursive: true);
     }
 
+    private bool IsCut(string one, string other) => one != other && _cut.Contains(one) && _cut.Contains(other);
+
     private ClusterTransport TransportOf(string own) => new()
     {
         Send = (silo, envelope) =>
         {
-            if (_up.TryGetValue(silo, out SiloGroups? other) && _up.ContainsKey(own) && !Lose(own, envelope))
+            if (_up.TryGetValue(silo, out SiloGroups? other) && _up.ContainsKey(own) && !IsCut(own, silo) && !Lose(own, envelope))
                 other.Received(own, envelope);
         },
-        IsUp = _up.ContainsKey,
+        IsUp = silo => _up.ContainsKey(silo) && !IsCut(own, silo),
         AskAsync = (silo, request, abandoned) => AskAsync(own, silo, request, abandoned),
         Tell = facts =>
         {
             _reported[own] = facts;
             foreach ((string silo, SiloGroups other) in _up)
             {
-                if (silo == own || !_up.ContainsKey(own))
+                if (silo == own || !_up.ContainsKey(own) || IsCut(own, silo))
                     continue;
                 other.FactsReceived(own, facts);
                 // The silo was stopped in the meantime. A closed connection must not deliver anything.
-                if (!_up.ContainsKey(own))
+                if (!_up.ContainsKey(own) || IsCut(own, silo))
                     other.LinkLost(own);
             }
         },
@@ -212,7 +223,7 @@ internal sealed class SilosInMemory(PostgresServer server)
     {
         if (Interfere(own, silo, request) is { } response)
             return response;
-        if (!_up.TryGetValue(silo, out SiloGroups? other))
+        if (!_up.TryGetValue(silo, out SiloGroups? other) || IsCut(own, silo))
             return Failure(ErrorCode.NoQuorum);
         ForwardedAnswer reported = await other.AnswerAsync(request, abandoned);
         return Swallow(own, silo, request) ?? reported;

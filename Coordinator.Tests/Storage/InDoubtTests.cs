@@ -274,20 +274,6 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
         while (!await QueryAsync<bool>("SELECT epoch = 2 FROM coordinator.peer WHERE peer_id = 1"));
     }
 
-    /// <summary>Reactivates the peer, and retries while the database is unavailable, as a real peer does.</summary>
-    private static async Task<LoadedPeer> ReactivatedAsync(PeerDatabase database, LoadedPeer peer, long? writeSeq = null)
-    {
-        ActivationResult result = new ActivationResult.Missing();
-        await UntilAsync(
-            async () =>
-            {
-                result = await ReactivateAsync(database, peer, writeSeq);
-                return result is not ActivationResult.Unavailable;
-            },
-            "an available database");
-        return Activated(result);
-    }
-
     private async Task<IAsyncDisposable> LockRowAsync()
     {
         var locker = await Server.ConnectAsync(Database);

@@ -132,6 +132,20 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
     protected static Task<ActivationResult> ReactivateAsync(PeerDatabase database, LoadedPeer peer, long? writeSeq = null) =>
         database.ReactivateAsync(peer.Key, peer.Epoch, writeSeq ?? peer.WriteSeq, "test", CancellationToken.None);
 
+    /// <summary>Reactivates the peer, and retries while the database is unavailable, as a real peer does.</summary>
+    protected static async Task<LoadedPeer> ReactivatedAsync(PeerDatabase database, LoadedPeer peer, long? writeSeq = null)
+    {
+        ActivationResult result = new ActivationResult.Missing();
+        await UntilAsync(
+            async () =>
+            {
+                result = await ReactivateAsync(database, peer, writeSeq);
+                return result is not ActivationResult.Unavailable;
+            },
+            "an available database");
+        return Activated(result);
+    }
+
     protected static LoadedPeer Activated(ActivationResult result) =>
         Assert.IsType<ActivationResult.Activated>(result).Peer;
 

@@ -403,6 +403,9 @@ public sealed class ReplicaMachine
         _outgoing.Release();
     }
 
+    /// <summary>Rejects the reads that wait for entries, so that the host can send them to another peer.</summary>
+    public void RejectWaitingReads() => _reads.RejectAll(ErrorCode.NotLeader);
+
     /// <summary>Reports the result of the last <see cref="ReplicaEffects.ReadEpoch"/>.</summary>
     /// <param name="asked">The epoch of the activation that requested the read.</param>
     /// <param name="stored">The epoch in the peer's row, or <see langword="null"/> if the row is missing.</param>

@@ -53,7 +53,7 @@ public enum ServiceState
 /// Whether this replica is the leader and the voters' state hashes disagree, with no hash having a majority (safety
 /// rule 9). The correct state is then unknown.
 /// </param>
-/// <param name="Detail">The reason why the replica is not running.</param>
+/// <param name="Detail">The reason why the replica is not running, or the problem of its database.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ReplicaStatus(
     PeerId Peer,

@@ -7,7 +7,7 @@ namespace Coordinator.Grains;
 /// <summary>Forwards requests to the leader's silo when the leader is remote.</summary>
 /// <remarks>
 /// Invariants: a request that may have reached one silo is never sent to a second silo (safety rule 15). A forwarded
-/// request is never forwarded again.
+/// request is forwarded again only if its sender cannot reach the leader's silo, and then only once.
 /// </remarks>
 public partial class GroupGateway
 {
@@ -26,9 +26,13 @@ public partial class GroupGateway
     /// </summary>
     internal Func<string?> Doubt { get; set; } = () => null;
 
+    private bool NeedsRelay => _others!.LeadersSilo(LocalStatus()) is null;
+
     /// <summary>Handles a request that another silo forwarded.</summary>
     internal async Task<ForwardedAnswer> RespondToForwardedAsync(ForwardedRequest request, CancellationToken abandoned)
     {
+        if (request.Relay && Leader() is null && _others?.LeadersSilo(LocalStatus()) is { } leaders)
+            return await _forwarder!.AskAsync(leaders, new ForwardedRequest(request) { Relay = false }, abandoned);
         RequestOrigin origin = new(_time.GetTimestamp(), IsForwarded: true);
         var response = new ForwardedAnswer { Last = true };
         switch (request.RequestCase)
@@ -61,7 +65,7 @@ public partial class GroupGateway
 
     private async Task<CommandAnswer> ForwardCommandAsync(string silo, Command command, CancellationToken abandoned)
     {
-        ForwardedAnswer response = await _forwarder!.AskAsync(silo, new ForwardedRequest { Command = command }, abandoned);
+        ForwardedAnswer response = await _forwarder!.AskAsync(silo, new ForwardedRequest { Command = command, Relay = NeedsRelay }, abandoned);
         CommandAnswer reported = response.Command ?? new CommandAnswer
         {
             Position = EmptyPosition(),
@@ -84,7 +88,7 @@ public partial class GroupGateway
 
     private async Task<QueryAnswer> ForwardQueryAsync(string silo, Query query, CancellationToken abandoned)
     {
-        ForwardedAnswer response = await _forwarder!.AskAsync(silo, new ForwardedRequest { Query = query }, abandoned);
+        ForwardedAnswer response = await _forwarder!.AskAsync(silo, new ForwardedRequest { Query = query, Relay = NeedsRelay }, abandoned);
         QueryAnswer reported = response.Query ?? new QueryAnswer
         {
             Position = EmptyPosition(),
@@ -99,7 +103,7 @@ public partial class GroupGateway
 
     private async Task<KeepAliveAnswer> ForwardKeepAliveAsync(string silo, SessionKeepAlive keepAlive, CancellationToken abandoned)
     {
-        ForwardedAnswer response = await _forwarder!.AskAsync(silo, new ForwardedRequest { KeepAlive = keepAlive }, abandoned);
+        ForwardedAnswer response = await _forwarder!.AskAsync(silo, new ForwardedRequest { KeepAlive = keepAlive, Relay = NeedsRelay }, abandoned);
         KeepAliveAnswer reported =
             response.KeepAlive ?? new KeepAliveAnswer { SessionId = keepAlive.SessionId, Error = CodeOf(response) };
         // Keep-alives are idempotent, so a lost one can be retried.
@@ -140,7 +144,7 @@ public partial class GroupGateway
 
     private async Task<ClusterAnswer> ForwardClusterRequestAsync(string silo, ClusterRequest cluster, CancellationToken abandoned)
     {
-        ForwardedAnswer response = await _others!.AskAsync(silo, new ForwardedRequest { Cluster = cluster }, abandoned);
+        ForwardedAnswer response = await _others!.AskAsync(silo, new ForwardedRequest { Cluster = cluster, Relay = NeedsRelay }, abandoned);
         ClusterAnswer reported =
             response.Cluster ?? new ClusterAnswer { Error = CodeOf(response), Message = response.Failure?.Message ?? "" };
         // A leader that runs an older version rejects the request to confirm an upgrade as invalid.

@@ -106,8 +106,11 @@ public partial class GroupGateway
     {
         if (Leader() is { } leader)
             return new ServingPeer.Local(leader);
-        return isForwarded || _others?.LeadersSilo(LocalStatus()) is not { } silo ? null : new ServingPeer.Remote(silo);
+        return isForwarded || NextSilo() is not { } silo ? null : new ServingPeer.Remote(silo);
     }
+
+    /// <summary>Returns the leader's silo or, if the link to it is cut, a silo that can relay requests to it.</summary>
+    private string? NextSilo() => _others?.LeadersSilo(LocalStatus()) ?? _others?.FindRelay(id => _peers.Any(peer => peer.Peer == id));
 
     /// <summary>Returns an up-to-date local peer to serve a read, or else the leader.</summary>
     private ServingPeer? LocateReader(bool isForwarded)
@@ -118,10 +121,12 @@ public partial class GroupGateway
     }
 
     /// <summary>
-    /// Returns whether the peer is a running member that is in contact with its leader and is not catching up.
+    /// Returns whether the peer is a running member that is in contact with its leader and is not catching up. A
+    /// follower also needs a working database, because it learns of commits only for the entries that it has stored.
     /// </summary>
     private static bool IsCurrent(PeerLoop peer) =>
-        peer.Status is { Service: ServiceState.Running, Leader.IsNone: false, IsCatchingUp: false } && IsMember(peer);
+        peer.Status is { Service: ServiceState.Running, Leader.IsNone: false, IsCatchingUp: false } and ({ Detail: null } or { Role: Raft.RaftState.Leader })
+        && IsMember(peer);
 
     /// <summary>
     /// Returns whether the peer's own state lists the peer as a member of the group. A non-member must not serve
@@ -149,5 +154,5 @@ public partial class GroupGateway
         _others?.LeadersSilo(LocalStatus()) is { } silo && _others.Serves(silo);
 
     private bool IsSuperseded(string silo) =>
-        Leader() is not null || (_others?.LeadersSilo(LocalStatus()) is { } leaders && leaders != silo);
+        Leader() is not null || (NextSilo() is { } next && next != silo);
 }

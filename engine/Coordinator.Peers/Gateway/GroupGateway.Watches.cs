@@ -105,7 +105,7 @@ public partial class GroupGateway
     {
         if (Find(turn, IsCurrent) is { } peer)
             return new ServingPeer.Local(peer);
-        if (_others?.LeadersSilo(LocalStatus()) is { } silo)
+        if (NextSilo() is { } silo)
             return new ServingPeer.Remote(silo);
         return FindServing(turn) is { } behind ? new ServingPeer.Local(behind) : null;
     }

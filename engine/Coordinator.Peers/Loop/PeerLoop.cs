@@ -105,6 +105,7 @@ public sealed class PeerLoop : IAsyncDisposable
             database.ConnectForEpochReads();
         // Subscribe last, because a tick can start the first turn immediately.
         _ticks.Follow(_replica, IsAlone, hasTicked: false);
+        database.Outage.Changed += PostTick;
     }
 
     public PeerId Peer => Key.Peer;
@@ -191,6 +192,7 @@ public sealed class PeerLoop : IAsyncDisposable
     /// </summary>
     public async ValueTask DisposeAsync()
     {
+        Database.Outage.Changed -= PostTick;
         _inbox.TryAdd(new PeerInput.Halt(ServiceState.Stopped, OrderlyStop));
         await _inbox.CloseAsync();
         _outgoing.Dispose();
@@ -262,6 +264,8 @@ public sealed class PeerLoop : IAsyncDisposable
                 break;
             case PeerInput.WriteEnded write:
                 _replica.WriteEnded(write.Epoch, write.Outcome);
+                if (_replica.Service == ServiceState.Suspended)
+                    _replica.RejectWaitingReads();
                 break;
             case PeerInput.EpochRead { Available: true } read:
                 _replica.EpochRead(read.Asked, read.Stored);
@@ -274,6 +278,8 @@ public sealed class PeerLoop : IAsyncDisposable
                 break;
             case PeerInput.Reactivated reactivated:
                 _replica.Reactivated(reactivated.Loaded);
+                if (IsAlone)
+                    _replica.Campaign();
                 break;
             case PeerInput.DurabilityMarkerRecorded recorded:
                 _replica.WitnessRecorded(recorded.Mark);
@@ -300,8 +306,10 @@ public sealed class PeerLoop : IAsyncDisposable
             Database.Threads.HandOver();
         // Publish the status before sending the responses. A caller that has received a response then also sees the
         // effect of its request in the status.
-        ReplicaStatus before = _status;
-        _status = _replica.GetStatus();
+        ReplicaStatus before = _status, status = _replica.GetStatus();
+        _status = status.Service is ServiceState.Running or ServiceState.Suspended && Database.Outage.Problem is { } problem
+            ? status with { Detail = problem }
+            : status;
         foreach ((CommandTicket ticket, long waitIndex) in effects.Queued)
             (ticket as CommandFuture)?.SetQueued(waitIndex);
         foreach ((CommandTicket ticket, CommandAnswer response) in effects.Completed)

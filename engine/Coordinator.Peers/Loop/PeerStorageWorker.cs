@@ -227,7 +227,8 @@ internal sealed class PeerStorageWorker(
                     post(input);
                     return;
                 }
-                await Task.Delay(backoff.NextDelay(), time, _stopping.Token);
+                // During an outage, the connection pool applies its own backoff, and the delays must not add up.
+                await Task.Delay(database.Outage.Description is null ? backoff.NextDelay() : MinRetry, time, _stopping.Token);
             }
             catch (OperationCanceledException)
             {

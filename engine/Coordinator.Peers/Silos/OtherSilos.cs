@@ -124,6 +124,13 @@ internal sealed class OtherSilos(
         return best.Silo.Length > 0 && best.Silo != own && IsUp(best.Silo) ? best.Silo : null;
     }
 
+    /// <summary>
+    /// Returns a reachable silo whose peer follows a leader that no silo reports, or <see langword="null"/>.
+    /// </summary>
+    /// <param name="isLocal">Returns whether a peer runs in this silo.</param>
+    public string? FindRelay(Func<PeerId, bool> isLocal) => Ids.FirstOrDefault(silo => IsUp(silo) && FactsOf(silo).Any(fact =>
+        new PeerId(fact.LeaderPeerId) is { IsNone: false } leader && !isLocal(leader) && SiloOf(leader) is null));
+
     /// <summary>Returns whether a leader on the silo has reported that it can serve requests.</summary>
     public bool Serves(string silo) => FactsOf(silo).Any(fact => fact.Serves);
 

@@ -31,7 +31,7 @@ internal static class PeerStatusReport
             CommitIndex = reported.CommitIndex,
             SnapshotIndex = reported.SnapshotIndex,
             Epoch = reported.Epoch,
-            Detail = (status.Service == ServiceState.Suspended ? peer.Database.Outage.Description : null) ?? reported.Detail ?? "",
+            Detail = reported.Detail ?? "",
             StoredCommitIndex = status.StoredCommitIndex,
             NextPeerId = membership.NextPeerId.Value,
             FeatureLevel = status.FeatureLevel,

@@ -36,7 +36,7 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
         PeerKey key, long epoch, long acknowledgedWriteSeq, string owner, CancellationToken cancellationToken)
     {
         ActivationResult result = await RunAsync(
-            key, owner, connection => ReclaimAsync(connection, key, epoch, acknowledgedWriteSeq, owner),
+            key, owner, connection => WithWriteTimeoutAsync(connection, () => ReclaimAsync(connection, key, epoch, acknowledgedWriteSeq, owner)),
             cancellationToken);
         if (result is not ActivationResult.Unavailable)
         {
@@ -129,9 +129,41 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
         }
     }
 
-    private static async Task<Takeover> TakeOverAsync(NpgsqlConnection connection, PeerKey key, string owner)
+    private async Task<Takeover> WithWriteTimeoutAsync(NpgsqlConnection connection, Func<Task<Takeover>> takeOver)
     {
-        await using NpgsqlBatch command = connection.CreateWrite(
+        long startedAt = connections.Time.GetTimestamp();
+        try
+        {
+            return await Watchdog.RunAsync(connection, takeOver, connections.WriteTimeout, connections.Time);
+        }
+        finally
+        {
+            connections.Writes.Record(startedAt);
+        }
+    }
+
+    // A backend whose connection was dropped in the middle of a transaction keeps its row lock, so the batch first ends
+    // such a backend. A backend that waits for its disk or a standby is making progress, and is not ended. Without the
+    // permission to end the backend, the update waits for the lock.
+    private NpgsqlBatch CreateTakeover(NpgsqlConnection connection, PeerKey key, string update)
+    {
+        NpgsqlBatch batch = connection.CreateWrite(FormattableString.Invariant(
+            $"""
+            DO $$ BEGIN
+                PERFORM pg_terminate_backend(pid) FROM pg_stat_get_activity(NULL)
+                WHERE backend_xid = (SELECT xmax FROM coordinator.peer WHERE group_id = {key.Group} AND peer_id = {key.Peer.Value})
+                  AND wait_event_type = 'Client' AND state_change < now() - make_interval(secs => {connections.Writes.Min.TotalSeconds * 2 / 3});
+            EXCEPTION WHEN insufficient_privilege THEN NULL;
+            END $$
+            """));
+        batch.BatchCommands.Add(new NpgsqlBatchCommand(update));
+        return batch;
+    }
+
+    private async Task<Takeover> TakeOverAsync(NpgsqlConnection connection, PeerKey key, string owner)
+    {
+        await using NpgsqlBatch command = CreateTakeover(
+            connection, key,
             """
             UPDATE coordinator.peer SET epoch = epoch + 1, owner = $3, activation = $4
             WHERE group_id = $1 AND peer_id = $2
@@ -167,10 +199,11 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
     // attempt may have succeeded although its response was lost. In that case, the row contains the attempt's
     // activation ID, which proves that no other activation has taken over. The epoch alone is no proof, because another
     // activation can have the same epoch after a database rollback.
-    private static async Task<Takeover?> TryReclaimAsync(
+    private async Task<Takeover?> TryReclaimAsync(
         NpgsqlConnection connection, PeerKey key, long epoch, long acknowledgedWriteSeq, string owner, Attempt attempt)
     {
-        await using NpgsqlBatch command = connection.CreateWrite(
+        await using NpgsqlBatch command = CreateTakeover(
+            connection, key,
             """
             UPDATE coordinator.peer SET epoch = epoch + 1, owner = $5, activation = $6
             WHERE group_id = $1 AND peer_id = $2

@@ -97,11 +97,13 @@ internal static class ConnectionSettings
             builder.ConfigureTracing(tracing => tracing.ConfigureCommandFilter(_ => false).ConfigureBatchFilter(_ => false).EnablePhysicalOpenTracing(false));
         if (application is not null)
             DataSourceLogin.Share(application, builder);
-        if (initialize is not null)
-        {
-            builder.UsePhysicalConnectionInitializer(
-                _ => throw new NotSupportedException("Connections must be opened asynchronously."), initialize);
-        }
+        builder.UsePhysicalConnectionInitializer(
+            initialize is null ? ConnectionSocket.LimitRetransmissions : _ => throw new NotSupportedException("Connections must be opened asynchronously."),
+            connection =>
+            {
+                ConnectionSocket.LimitRetransmissions(connection);
+                return initialize?.Invoke(connection) ?? Task.CompletedTask;
+            });
         if (builder.ConnectionStringBuilder.Host?.Contains(',', StringComparison.Ordinal) != true)
             return builder.Build();
         builder.ConnectionStringBuilder.TargetSessionAttributes = null;

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Sockets;
 using System.Runtime.CompilerServices;
 using Npgsql;
@@ -17,11 +18,31 @@ namespace Coordinator.Peers.Storage;
 /// </remarks>
 internal static class ConnectionSocket
 {
+    private const int TcpUserTimeout = 18;
+
+    /// <summary>Allows for three retransmissions on a local network.</summary>
+    private const int MaxUnacknowledgedMs = 2_000;
+
     /// <summary>Returns the connection's socket, or throws if it is not accessible.</summary>
     public static Socket Of(NpgsqlConnection connection) =>
         ConnectorOf(connection) is { } connector && SocketOf(connector) is { } socket
             ? socket
             : throw new InvalidOperationException("The connection has no socket because it is not open.");
+
+    /// <summary>Returns whether the other end of the connection is on this machine.</summary>
+    public static bool IsLocal(NpgsqlConnection connection) =>
+        Of(connection) is not { RemoteEndPoint: IPEndPoint remote, LocalEndPoint: IPEndPoint local }
+        || IPAddress.IsLoopback(remote.Address) || remote.Address.Equals(local.Address);
+
+    /// <summary>
+    /// Makes Linux close the connection when the other machine stops acknowledging packets. Unlike a command timeout,
+    /// this limit does not affect a long statement.
+    /// </summary>
+    public static void LimitRetransmissions(NpgsqlConnection connection)
+    {
+        if (OperatingSystem.IsLinux() && !IsLocal(connection))
+            Of(connection).SetRawSocketOption((int)SocketOptionLevel.Tcp, TcpUserTimeout, BitConverter.GetBytes(MaxUnacknowledgedMs));
+    }
 
     [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_Connector")]
     private static extern NpgsqlConnector? ConnectorOf(NpgsqlConnection connection);

@@ -31,6 +31,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     private volatile IReadOnlyList<string> _rejections = [];
     private volatile PostgresNotice? _warning;
     private volatile Rejection? _rejection;
+    private Socket? _onlyShared;
     private int _generation;
 
     public DatabaseConnections(PeerDatabaseOptions options, TimeProvider time)
@@ -44,7 +45,8 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         _time = time;
         _allowFsyncOff = options.AllowFsyncOff;
         CommandTimeout = options.CommandTimeout;
-        WriteTimeout = options.WriteTimeout;
+        Writes = new AdaptiveTimeout(options.WriteTimeout, options.CommandTimeout, time);
+        Reads = new AdaptiveTimeout(options.WriteTimeout, options.CommandTimeout, time);
         CheckInterval = options.CheckInterval;
     }
 
@@ -54,7 +56,16 @@ internal sealed class DatabaseConnections : IAsyncDisposable
 
     public TimeSpan CommandTimeout { get; }
 
-    public TimeSpan WriteTimeout { get; }
+    /// <summary>The timeout of writes and reactivations.</summary>
+    public AdaptiveTimeout Writes { get; }
+
+    /// <summary>The timeout of epoch reads.</summary>
+    public AdaptiveTimeout Reads { get; }
+
+    public TimeSpan WriteTimeout => Writes.Current;
+
+    /// <summary>Whether the latest connection stayed on this machine, or null before the first connection.</summary>
+    public bool? IsLocal { get; private set; }
 
     public TimeProvider Time => _time;
 
@@ -93,6 +104,18 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     /// <summary>Closes the idle connections. Connections that are in use are closed when they are returned.</summary>
     public void CloseIdle() => _source.Clear();
 
+    /// <summary>
+    /// Closes the pooled connections if a command has timed out, because they were probably dropped too. A command on
+    /// the only shared connection is aborted, because a reactivation would wait for it.
+    /// </summary>
+    public void CloseAfterTimeout(Exception failure)
+    {
+        if (failure is not TimeoutException)
+            return;
+        _source.Clear();
+        Interlocked.Exchange(ref _onlyShared, null)?.Dispose();
+    }
+
     /// <summary>Verifies that the connection's database is writable.</summary>
     /// <exception cref="DatabaseRefusedException">The database is read-only. All connections are discarded.</exception>
     public async Task RequireWritableAsync(NpgsqlConnection connection) => RequireWritable(await ServerRequirements.ReadAsync(connection));
@@ -127,11 +150,25 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         try
         {
             await using NpgsqlConnection connection = await ConnectAsync(cancellationToken);
-            return await Watchdog.RunAsync(connection, () => check(connection), CommandTimeout, _time, cancellationToken);
+            return await RunAsync(connection, check, CommandTimeout, cancellationToken);
         }
         finally
         {
             _checking.Release();
+        }
+    }
+
+    private async Task<T> RunAsync<T>(NpgsqlConnection connection, Func<NpgsqlConnection, Task<T>> command, TimeSpan timeout, CancellationToken cancelled)
+    {
+        if (_checking == _shared)
+            Volatile.Write(ref _onlyShared, ConnectionSocket.Of(connection));
+        try
+        {
+            return await Watchdog.RunAsync(connection, () => command(connection), timeout, _time, cancelled);
+        }
+        finally
+        {
+            Volatile.Write(ref _onlyShared, null);
         }
     }
 
@@ -177,8 +214,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         {
             await using NpgsqlConnection connection = await OpenAsync(cancellationToken);
             var warnings = new LastServerWarning(connection, this);
-            T result = await Watchdog.RunAsync(
-                connection, () => command(connection), timeout, _time, cancellationToken);
+            T result = await RunAsync(connection, command, timeout, cancellationToken);
             return warnings.Last is { } warning ? throw new UnconfirmedException(warning) : result;
         }
         catch (PostgresException e) when (DamagedStorage.Describe(e) is { } damage)
@@ -214,7 +250,9 @@ internal sealed class DatabaseConnections : IAsyncDisposable
 
     private async Task VerifyAsync(NpgsqlConnection connection)
     {
+        IsLocal = ConnectionSocket.IsLocal(connection);
         await DatabaseSession.InitializeAsync(connection);
+        Outage.IsPooled = !connection.IsDirect();
         ServerRequirements settings = await ServerRequirements.ReadAsync(connection);
         if (settings.Rejections(_allowFsyncOff) is { Count: > 0 } rejections)
         {

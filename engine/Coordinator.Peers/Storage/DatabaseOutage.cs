@@ -5,7 +5,10 @@ using Npgsql;
 
 namespace Coordinator.Peers.Storage;
 
-/// <summary>Tracks whether a database is unavailable. This type is thread-safe.</summary>
+/// <summary>
+/// Tracks whether a database is unavailable, from the first failed command to the next successful one. Request routing,
+/// placement and the status all use this signal. This type is thread-safe.
+/// </summary>
 /// <remarks>
 /// Invariants: an outage is logged once when it starts and once when it ends, however many operations fail. The
 /// description never contains credentials.
@@ -22,7 +25,20 @@ internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
     private readonly Lock _gate = new();
     private readonly Dictionary<long, long> _warnedAt = [];
     private volatile string? _description;
+    private volatile string? _fullDisk;
     private long _since;
+
+    /// <summary>Occurs when <see cref="Problem"/> changes. A handler must not block.</summary>
+    public event Action? Changed;
+
+    /// <summary>Whether the latest connection went through a pooler.</summary>
+    public bool IsPooled { get; set; }
+
+    /// <summary>
+    /// Describes a full disk or else the outage. A full disk is reported until a write succeeds, because reads still
+    /// work, or PostgreSQL stops and later errors no longer name the cause.
+    /// </summary>
+    public string? Problem => _fullDisk ?? _description;
 
     /// <summary>The host, port and name of the database.</summary>
     public string Name { get; } = NameOf(new NpgsqlConnectionStringBuilder(connectionString));
@@ -65,6 +81,8 @@ internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
     /// <returns><see langword="false"/> if the failure is no outage, in which case the caller must log it.</returns>
     public bool Report(ILogger log, Exception failure)
     {
+        if (failure is PostgresException { SqlState: PostgresErrorCodes.DiskFull } full)
+            SetFullDisk($"Database {Name}{Separator}Its disk is full ({full.MessageText}). Free up space or enlarge the disk.");
         if (!IsOutage(failure))
             return false;
         Begin(log, failure);
@@ -75,15 +93,27 @@ internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
     public void Begin(ILogger log, Exception failure)
     {
         string reason = (failure is NpgsqlException { InnerException: System.Net.Sockets.SocketException socket } ? socket : failure).Message.TrimEnd('.');
+        reason = PoolerErrors.Explain(reason, failure, IsPooled);
         lock (_gate)
         {
-            bool isNew = _description is null;
+            string? before = _description;
             _description = $"Database {Name}{Separator}{reason}.";
-            if (!isNew)
+            if (before == _description)
                 return;
-            _since = time.GetTimestamp();
-            StorageLog.DatabaseUnavailable(log, Name, reason);
+            if (before is null)
+            {
+                _since = time.GetTimestamp();
+                StorageLog.DatabaseUnavailable(log, Name, reason);
+            }
         }
+        Changed?.Invoke();
+    }
+
+    /// <summary>Reports that the database has stored a write.</summary>
+    public void EndByWrite(ILogger log)
+    {
+        SetFullDisk(null);
+        End(log);
     }
 
     /// <summary>Reports that the database has responded.</summary>
@@ -98,6 +128,13 @@ internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
             _description = null;
             StorageLog.DatabaseAvailable(log, Name, time.GetElapsedTime(_since));
         }
+        Changed?.Invoke();
+    }
+
+    private void SetFullDisk(string? description)
+    {
+        if (Interlocked.Exchange(ref _fullDisk, description) != description)
+            Changed?.Invoke();
     }
 
     private bool IsWarningDue(long key)

@@ -62,6 +62,7 @@ internal sealed class EpochReader : IAsyncDisposable
 
     private EpochReading? TryRead()
     {
+        long startedAt = _connections.Time.GetTimestamp();
         try
         {
             if (_connections.Rejections is { Count: > 0 } rejections)
@@ -76,12 +77,19 @@ internal sealed class EpochReader : IAsyncDisposable
             }
 
             NpgsqlCommand command = _command ??= BlockingConnection.Open(PrepareAsync);
-            _readOnlyCheck.RunIfDue(command.Connection!);
-            return Watchdog.Run(command.Connection!, () => Select(command), _connections.WriteTimeout, _connections.Time);
+            _readOnlyCheck.RunIfDue(command.Connection!, _connections.Reads.Current);
+            startedAt = _connections.Time.GetTimestamp();
+            EpochReading? reading = Watchdog.Run(command.Connection!, () => Select(command), _connections.Reads.Current, _connections.Time);
+            _connections.Reads.Record(startedAt);
+            _connections.Outage.End(_log);
+            return reading;
         }
         catch (Exception e)
         {
             // After any error, return no result and use a new connection for the next request.
+            if (e is TimeoutException)
+                _connections.Reads.Record(startedAt);
+            _connections.CloseAfterTimeout(e);
             if (!_connections.Outage.Report(_log, e))
                 StorageLog.EpochsNotRead(_log, e.Message);
             Drop();
@@ -105,7 +113,7 @@ internal sealed class EpochReader : IAsyncDisposable
                         await command.PrepareAsync();
                         return true;
                     },
-                    _connections.WriteTimeout,
+                    _connections.Reads.Current,
                     _connections.Time);
             }
 

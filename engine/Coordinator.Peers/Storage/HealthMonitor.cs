@@ -16,6 +16,9 @@ internal sealed class HealthMonitor : IAsyncDisposable
     /// </summary>
     private static readonly TimeSpan FaultInterval = TimeSpan.FromSeconds(1);
 
+    /// <summary>The time in which a healthy database responds to the first query of a requested check.</summary>
+    private static readonly TimeSpan MaxResponse = TimeSpan.FromMilliseconds(500);
+
     private readonly DatabaseConnections _connections;
     private readonly PeerDatabaseOptions _options;
     private readonly Action<DatabaseHealth> _changed;
@@ -24,6 +27,7 @@ internal sealed class HealthMonitor : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _loop;
     private volatile DatabaseHealth _health;
+    private volatile TaskCompletionSource<long> _requestedAt = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private string? _warnedBy;
     private bool _hasWarnedOfFsync;
 
@@ -41,6 +45,12 @@ internal sealed class HealthMonitor : IAsyncDisposable
 
     public DatabaseHealth Health => _health;
 
+    /// <summary>Whether the database is late in responding to a requested check.</summary>
+    public bool IsOverdue => _requestedAt.Task is { IsCompleted: true } requested && _connections.Time.GetElapsedTime(requested.Result) > MaxResponse;
+
+    /// <summary>Starts a health check without waiting for the interval.</summary>
+    public void RequestCheck() => _requestedAt.TrySetResult(_connections.Time.GetTimestamp());
+
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
@@ -55,19 +65,25 @@ internal sealed class HealthMonitor : IAsyncDisposable
         using var timer = new PeriodicTimer(_options.CheckInterval, _connections.Time);
         try
         {
-            do
+            Task tick = Task.CompletedTask;
+            while (!_stopping.IsCancellationRequested)
             {
                 Apply(await CheckAsync());
+                EndRequest();
                 LogServerWarning();
                 bool isInOrder = _health is { Available: true, Refusals.Count: 0 };
                 timer.Period = !isInOrder && FaultInterval < _options.CheckInterval ? FaultInterval : _options.CheckInterval;
+                if (tick.IsCompleted)
+                    tick = timer.WaitForNextTickAsync(_stopping.Token).AsTask();
+                await Task.WhenAny(tick, _requestedAt.Task);
             }
-            while (await timer.WaitForNextTickAsync(_stopping.Token));
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
         }
     }
+
+    private void EndRequest() => _requestedAt = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private async Task<DatabaseHealth> CheckAsync()
     {
@@ -93,6 +109,7 @@ internal sealed class HealthMonitor : IAsyncDisposable
     private async Task<DatabaseHealth> ReadAsync(NpgsqlConnection connection)
     {
         ServerRequirements settings = await ServerRequirements.ReadAsync(connection);
+        EndRequest();
         if (settings.IsReadOnly)
         {
             _connections.Discard();

@@ -37,7 +37,13 @@ public sealed class PeerDatabase : IAsyncDisposable
 
     public DatabaseHealth Health => _connections.RecentRejection is null && Outage.Description is null
         ? _monitor.Health
-        : _monitor.Health with { RecentRejection = _connections.RecentRejection, Outage = Outage.Description };
+        : _monitor.Health with { RecentRejection = _connections.RecentRejection, Outage = Outage.Description, Available = Outage.Description is null };
+
+    /// <summary>Whether the database has no outage, and no requested health check is overdue.</summary>
+    internal bool IsResponsive => Outage.Description is null && !_monitor.IsOverdue;
+
+    /// <inheritdoc cref="DatabaseConnections.IsLocal"/>
+    internal bool? IsLocal => _connections.IsLocal;
 
     internal DatabaseOutage Outage => _connections.Outage;
 
@@ -349,6 +355,9 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// Receives the result before the task completes, without the thread pool. It must neither block nor throw.
     /// </param>
     internal Task ReadEpochsAsync(Action<EpochReading?> ended) => _epochs.ReadAsync(ended);
+
+    /// <inheritdoc cref="HealthMonitor.RequestCheck"/>
+    internal void RequestCheck() => _monitor.RequestCheck();
 
     /// <summary>Starts opening the connection for epoch reads, unless it is open.</summary>
     internal void ConnectForEpochReads() => _epochs.Connect();

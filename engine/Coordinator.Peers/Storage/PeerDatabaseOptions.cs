@@ -50,9 +50,9 @@ public sealed record PeerDatabaseOptions
 
     /// <summary>
     /// The timeout for a write or an epoch read. When it elapses, the socket is closed and a write's outcome is unknown
-    /// (safety rule 7).
+    /// (safety rule 7). While the database is slow, the timeout grows up to <see cref="CommandTimeout"/>.
     /// </summary>
-    public TimeSpan WriteTimeout { get; init; } = TimeSpan.FromSeconds(10);
+    public TimeSpan WriteTimeout { get; init; } = TimeSpan.FromSeconds(1.5);
 
     /// <summary>
     /// The timeout for activating and loading a peer, for writing a snapshot chunk, and for a health check. When it
@@ -74,7 +74,7 @@ public sealed record PeerDatabaseOptions
     /// </summary>
     public TimeSpan ReconnectDelayMin { get; init; } = TimeSpan.FromMilliseconds(50);
 
-    public TimeSpan ReconnectDelayMax { get; init; } = TimeSpan.FromSeconds(2);
+    public TimeSpan ReconnectDelayMax { get; init; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
     /// The maximum number of entry bytes batched into one statement. A larger write of a single peer is sent alone.

@@ -10,6 +10,25 @@ internal static class PoolerErrors
 {
     private static readonly string[] Permanent = ["authentication", "no such", "not found", "does not exist", "startup parameter", "SSL"];
 
+    private static readonly string[] LoginFailures = ["cannot connect to server", "server_login_retry"];
+
+    private const string LoginRemedy =
+        "PgBouncer waits for server_login_retry (15 s by default) after a failed connection to PostgreSQL. Set server_login_retry = 1";
+
+    private const string QueueRemedy =
+        "The connection pooler might have no free backend. Give Coordinator its own role or a direct connection, "
+        + "and acquire locks before you begin transactions";
+
+    /// <summary>Appends the likely cause and its remedy to the reason for a failure that involves a pooler.</summary>
+    /// <param name="isPooled">Whether earlier connections went through a pooler.</param>
+    public static string Explain(string reason, Exception failure, bool isPooled) => failure switch
+    {
+        PostgresException error when error.IsFromPooler() && Array.Exists(LoginFailures, text => error.MessageText.Contains(text, StringComparison.Ordinal)) =>
+            $"{reason}. {LoginRemedy}",
+        TimeoutException or OperationCanceledException or { InnerException: TimeoutException } when isPooled => $"{reason}. {QueueRemedy}. {LoginRemedy}",
+        _ => reason,
+    };
+
     /// <summary>Returns whether the error comes from a pooler. PostgreSQL names a source file in every error.</summary>
     public static bool IsFromPooler(this PostgresException error) => string.IsNullOrEmpty(error.File);
 

@@ -25,11 +25,11 @@ internal sealed class ReadOnlyCheck(DatabaseConnections connections)
 
     /// <summary>Runs the check if it is due.</summary>
     /// <exception cref="DatabaseRefusedException">The database is read-only. All connections are discarded.</exception>
-    public void RunIfDue(NpgsqlConnection connection)
+    public void RunIfDue(NpgsqlConnection connection, TimeSpan timeout)
     {
         if (connections.Time.GetElapsedTime(_passedAt) < connections.CheckInterval / RunsPerHealthCheck)
             return;
-        connections.RequireWritable(Watchdog.Run(connection, () => ServerRequirements.Read(connection), connections.WriteTimeout, connections.Time));
+        connections.RequireWritable(Watchdog.Run(connection, () => ServerRequirements.Read(connection), timeout, connections.Time));
         _passedAt = connections.Time.GetTimestamp();
     }
 }

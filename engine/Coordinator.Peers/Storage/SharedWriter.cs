@@ -107,6 +107,7 @@ internal sealed class SharedWriter : IAsyncDisposable
 
     private WriteOutcome[] Write(IReadOnlyList<PeerWrite> writes)
     {
+        long startedAt = _connections.Time.GetTimestamp();
         try
         {
             // Send nothing if the last health check found that PostgreSQL does not meet the requirements, even if a
@@ -121,25 +122,35 @@ internal sealed class SharedWriter : IAsyncDisposable
         catch (Exception e)
         {
             // Nothing was sent, so the writes definitely failed.
+            if (e is TimeoutException)
+                _connections.Writes.Record(startedAt);
+            _connections.CloseAfterTimeout(e);
             if (!_connections.Outage.Report(_log, e))
                 StorageLog.WritesNotSent(_log, writes.Count, e);
             return All(writes, WriteOutcome.Failed);
         }
 
+        TimeSpan allowance = AllowanceFor(writes);
+        startedAt = _connections.Time.GetTimestamp();
         try
         {
-            WriteOutcome[] outcomes = _statement!.Execute(writes, TimeoutOf(writes), _connections.Time);
-            _connections.Outage.End(_log);
+            WriteOutcome[] outcomes = _statement!.Execute(writes, _connections.WriteTimeout + allowance, _connections.Time);
+            _connections.Outage.EndByWrite(_log);
             return outcomes;
         }
         catch (Exception e)
         {
             // After the statement was sent, the outcome is unknown unless the server reported a rollback.
             DropStatement();
+            _connections.CloseAfterTimeout(e);
             WriteOutcome outcome = IsRolledBack(e) ? WriteOutcome.Failed : WriteOutcome.Unknown;
             if (!_connections.Outage.Report(_log, e))
                 StorageLog.WritesLost(_log, writes.Count, outcome, e);
             return All(writes, outcome);
+        }
+        finally
+        {
+            _connections.Writes.Record(startedAt, allowance);
         }
     }
 
@@ -153,7 +164,7 @@ internal sealed class SharedWriter : IAsyncDisposable
                 DropStatement();
             _generation = generation;
             _statement ??= BlockingConnection.Open(() => WriteStatement.PrepareAsync(_connections));
-            _readOnlyCheck.RunIfDue(_statement.Connection);
+            _readOnlyCheck.RunIfDue(_statement.Connection, _connections.WriteTimeout);
         }
         catch
         {
@@ -180,10 +191,10 @@ internal sealed class SharedWriter : IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns a timeout that grows with the size of the writes. A follower that is catching up writes a lot at once,
+    /// Returns the extra time for the size of the writes. A follower that is catching up writes a lot at once,
     /// and would otherwise retry the same timed-out write forever.
     /// </summary>
-    private TimeSpan TimeoutOf(IReadOnlyList<PeerWrite> writes) => _options.WriteTimeout + DatabaseConnections.TimeFor(
+    private static TimeSpan AllowanceFor(IReadOnlyList<PeerWrite> writes) => DatabaseConnections.TimeFor(
         writes.Sum(write => WriteBatch.BytesOf(write) + (write.ReplaceLog ? MaxReplacedBytes : 0)));
 
     // An ERROR aborts the statement and its implicit transaction. FATAL and PANIC end the session, possibly in the

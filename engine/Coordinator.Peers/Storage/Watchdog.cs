@@ -84,5 +84,6 @@ internal static class Watchdog
 
     private static NpgsqlException Lost(InvalidOperationException e) => new($"The database connection was lost: {e.Message}", e);
 
-    private static TimeoutException TimedOut(TimeSpan timeout) => new($"PostgreSQL did not respond within {timeout}. The connection was closed.");
+    private static TimeoutException TimedOut(TimeSpan timeout) =>
+        new(FormattableString.Invariant($"PostgreSQL did not respond within {timeout.TotalSeconds:0.#} s. The connection was closed."));
 }

@@ -1,0 +1,107 @@
+using Coordinator.Grains.Storage;
+using Coordinator.Replica.Storage;
+using Coordinator.Tests.Postgres;
+using Npgsql;
+
+namespace Coordinator.Tests.Storage;
+
+/// <summary>Tests the recovery from silently dropped connections, and that a slow database makes progress.</summary>
+public sealed class DroppedConnectionTests(PostgresServer server) : StorageTest(server)
+{
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_reactivation_does_not_wait_for_other_dropped_connections(bool isSharedBusy)
+    {
+        PostgresProxy proxy = StartProxy();
+        PeerDatabase database = await OpenBootstrappedAsync(WithShortTimeout(Options(proxy.Port)) with { IsCompact = true });
+        LoadedPeer peer = await WriteUntilCommittedAsync(database, await ActivateAsync(database));
+        await UntilAsync(async () => await database.ReadEpochsAsync() is not null, "an epoch read");
+        await database.ReadClusterAsync(default);
+
+        proxy.HoldRequests();
+        Task chunk = isSharedBusy ? database.WriteSnapshotChunkAsync(peer.Key, peer.Epoch, 2, 0, SnapshotData, default) : Task.CompletedTask;
+
+        Assert.NotEqual(WriteOutcome.Committed, await database.WriteAsync(Write(peer, 2)));
+        Assert.False(database.Health.Available);
+        await chunk.WaitAsync(WaitTimeout);
+        await WriteUntilCommittedAsync(database, await ReactivatedAsync(database, peer));
+        await UntilAsync(async () => await database.ReadEpochsAsync() is not null, "an epoch read");
+        Assert.Null(database.Outage.Problem);
+    }
+
+    [Fact]
+    public async Task A_database_that_is_slower_than_the_timeout_makes_progress()
+    {
+        PeerDatabase database = await OpenBootstrappedAsync(WithShortTimeout(Options()));
+        LoadedPeer peer = await ActivateAsync(database);
+        await OnUpdateAsync("PERFORM pg_sleep(0.25)");
+
+        Assert.True((await WriteUntilCommittedAsync(database, peer)).Epoch > peer.Epoch);
+    }
+
+    [Fact]
+    public async Task A_reactivation_ends_only_the_abandoned_backend_that_locks_its_row()
+    {
+        PeerDatabase database = await OpenBootstrappedAsync(WithShortTimeout(Options()));
+        LoadedPeer peer = await ActivateAsync(database);
+        await ExecuteAsync("BEGIN; SELECT FROM coordinator.peer WHERE peer_id = 2 FOR UPDATE");
+        await using NpgsqlConnection abandoned = await Server.ConnectAsync(Database);
+        await using var update = new NpgsqlCommand(
+            "BEGIN; SELECT FROM coordinator.peer WHERE peer_id = 1 FOR UPDATE; UPDATE coordinator.peer SET write_seq = 9 WHERE peer_id = 1", abandoned);
+        await update.ExecuteNonQueryAsync();
+
+        Assert.Equal(peer.WriteSeq, (await ReactivatedAsync(database, peer)).WriteSeq);
+        await ExecuteAsync("COMMIT");
+    }
+
+    [Fact]
+    public async Task A_full_disk_is_reported_until_a_write_succeeds()
+    {
+        PeerDatabase database = await OpenBootstrappedAsync();
+        LoadedPeer peer = await ActivateAsync(database);
+        await OnUpdateAsync("RAISE disk_full");
+
+        Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(peer)));
+        Assert.NotNull(await database.ReadEpochsAsync());
+        Assert.Contains("disk is full", database.Outage.Problem, StringComparison.Ordinal);
+
+        await ExecuteAsync("DROP FUNCTION public.fault CASCADE");
+        await WriteUntilCommittedAsync(database, peer);
+        Assert.Null(database.Outage.Problem);
+    }
+
+    [Fact]
+    public async Task A_requested_check_detects_a_hung_database_before_any_command_times_out()
+    {
+        PostgresProxy proxy = StartProxy();
+        PeerDatabase database = await OpenAsync(WithShortTimeout(Options(proxy.Port)));
+        await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first health check");
+        proxy.HoldRequests();
+
+        database.RequestCheck();
+
+        await UntilAsync(() => Task.FromResult(!database.IsResponsive), "the overdue check");
+        proxy.Release();
+        await UntilAsync(() => Task.FromResult(database.IsResponsive), "the response");
+    }
+
+    private static PeerDatabaseOptions WithShortTimeout(PeerDatabaseOptions options) =>
+        options with { WriteTimeout = TimeSpan.FromMilliseconds(100), CommandTimeout = TimeSpan.FromHours(1), CheckInterval = TimeSpan.FromHours(1) };
+
+    private static async Task<LoadedPeer> WriteUntilCommittedAsync(PeerDatabase database, LoadedPeer peer)
+    {
+        for (int attempts = 1; await database.WriteAsync(Write(peer)) != WriteOutcome.Committed; attempts++)
+        {
+            Assert.True(attempts < 20, "The write never commits.");
+            peer = await ReactivatedAsync(database, peer);
+        }
+        return peer;
+    }
+
+    private Task OnUpdateAsync(string statement) => ExecuteAsync(
+        $"""
+        CREATE FUNCTION public.fault() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN {statement}; RETURN NEW; END $$;
+        CREATE TRIGGER fault BEFORE UPDATE ON coordinator.peer FOR EACH ROW EXECUTE FUNCTION public.fault()
+        """);
+}
