@@ -262,6 +262,7 @@ public sealed class OrleansGroups : IAsyncDisposable
         facts.SecretKey = SecretKey;
         facts.StreamGreeting = StreamGreeting;
         facts.Unreached.Add(_databases.FindUnreached());
+        facts.LocalDatabases.Add(_databases.FindLocal());
         facts.Avoid.Add(Tombstones.Standing().Select(key => PeerStorageLocations.KeyOf(key.Group, key.Peer)));
     }
 
@@ -276,7 +277,22 @@ public sealed class OrleansGroups : IAsyncDisposable
 
     /// <inheritdoc cref="PeerAbility"/>
     internal PeerAbility AbilityOf(SiloAddress host, PeerKey key) =>
-        PeerAbilities.Of(LimitsOf(host), key, DatabaseOf(key), Groups[key.Group].FeatureLevel);
+        PeerAbilities.Of(LimitsOf(host), key, DatabaseOf(key), Groups[key.Group].FeatureLevel, host.Equals(Address) || RemotePeers.IsReached(host));
+
+    /// <summary>Returns whether the silo runs on the machine of the peer's database.</summary>
+    internal bool IsNextToDatabase(SiloAddress host, PeerKey key) =>
+        (host.Equals(Address) ? _databases.FindLocal() : RemotePeers.FactsOf(host)?.LocalDatabases)?.Contains(DatabaseOf(key)) == true;
+
+    /// <summary>
+    /// Checks the databases that this silo or another silo cannot reach. A silo without a peer in such a database would
+    /// otherwise report an outdated result, and attract a peer that it cannot run either.
+    /// </summary>
+    internal void CheckUnreachedDatabases()
+    {
+        IEnumerable<string> reported = RemotePeers.Silos().Where(other => other.IsReached).SelectMany(other => other.Facts.Unreached);
+        foreach (string name in reported.Union(_databases.FindUnreached()))
+            _databases.Find(name)?.RequestCheck();
+    }
 
     /// <summary>Returns whether this silo can reach the peer's database.</summary>
     internal bool Reaches(PeerKey key) => LimitsOf(Address) is { } limits && !limits.Unreached.Contains(DatabaseOf(key));

@@ -23,7 +23,7 @@ internal sealed class PeerDatabases(
     : IAsyncDisposable
 {
     private static readonly TimeSpan MinRetry = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan MaxRetry = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MaxRetry = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _stopping = new();
@@ -80,7 +80,15 @@ internal sealed class PeerDatabases(
 
     /// <summary>Returns the names of the unavailable databases. An empty name stands for the shared database.</summary>
     public IReadOnlyList<string> FindUnreached() =>
-        [.. (locations.IsShared ? [""] : locations.Databases).Where(name => Find(name)?.Health is not { Available: true })];
+        [.. (locations.IsShared ? [""] : locations.Databases).Where(name => Find(name) is not { IsResponsive: true })];
+
+    /// <summary>
+    /// Returns the names of the databases on this machine. The result is empty unless another database is on another
+    /// machine, because local proxies make all databases appear local.
+    /// </summary>
+    public IReadOnlyList<string> FindLocal() => !locations.IsShared && locations.Databases.Any(name => Find(name)?.IsLocal == false)
+        ? [.. locations.Databases.Where(name => Find(name)?.IsLocal == true)]
+        : [];
 
     /// <summary>
     /// Returns the combined health of all databases. A database that was never reached counts as unavailable.

@@ -15,6 +15,9 @@ internal enum PeerAbility
     /// <summary>The silo runs an older version that does not support the group's feature level.</summary>
     EarlierProgram,
 
+    /// <summary>The silo does not respond to this silo.</summary>
+    Unreachable,
+
     /// <summary>The silo cannot reach the peer's database.</summary>
     NoDatabase,
 
@@ -35,12 +38,15 @@ internal static class PeerAbilities
     /// </param>
     /// <param name="database">The peer's database, named as in <see cref="SiloFacts.Unreached"/>.</param>
     /// <param name="level">The group's feature level.</param>
-    public static PeerAbility Of(SiloFacts? reported, PeerKey peer, string database, int level)
+    /// <param name="isReached">Whether the silo responded to the latest poll.</param>
+    public static PeerAbility Of(SiloFacts? reported, PeerKey peer, string database, int level, bool isReached = true)
     {
         if (reported is null)
             return PeerAbility.OtherCluster;
         if (!UpgradeReadiness.Applies(reported.SupportedLevel, level))
             return PeerAbility.EarlierProgram;
+        if (!isReached)
+            return PeerAbility.Unreachable;
         if (reported.Unreached.Contains(database))
             return PeerAbility.NoDatabase;
         return reported.Avoid.Contains(PeerStorageLocations.KeyOf(peer.Group, peer.Peer)) ? PeerAbility.Tombstone : PeerAbility.Able;

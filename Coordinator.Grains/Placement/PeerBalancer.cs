@@ -8,8 +8,8 @@ using Orleans.Runtime;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Moves peers away from this silo when this silo has more peers than other silos, for example after another silo has
-/// restarted. Also moves a blocked peer to a silo that can run the peer. A peer is blocked if this silo cannot reach
+/// Moves peers from this silo to the silos next to their databases, and otherwise to the silos that have the fewest
+/// peers. Also moves a blocked peer to a silo that can run the peer. A peer is blocked if this silo cannot reach
 /// the peer's database, or if the peer is in a backoff period (tombstone).
 /// </summary>
 internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts, ILogger log)
@@ -35,6 +35,7 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
             await Polling.DelayAsync(LookInterval, silo.Time, stopping);
             try
             {
+                silo.CheckUnreachedDatabases();
                 await LookForStrandedAsync();
                 await LookAsync(stopping);
             }
@@ -51,9 +52,17 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
         // Exclude silos that reach fewer databases than this silo or that run too old a version. Balancing never moves
         // peers to them.
         ZonedSilo<SiloAddress>[] hosts = [.. whereabouts.PeerSilos().Where(host => silo.IsAtLeastAsCapable(host.Silo))];
-        IReadOnlyList<PeerMove<SiloAddress>> moves = PeerPlacementPolicy.Moves(
-            silo.Address, hosts, ActivePeers(),
-            peer => silo.Groups[peer.Group].Gateway.Leader()?.Peer == peer.Peer, MaxMoves);
+        SiloAddress[] available = [.. silo.RemotePeers.AvailableSilos().Append(silo.Address).Order()];
+        Dictionary<PeerKey, SiloAddress> placed = ActivePeers();
+        IReadOnlyList<PeerMove<SiloAddress>> moves = [.. PeerPlacementPolicy
+            .MovesToDatabases(placed, peer => Array.FindAll(available, host => silo.IsNextToDatabase(host, peer) && silo.CanRun(host, peer)))
+            .Where(move => silo.Groups[move.Peer.Group].AllRun)];
+        if (moves.Count == 0)
+        {
+            moves = PeerPlacementPolicy.Moves(
+                silo.Address, hosts, placed, peer => silo.Groups[peer.Group].Gateway.Leader()?.Peer == peer.Peer, MaxMoves,
+                peer => silo.IsNextToDatabase(silo.Address, peer));
+        }
         if (moves.Count == 0)
         {
             _unevenSince = 0;
@@ -64,7 +73,7 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
         if (_unevenSince == 0)
             _unevenSince = silo.Time.GetTimestamp();
         if (silo.Time.GetElapsedTime(_unevenSince) >= silo.Options.BalanceDelay)
-            await Task.WhenAll(moves.Select(move => MoveAsync(move, stopping)));
+            await Task.WhenAll(moves.Where(move => silo.IsHere(move.Peer)).Take(MaxMoves).Select(move => MoveAsync(move, stopping)));
     }
 
     /// <summary>
@@ -125,7 +134,7 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
         // Silo reports can be stale, so confirm the imbalance with the grain directory.
         IReadOnlyDictionary<PeerId, SiloAddress> placed = await whereabouts.ReadAsync(group.Group);
         if (placed.Count == silo.Locations.PeersOf(group.Group).Count
-            && placed.Values.Count(move.To.Equals) < placed.Values.Count(silo.Address.Equals))
+            && (silo.IsNextToDatabase(move.To, move.Peer) || placed.Values.Count(move.To.Equals) < placed.Values.Count(silo.Address.Equals)))
         {
             await group.MoveAwayAsync(move.Peer.Peer, move.To, stopping);
         }

@@ -14,7 +14,7 @@ internal sealed class PeerPlacementAttribute() : PlacementAttribute(PeerPlacemen
 /// <remarks>
 /// Invariants: the locations of the group's other peers are read from the grain directory in PostgreSQL, because a
 /// cache could still list a dead silo. Only the silos with the highest <see cref="PeerAbility"/> for the peer are
-/// candidates, even if other silos have fewer peers.
+/// candidates, even if other silos have fewer peers. Among them, silos next to the peer's database take precedence.
 /// </remarks>
 internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, OrleansGroups silo) : IPlacementDirector
 {
@@ -23,7 +23,8 @@ internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, OrleansGr
     {
         if (PeerStorageLocations.ParseKey(target.GrainIdentity.Key.ToString()!) is not { } key)
             throw new ArgumentException($"Grain {target.GrainIdentity} is not a peer.");
-        SiloAddress[] able = [.. context.GetCompatibleSilos(target).GroupBy(host => silo.AbilityOf(host, key)).MaxBy(hosts => hosts.Key)!];
+        SiloAddress[] able = [.. context.GetCompatibleSilos(target).GroupBy(host => (silo.AbilityOf(host, key), silo.IsNextToDatabase(host, key)))
+            .MaxBy(hosts => hosts.Key)!];
         IReadOnlyList<ZonedSilo<SiloAddress>> hosts = whereabouts.WithZones(able);
         IReadOnlyDictionary<PeerId, SiloAddress> placed = await whereabouts.ReadAsync(key.Group);
         // For a peer that is being moved, the hint is the silo that the balancer chose.

@@ -53,6 +53,16 @@ internal static class PeerPlacementPolicy
     }
 
     /// <summary>
+    /// Returns the moves, of all silos, that bring peers next to their databases. Each group moves one peer at a time,
+    /// so that two silos that exchange peers do not stop a majority.
+    /// </summary>
+    /// <param name="homesOf">Returns the silos next to the peer's database that can run the peer.</param>
+    public static IReadOnlyList<PeerMove<T>> MovesToDatabases<T>(IReadOnlyDictionary<PeerKey, T> placed, Func<PeerKey, IReadOnlyList<T>> homesOf)
+        where T : notnull => [.. placed.Keys.OrderBy(peer => peer.Peer).Select(peer => (Peer: peer, Homes: homesOf(peer)))
+            .Where(one => one.Homes.Count > 0 && !one.Homes.Contains(placed[one.Peer])).DistinctBy(one => one.Peer.Group)
+            .Select(one => new PeerMove<T>(one.Peer, one.Homes[one.Peer.Group % one.Homes.Count]))];
+
+    /// <summary>
     /// Returns the peers that a silo should move to other silos now, at most one per group. The first priority is to
     /// fix groups that have several peers on one silo and none on another. If there are no such groups, peers move from
     /// the silo with the most peers to the silo with the fewest.
@@ -60,8 +70,10 @@ internal static class PeerPlacementPolicy
     /// <param name="placed">All peers of the groups that may be moved.</param>
     /// <param name="leads">Returns whether a peer is a leader. Leaders are moved last.</param>
     /// <param name="most">The maximum number of moves.</param>
+    /// <param name="stays">Returns whether a peer of this silo must stay, because it runs next to its database.</param>
     public static IReadOnlyList<PeerMove<T>> Moves<T>(
-        T own, IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyDictionary<PeerKey, T> placed, Func<PeerKey, bool> leads, int most)
+        T own, IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyDictionary<PeerKey, T> placed, Func<PeerKey, bool> leads, int most,
+        Func<PeerKey, bool>? stays = null)
         where T : notnull
     {
         var totals = hosts.ToDictionary(host => host.Silo, host => placed.Values.Count(silo => silo.Equals(host.Silo)));
@@ -74,7 +86,7 @@ internal static class PeerPlacementPolicy
             if (Giver(hosts, group.Taken) is not { } giver)
                 continue;
             isApart = false;
-            if (giver.Silo.Equals(own) && moves.Count < most)
+            if (giver.Silo.Equals(own) && moves.Count < most && Movable(group).Any())
                 Move(group, Turned(hosts, group.Group).Where(host => On(host, group.Taken) == 0));
         }
         // Only the silo with the most peers moves peers away. If several silos are tied, the first tied silo in the
@@ -96,9 +108,11 @@ internal static class PeerPlacementPolicy
         }
         return moves;
 
+        IEnumerable<PeerKey> Movable(PlacedGroup<T> group) => group.Of(own).Where(peer => stays?.Invoke(peer) != true);
+
         void Move(PlacedGroup<T> group, IEnumerable<ZonedSilo<T>> targets)
         {
-            PeerKey peer = group.Of(own).OrderBy(leads).ThenByDescending(one => one.Peer).First();
+            PeerKey peer = Movable(group).OrderBy(leads).ThenByDescending(one => one.Peer).First();
             List<T> rest = [.. group.Taken];
             rest.Remove(own);
             ZonedSilo<T> to = targets.MinBy(host => (InZone(host, hosts, rest), totals[host.Silo]))!;
@@ -112,7 +126,7 @@ internal static class PeerPlacementPolicy
         {
             ZonedSilo<T> from = hosts.First(host => host.Silo.Equals(own));
             List<T> rest = [.. group.Taken];
-            return rest.Remove(own) && On(to, rest) <= On(from, rest) && InZone(to, hosts, rest) <= InZone(from, hosts, rest);
+            return Movable(group).Any() && rest.Remove(own) && On(to, rest) <= On(from, rest) && InZone(to, hosts, rest) <= InZone(from, hosts, rest);
         }
     }
 

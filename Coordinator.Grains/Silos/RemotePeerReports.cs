@@ -42,6 +42,13 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
             return _views.GetValueOrDefault(other) is { } view && IsOwn(view.ClusterId) ? view.Facts : null;
     }
 
+    /// <summary>Returns whether the silo responded to the latest poll.</summary>
+    public bool IsReached(SiloAddress other)
+    {
+        lock (_gate)
+            return _views.GetValueOrDefault(other) is { IsReached: true };
+    }
+
     /// <summary>Applies a silo's response. A <see langword="null"/> response marks the silo as unreachable.</summary>
     public void Update(SiloAddress other, SiloFacts? facts)
     {

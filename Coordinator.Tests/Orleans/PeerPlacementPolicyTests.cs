@@ -9,6 +9,31 @@ public sealed class PeerPlacementPolicyTests
 {
     private static readonly PeerId[] Three = Ids(3);
 
+    [Theory]
+    [InlineData("aaa", 2)]
+    [InlineData("bca", 3)]
+    [InlineData("abc", 0)]
+    public void Peers_move_next_to_their_databases_one_at_a_time(string start, int steps)
+    {
+        Dictionary<PeerKey, char> placed = Three.ToDictionary(peer => new PeerKey(0, peer), peer => start[(int)peer.Value - 1]);
+        IReadOnlyList<PeerMove<char>> Next() => PeerPlacementPolicy.MovesToDatabases<char>(placed, key => ["abc"[(int)key.Peer.Value - 1]]);
+        for (int step = 0; step < steps; step++)
+        {
+            PeerMove<char> move = Assert.Single(Next());
+            placed[move.Peer] = move.To;
+        }
+        Assert.Empty(Next());
+        Assert.Equal("abc", string.Concat(placed.Values));
+    }
+
+    [Fact]
+    public void Balancing_leaves_a_peer_next_to_its_database()
+    {
+        Dictionary<PeerKey, char> placed = Three.ToDictionary(peer => new PeerKey(0, peer), _ => 'a');
+        Assert.Equal(Three[0], Assert.Single(PeerPlacementPolicy.Moves('a', Spots("a b"), placed, _ => false, 16, key => key.Peer != Three[0])).Peer.Peer);
+        Assert.Empty(PeerPlacementPolicy.Moves('a', Spots("a b"), placed, _ => false, 16, _ => true));
+    }
+
     [Fact]
     public void Independently_placed_peers_are_assigned_to_different_silos()
     {
