@@ -2,6 +2,7 @@ using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Raft;
+using Orleans.Runtime;
 
 namespace Coordinator.Grains;
 
@@ -39,11 +40,25 @@ internal sealed partial class OrleansGroup
     /// </summary>
     public bool AwaitsPeers(GroupView view) => !view.AllCaughtUp && _silo.Time.GetElapsedTime(_startedAt) < PeersTimeout;
 
+    public FailureTolerance GetTolerance(GroupView view) =>
+        FailureTolerance.Of(view, member => DependenciesOf(view, new PeerId(member.PeerId))).CappedBy(_silo.MembershipTolerance());
+
     public DatabaseHealth GetDatabaseHealth() => _silo.Health();
 
     private string DurabilityMarkers => _silo.Locations.IsShared
         ? (_silo.DurabilityMarker.IsKept ? "the durability marker file and the clients" : "the clients")
         : "the durability markers outside it and the clients";
+
+    /// <summary>Lists a voter's dependencies. A peer that runs away from its database needs two machines.</summary>
+    private IEnumerable<Dependency> DependenciesOf(GroupView view, PeerId voter)
+    {
+        SiloAddress? host = FindSilo(voter);
+        return _silo.RemotePeers.Silos().Select(other => (other.Address, other.Facts.Machine)).Append((_silo.Address, Machine: ProcessMark.MachineId))
+            .Where(one => one.Address.Equals(host) || _silo.IsNextToDatabase(one.Address, new(Group, voter)))
+            .Select(one => Dependency.Machine(one.Machine))
+            .Prepend(Dependency.Server(host?.ToString()))
+            .Prepend(_silo.Locations.IsShared ? Dependency.SharedDatabase : Dependency.PostgreSql(ServerOf(view, voter)));
+    }
 
     private static PeerId[] IdsOf(GroupView view, Func<MemberFact, bool> isWanted) =>
         [.. view.Members.Where(isWanted).Select(member => new PeerId(member.PeerId))];

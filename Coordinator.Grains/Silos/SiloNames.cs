@@ -22,6 +22,7 @@ internal sealed class SiloNames(OrleansGroups silo, string name)
     {
         facts.Report = Report;
         facts.Silo = name;
+        facts.Machine = ProcessMark.MachineId;
         facts.Url = silo.Options.Url ?? "";
     }
 

@@ -139,7 +139,7 @@ public sealed class RunningCluster : IAsyncLifetime
         await UntilAsync(
             async () => (await Task.WhenAll(Everyone.Select(StatusAsync))).All(status =>
                 status.GetProperty("voters").GetInt32() == voters
-                && status.GetProperty("failuresTolerated").GetInt32() == tolerated
+                && status.GetProperty("votersCaughtUp").GetInt32() - (voters / 2) - 1 == tolerated
                 && Peers(status).Select(peer => peer.GetProperty("silo").GetString()).Order().SequenceEqual(silos)
                 && Peers(status).All(peer => peer.GetProperty("state").GetString() is "leader" or "follower")),
             $"{voters} voters on {string.Join(", ", silos)}, of which {tolerated} may fail");

@@ -41,9 +41,10 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         Assert.All(group.Peers, peer => Assert.Equal(("voter", "test", ""), (peer.Role, peer.Silo, peer.Detail)));
         Assert.Equal("leader", group.Peers.Single(peer => peer.PeerId == group.LeaderPeerId).State);
         Assert.Equal(1, group.FailuresTolerated);
+        Assert.Equal(0, Group.Gateway.GetStatus().FailuresTolerated);
 
         Stop(Follower());
-        await UntilAsync(() => Group.Gateway.GetStatus().FailuresTolerated == 0);
+        await UntilAsync(() => Group.Gateway.GetStatus().VotersCaughtUp == 2);
         group = await DescribeAsync();
         PeerDescription stopped = Assert.Single(group.Peers, peer => peer.State == "stopped");
         Assert.Equal((0, "stopped by the test"), (group.FailuresTolerated, stopped.Detail));

@@ -86,12 +86,12 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
         await AddAsync("d", "d");
         await AddAsync("b", "e");
         await UntilVotersAreAsync(("a", 1), ("b", 2), ("c", 3), ("d", 4), ("e", 5));
-        await UntilToleratedAsync(5, 5, 2);
+        await UntilCaughtUpAsync(5, 5);
         await Silos.StopAsync("a", "b");
         await PutAsync("e", "without two");
-        await UntilToleratedAsync(5, 3, 0);
+        await UntilCaughtUpAsync(5, 3);
         await Silos.StartAsync("a", "b");
-        await UntilToleratedAsync(5, 5, 2);
+        await UntilCaughtUpAsync(5, 5);
 
         // A silo that is offline when its peer is removed detects the removal after it restarts.
         await Silos.StopAsync("a");
@@ -105,7 +105,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
         await Silos.Joined("a").WaitAsync(WaitTimeout);
         await UntilNothingIsStoredAsync("a");
         await PutAsync("a", "shrunk");
-        await UntilToleratedAsync(3, 3, 1);
+        await UntilCaughtUpAsync(3, 3);
 
         // The silo starts without a peer and can be given a new one. The old peer ID is never reused.
         await Silos.StopAsync("a");
@@ -199,12 +199,12 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
             () => "the first replacement is complete");
     }
 
-    private Task UntilToleratedAsync(int voters, int caughtUp, int tolerated) => UntilAsync(
+    private Task UntilCaughtUpAsync(int voters, int caughtUp) => UntilAsync(
         () => Task.FromResult(Five.Where(Silos.IsUp).Select(silo => Silos[silo].Gateway.GetStatus())
-            .All(status => (status.Voters, status.VotersCaughtUp, status.FailuresTolerated) == (voters, caughtUp, tolerated))),
-        () => $"{caughtUp} of {voters} voters have caught up, {tolerated} may be lost; "
+            .All(status => (status.Voters, status.VotersCaughtUp) == (voters, caughtUp))),
+        () => $"{caughtUp} of {voters} voters have caught up; "
             + string.Join(", ", Five.Where(Silos.IsUp).Select(silo => (silo, status: Silos[silo].Gateway.GetStatus()))
-                .Select(one => $"{one.silo} reports {one.status.VotersCaughtUp} of {one.status.Voters}, {one.status.FailuresTolerated}")));
+                .Select(one => $"{one.silo} reports {one.status.VotersCaughtUp} of {one.status.Voters}")));
 
     private async Task RejectedAsync(string asked, ClusterRequest request, ErrorCode code, string text)
     {

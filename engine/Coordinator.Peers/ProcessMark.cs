@@ -23,6 +23,10 @@ internal static class ProcessMark
     /// </summary>
     public static string Own { get; } = Of(Environment.ProcessId);
 
+    /// <summary>Identifies this machine. All containers on a Linux machine have the same value, its boot ID.</summary>
+    public static ulong MachineId { get; } =
+        BitConverter.ToUInt64(SHA256.HashData(Encoding.UTF8.GetBytes(LinuxProcess.Space.Split(' ') is [var boot, _] ? boot : Environment.MachineName + Space)));
+
     public static string Of(int process) => Space.Length > 0 && StartOf(process) is { } start ? $"{Space}.{process}.{start}" : "";
 
     /// <summary>

@@ -31,6 +31,9 @@ public partial class GroupGateway : IAsyncDisposable
     /// </summary>
     internal Func<Durability?>? Durability { get; set; }
 
+    /// <inheritdoc cref="IPeerHost.GetTolerance"/>
+    internal Func<GroupView, FailureTolerance> Tolerance { get; set; } = view => FailureTolerance.Of(view, _ => [Dependency.SharedDatabase]);
+
     /// <inheritdoc cref="IPeerHost.GetSupportedLevels"/>
     internal Func<IReadOnlyList<SiloLevel>> SupportedLevels { get; set; } = () => [];
 
@@ -160,9 +163,12 @@ public partial class GroupGateway : IAsyncDisposable
     /// <summary>Returns this silo's view of the group and its peers, for the status page.</summary>
     public virtual GroupStatus GetStatus()
     {
-        GroupStatus status = GroupDescriptions.StatusOf(
-            GroupView.Of(_group, _peers, _others), _others, SupportedLevels(), DescribeAbsent, Doubt() ?? Notice) with
+        GroupView view = GroupView.Of(_group, _peers, _others);
+        FailureTolerance tolerance = Tolerance(view);
+        GroupStatus status = GroupDescriptions.StatusOf(view, _others, SupportedLevels(), DescribeAbsent, Doubt() ?? Notice) with
         {
+            FailuresTolerated = tolerance.Failures,
+            LimitedBy = tolerance.LimitedBy,
             Durability = Durability?.Invoke(),
             Database = Database?.Invoke(),
         };

@@ -153,9 +153,9 @@ internal sealed class GroupView
         Members.Count(member => voters.Contains(new PeerId(member.PeerId)) && HasCaughtUp(member)) > voters.Count / 2;
 
     /// <summary>
-    /// Whether the group has a leader, all members have caught up, and no membership change is in progress.
+    /// Whether the group has a leader, all members are healthy, and no membership change is in progress.
     /// </summary>
-    public bool IsCalm => !Leader.IsNone && AllCaughtUp && !Members.Any(member => member.Outgoing);
+    public bool IsCalm => !Leader.IsNone && Members.Count > 0 && Members.All(member => IsHealthy(member) && !member.Outgoing);
 
     /// <summary>Whether all members are known, reachable, running and caught up.</summary>
     public bool AllCaughtUp => Members.Count > 0 && Members.All(HasCaughtUp);
@@ -173,6 +173,9 @@ internal sealed class GroupView
 
     public static int FailuresTolerated((int Voters, int CaughtUp) half) =>
         Math.Max(0, half.CaughtUp - ((half.Voters / 2) + 1));
+
+    /// <summary>Returns whether the member has caught up and reports no problem with its database.</summary>
+    public bool IsHealthy(MemberFact member) => HasCaughtUp(member) && FactOf(member)!.Detail.Length == 0;
 
     /// <summary>Returns a sort key that ranks more up-to-date peers higher.</summary>
     public static (bool, Term, long) Rank(ReplicaStatus status) =>

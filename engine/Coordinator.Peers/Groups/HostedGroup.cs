@@ -44,6 +44,7 @@ internal sealed class HostedGroup : IAsyncDisposable
         {
             SnapshotSlot = all.SnapshotSlot,
             Durability = host.GetDurability,
+            Tolerance = host.GetTolerance,
             Database = host.GetDatabaseHealth,
             SupportedLevels = host.GetSupportedLevels,
             SecretKeys = host.GetSecretKeys,

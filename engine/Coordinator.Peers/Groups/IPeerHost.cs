@@ -44,6 +44,9 @@ internal interface IPeerHost
     /// </summary>
     Durability? GetDurability();
 
+    /// <summary>Returns how many failures the group survives, considering all of its dependencies.</summary>
+    FailureTolerance GetTolerance(GroupView view);
+
     /// <summary>Returns the result of the last database health check.</summary>
     DatabaseHealth GetDatabaseHealth();
 

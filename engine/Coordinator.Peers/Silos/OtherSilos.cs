@@ -65,6 +65,8 @@ internal sealed class OtherSilos(
 
     public void Forget(string silo) => _facts.TryRemove(silo, out _);
 
+    public ulong MachineOf(string silo) => _facts.GetValueOrDefault(silo).Machine;
+
     public bool IsStopping(string silo) => _facts.GetValueOrDefault(silo).Stopping;
 
     /// <summary>Returns whether the silo has reported that all peers in its database are running.</summary>
@@ -149,7 +151,7 @@ internal sealed class OtherSilos(
 
     private static ReportedFacts Of(SiloFacts facts, GroupFact[] own) => new(
         facts.ClusterId.Length == 16 ? new Guid(facts.ClusterId.Span) : Guid.Empty, facts.Stopping, facts.AllRun, facts.Server, facts.SupportedLevel,
-        facts.SecretKey, facts.Url, facts.Report, own);
+        facts.SecretKey, facts.Url, facts.Report, facts.Machine, own);
 
     private GroupFact[] FactsOf(string silo) =>
         _facts.TryGetValue(silo, out ReportedFacts reported) && (ClusterId == Guid.Empty || reported.ClusterId == ClusterId) ? reported.Own : [];
@@ -157,7 +159,7 @@ internal sealed class OtherSilos(
     /// <summary>The latest report of one silo.</summary>
     /// <param name="Own">The status of that silo's peers of this group.</param>
     private readonly record struct ReportedFacts(Guid ClusterId,
-        bool Stopping, bool AllRun, long Server, int SupportedLevel, uint SecretKey, string? Url, SiloReport? Report, GroupFact[] Own);
+        bool Stopping, bool AllRun, long Server, int SupportedLevel, uint SecretKey, string? Url, SiloReport? Report, ulong Machine, GroupFact[] Own);
 
     private sealed class ListedSilos(string own, IReadOnlyList<ClusterMember> members)
     {

@@ -47,6 +47,11 @@ public sealed partial class SiloGroup
                 : Others?.ServerOf(voter));
     }
 
+    FailureTolerance IPeerHost.GetTolerance(GroupView view) => FailureTolerance.Of(view, member =>
+        Others is not { } others ? [Dependency.SharedDatabase]
+        : member.Silo == Options.SiloId ? [Dependency.PostgreSql(OwnServer()), Dependency.Machine(ProcessMark.MachineId)]
+        : [Dependency.PostgreSql(others.ServerOf(new PeerId(member.PeerId))), Dependency.Machine(others.MachineOf(member.Silo))]);
+
     DatabaseHealth IPeerHost.GetDatabaseHealth() => Storage.Health;
 
     IReadOnlyList<SiloLevel> IPeerHost.GetSupportedLevels() => Others?.SupportedLevels() ?? Options.OtherLevels();

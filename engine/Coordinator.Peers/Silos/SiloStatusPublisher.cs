@@ -80,6 +80,7 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
                 Stopping = _isStopping,
                 AllRun = silo.AllRun,
                 Server = silo.Storage.Health.System,
+                Machine = ProcessMark.MachineId,
                 SupportedLevel = silo.Options.Replica.SupportedLevel,
                 SecretKey = silo.SecretKey,
                 Report = silo.Report,

@@ -62,7 +62,6 @@ internal static class GroupDescriptions
             view.Group, view.Leader.Value, view.Term, view.CommitIndex, view.Local?.Revision ?? 0,
             view.Local?.Sessions ?? 0, [.. members.Concat(more).OrderBy(peer => peer.PeerId)])
         {
-            FailuresTolerated = GroupView.FailuresTolerated((voters, caughtUp)),
             Voters = voters,
             VotersCaughtUp = caughtUp,
             Upgrade = view.FeatureLevel == 0

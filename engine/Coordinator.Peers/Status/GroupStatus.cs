@@ -10,8 +10,11 @@ namespace Coordinator.Grains;
 public sealed record GroupStatus(
     int Group, long LeaderId, long Term, long CommitIndex, long Revision, int Sessions, IReadOnlyList<PeerStatus> Peers)
 {
-    /// <summary>The number of caught-up voters that can fail now without losing the quorum.</summary>
+    /// <summary>The number of servers, machines or databases that can fail now without stopping the service.</summary>
     public int FailuresTolerated { get; init; }
+
+    /// <summary>The shared dependency or the problem that lowers <see cref="FailuresTolerated"/>, if any.</summary>
+    internal string? LimitedBy { get; init; }
 
     /// <summary>
     /// The number of voters. During a membership change, it counts either the old or the new voters, whichever set
@@ -55,7 +58,7 @@ public sealed record GroupStatus(
 /// "unknown".
 /// </param>
 /// <param name="Detail">
-/// The reason for the state, if the peer is not running as a leader, follower, candidate or learner.
+/// The reason why the peer is not running, or the problem of its database.
 /// </param>
 public sealed record PeerStatus(
     long PeerId, string State, long Epoch, long Term, long LastIndex, long CommitIndex, long AppliedIndex,

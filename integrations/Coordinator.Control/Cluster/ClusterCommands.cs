@@ -202,6 +202,8 @@ internal static class ClusterCommands
             };
             Console.WriteLine(Output.Printable($"{servers} can be lost safely: {durability["because"]}"));
         }
+        if (status["groups"]!.AsArray().Where(one => one!["limitedBy"] is not null).MinBy(one => one!["failuresTolerated"]!.GetValue<int>()) is { } weakest)
+            Console.WriteLine(Output.Printable($"Failures that the service tolerates: {weakest["failuresTolerated"]}. {weakest["limitedBy"]}"));
         WritePeers(groups, status);
         SiloTable.Write(status);
     }

@@ -7,11 +7,14 @@ import { table } from './table.js';
 /** A lag below this number of entries is normal for replication in progress and is not shown. */
 const LAG_MIN = 100;
 
+/** The number of voters that can fail. Unlike failuresTolerated, it ignores shared machines and databases. */
+const spareVoters = group => Math.max(0, group.votersCaughtUp - Math.floor(group.voters / 2) - 1);
+
 /** @returns 'bad' if the group is unavailable, 'warn' if it is degraded, otherwise 'good' */
 export const toneOf = group =>
   group.leader === null || group.votersCaughtUp * 2 <= group.voters
     ? 'bad'
-    : group.grantsHeldBackUntil || (group.failuresTolerated === 0 && group.voters > 1) || group.votersCaughtUp < group.voters
+    : group.grantsHeldBackUntil || (spareVoters(group) === 0 && group.voters > 1) || group.votersCaughtUp < group.voters
       ? 'warn'
       : 'good';
 
@@ -23,13 +26,14 @@ export function verdictOf(group) {
   if (group.leader === null) return `No leader: requests wait or are rejected. ${peers}.`;
   if (group.grantsHeldBackUntil) return `${heldBack(group.grantsHeldBackUntil)} ${peers}.`;
   if (group.voters === 1) return 'The group has a single peer. If that peer fails, the group is unavailable until it recovers.';
-  if (group.failuresTolerated === 0) return `One more failure makes the group unavailable: ${peers}.`;
+  if (spareVoters(group) === 0) return `One more failure makes the group unavailable: ${peers}.`;
   return `Healthy. ${spareOf(group)}`;
 }
 
 /** Describes how many failures a healthy group tolerates. */
 export const spareOf = group =>
-  `The group tolerates ${plural(group.failuresTolerated, 'peer failure')}. ${group.votersCaughtUp} of ${plural(group.voters, 'voter')} have caught up.`;
+  `The group tolerates ${plural(spareVoters(group), 'peer failure')}. ${group.votersCaughtUp} of ${plural(group.voters, 'voter')} have caught up.` +
+  (group.limitedBy ? ` It tolerates ${plural(group.failuresTolerated, 'machine or database failure')}. ${group.limitedBy}` : '');
 
 export const peersTable = (group, actionsOf) =>
   table(

@@ -43,7 +43,7 @@ internal sealed class SiloFactsUpdates
             pieces[^1].Emptied.Add(before.Groups.Select(fact => fact.Group).Except(facts.Groups.Select(fact => fact.Group)));
         foreach (SiloFacts piece in pieces)
         {
-            (piece.Stopping, piece.ClusterId, piece.Server) = (facts.Stopping, facts.ClusterId, facts.Server);
+            (piece.Stopping, piece.ClusterId, piece.Server, piece.Machine) = (facts.Stopping, facts.ClusterId, facts.Server, facts.Machine);
             (piece.SupportedLevel, piece.SecretKey, piece.Report) = (facts.SupportedLevel, facts.SecretKey, facts.Report);
             piece.AllRun = facts.AllRun && (piece == pieces[^1] || before is { AllRun: true });
         }
