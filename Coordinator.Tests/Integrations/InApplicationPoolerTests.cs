@@ -3,6 +3,7 @@ using Coordinator.InApplication;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Npgsql;
 
 namespace Coordinator.Tests.Integrations;
 
@@ -34,5 +35,37 @@ public sealed class InApplicationPoolerTests(PostgresServer server) : InApplicat
         await using (LockHandle next = await Of(second).Locks.AcquireAsync("orders", WaitTimeout))
             Assert.True(next.FencingToken > held.FencingToken);
         await StopAsync(second);
+    }
+
+    [PgBouncerFact]
+    public async Task An_exhausted_pool_is_named_in_the_exception_and_service_resumes_afterward()
+    {
+        const int DefaultPoolSize = 20;
+        await using PgBouncer pooler = await PgBouncer.StartAsync(Server);
+        HostApplicationBuilder builder = Builder(pooler.ConnectionString(Database));
+        builder.Services.Configure<CoordinatorClientOptions>(options => options.RequestTimeout = TimeSpan.FromSeconds(4));
+        IHost instance = await StartAsync(builder);
+        await PutAsync(instance, "before");
+        NpgsqlConnection[] requests =
+            [.. Enumerable.Range(0, DefaultPoolSize).Select(_ => new NpgsqlConnection($"{pooler.ConnectionString(Database)};Pooling=false"))];
+        foreach (NpgsqlConnection request in requests)
+        {
+            await request.OpenAsync();
+            await using NpgsqlCommand begin = new("BEGIN", request);
+            await begin.ExecuteNonQueryAsync();
+        }
+
+        using CancellationTokenSource limit = new(WaitTimeout);
+        string message = "";
+        while (!message.Contains("no free backend", StringComparison.Ordinal))
+        {
+            Assert.False(limit.IsCancellationRequested, message);
+            message = (await Assert.ThrowsAnyAsync<Exception>(() => Of(instance).Locks.TryAcquireAsync("orders"))).Message;
+        }
+
+        foreach (NpgsqlConnection request in requests)
+            await request.DisposeAsync();
+        await PutAsync(instance, "after");
+        await StopAsync(instance);
     }
 }

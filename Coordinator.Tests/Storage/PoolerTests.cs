@@ -155,9 +155,25 @@ public sealed class PoolerTests(PostgresServer server) : StorageTest(server)
     }
 
     [PgBouncerFact]
+    public async Task The_default_login_delay_of_PgBouncer_is_named_as_the_cause_of_an_outage()
+    {
+        PostgresProxy proxy = new(Server.SocketPath);
+        PeerDatabase database = await OpenAsync(Through(await StartPoolerAsync(proxy: proxy)) with { WriteTimeout = TimeSpan.FromMilliseconds(200) });
+        await UntilAsync(async () => await database.ReadEpochsAsync() is not null, "an epoch read");
+
+        await proxy.DisposeAsync();
+
+        // The first query waits in the pooler. PgBouncer rejects the later ones with an error of its own.
+        await UntilAsync(
+            async () => await database.ReadEpochsAsync() is null && database.Outage.Description is { } outage
+                && outage.Contains("server_login_retry = 1", StringComparison.Ordinal) && !outage.Contains("free backend", StringComparison.Ordinal),
+            "the remedy");
+    }
+
+    [PgBouncerFact]
     public async Task Opening_waits_while_the_pooler_has_no_server_but_not_for_a_wrong_password()
     {
-        PgBouncer pooler = await StartPoolerAsync(settings: "client_login_timeout = 0.3");
+        PgBouncer pooler = await StartPoolerAsync(settings: $"client_login_timeout = 0.3\n{PgBouncer.PromptLogin}");
         TaskCompletionSource waits = new(TaskCreationOptions.RunContinuationsAsynchronously);
         await using NpgsqlDataSource source = OrleansTables.Source(pooler.ConnectionString(Database), application: null);
         await Server.StopAsync();

@@ -252,7 +252,6 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     {
         IsLocal = ConnectionSocket.IsLocal(connection);
         await DatabaseSession.InitializeAsync(connection);
-        Outage.IsPooled = !connection.IsDirect();
         ServerRequirements settings = await ServerRequirements.ReadAsync(connection);
         if (settings.Rejections(_allowFsyncOff) is { Count: > 0 } rejections)
         {

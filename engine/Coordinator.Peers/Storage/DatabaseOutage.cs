@@ -31,9 +31,6 @@ internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
     /// <summary>Occurs when <see cref="Problem"/> changes. A handler must not block.</summary>
     public event Action? Changed;
 
-    /// <summary>Whether the latest connection went through a pooler.</summary>
-    public bool IsPooled { get; set; }
-
     /// <summary>
     /// Describes a full disk or else the outage. A full disk is reported until a write succeeds, because reads still
     /// work, or PostgreSQL stops and later errors no longer name the cause.
@@ -41,10 +38,13 @@ internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
     public string? Problem => _fullDisk ?? _description;
 
     /// <summary>The host, port and name of the database.</summary>
-    public string Name { get; } = NameOf(new NpgsqlConnectionStringBuilder(connectionString));
+    public string Name { get; } = NameOf(connectionString);
 
     /// <summary>Names the database and the cause. Null if the database is available.</summary>
     public string? Description => _description;
+
+    /// <inheritdoc cref="Name"/>
+    public static string NameOf(string connectionString) => Format(new NpgsqlConnectionStringBuilder(connectionString));
 
     /// <summary>Returns whether the exception shows an unavailable database rather than one failed statement.</summary>
     public static bool IsOutage(Exception e) => e is PostgresException reported
@@ -93,7 +93,7 @@ internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
     public void Begin(ILogger log, Exception failure)
     {
         string reason = (failure is NpgsqlException { InnerException: System.Net.Sockets.SocketException socket } ? socket : failure).Message.TrimEnd('.');
-        reason = PoolerErrors.Explain(reason, failure, IsPooled);
+        reason = PoolerErrors.Explain(reason, failure, Name);
         lock (_gate)
         {
             string? before = _description;
@@ -148,7 +148,7 @@ internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
         }
     }
 
-    private static string NameOf(NpgsqlConnectionStringBuilder settings) =>
+    private static string Format(NpgsqlConnectionStringBuilder settings) =>
         $"{settings.Host}{(settings.Host?.Contains(':', StringComparison.Ordinal) == true ? "" : $":{settings.Port}")}"
         + $"/{settings.Database ?? settings.Username}";
 }

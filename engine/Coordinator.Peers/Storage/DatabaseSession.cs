@@ -52,6 +52,7 @@ internal static class DatabaseSession
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
         await reader.ReadAsync();
         Sessions.AddOrUpdate(ConnectionSocket.Of(connection), reader.GetBoolean(0) ? Direct : Pooled(reader.GetInt64(1)));
+        PoolerErrors.Record(connection.ConnectionString, !connection.IsDirect());
     }
 
     /// <summary>

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Npgsql;
 
 namespace Coordinator.Peers.Storage;
@@ -19,13 +20,20 @@ internal static class PoolerErrors
         "The connection pooler might have no free backend. Give Coordinator its own role or a direct connection, "
         + "and acquire locks before you begin transactions";
 
+    // All pools of the process share this knowledge, because an exhausted pooler cannot be identified by a query.
+    private static readonly ConcurrentDictionary<string, bool> Pooled = new();
+
+    /// <summary>Records whether the latest connection to a database went through a pooler.</summary>
+    public static void Record(string connectionString, bool isPooled) => Pooled[DatabaseOutage.NameOf(connectionString)] = isPooled;
+
     /// <summary>Appends the likely cause and its remedy to the reason for a failure that involves a pooler.</summary>
-    /// <param name="isPooled">Whether earlier connections went through a pooler.</param>
-    public static string Explain(string reason, Exception failure, bool isPooled) => failure switch
+    /// <param name="database">The database, as <see cref="DatabaseOutage.NameOf"/> names it.</param>
+    public static string Explain(string reason, Exception failure, string database) => failure switch
     {
         PostgresException error when error.IsFromPooler() && Array.Exists(LoginFailures, text => error.MessageText.Contains(text, StringComparison.Ordinal)) =>
             $"{reason}. {LoginRemedy}",
-        TimeoutException or OperationCanceledException or { InnerException: TimeoutException } when isPooled => $"{reason}. {QueueRemedy}. {LoginRemedy}",
+        TimeoutException or OperationCanceledException or { InnerException: TimeoutException } when Pooled.GetValueOrDefault(database) =>
+            $"{reason}. {QueueRemedy}. {LoginRemedy}",
         _ => reason,
     };
 

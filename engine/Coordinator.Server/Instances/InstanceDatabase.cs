@@ -88,7 +88,8 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
         {
-            return limit.IsCancellationRequested ? $"The database did not respond within {MaxResponse.TotalSeconds} s" : e.Message;
+            string reason = limit.IsCancellationRequested ? $"The database did not respond within {MaxResponse.TotalSeconds} s" : e.Message;
+            return PoolerErrors.Explain(reason, e, DatabaseOutage.NameOf(ConnectionString));
         }
     }
 
