@@ -1,6 +1,7 @@
 using Coordinator.Contracts;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
 using Npgsql;
@@ -91,6 +92,9 @@ public sealed record OrleansGroupOptions
 
     /// <inheritdoc cref="WitnessOptions.AcceptsReset"/>
     internal bool AcceptsReset { get; init; }
+
+    /// <inheritdoc cref="WitnessOptions.Memory"/>
+    internal StorageMemory? StorageMemory { get; init; }
 
     /// <summary>
     /// Gets a value indicating whether to accept a PostgreSQL server on which <c>fsync</c> or

@@ -77,6 +77,7 @@ public sealed class OrleansGroups : IAsyncDisposable
             AcceptsReset = options.AcceptsReset,
             IsShared = Locations.IsShared,
             Renews = options.RenewsStorage,
+            Memory = options.StorageMemory ?? new(),
             Folder = options.WitnessFolder,
             Rows = _markerCopies is not null ? _markerCopies.Of : _durabilityMarkers is not null ? Renewable : null,
             HasPromisesAsync = _markerCopies is null ? null : _markerCopies.HasPromisesAsync,

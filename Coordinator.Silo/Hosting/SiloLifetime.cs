@@ -6,9 +6,6 @@ using Coordinator.Peers;
 using Coordinator.Peers.Startup;
 using Coordinator.Server.Access;
 using Coordinator.Server.Hosts;
-using Coordinator.Silo.Backups;
-using Coordinator.Silo.Hosts;
-using Coordinator.Silo.Orleans;
 using Coordinator.Silo.Telemetry;
 using Microsoft.Extensions.Hosting.Systemd;
 using Npgsql;
@@ -27,7 +24,6 @@ internal sealed class SiloLifetime : IDisposable
     private static readonly TimeSpan SignalDelay = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan GroupTimeout = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan ReadyInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly TimeProvider _time = TimeProvider.System;
     private readonly CoordinatorOptions _options;
@@ -38,9 +34,7 @@ internal sealed class SiloLifetime : IDisposable
     private readonly ServiceManager _manager;
     private SiloWarningChecks? _monitor;
     private SiloGauges? _gauges;
-    private BackupSchedule? _backups;
-    private SecretFileReloader? _secrets;
-    private SiloHost? _group;
+    private HostSupervisor? _host;
 
     private SiloLifetime(CoordinatorOptions options, ClusterRestore? restore, WebServer web)
     {
@@ -87,8 +81,7 @@ internal sealed class SiloLifetime : IDisposable
         }
         catch (StartupException e)
         {
-            string what = e.ExitCode == ExitCode.DeclaredDead ? "Coordinator is exiting: " : "Coordinator cannot start: ";
-            await Console.Error.WriteLineAsync(what + e.Message);
+            await Console.Error.WriteLineAsync("Coordinator cannot start: " + e.Message);
             return e.ExitCode;
         }
     }
@@ -133,7 +126,7 @@ internal sealed class SiloLifetime : IDisposable
         try
         {
             await _manager.FollowAsync(StartAsync(signals.Stopping));
-            await (await Task.WhenAny(_group!.Failed, Task.Delay(Timeout.InfiniteTimeSpan, signals.Stopping)));
+            await _host!.RunAsync(signals.Stopping);
         }
         catch (OperationCanceledException) when (signals.Stopping.IsCancellationRequested)
         {
@@ -197,16 +190,12 @@ internal sealed class SiloLifetime : IDisposable
             : Task.CompletedTask;
         string connectionString = await OpenPostgresAsync(stopping);
         await warmUp;
-        SiloHost group = await StartGroupAsync(connectionString, stopping);
-        _monitor!.Serves();
-
-        if (_options.Backup is { } backup)
+        CoordinatorOptions options = _options.Orleans is not { PrivateDatabases: > 0 } orleans ? _options : _options with
         {
-            _monitor!.Backups = _backups = new BackupSchedule(
-                backup, group.ClusterId, group.Groups, () => group.Groups[0].Leader() is { Status.IsReady: true }, _logger, _time);
-        }
-        _secrets = new SecretFileReloader(_options, RenewSecrets, _logger, _time);
-        _secrets.Start();
+            Orleans = orleans with { Databases = await _postgres.StartForPeersAsync(orleans.PrivateDatabases, stopping) },
+        };
+        _host = new HostSupervisor(connectionString, options, _restore, _web, _monitor!, _logger, _time);
+        await _host.StartAsync(stopping);
         if (_web.IsLogHumanReadable)
             await Console.Out.WriteLineAsync(ReadyMessage.For(_web.Address, _options, ImageDefaults.IsImage ? Environment.MachineName : null));
         else
@@ -226,18 +215,6 @@ internal sealed class SiloLifetime : IDisposable
         FolderOrigin.Keep(_options.DataFolder);
     }
 
-    /// <summary>
-    /// Applies reloaded secrets. A new encryption key is announced to the other silos before this silo encrypts any
-    /// value with it.
-    /// </summary>
-    private void RenewSecrets(CoordinatorOptions options)
-    {
-        _monitor!.SecretKeys = SecretKey.IdsOf(options.SecretKeys);
-        _group!.RenewSecretKeys(options.SecretKeys);
-        (_group as ClusterHost)?.RenewLinkSecrets(options.Cluster!);
-        _web.RenewSecrets(options);
-    }
-
     private void NoteAddress() =>
         SiloAddressFile.Write(_options.DataFolder, _web.Address, _web.Certificate?.Current.TargetCertificate);
 
@@ -255,32 +232,6 @@ internal sealed class SiloLifetime : IDisposable
         }
     }
 
-    /// <summary>Starts the host and waits until the silo is ready.</summary>
-    private async Task<SiloHost> StartGroupAsync(string connectionString, CancellationToken stopping)
-    {
-        try
-        {
-            SiloHost group = await StartHostAsync(connectionString, stopping);
-            _group = group;
-            _monitor!.Host = group;
-            while (!group.IsReady)
-                await (await Task.WhenAny(group.Failed, Task.Delay(ReadyInterval, stopping)));
-            return group;
-        }
-        // A silo without TLS cannot communicate with silos that require TLS, and neither side gets an error about the
-        // mismatch. Mention TLS in the message as a likely cause.
-        catch (StartupException e) when (e.ExitCode == ExitCode.DeclaredDead && _options.Orleans?.Tls is OrleansTlsMode.None or OrleansTlsMode.Accept)
-        {
-            throw new StartupException(
-                ExitCode.DeclaredDead,
-                $"The other servers declared this server dead before it was ready. "
-                + $"They may require TLS, but this server connects without it (Coordinator:Orleans:Tls is {_options.Orleans?.Tls}). "
-                + $"In that case, use the command that the first server prints when it is ready. "
-                + $"Otherwise, restart this server, and it rejoins as a new member.",
-                e);
-        }
-    }
-
     private void StartMonitoring()
     {
         Dictionary<string, string> folders = new() { ["data"] = _options.SharedFolder };
@@ -294,32 +245,6 @@ internal sealed class SiloLifetime : IDisposable
         _monitor.Start();
         _gauges = new SiloGauges(folders, _monitor, _web.Certificate);
     }
-
-    private async Task<SiloHost> StartHostAsync(string connectionString, CancellationToken stopping)
-    {
-        if (_options.Orleans is { } orleans)
-        {
-            CoordinatorOptions options = orleans.PrivateDatabases == 0 ? _options : _options with
-            {
-                Orleans = orleans with { Databases = await _postgres.StartForPeersAsync(orleans.PrivateDatabases, stopping) },
-            };
-            return await OrleansStartup.StartAsync(
-                connectionString, options, _web.Certificate, orleans.Url
-                    ?? ListenAddress.ReachableFromHere(_web.Address), _restore, Serve, _web.Loggers, stopping);
-        }
-
-        if (_options.Cluster is not null)
-        {
-            return await ClusterHost.StartAsync(
-                connectionString, _options, _restore, _web.Certificate, Serve, _web.Loggers, stopping);
-        }
-
-        EmbeddedHost embedded = await EmbeddedHost.StartAsync(connectionString, _options.ToServerOptions(), _restore, _web.Loggers, stopping);
-        Serve(embedded);
-        return embedded;
-    }
-
-    private void Serve(SiloHost host) => _web.Serve(host.Configure);
 
     private async Task<string> OpenPostgresAsync(CancellationToken stopping)
     {
@@ -343,8 +268,7 @@ internal sealed class SiloLifetime : IDisposable
         try
         {
             await Task.WhenAll(
-                _backups?.DisposeAsync().AsTask() ?? Task.CompletedTask,
-                _secrets?.DisposeAsync().AsTask() ?? Task.CompletedTask,
+                _host?.StopServicesAsync() ?? Task.CompletedTask,
                 _monitor?.DisposeAsync().AsTask() ?? Task.CompletedTask,
                 _web.StopAsync(RequestTimeout));
         }
@@ -365,7 +289,7 @@ internal sealed class SiloLifetime : IDisposable
     {
         try
         {
-            await (_group?.DisposeAsync().AsTask() ?? Task.CompletedTask).WaitAsync(GroupTimeout, _time);
+            await (_host?.DisposeAsync().AsTask() ?? Task.CompletedTask).WaitAsync(GroupTimeout, _time);
         }
         catch (TimeoutException)
         {

@@ -126,6 +126,15 @@ internal static partial class SiloLog
         + "to Require on all servers, or set Coordinator:AllowInsecure to true if the network is trusted")]
     public static partial void OrleansClientRejected(this ILogger logger, EndPoint? address);
 
+    [LoggerMessage(3151, LogLevel.Warning, "Rejoining the cluster: {Why}")]
+    public static partial void Rejoining(this ILogger logger, string why);
+
+    [LoggerMessage(3152, LogLevel.Information, "Rejoined the cluster")]
+    public static partial void Rejoined(this ILogger logger);
+
+    [LoggerMessage(3153, LogLevel.Warning, "The silo that was declared dead did not stop gracefully")]
+    public static partial void DeadSiloNotStopped(this ILogger logger, Exception problem);
+
     [LoggerMessage(1050, LogLevel.Information, "Created and verified backup {Folder}: {Groups} groups, {Bytes} bytes")]
     public static partial void BackupMade(this ILogger logger, string folder, int groups, long bytes);
 

@@ -29,7 +29,9 @@ internal sealed class WebServer : IAsyncDisposable
     private readonly WebApplication _app;
     private readonly IPEndPoint _endpoint;
     private readonly CertificateOptions? _certificateOptions;
+    private readonly RequestDelegate _starting;
     private volatile RequestDelegate _pipeline;
+    private CancellationTokenSource _suspended = new();
 
     public WebServer(IConfiguration configuration, CoordinatorOptions options)
     {
@@ -60,7 +62,7 @@ internal sealed class WebServer : IAsyncDisposable
         });
         builder.WebHost.UseKestrelCore().UseSockets().ConfigureKestrel(ConfigureKestrel);
         _app = builder.Build();
-        _pipeline = Build(app =>
+        _pipeline = _starting = Build(app =>
         {
             // Do not trace requests during startup, because callers that wait for readiness poll many times per second.
             app.Use(next => context =>
@@ -131,7 +133,26 @@ internal sealed class WebServer : IAsyncDisposable
     }
 
     /// <summary>Routes all later requests through the pipeline that <paramref name="configure"/> builds.</summary>
-    public void Serve(Action<IApplicationBuilder> configure) => _pipeline = Build(configure);
+    public void Serve(Action<IApplicationBuilder> configure)
+    {
+        RequestDelegate next = Build(configure);
+        CancellationToken suspended = _suspended.Token;
+        _pipeline = async context =>
+        {
+            await using CancellationTokenRegistration abort = suspended.UnsafeRegister(static open => ((HttpContext)open!).Abort(), context);
+            await next(context);
+        };
+    }
+
+    /// <summary>
+    /// Responds as during startup until <see cref="Serve"/> is called again. Open requests, WebSockets and event
+    /// streams are aborted, so that their clients move to another server.
+    /// </summary>
+    public Task SuspendAsync()
+    {
+        _pipeline = _starting;
+        return Interlocked.Exchange(ref _suspended, new()).CancelAsync();
+    }
 
     /// <summary>Applies reloaded secrets to later requests.</summary>
     public void RenewSecrets(CoordinatorOptions options)

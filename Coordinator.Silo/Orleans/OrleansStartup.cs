@@ -49,6 +49,8 @@ internal static class OrleansStartup
         return orleans with
         {
             Address = orleans.Address ?? AdvertisedAddress.Of(options.Listen.Address),
+            // A dead silo's shutdown must not wait for the network, because the shutdown delays the next silo.
+            Configure = silo => silo.Services.Configure<HostOptions>(host => host.ShutdownTimeout = TimeSpan.FromSeconds(5)),
             Secure = orleans is { Tls: not OrleansTlsMode.None, CertificateAuthority: { } authority } && certificate is not null
                 ? connections => OrleansTls.Use(connections, orleans.Tls, certificate, authority, orleans.CertificateNames)
                 : orleans.Secure,

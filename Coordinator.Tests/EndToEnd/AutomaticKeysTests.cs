@@ -4,7 +4,6 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using Coordinator.Client;
 using Coordinator.Client.Orleans;
-using Coordinator.Peers.Startup;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Npgsql;
@@ -54,10 +53,8 @@ public sealed class AutomaticKeysTests
                 connection);
             await restore.ExecuteNonQueryAsync();
         }
-        Assert.Equal((int)ExitCode.DeclaredDead, await second.ExitAsync());
-        await using SiloProcess restarted = SiloProcess.Start(secondHome, SharedPostgres, "--join", home.DataFolder);
-        await restarted.ReadyAsync();
-        await restarted.StopAsync();
+        await second.WroteAsync("Rejoined the cluster");
+        await second.StopAsync();
         await first.StopAsync();
     }
 

@@ -34,7 +34,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     }
 
     [Fact]
-    public Task No_request_fails_while_servers_join_and_leave_the_cluster() => WhileAllLiveAsync(async () =>
+    public async Task No_request_fails_while_servers_join_and_leave_the_cluster()
     {
         SiloHome home = NewHome(), third = NewHome();
         SiloProcess a = Start(home, new SiloStart { SharesPostgres = true });
@@ -72,10 +72,10 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         Assert.All(await Task.WhenAll(load).WaitAsync(WaitTimeout), writes => Assert.True(writes > 0));
         await c.StopAsync();
         Assert.Null(home.FindPostmaster());
-    });
+    }
 
     [Fact]
-    public Task Killed_servers_do_not_delay_the_next_start() => WhileAllLiveAsync(async () =>
+    public async Task Killed_servers_do_not_delay_the_next_start()
     {
         SiloHome home = NewHome(), second = NewHome(), third = NewHome();
         // Use ports that no other test's server will take after these servers are killed.
@@ -91,7 +91,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         // for a minute.
         Assert.Equal(3, alone.Output.Split("has exited. It is now marked as dead").Length - 1);
         await alone.StopAsync();
-    });
+    }
 
     [FactWithContainers]
     public async Task A_second_silo_that_cannot_reach_the_shared_PostgreSQL_fails_and_the_first_keeps_serving()
@@ -133,26 +133,6 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
 
     [GeneratedRegex("Coordinator is ready at (\\S+)")]
     private static partial Regex ReadyAt();
-
-    /// <summary>
-    /// Runs a scenario, and retries the scenario if a server was declared dead. On a busy machine, a server can stall
-    /// for seconds. The other servers then declare the stalled server dead, and it exits.
-    /// </summary>
-    private async Task WhileAllLiveAsync(Func<Task> course)
-    {
-        for (int run = 1; ; run++)
-        {
-            try
-            {
-                await course();
-                return;
-            }
-            catch (Exception) when (run < 3 && _silos.Any(silo => silo.HasExited && silo.ExitCode == (int)ExitCode.DeclaredDead))
-            {
-                await DisposeAsync();
-            }
-        }
-    }
 
     private SiloHome NewHome()
     {

@@ -95,23 +95,26 @@ public sealed class OrleansClusterTests(OrleansCluster cluster, ITestOutputHelpe
 public class OrleansCluster : IAsyncLifetime
 {
     private const int Count = 3;
+    private const string DeclaredDead = "Rejoining the cluster: The cluster has declared this server dead";
     private static readonly HttpClient Http = new();
 
     private readonly PostgresServer _server = new();
     private readonly SiloHome[] _homes = [.. Enumerable.Range(0, Count).Select(_ => new SiloHome())];
     private readonly SiloHome[] _ports = [.. Enumerable.Range(0, 2 * Count).Select(_ => new SiloHome())];
     private readonly SiloProcess?[] _silos = new SiloProcess?[Count];
+    private readonly List<SiloProcess> _started = [];
     private string _database = "";
+    private int _restarted;
+    private int _resumed;
 
     public static IEnumerable<int> All => Enumerable.Range(0, Count);
 
     internal virtual int Groups => 1;
 
     /// <summary>
-    /// The number of silos that were restarted after being unexpectedly declared dead, that is, without a test pausing
-    /// or killing them.
+    /// The number of times that silos were unexpectedly declared dead, that is, without a test pausing or killing them.
     /// </summary>
-    internal int Revived { get; private set; }
+    internal int Revived => _restarted + _started.Sum(silo => silo.LinesWith(DeclaredDead)) - _resumed;
 
     /// <summary>The folder of the executable that is used for subsequent starts.</summary>
     internal string ProgramFolder { get; set; } = SiloProcess.ProgramFolder;
@@ -138,7 +141,13 @@ public class OrleansCluster : IAsyncLifetime
 
     internal SiloProcess Silo(int silo) => _silos[silo]!;
 
-    internal SiloProcess Start(int silo) => _silos[silo] = SiloProcess.Start(
+    internal SiloProcess Start(int silo)
+    {
+        _started.Add(_silos[silo] = Launch(silo));
+        return Silo(silo);
+    }
+
+    private SiloProcess Launch(int silo) => SiloProcess.Start(
         _homes[silo],
         new SiloStart
         {
@@ -214,22 +223,19 @@ public class OrleansCluster : IAsyncLifetime
         return epochs;
     }
 
-    /// <summary>
-    /// Resumes paused silos, waits until they find that they were declared dead and exit, and restarts them as a
-    /// supervisor would.
-    /// </summary>
+    /// <summary>Resumes paused silos, which must rejoin without exiting, and restarts killed silos.</summary>
     internal async Task BringBackAsync(params int[] silos)
     {
         await Task.WhenAll(silos.Where(IsUp).Select(async silo =>
         {
+            int rejoined = Silo(silo).LinesWith("Rejoined the cluster");
+            Interlocked.Increment(ref _resumed);
             Silo(silo).Signal(UnixSignal.Continue);
             // The silo must not report ready, even before it finds that it was declared dead.
-            while (IsUp(silo))
-                Assert.NotEqual(HttpStatusCode.OK, await Silo(silo).GetStatusAsync("/health/ready"));
-            Assert.Equal((int)ExitCode.DeclaredDead, await Silo(silo).ExitAsync());
-            await Silo(silo).WroteAsync("The cluster has declared this server dead");
+            Assert.NotEqual(HttpStatusCode.OK, await Silo(silo).GetStatusAsync("/health/ready"));
+            await Silo(silo).WroteAsync("Rejoined the cluster", rejoined + 1);
         }));
-        foreach (int silo in silos)
+        foreach (int silo in silos.Where(silo => !IsUp(silo)))
             Start(silo);
         await UntilSpreadAsync(Count);
     }
@@ -237,15 +243,15 @@ public class OrleansCluster : IAsyncLifetime
     private bool IsUp(int silo) => _silos[silo] is { } process && !process.HasExited;
 
     /// <summary>
-    /// Restarts silos that were declared dead, as a supervisor would. On a busy machine, a silo can stall long enough
-    /// for that to happen.
+    /// Restarts silos of an earlier release, which exit when declared dead. On a busy machine, a silo can stall long
+    /// enough for that to happen.
     /// </summary>
     private void Revive()
     {
         foreach (int silo in All.Where(silo => _silos[silo] is { HasExited: true, ExitCode: (int)ExitCode.DeclaredDead }))
         {
             Start(silo);
-            Revived++;
+            _restarted++;
         }
     }
 

@@ -1,6 +1,7 @@
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica;
 using Coordinator.Tests.Peers;
 using Coordinator.Tests.Postgres;
@@ -14,6 +15,7 @@ namespace Coordinator.Tests.Orleans;
 public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDatabaseFaults(server)
 {
     private TestSilo? _silo;
+    private StorageMemory? _memory;
 
     private protected override GroupGateway Gateway => _silo!.Groups.Gateways[0];
 
@@ -35,6 +37,25 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
         }
         await PutBackAsync();
         await StartAsync();
+        await UntilAllAreAsync(ServiceState.Quarantined);
+    }
+
+    [Fact]
+    public async Task A_rebuilt_silo_detects_a_rollback_from_the_memory_of_its_process()
+    {
+        await KeepRowsAsync();
+        await StopAsync();
+        _memory = new StorageMemory();
+        _silo = await StartAsync(markerFolder: null, trustStorage: false);
+        await PutAsync();
+        await RestAsync();
+        await StopAsync();
+        await using (NpgsqlConnection connection = await ConnectAsync())
+        {
+            for (int peer = 1; peer <= 3; peer++)
+                await RowsPutBack.PutBackAsync(connection, "before", peer);
+        }
+        _silo = await StartAsync(markerFolder: null, trustStorage: false);
         await UntilAllAreAsync(ServiceState.Quarantined);
     }
 
@@ -90,13 +111,14 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
 
     protected override async Task StartAsync(bool trustStorage = false) => _silo = await StartAsync(DurabilityMarkerFolder, trustStorage);
 
-    private Task<TestSilo> StartAsync(string markerFolder, bool trustStorage) => TestSilo.StartAsync(
+    private Task<TestSilo> StartAsync(string? markerFolder, bool trustStorage) => TestSilo.StartAsync(
         new OrleansGroupOptions
         {
             ConnectionString = ConnectionString,
             Replica = Replica,
             WitnessFolder = markerFolder,
             TrustStorage = trustStorage,
+            StorageMemory = _memory,
             // Prevent peers from being rebalanced.
             BalanceDelay = TimeSpan.FromHours(1),
         },

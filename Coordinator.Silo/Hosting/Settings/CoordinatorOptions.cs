@@ -1,5 +1,6 @@
 using System.Net;
 using Coordinator.Installation;
+using Coordinator.Peers.Storage;
 using Coordinator.Server.Hosts;
 using Coordinator.Silo.Backups;
 using Coordinator.Silo.Http;
@@ -123,10 +124,13 @@ internal sealed record CoordinatorOptions : StorageOptions
     /// <summary>Notes to log for the operator at startup.</summary>
     public IReadOnlyList<string> Notes { get; init; } = [];
 
+    /// <summary>The storage positions that this process has reached. Copies of the options share them.</summary>
+    public StorageMemory StorageMemory { get; } = new();
+
     public ServerOptions ToServerOptions() => new()
     {
         DataFolder = DataFolder,
-        DurabilityMarker = new() { Folder = DurabilityMarkerFolder, TrustStorage = TrustStorage },
+        DurabilityMarker = new() { Folder = DurabilityMarkerFolder, TrustStorage = TrustStorage, Memory = StorageMemory },
         Interfaces = new() { SecretKeys = SecretKeys, SecretPrefixes = SecretPrefixes, CheckedPrefixes = CheckedPrefixes },
         AllowFsyncOff = AllowFsyncOff,
         Peers = Peers,

@@ -31,7 +31,7 @@ internal static class EarlierStorage
     /// In that host, the durability markers are rows in all configured databases.
     /// </summary>
     public static async Task<string?> FindBootstrapProblemAsync(WitnessOptions marker, bool restores, CancellationToken cancellationToken) =>
-        !restores && !marker.TrustStorage && marker.HasPromisesAsync is { } know && await know(cancellationToken)
+        !restores && !marker.TrustStorage && (marker.Memory is { IsEmpty: false } || (marker.HasPromisesAsync is { } know && await know(cancellationToken)))
             ? $"The databases are empty, but the durability markers show that peers were stored before. "
                 + $"The databases were emptied or are the wrong ones. {RecoveryAdvice} To restore a backup, use --restore."
             : null;

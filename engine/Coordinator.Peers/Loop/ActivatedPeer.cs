@@ -13,4 +13,8 @@ namespace Coordinator.Peers;
 /// compares its storage with this record to detect a database rollback.
 /// </param>
 /// <param name="DurabilityMarker">The durability marker to update, or <see langword="null"/> if there is none.</param>
-internal sealed record ActivatedPeer(LoadedPeer Loaded, StorageEvidence Evidence, IDurabilityMarker? DurabilityMarker);
+internal sealed record ActivatedPeer(LoadedPeer Loaded, StorageEvidence Evidence, IDurabilityMarker? DurabilityMarker)
+{
+    /// <summary>Called after each committed write. Must not block.</summary>
+    public Action<PeerWrite>? Committed { get; init; }
+}

@@ -28,7 +28,7 @@ internal static class PeerActivation
         bool isTrusted = options.TrustStorage || (options.AcceptsReset && known is null or { Moment.Origin: 0 });
         if (options.Renews && !isTrusted && known is { Moment.Origin: 0, Verdict: null })
             known = await CheckForRestoreAsync(key, known, marker!, database, time, log, cancellationToken);
-        var evidence = new StorageEvidence(known)
+        var evidence = new StorageEvidence(options.Memory?.Advance(key, storageId, known) ?? known)
         {
             IsTrusted = isTrusted,
             IsShared = options.IsShared,
@@ -53,7 +53,10 @@ internal static class PeerActivation
                         // skip writing them again.
                         marker = options.Of(key, storageId);
                     }
-                    return new ActivatedPeer(activated.Peer, evidence, marker);
+                    return new ActivatedPeer(activated.Peer, evidence, marker)
+                    {
+                        Committed = write => options.Memory?.Remember(key, new StorageMark(storageId, write.Epoch, write.WriteSeq)),
+                    };
                 case ActivationResult.Unavailable unavailable when time.GetElapsedTime(startedAt) < limit:
                     HostLog.ReactivationWaits(log, key.ToString(), unavailable.Reason.Message);
                     await Task.Delay(Retry, time, cancellationToken);
@@ -161,6 +164,7 @@ internal static class PeerActivation
     public static async Task ForgetAsync(
         PeerKey key, Guid storageId, WitnessOptions options, ILogger log, CancellationToken cancellationToken)
     {
+        options.Memory?.Forget(key, storageId);
         try
         {
             if (options.Of(key, storageId) is { } marker)

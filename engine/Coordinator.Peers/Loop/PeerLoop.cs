@@ -94,7 +94,7 @@ public sealed class PeerLoop : IAsyncDisposable
         _inbox = new WorkQueue<PeerInput>(database.Threads, RunTurn);
         _replica = new ReplicaMachine(options, activated.Loaded, NowUs(), activated.Evidence);
         _storage = new PeerStorageWorker(
-            activated.Loaded.Key, database, activated.DurabilityMarker, owner, Post, time, log);
+            activated.Loaded.Key, database, activated.DurabilityMarker, owner, Post, time, log, activated.Committed);
         _status = _replica.GetStatus();
         if (_status.Service is ServiceState.Stopped or ServiceState.Quarantined)
             HostLog.PeerHalted(log, Key, _status.Service, _status.Detail ?? "");

@@ -17,7 +17,7 @@ namespace Coordinator.Peers;
 /// </remarks>
 internal sealed class PeerStorageWorker(
     PeerKey key, PeerDatabase database, IDurabilityMarker? marker, string owner, Action<PeerInput> post, TimeProvider time,
-    ILogger log)
+    ILogger log, Action<PeerWrite>? committed = null)
     : IAsyncDisposable
 {
     private static readonly TimeSpan MinRetry = TimeSpan.FromMilliseconds(50);
@@ -98,6 +98,8 @@ internal sealed class PeerStorageWorker(
     {
         try
         {
+            if (outcome == WriteOutcome.Committed)
+                committed?.Invoke(write);
             PeerMetrics.WriteEnded(begunAt, write.Entries.Count);
             if (outcome != WriteOutcome.Committed && database.Outage.Description is null)
                 HostLog.WriteInDoubt(log, key.ToString(), write.Epoch, write.WriteSeq, outcome);

@@ -51,6 +51,9 @@ public sealed record WitnessOptions
     /// </summary>
     internal Func<CancellationToken, Task<bool>>? HasPromisesAsync { get; init; }
 
+    /// <summary>The storage positions that earlier activations in this process have reached.</summary>
+    internal StorageMemory? Memory { get; init; }
+
     /// <summary>Whether durability markers are kept.</summary>
     internal bool IsKept => Rows is not null || Folder is not null;
 

@@ -281,6 +281,7 @@ internal sealed class OrleansHost : SiloHost
                 Replica = options.Replica,
                 TrustStorage = options.DurabilityMarker.TrustStorage,
                 AcceptsReset = options.DurabilityMarker.AcceptsReset,
+                StorageMemory = options.DurabilityMarker.Memory,
                 WitnessFolder = options.DurabilityMarker.Folder,
                 AllowFsyncOff = options.AllowFsyncOff,
                 Restore = restore,

@@ -6,6 +6,7 @@ using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Coordinator.InApplication;
 using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances.Streams;
 using Coordinator.Server.Orleans;
@@ -50,6 +51,7 @@ internal sealed class InstanceRun(
     /// </summary>
     private const int FirstPort = 17_400;
 
+    private readonly StorageMemory _storageMemory = new();
     private readonly ILogger _log = loggers.CreateLogger(InstanceLog.Category);
     private readonly ConnectionMode _mode = new(options, loggers.CreateLogger(InstanceLog.Category));
     private readonly ConcurrentDictionary<SiloAddress, bool> _seenAlive = [];
@@ -237,6 +239,7 @@ internal sealed class InstanceRun(
             Folder = Path.GetFullPath(Path.Combine(shared, "witness")),
             TrustStorage = options.TrustStorage,
             AcceptsReset = isResettable,
+            Memory = _storageMemory,
         },
         // Use a single Raft peer. All peers would share one database, so more peers would multiply the writes without
         // tolerating any additional failure.

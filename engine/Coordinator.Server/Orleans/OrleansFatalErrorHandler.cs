@@ -4,8 +4,8 @@ using Orleans.Runtime;
 namespace Coordinator.Server.Orleans;
 
 /// <summary>
-/// Shuts the process down gracefully, with a message and an exit code, when Orleans reports a fatal error such as this
-/// silo being declared dead. By default, Orleans aborts the process.
+/// Reports a fatal Orleans error, such as this silo being declared dead, to the owner of the host. By default, Orleans
+/// aborts the process.
 /// </summary>
 internal sealed class OrleansFatalErrorHandler(IServiceProvider services) : IFatalErrorHandler
 {
@@ -26,7 +26,7 @@ internal sealed class OrleansFatalErrorHandler(IServiceProvider services) : IFat
             ? new StartupException(
                 ExitCode.DeclaredDead,
                 "The cluster has declared this server dead: the server did not respond for several seconds, or a database restore removed its "
-                + "membership (event 3128). Other servers take over its peers. Start the server again to rejoin the cluster.")
+                + "membership (event 3128). Other servers take over its peers.")
             : new StartupException(ExitCode.Failed, $"Orleans reported a fatal error: {context} {exception}", exception));
     }
 }

@@ -1,0 +1,177 @@
+using Coordinator.Contracts;
+using Coordinator.Grains.Backup;
+using Coordinator.Peers;
+using Coordinator.Peers.Startup;
+using Coordinator.Server.Access;
+using Coordinator.Server.Hosts;
+using Coordinator.Silo.Backups;
+using Coordinator.Silo.Hosts;
+using Coordinator.Silo.Orleans;
+
+namespace Coordinator.Silo.Hosting;
+
+/// <summary>
+/// Runs the host of the Raft peers and the services that use it. If the Orleans cluster declares the host dead, this
+/// class replaces the host while the HTTP listener and PostgreSQL keep running.
+/// </summary>
+/// <remarks>
+/// Invariants: a host stops before its replacement starts. A restore and <c>TrustStorage</c> apply only until the
+/// server is first ready. All hosts share <see cref="CoordinatorOptions.StorageMemory"/>.
+/// </remarks>
+internal sealed class HostSupervisor(
+    string connectionString, CoordinatorOptions options, ClusterRestore? restore, WebServer web, SiloWarningChecks monitor, ILogger logger, TimeProvider time)
+    : IAsyncDisposable
+{
+    private static readonly TimeSpan ReadyInterval = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
+
+    private SiloHost? _host;
+    private Task _hostStopped = Task.CompletedTask;
+    private BackupSchedule? _backups;
+    private SecretFileReloader? _secrets;
+    private bool _wasDeclaredDead;
+    private bool _wasReady;
+    private string? _loggedProblem;
+
+    /// <summary>Starts a host and waits until it is ready.</summary>
+    /// <exception cref="StartupException">The host cannot start.</exception>
+    public async Task StartAsync(CancellationToken stopping)
+    {
+        while (true)
+        {
+            try
+            {
+                SiloHost host = monitor.Host = _host = await StartHostAsync(stopping);
+                while (!host.IsReady)
+                    await (await Task.WhenAny(host.Failed, Task.Delay(ReadyInterval, time, stopping)));
+                StartServices(host);
+                return;
+            }
+            catch (StartupException e) when (IsTransient(e))
+            {
+                await DiscardHostAsync(e, stopping);
+            }
+            await Task.Delay(RetryDelay, time, stopping);
+        }
+    }
+
+    /// <summary>Keeps a host running until the token is canceled.</summary>
+    /// <exception cref="StartupException">The server cannot continue.</exception>
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        while (true)
+        {
+            try
+            {
+                await _host!.Failed.WaitAsync(stopping);
+            }
+            catch (StartupException e) when (e.ExitCode == ExitCode.DeclaredDead)
+            {
+                await DiscardHostAsync(e, stopping);
+                await StartAsync(stopping);
+                _host!.Notify(new SiloReport { Program = ProgramVersion.Number });
+                logger.Rejoined();
+            }
+        }
+    }
+
+    /// <summary>Stops the backups and the reloading of secrets.</summary>
+    public async Task StopServicesAsync()
+    {
+        await Task.WhenAll(_backups?.DisposeAsync().AsTask() ?? Task.CompletedTask, _secrets?.DisposeAsync().AsTask() ?? Task.CompletedTask);
+        (_backups, _secrets) = (null, null);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await StopServicesAsync();
+        await (_host?.DisposeAsync().AsTask() ?? _hostStopped);
+    }
+
+    // A server that was a member has usable options, so it waits for its databases and for the network.
+    private bool IsTransient(StartupException e) =>
+        e.ExitCode == ExitCode.DeclaredDead || (_wasDeclaredDead && e.ExitCode is ExitCode.NoPostgres or ExitCode.AddressUnavailable or ExitCode.Failed);
+
+    private async Task<SiloHost> StartHostAsync(CancellationToken stopping)
+    {
+        if (options.Orleans is { } orleans)
+        {
+            Uri url = orleans.Url ?? ListenAddress.ReachableFromHere(web.Address);
+            return await OrleansStartup.StartAsync(connectionString, options, web.Certificate, url, restore, Serve, web.Loggers, stopping);
+        }
+        if (options.Cluster is not null)
+            return await ClusterHost.StartAsync(connectionString, options, restore, web.Certificate, Serve, web.Loggers, stopping);
+        EmbeddedHost embedded = await EmbeddedHost.StartAsync(connectionString, options.ToServerOptions(), restore, web.Loggers, stopping);
+        Serve(embedded);
+        return embedded;
+    }
+
+    private void Serve(SiloHost host)
+    {
+        if (!host.Failed.IsCompleted)
+            web.Serve(host.Configure);
+    }
+
+    private void StartServices(SiloHost host)
+    {
+        (options, restore, _wasReady, _loggedProblem) = (options with { TrustStorage = false }, null, true, null);
+        monitor.Serves();
+        if (options.Backup is { } backup)
+        {
+            monitor.Backups = _backups = new BackupSchedule(
+                backup, host.ClusterId, host.Groups, () => host.Groups[0].Leader() is { Status.IsReady: true }, logger, time);
+        }
+        _secrets = new SecretFileReloader(options, renewed => RenewSecrets(host, renewed), logger, time);
+        _secrets.Start();
+    }
+
+    /// <summary>
+    /// Applies reloaded secrets. A new encryption key is announced to the other silos before this silo encrypts any
+    /// value with it.
+    /// </summary>
+    private void RenewSecrets(SiloHost host, CoordinatorOptions renewed)
+    {
+        options = renewed;
+        monitor.SecretKeys = SecretKey.IdsOf(renewed.SecretKeys);
+        host.RenewSecretKeys(renewed.SecretKeys);
+        (host as ClusterHost)?.RenewLinkSecrets(renewed.Cluster!);
+        web.RenewSecrets(renewed);
+    }
+
+    private async Task DiscardHostAsync(StartupException failure, CancellationToken stopping)
+    {
+        stopping.ThrowIfCancellationRequested();
+        _wasDeclaredDead = true;
+        await web.SuspendAsync();
+        if (failure.Message != _loggedProblem)
+            logger.Rejoining(Explain(failure));
+        _loggedProblem = failure.Message;
+        (monitor.Host, monitor.Backups) = (null, null);
+        await StopServicesAsync();
+        if (_host is { } dead)
+            (_host, _hostStopped) = (null, StopDeadHostAsync(dead));
+        await _hostStopped.WaitAsync(stopping);
+    }
+
+    private async Task StopDeadHostAsync(SiloHost dead)
+    {
+        try
+        {
+            await dead.DisposeAsync();
+        }
+        catch (Exception e)
+        {
+            // Orleans' shutdown can fail during an outage. The host has stopped its peers regardless.
+            logger.DeadSiloNotStopped(e);
+        }
+    }
+
+    // A silo without TLS cannot communicate with silos that require TLS, and neither side gets an error about the
+    // mismatch. Mention TLS as a likely cause.
+    private string Explain(StartupException failure) =>
+        !_wasReady && failure.ExitCode == ExitCode.DeclaredDead && options.Orleans is { Tls: OrleansTlsMode.None or OrleansTlsMode.Accept } orleans
+            ? "The other servers declared this server dead before it was ready. "
+                + $"They may require TLS, but this server connects without it (Coordinator:Orleans:Tls is {orleans.Tls}). "
+                + "In that case, use the command that the first server prints when it is ready."
+            : failure.Message;
+}
