@@ -46,7 +46,7 @@ internal sealed partial class OrleansGroup
     public DatabaseHealth GetDatabaseHealth() => _silo.Health();
 
     private string DurabilityMarkers => _silo.Locations.IsShared
-        ? (_silo.DurabilityMarker.IsKept ? "the durability marker file and the clients" : "the clients")
+        ? (_silo.DurabilityMarker.Folder is not null ? "the durability marker file and the clients" : "the clients")
         : "the durability markers outside it and the clients";
 
     /// <summary>Lists a voter's dependencies. A peer that runs away from its database needs two machines.</summary>

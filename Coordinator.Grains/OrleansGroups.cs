@@ -61,14 +61,11 @@ public sealed class OrleansGroups : IAsyncDisposable
         _grains = grains;
         _log = logs.CreateLogger<OrleansGroups>();
         Locations = locations;
-        // Use durability marker files instead of a table if all peers share one database. A marker table in that
-        // database would be rolled back together with the peers. Automatic recovery from data loss uses both the table
-        // and the files.
         PeerDatabaseOptions markers =
             new() { ConnectionString = options.ConnectionString, AllowFsyncOff = options.AllowFsyncOff, IsCompact = options.IsCompact };
         if (!Locations.IsShared)
             _markerCopies = new DurabilityMarkerCopies(options, Time, _log);
-        else if (options.RenewsStorage)
+        else
             _durabilityMarkers = new DurabilityMarkerTable(markers with { DataSource = options.DataSource }, isOnSameServer: true, Time, _log);
         _databases = new PeerDatabases(options, Locations, Locations.IsShared ? _durabilityMarkers?.Connections : null, Time, logs, _log);
         DurabilityMarker = new WitnessOptions
@@ -79,7 +76,7 @@ public sealed class OrleansGroups : IAsyncDisposable
             Renews = options.RenewsStorage,
             Memory = options.StorageMemory ?? new(),
             Folder = options.WitnessFolder,
-            Rows = _markerCopies is not null ? _markerCopies.Of : _durabilityMarkers is not null ? Renewable : null,
+            Rows = _markerCopies is not null ? _markerCopies.Of : SharedMarker,
             HasPromisesAsync = _markerCopies is null ? null : _markerCopies.HasPromisesAsync,
         };
         if (options.TrustStorage)
@@ -326,7 +323,9 @@ public sealed class OrleansGroups : IAsyncDisposable
         return own;
     }
 
-    private RenewableDurabilityMarker Renewable(PeerKey key, Guid storageId) => new(_durabilityMarkers!, key, storageId, Options.WitnessFolder, _log);
+    private IDurabilityMarker SharedMarker(PeerKey key, Guid storageId) => Options.RenewsStorage
+        ? new RenewableDurabilityMarker(_durabilityMarkers!, key, storageId, Options.WitnessFolder, _log)
+        : new OriginDurabilityMarker(_durabilityMarkers!, key, storageId, Options.WitnessFolder, _log);
 
     /// <summary>
     /// Returns the name of the peer's database in the form that <see cref="SiloFacts.Unreached"/> uses.

@@ -133,10 +133,10 @@ internal sealed partial class OrleansBootstrap(
             if (KnownCluster.Problem(marker, stored.ClusterId, isRestored: cluster.Restore is not null) is { } exchanged)
                 throw new GroupStartException(exchanged);
             KnownCluster.Remember(marker, stored.ClusterId);
-            // Delete the old durability markers now, because `TrustStorage` applies only to this startup. Otherwise,
+            // Delete the old marker files now, because `TrustStorage` applies only to this startup. Otherwise,
             // an old marker would cause a peer to be quarantined when the peer later moves to this silo.
             foreach (StoredPeer peer in marker.TrustStorage ? stored.Peers : [])
-                await PeerActivation.ForgetAsync(peer.Key, peer.StorageId, marker, log, cancellationToken);
+                await PeerActivation.ForgetAsync(peer.Key, peer.StorageId, marker with { Rows = null }, log, cancellationToken);
             LearnShared(stored.Peers.Select(peer => peer.Key));
             return stored.ClusterId;
         }

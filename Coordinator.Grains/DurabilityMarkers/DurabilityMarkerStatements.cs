@@ -22,6 +22,11 @@ internal static class DurabilityMarkerStatements
 {
     private const string Table = $"{OrleansTables.Schema}.peer_witness";
 
+    /// <summary>The upper half of an origin (see <see cref="RowOrigin"/>).</summary>
+    private const string DatabaseOid = "(SELECT oid::bigint << 32 FROM pg_database WHERE datname = current_database())";
+
+    private const string HasOtherOrigin = $"w.system_id <> ({DatabaseOid} | w.xmin::text::bigint)";
+
     /// <summary>
     /// Reads a durability marker, or returns <see langword="null"/> if the table has no row for the marker.
     /// </summary>
@@ -50,12 +55,15 @@ internal static class DurabilityMarkerStatements
 
     /// <summary>Writes the durability markers atomically.</summary>
     /// <param name="rows">The markers, without duplicates.</param>
+    /// <param name="recordsOrigin">Whether to record the origins that <see cref="IsRestoredAsync"/> checks.</param>
     /// <returns>The storage positions that the rows now contain.</returns>
     public static async Task<StorageMark[]> WriteAsync(
-        NpgsqlConnection connection, IReadOnlyList<(PeerKey Key, StorageWitness Witness)> rows)
+        NpgsqlConnection connection, IReadOnlyList<(PeerKey Key, StorageWitness Witness)> rows, bool recordsOrigin = false)
     {
         await using NpgsqlBatch batch = connection.CreateWrite();
         batch.BatchCommands.Add(Marks(rows));
+        if (recordsOrigin)
+            batch.BatchCommands.Add(Origins(rows));
         (PeerKey, StorageWitness)[] judged = [.. rows.Where(row => row.Witness.Verdict is not null)];
         if (judged.Length > 0)
             batch.BatchCommands.Add(Verdicts(judged));
@@ -72,9 +80,35 @@ internal static class DurabilityMarkerStatements
     public static async Task<bool> DeleteAsync(NpgsqlConnection connection, PeerKey key, Guid storageId)
     {
         await using NpgsqlBatch command = connection.CreateWrite(
-            $"DELETE FROM {Table} WHERE group_id = $1 AND peer_id = $2 AND storage_id = $3");
+            $"DELETE FROM {Table} WHERE group_id = $1 AND peer_id IN ($2, -$2) AND storage_id = $3");
         command.Add(key.Group).Add(key.Peer.Value).Add(storageId);
         return await command.ExecuteNonQueryAsync() > 0;
+    }
+
+    /// <summary>Returns whether a marker was restored from a dump, or otherwise copied, since its last write.</summary>
+    public static async Task<bool> IsRestoredAsync(NpgsqlConnection connection, PeerKey key, Guid storageId)
+    {
+        await using var command = new NpgsqlCommand(
+            $"SELECT {HasOtherOrigin} FROM {Table} w WHERE group_id = $1 AND peer_id = -$2 AND storage_id = $3", connection);
+        command.Add(key.Group).Add(key.Peer.Value).Add(storageId);
+        return await command.ExecuteScalarAsync() is true;
+    }
+
+    /// <summary>
+    /// Builds the command that keeps a second row for each marker, with the negated peer ID. The row stores its own
+    /// origin, which every logical copy changes. Earlier versions ignore the row.
+    /// </summary>
+    private static NpgsqlBatchCommand Origins(IReadOnlyList<(PeerKey Key, StorageWitness DurabilityMarker)> rows)
+    {
+        var command = new NpgsqlBatchCommand(
+            $"""
+            INSERT INTO {Table} AS w (group_id, peer_id, storage_id, epoch, write_seq, system_id, timeline, lsn, checksum, verdict_checksum)
+            SELECT group_id, -peer_id, storage_id, 0, 0, {DatabaseOid} | (txid_current() & 4294967295), 0, 0, 0, 0
+            FROM unnest($1::int[], $2::bigint[], $3::uuid[]) AS v (group_id, peer_id, storage_id)
+            ON CONFLICT (group_id, peer_id, storage_id) DO UPDATE SET system_id = excluded.system_id WHERE {HasOtherOrigin}
+            """);
+        AddKeys(command, rows);
+        return command;
     }
 
     // Write in key order, so that two silos that write the same rows cannot deadlock.

@@ -104,6 +104,10 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
         }
     }
 
+    /// <inheritdoc cref="DurabilityMarkerStatements.IsRestoredAsync"/>
+    public Task<bool> IsRestoredAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken) =>
+        AskAsync(connection => DurabilityMarkerStatements.IsRestoredAsync(connection, key, storageId), cancellationToken);
+
     /// <summary>Returns whether any peer has voted or has acknowledged a log entry.</summary>
     public Task<bool> HasPromisesAsync(CancellationToken cancellationToken) =>
         AskAsync(DurabilityMarkerStatements.HavePromisesAsync, cancellationToken);
@@ -203,7 +207,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
         foreach (PendingChange change in changes.Where(change => change.DeletesFirst))
             await DurabilityMarkerStatements.DeleteAsync(connection, change.Key, change.StorageId);
         (PeerKey, StorageWitness)[] rows = [.. changes.Where(one => one.Marker is not null).Select(one => (one.Key, ForServer(server, one.Marker!)))];
-        return rows.Length == 0 ? [] : await DurabilityMarkerStatements.WriteAsync(connection, rows);
+        return rows.Length == 0 ? [] : await DurabilityMarkerStatements.WriteAsync(connection, rows, recordsOrigin: !_isOnSameServer);
     }
 
     /// <summary>

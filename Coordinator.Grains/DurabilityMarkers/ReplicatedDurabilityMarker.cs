@@ -1,4 +1,5 @@
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
@@ -13,12 +14,13 @@ namespace Coordinator.Grains;
 /// Invariants: any copy can prove a rollback. Only a row on another PostgreSQL server can vouch for the storage. The
 /// file cannot, because it might have been reverted with the peer's machine. Reads never create a missing copy. The
 /// next write does, and a peer writes only a verdict or a position that it has verified (safety rule 4).
+/// A row that was restored from a dump does not vouch either.
 /// </remarks>
 internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopies copies, PeerKey key, Guid storageId, string? folder, ILogger log)
     : IDurabilityMarker
 {
     private readonly DurabilityMarkerFile? _file = folder is null ? null : new DurabilityMarkerFile(folder, storageId);
-    private readonly List<Task<StorageWitness?>> _unread = [];
+    private readonly List<Task<Copy?>> _unread = [];
     private volatile StorageWitness? _read;
 
     /// <summary>The epoch of the copy from which <see cref="_read"/> has its database position.</summary>
@@ -27,18 +29,24 @@ internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopies copies, 
 
     public async Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken)
     {
-        // A read outlives the caller's token, because a late copy is still evidence. Disposing the table ends the read.
-        Task<StorageWitness?>[] reads = [.. copies.Tables.Select(table => OrMissingAsync(table.ReadAsync(key, storageId, CancellationToken.None)))];
-        if (_file is not null && await OrMissingAsync(_file.ReadAsync(cancellationToken)) is { } local)
+        Task<Copy?>[] reads = [.. copies.Tables.Select(table => OrMissingAsync(ReadRowAsync(table)))];
+        StorageWitness? local = _file is null ? null : await OrMissingAsync(_file.ReadAsync(cancellationToken));
+        if (local is not null)
             Merge(local with { Moment = default });
-        await copies.WaitAsync(reads, (_, row) => row is not null && row.Moment != default, cancellationToken);
-        foreach (Task<StorageWitness?> read in reads)
+        await copies.WaitAsync(reads, (_, row) => row is not null && row.Marker.Moment != default, cancellationToken);
+        List<Copy> rows = [];
+        foreach (Task<Copy?> read in reads)
         {
             if (!read.IsCompleted)
                 _unread.Add(read);
             else if (await read is { } row)
-                Merge(row);
+                rows.Add(row);
         }
+        rows.ForEach(row => Merge(row.Marker));
+        // The other voters can verify one restored database, but not if they were restored too. Then only a file that
+        // knows the last activation can tell a move from a rollback.
+        if (rows.Count > 1 && rows.TrueForAll(row => row.IsRestored) && local?.Mark.Epoch != _read!.Mark.Epoch)
+            Merge(_read with { Verdict = StorageRenewal.CopiedWithAdvice });
         return _read;
     }
 
@@ -46,11 +54,11 @@ internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopies copies, 
     {
         while (_unread.Count > 0)
         {
-            Task<StorageWitness?> read = await Task.WhenAny(_unread).WaitAsync(cancellationToken);
+            Task<Copy?> read = await Task.WhenAny(_unread).WaitAsync(cancellationToken);
             _unread.Remove(read);
             if (await read is { } row)
             {
-                Merge(row);
+                Merge(row.Marker);
                 return _read;
             }
         }
@@ -74,6 +82,14 @@ internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopies copies, 
         await copies.WaitAsync(deletions, (_, _) => false, cancellationToken);
         if (_file is not null)
             await _file.DeleteAsync(cancellationToken);
+    }
+
+    // A read outlives the caller's token, because a late copy is still evidence. Disposing the table ends the read.
+    private async Task<Copy?> ReadRowAsync(DurabilityMarkerTable table)
+    {
+        bool isRestored = await table.IsRestoredAsync(key, storageId, CancellationToken.None);
+        StorageWitness? row = await table.ReadAsync(key, storageId, CancellationToken.None);
+        return row is null ? null : new Copy(isRestored ? row with { Moment = default } : row, isRestored);
     }
 
     private async Task<StorageMark> WriteRowsAsync(StorageWitness marker, CancellationToken cancellationToken)
@@ -106,4 +122,6 @@ internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopies copies, 
             return default;
         }
     }
+
+    private sealed record Copy(StorageWitness Marker, bool IsRestored);
 }

@@ -1,5 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Grains.Backup;
+using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Peers.Startup;
 using Coordinator.Server.Access;
@@ -97,7 +98,14 @@ internal sealed class HostSupervisor(
         if (options.Orleans is { } orleans)
         {
             Uri url = orleans.Url ?? ListenAddress.ReachableFromHere(web.Address);
-            return await OrleansStartup.StartAsync(connectionString, options, web.Certificate, url, restore, Serve, web.Loggers, stopping);
+            try
+            {
+                return await OrleansStartup.StartAsync(connectionString, options, web.Certificate, url, restore, Serve, web.Loggers, stopping);
+            }
+            catch (DatabaseRefusedException e)
+            {
+                throw new StartupException(ExitCode.NoPostgres, e.Message, e);
+            }
         }
         if (options.Cluster is not null)
             return await ClusterHost.StartAsync(connectionString, options, restore, web.Certificate, Serve, web.Loggers, stopping);

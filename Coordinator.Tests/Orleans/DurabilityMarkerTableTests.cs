@@ -127,7 +127,7 @@ public sealed class DurabilityMarkerTableTests(PostgresServer server) : StorageT
         Assert.Equal(2, await QueryAsync<long>($"SELECT count(*) {Taken}"));
         await locked.RollbackAsync();
         await Task.WhenAll([.. writes, .. reads]).WaitAsync(WaitTimeout);
-        Assert.Equal(500, await QueryAsync<long>("SELECT count(*) FROM coordinator_orleans.peer_witness"));
+        Assert.Equal(500, await QueryAsync<long>("SELECT count(*) FROM coordinator_orleans.peer_witness WHERE peer_id > 0"));
         Assert.InRange(await QueryAsync<long>("SELECT count(DISTINCT xmin::text) FROM coordinator_orleans.peer_witness"), 1, 3);
     }
 

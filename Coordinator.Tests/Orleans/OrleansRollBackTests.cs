@@ -182,6 +182,53 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
         Assert.Equal("kept", await GetAsync(silo));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    [Trait("Category", "Slow")]
+    public async Task Restored_dumps_are_quarantined_without_marker_files_until_they_are_trusted(bool isShared)
+    {
+        OrleansGroupOptions options = await RunAndCopyAsync(isShared ? Options() : await WithDatabasesAsync(Options().ConnectionString));
+        for (int start = 0; start < 2; start++)
+        {
+            TestSilo silo = await StartAsync(options);
+            await AreAsync(silo, ServiceState.Quarantined, 1, 2, 3);
+            Assert.Contains("--restore", DetailOf(silo, 1), StringComparison.Ordinal);
+            await StopAsync(silo);
+        }
+        foreach (bool isTrusted in (bool[])[true, false])
+        {
+            TestSilo silo = await StartAsync(options with { TrustStorage = isTrusted });
+            await AreAsync(silo, ServiceState.Running, 1, 2, 3);
+            await RestAsync(silo);
+            await StopAsync(silo);
+        }
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    [Trait("Category", "Long")]
+    public async Task Databases_that_were_moved_with_dumps_continue_if_the_marker_files_remain(bool isShared)
+    {
+        DirectoryInfo folder = Directory.CreateTempSubdirectory("witness-");
+        OrleansGroupOptions options = isShared ? Options() : await WithDatabasesAsync(Options().ConnectionString);
+        TestSilo silo = await StartAsync(await RunAndCopyAsync(options with { WitnessFolder = folder.FullName }));
+        await AreAsync(silo, ServiceState.Running, 1, 2, 3);
+        Assert.Equal("kept", await GetAsync(silo));
+        await StopAsync(silo);
+        folder.Delete(recursive: true);
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_single_peer_recovers_from_a_restored_dump_without_a_marker_file()
+    {
+        TestSilo silo = await StartAsync(await RunAndCopyAsync(Options() with { Peers = 1 }));
+        Assert.Equal("kept", await GetAsync(silo));
+        Assert.True(_events.ContainsKey(3049));
+    }
+
     protected override OrleansGroupOptions Options() => base.Options() with
     {
         Replica = new ReplicaOptions { TickUs = 50_000, QuiesceElections = 2 },
@@ -233,6 +280,27 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
         return response.Entries.Single().Value.ToStringUtf8();
     }
 
+    /// <summary>Runs a new cluster, stops it, and returns options for restored dumps of its databases.</summary>
+    private async Task<OrleansGroupOptions> RunAndCopyAsync(OrleansGroupOptions options)
+    {
+        TestSilo silo = await StartAsync(options);
+        await PutAsync(silo, "kept");
+        if (options.Peers > 1)
+            await RestAsync(silo);
+        await StopAsync(silo);
+        Dictionary<string, string> databases = [];
+        foreach ((string name, string connectionString) in options.Databases)
+            databases[name] = await CopyAsync(connectionString);
+        return options with { ConnectionString = await CopyAsync(options.ConnectionString), Databases = databases };
+
+        async Task<string> CopyAsync(string connectionString)
+        {
+            string copy = await CreateDatabaseAsync();
+            await Server.RestoreAsync(copy, await Server.DumpAsync(new NpgsqlConnectionStringBuilder(connectionString).Database!));
+            return Server.ConnectionString(copy);
+        }
+    }
+
     private async Task KeepAsync(OrleansGroupOptions options, string place)
     {
         await using NpgsqlConnection connection = await ConnectAsync(options.Databases[place]);
@@ -258,7 +326,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
     private static async Task<long> CountRowsAsync(OrleansGroupOptions options)
     {
         await using NpgsqlDataSource directory = NpgsqlDataSource.Create(options.ConnectionString);
-        await using NpgsqlCommand count = directory.CreateCommand("SELECT count(*) FROM coordinator_orleans.peer_witness WHERE epoch = 0");
+        await using NpgsqlCommand count = directory.CreateCommand("SELECT count(*) FROM coordinator_orleans.peer_witness WHERE epoch = 0 AND peer_id > 0");
         return (long)(await count.ExecuteScalarAsync())!;
     }
 }

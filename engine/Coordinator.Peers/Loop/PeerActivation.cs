@@ -33,16 +33,22 @@ internal static class PeerActivation
             IsTrusted = isTrusted,
             IsShared = options.IsShared,
         };
+        bool renews = options.Renews;
         long startedAt = time.GetTimestamp();
         while (true)
         {
-            switch (await database.ActivateAsync(key, owner, cancellationToken))
+            ActivationResult result = await database.ActivateAsync(key, owner, cancellationToken);
+            // A single peer recovers from the copy. The verdict quarantines the peers of a larger group.
+            if (!renews && result is ActivationResult.Activated { Peer: var loaded } && StorageRenewal.IsUnverifiedCopy(loaded, evidence))
+                (renews, evidence) = (true, evidence with { File = evidence.File! with { Verdict = StorageRenewal.CopiedWithAdvice } });
+            switch (result)
             {
                 // Recovery from data loss gave the peer a new storage ID, but the response to that write was lost.
                 // Start again with the new ID.
-                case ActivationResult.Activated { Peer.StorageId: var other } when options.Renews && other != storageId:
+                case ActivationResult.Activated { Peer.StorageId: var other } when renews && other != storageId:
                     return await ActivateAsync(key, other, database, options, owner, limit, time, log, cancellationToken);
-                case ActivationResult.Activated activated when await RenewAsync(activated.Peer, evidence, database, options, time, log, cancellationToken):
+                case ActivationResult.Activated activated
+                    when renews && await RenewAsync(activated.Peer, evidence, database, options, time, log, cancellationToken):
                     break;
                 case ActivationResult.Activated activated:
                     // Delete the old durability marker of trusted storage, because it could contradict this activation.
@@ -111,7 +117,7 @@ internal static class PeerActivation
         LoadedPeer loaded, StorageEvidence evidence, PeerDatabase database, WitnessOptions options, TimeProvider time, ILogger log,
         CancellationToken cancellationToken)
     {
-        if (!options.Renews || evidence.IsTrusted || StorageRenewal.Why(loaded, evidence) is not { } why)
+        if (evidence.IsTrusted || StorageRenewal.Why(loaded, evidence) is not { } why)
             return false;
         try
         {
@@ -121,7 +127,7 @@ internal static class PeerActivation
             await PrepareAsync(renewed.Key, renewed.StorageId, database, options, cancellationToken);
             if (!await database.RenewPeerAsync(loaded, renewed, cancellationToken))
                 throw new GroupStartException($"Peer {loaded.Key} was taken over by another server.");
-            HostLog.StorageRenewed(log, isUpgrade ? StorageRenewal.Upgraded : why, holdBack);
+            HostLog.StorageRenewed(log, isUpgrade ? StorageRenewal.Upgraded : options.Renews ? why : StorageRenewal.Copied, holdBack);
             await ForgetAsync(loaded.Key, loaded.StorageId, options, log, cancellationToken);
         }
         catch (Exception e) when (DatabaseConnections.IsFault(e))

@@ -25,6 +25,9 @@ namespace Coordinator.Peers;
 internal static class StorageRenewal
 {
     public const string Copied = "The database is a logical copy: it was restored from a dump, replicated logically or created from a template.";
+    public const string CopiedWithAdvice = Copied + " Fencing tokens could repeat. Block the clients, start once with Coordinator:TrustStorage = true, "
+        + "run \"coordctl snapshot save FOLDER --all\", and start with --restore FOLDER on empty databases. If the copy lost no write, TrustStorage suffices.";
+
     public const string Upgraded = "The server was upgraded with pg_upgrade.";
 
     /// <summary>
@@ -56,6 +59,14 @@ internal static class StorageRenewal
             : last.Origin != 0 && loaded.Moment.Origin != last.Origin ? Copied
             : null);
     }
+
+    /// <summary>
+    /// Returns whether the database is a logical copy that nothing outside it can verify. A marker file that knows the
+    /// peer's last activation can: it either proves a rollback or shows that the database was only moved.
+    /// </summary>
+    public static bool IsUnverifiedCopy(LoadedPeer loaded, StorageEvidence evidence) =>
+        evidence is { IsTrusted: false, File: { Moment.Origin: not 0 } last } && last.Moment.Origin != loaded.Moment.Origin
+        && last.Mark.Epoch < loaded.Epoch - 1 && evidence.VerdictOn(loaded) is null;
 
     /// <summary>
     /// Returns whether <c>pg_upgrade</c> alone can explain how the database has changed since the peer's last

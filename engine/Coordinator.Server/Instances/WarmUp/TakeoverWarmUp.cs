@@ -45,7 +45,8 @@ internal static class TakeoverWarmUp
         compiler.Compile(typeof(SiloDeaths), nameof(SiloDeaths.DeclareAsync));
         compiler.Compile(typeof(PeerPlacementDirector), nameof(PeerPlacementDirector.OnAddActivation));
         compiler.Compile(typeof(RaftPeerGrain), nameof(RaftPeerGrain.OnActivateAsync));
-        foreach (Type marker in (Type[])[typeof(RenewableDurabilityMarker), typeof(TableDurabilityMarker), typeof(DurabilityMarkerFile)])
+        foreach (Type marker in (Type[])[
+            typeof(RenewableDurabilityMarker), typeof(OriginDurabilityMarker), typeof(TableDurabilityMarker), typeof(DurabilityMarkerFile)])
         {
             compiler.Compile(marker, nameof(IDurabilityMarker.ReadAsync));
             compiler.Compile(marker, nameof(IDurabilityMarker.WriteAsync));
