@@ -10,6 +10,13 @@ namespace Coordinator.Client.Machine;
 internal sealed class OpenOperations(
     MachineOptions options, MachineClock clock, EffectList effects, Backoff backoff, Link link, QuorumWatch quorum, KnownCluster cluster)
 {
+    /// <summary>
+    /// The number of abandoned lease requests that are resent at a time. Every timeout adds such a request, and the
+    /// request limit does not count them. Resending all of them would sustain the overload that caused the timeouts.
+    /// </summary>
+    public const int MaxAbandonedResends = 16;
+
+    private readonly List<Operation> _abandonedResends = [];
     private readonly TimerHeap<Operation> _timers = new();
     private readonly Dictionary<long, Operation> _open = [];
     private readonly LinkedList<CommandOperation> _unsent = new();
@@ -136,6 +143,16 @@ internal sealed class OpenOperations(
     {
         if (_sendQueue.IsHeld(operation))
             return;
+        if (operation is AcquireLeaseOperation { Caller: null })
+        {
+            _abandonedResends.RemoveAll(resent => !resent.IsOnWire);
+            if (_abandonedResends.Count == MaxAbandonedResends)
+            {
+                RetryLater(operation);
+                return;
+            }
+            _abandonedResends.Add(operation);
+        }
         if (operation is StreamOperation stream)
             Renew(stream);
         Unconfirmed.Prepare(operation);

@@ -138,6 +138,31 @@ public sealed class LeaseTests
     }
 
     [Fact]
+    public void Abandoned_lease_requests_are_resent_a_few_at_a_time_until_all_are_resolved()
+    {
+        AcquireLeaseOperation[] abandoned = [.. Enumerable.Range(0, 3 * OpenOperations.MaxAbandonedResends).Select(_ => Acquire())];
+        Array.ForEach(abandoned, acquire => _host.Submit(acquire));
+        _host.Connect();
+        Array.ForEach(abandoned, _host.Cancel);
+        _host.Sent.Clear();
+
+        _host.Disconnect();
+        _host.Connect();
+
+        HashSet<long> resolved = [];
+        for (int round = 0; round < 3; round++)
+        {
+            ClientFrame[] resent = [.. _host.Sent.Where(frame => frame.Command?.AcquireLease is not null)];
+            _host.Sent.Clear();
+            Assert.Equal(OpenOperations.MaxAbandonedResends, resent.Length);
+            resolved.UnionWith(resent.Select(frame => frame.CorrelationId));
+            Array.ForEach(resent, frame => _host.Respond(frame, ErrorCode.LockNotAcquired));
+            _host.Pass(TimeSpan.FromMilliseconds(200));
+        }
+        Assert.Equal(abandoned.Length, resolved.Count);
+    }
+
+    [Fact]
     public void A_lease_that_is_already_held_is_not_acquired()
     {
         object caller = _host.Submit(Acquire());
