@@ -25,6 +25,14 @@ failure_of() {
     sed 's/<[^>]*>//g; s/&#x[DA];//g; s/&lt;/</g; s/&gt;/>/g; s/&quot;/"/g; s/&amp;/\&/g; /^ *$/d; s/^/    /'
 }
 
+# Prints the failed tests from standard input, except those whose error reports a safety violation.
+without_safety_violations() {
+  local test
+  while read -r test; do
+    [[ $(failure_of "$test" "$@") == *"Safety violation:"* ]] || printf '%s\n' "$test"
+  done
+}
+
 # Prints the failed tests from standard input and the command that reruns them.
 name_failed() {
   local tests

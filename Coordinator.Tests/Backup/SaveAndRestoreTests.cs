@@ -1,3 +1,4 @@
+using Coordinator.Benchmarks.Matrix.Load;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Backup;

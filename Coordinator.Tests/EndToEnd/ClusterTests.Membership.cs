@@ -1,4 +1,5 @@
 using System.Globalization;
+using Coordinator.Benchmarks.Matrix.Load;
 using Coordinator.Client;
 using Coordinator.Tests.Peers;
 using Npgsql;

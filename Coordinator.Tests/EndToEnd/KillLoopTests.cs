@@ -1,5 +1,5 @@
+using Coordinator.Benchmarks.Matrix.Load;
 using Coordinator.Client;
-using Coordinator.Tests.EndToEnd.Chaos;
 using Coordinator.Tests.Postgres;
 using Xunit.Abstractions;
 

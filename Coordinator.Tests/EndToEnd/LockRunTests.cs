@@ -1,9 +1,9 @@
 using System.Diagnostics;
 using System.Net.Http.Json;
 using System.Text.Json;
+using Coordinator.Benchmarks.Matrix.Load;
 using Coordinator.Client;
 using Coordinator.Simulation.Linearizability;
-using Coordinator.Tests.Linearizability;
 using Xunit.Abstractions;
 
 namespace Coordinator.Tests.EndToEnd;

@@ -3,9 +3,9 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
+using Coordinator.Benchmarks.Matrix.Load;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
-using Coordinator.Tests.EndToEnd.Chaos;
 using Coordinator.Tests.Silo;
 using Xunit.Abstractions;
 

@@ -1,6 +1,6 @@
+using Coordinator.Benchmarks.Matrix.Load;
 using Coordinator.Client;
 using Coordinator.Tests.Client;
-using Coordinator.Tests.EndToEnd.Chaos;
 using Xunit.Abstractions;
 
 namespace Coordinator.Tests.EndToEnd;

@@ -1,9 +1,9 @@
+using Coordinator.Benchmarks.Matrix.Load;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Coordinator.Simulation.Linearizability;
-using Coordinator.Tests.Linearizability;
 using Coordinator.Tests.Peers;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;

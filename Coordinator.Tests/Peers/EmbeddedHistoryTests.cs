@@ -1,9 +1,9 @@
+using Coordinator.Benchmarks.Matrix.Load;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Replica;
 using Coordinator.Simulation.Linearizability;
-using Coordinator.Tests.Linearizability;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Logging.Abstractions;
 

@@ -1,8 +1,8 @@
 using System.Diagnostics;
 using System.Text.Json;
+using Coordinator.Benchmarks.Matrix.Load;
 using Coordinator.Client;
 using Coordinator.Tests.EndToEnd;
-using Coordinator.Tests.EndToEnd.Chaos;
 using Coordinator.Tests.Orleans;
 using Xunit.Abstractions;
 

@@ -8,3 +8,5 @@
   href: hosts.md
 - name: How it is tested
   href: testing.md
+- name: Failure matrix
+  href: failure-matrix.md

@@ -3,6 +3,7 @@ using Coordinator.Benchmarks.Compare;
 using Coordinator.Benchmarks.Footprint;
 using Coordinator.Benchmarks.Locks;
 using Coordinator.Benchmarks.Log;
+using Coordinator.Benchmarks.Matrix;
 using Coordinator.Benchmarks.Micro;
 using Coordinator.Benchmarks.Partitions;
 using Coordinator.Benchmarks.Rights;
@@ -20,6 +21,10 @@ return args switch
     ["state", .. string[] rest] => StateBenchmark.Run(rest),
     ["fill", .. string[] rest] => await FillBenchmark.RunAsync(rest),
     ["failover", .. string[] rest] => await FailoverBenchmark.RunAsync(rest),
+    ["matrix", .. string[] rest] => await MatrixCommand.RunAsync(rest),
+    [MatrixRun.Command, .. string[] rest] => await MatrixRun.RunAsync(rest),
+    [MatrixApplication.Command, .. string[] rest] => await MatrixApplication.RunAsync(rest),
+    [RequestBurst.Command, .. string[] rest] => await RequestBurst.RunAsync(rest),
     ["rights", .. string[] rest] => await RightsBenchmark.RunAsync(rest),
     ["fairness", .. string[] rest] => await FairnessBenchmark.RunAsync(rest),
     ["locks", .. string[] rest] => await LocksBenchmark.RunAsync(rest),
@@ -62,6 +67,8 @@ static int Usage()
                                                    that size and with an empty silo
           failover [--rounds N]                    longest time without an acknowledged write when the leader is killed or frozen,
                                                    N times each (default 5), for three silos of each host and three etcd members
+          matrix DEPLOYMENTS [SCENARIO]...         safety and availability while machines, links and databases fail; without arguments,
+                                                   lists the deployments, scenarios and options
           rights [--host NAME] [--with WHAT]       locks and puts on three silos with TLS, access control or both (default), compared with
                                                    three unsecured silos, on the orleans (default) or cluster host
           fairness [--host NAME]                   effect on nine tenants of a tenth that sends 100 times its share, with and without a

@@ -9,7 +9,7 @@ internal sealed class CpuLimit : IDisposable
     private readonly string _parent;
     private readonly string _group;
 
-    private CpuLimit(string parent) => (_parent, _group) = (parent, Path.Combine(parent, $"coordinator-benchmark-{Environment.ProcessId}"));
+    private CpuLimit(string parent) => (_parent, _group) = (parent, Path.Combine(parent, $"coordinator-benchmark-{Guid.NewGuid():N}"));
 
     /// <exception cref="NotSupportedException">This process is not allowed to create a version 1 cgroup.</exception>
     public static CpuLimit Apply(int pid, double cores)

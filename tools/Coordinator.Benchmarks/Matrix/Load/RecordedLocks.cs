@@ -1,7 +1,7 @@
 using Coordinator.Client;
 using Coordinator.Simulation.Linearizability;
 
-namespace Coordinator.Tests.EndToEnd;
+namespace Coordinator.Benchmarks.Matrix.Load;
 
 /// <summary>
 /// Acquires locks through the client and records the operations for a linearizability check. A caller cannot choose its

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 
-namespace Coordinator.Tests.EndToEnd;
+namespace Coordinator.Benchmarks.Matrix.Load;
 
 /// <summary>
 /// Measures the longest time between two acknowledged writes of any writer. This type is thread-safe.
@@ -41,7 +41,8 @@ internal sealed class WriteGaps
         long wanted = Count() + more;
         while (Count() < wanted)
         {
-            Assert.True(Stopwatch.GetElapsedTime(startedAt) < limit, "The writers made no progress.");
+            if (Stopwatch.GetElapsedTime(startedAt) >= limit)
+                throw new TimeoutException("The writers made no progress.");
             await Task.Delay(10);
         }
     }

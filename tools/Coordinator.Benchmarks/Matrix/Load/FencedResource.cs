@@ -1,4 +1,4 @@
-namespace Coordinator.Tests.EndToEnd;
+namespace Coordinator.Benchmarks.Matrix.Load;
 
 /// <summary>
 /// A counter outside the server that is protected by a lock and checks fencing tokens. Callers read the counter and

@@ -1,7 +1,7 @@
 using System.Globalization;
 using Coordinator.Client;
 
-namespace Coordinator.Tests.EndToEnd;
+namespace Coordinator.Benchmarks.Matrix.Load;
 
 /// <summary>
 /// Records the results that clients received while servers are killed repeatedly: the acknowledged writes, and the

@@ -1,6 +1,6 @@
 using Coordinator.Simulation.Linearizability;
 
-namespace Coordinator.Tests.Linearizability;
+namespace Coordinator.Benchmarks.Matrix.Load;
 
 internal static class HistoryAssert
 {
@@ -21,7 +21,7 @@ internal static class HistoryAssert
         string path = Path.Combine(folder, $"{model.Name}-{Guid.NewGuid():N}.jsonl");
         using (StreamWriter writer = File.CreateText(path))
             HistoryFile.Write(writer, model, history);
-        Assert.Fail($"{result}\ndotnet run -c Release --project tools/Coordinator.Simulation -- --check {path}");
-        return result;
+        string report = $"{result}\ndotnet run -c Release --project tools/Coordinator.Simulation -- --check {path}";
+        throw result.Verdict == Verdict.NotLinearizable ? new SafetyViolationException(report) : new InvalidOperationException(report);
     }
 }

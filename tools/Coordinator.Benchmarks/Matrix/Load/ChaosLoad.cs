@@ -1,8 +1,8 @@
+using System.Collections.Concurrent;
 using Coordinator.Client;
 using Coordinator.Simulation.Linearizability;
-using Coordinator.Tests.Linearizability;
 
-namespace Coordinator.Tests.EndToEnd.Chaos;
+namespace Coordinator.Benchmarks.Matrix.Load;
 
 /// <summary>
 /// Runs a client workload while faults are injected, and checks the results that the clients received. The workload
@@ -38,7 +38,7 @@ internal sealed class ChaosLoad(
     private readonly long[] _written = new long[Writers];
     private readonly long[] _operations = new long[Writers + Changers + Lockers];
     private readonly List<Task> _workers = [];
-    private readonly List<string> _watchProblems = [];
+    private readonly ConcurrentQueue<string> _watchProblems = [];
     private Task _watcher = Task.CompletedTask;
     private int _round;
     private long _watched;
@@ -53,6 +53,9 @@ internal sealed class ChaosLoad(
     /// </summary>
     public long Failed => Ledger.Uncertain + _settings.History().Count(one => one
         is HistoryEvent<ConfigInput, ConfigOutput>.GaveUp or HistoryEvent<ConfigInput, ConfigOutput>.HadNoEffect);
+
+    /// <summary>Whether the watch and every fenced resource have been used.</summary>
+    public bool HasResults => _watched > 0 && _resources.All(resource => resource.Updates > 0);
 
     public async Task StartAsync()
     {
@@ -89,7 +92,8 @@ internal sealed class ChaosLoad(
         while (before.Where((count, worker) => Interlocked.Read(ref _operations[worker]) == count).Any())
         {
             await ThrowIfBrokenAsync();
-            Assert.False(hangs.IsCancellationRequested, "A worker hangs.");
+            if (hangs.IsCancellationRequested)
+                throw new TimeoutException("A worker hangs.");
             await Task.Delay(10, CancellationToken.None);
         }
     }
@@ -103,12 +107,20 @@ internal sealed class ChaosLoad(
         await Ledger.CheckAsync(_clients[0]);
         await _watching.CancelAsync();
         await _watcher.WaitAsync(HangAfter);
+        string summary = CheckSafety();
+        return HasResults ? summary : throw new InvalidOperationException($"The load ended before every check had a result: {summary}");
+    }
+
+    /// <summary>Checks the results that the clients have received so far. The cluster can be unavailable.</summary>
+    /// <returns>A summary for the test output.</returns>
+    /// <exception cref="SafetyViolationException">A result violates a guarantee.</exception>
+    public string CheckSafety()
+    {
+        string[] violations = [.. Ledger.Violations, .. _watchProblems, .. _resources.SelectMany(resource => resource.Violations)];
+        if (violations.Length > 0)
+            throw new SafetyViolationException(string.Join('\n', violations));
         CheckResult settings = HistoryAssert.IsLinearizable(new ConfigModel(), _settings);
         CheckResult locks = HistoryAssert.IsLinearizable(new LockModel(), _locks);
-        Assert.Empty(Ledger.Violations);
-        Assert.Empty(_watchProblems);
-        Assert.Empty(_resources.SelectMany(resource => resource.Violations));
-        Assert.True(_watched > 0 && _resources.All(resource => resource.Updates > 0));
         return $"{Ledger.Writes} writes acknowledged, 0 lost, {Ledger.Uncertain} uncertain; {_resources.Sum(resource => resource.Updates)} "
             + $"fenced updates, 0 lost, {_resources.Sum(resource => resource.Rejected)} rejected by the fence; {_watched} changes watched in order. "
             + $"Settings: {settings}. Locks: {locks}.";
@@ -202,7 +214,7 @@ internal sealed class ChaosLoad(
                 {
                     long due = versions.GetValueOrDefault(change.Key) + 1;
                     if (change.Entry?.Version != due)
-                        _watchProblems.Add($"{change.Key}: received version {change.Entry?.Version}, expected version {due}");
+                        _watchProblems.Enqueue($"{change.Key}: received version {change.Entry?.Version}, expected version {due}");
                     versions[change.Key] = due;
                     _watched++;
                 }

@@ -1,0 +1,78 @@
+using Coordinator.Benchmarks.Matrix.Machines;
+using Coordinator.Client;
+using Coordinator.Installation.Operator;
+using Coordinator.Silo.Hosting;
+
+namespace Coordinator.Benchmarks.Matrix.Clusters;
+
+/// <summary>Three servers of the Orleans host or the cluster host. Their clients run outside the machines.</summary>
+internal sealed class StandaloneServers(Deployment deployment, MatrixOptions options) : CoordinatorMachines(deployment, options, NewHandler(options))
+{
+    private const string Certificates = "/run/certificates";
+    private const string Authority = $"{Certificates}/{CertificatesCommand.Authority}";
+
+    public override int PeerPort => Deployment.Host == HostKind.Orleans ? 11111 : 7500;
+
+    public override string UrlOf(Machine server) => $"{(Options.UsesTls ? "https" : "http")}://{server.Address}:7400";
+
+    public override CoordinatorClientOptions ClientOptions(Machine server)
+    {
+        CoordinatorClientOptions client = base.ClientOptions(server);
+        client.CertificateAuthority = Options.UsesTls ? Authority : null;
+        return client;
+    }
+
+    public override async Task ProbeAsync(Machine server, CancellationToken cancellationToken)
+    {
+        await using CoordinatorClient client = new(ClientOptions(server));
+        await new ClientProbe(client, Options.Groups, line => OnOutput(server, line)).RunAsync(cancellationToken);
+    }
+
+    protected override string[] CommandOf(Machine server) =>
+    [
+        "dotnet", Path.Combine(BinariesOf(server), "Coordinator.Silo.dll"),
+        "--data", $"{server.Folder}/data", "--listen", UrlOf(server), "--allow-insecure", "true", $"--Coordinator:Groups={Options.Groups}",
+        .. Options.UsesTls ? (string[])["--certificate", $"{Certificates}/{CertificatesCommand.Silo}"] : [],
+        .. Deployment.Host == HostKind.Orleans ? OrleansArguments() : ClusterArguments(server),
+    ];
+
+    private static SocketsHttpHandler NewHandler(MatrixOptions options)
+    {
+        SocketsHttpHandler handler = new();
+        if (options.UsesTls)
+        {
+            CertificatesCommand.Make(Certificates, [.. "abc".Select(letter => new Machine(letter).Address)], DateTimeOffset.UtcNow);
+            TlsDialer.Trust(handler, Authority);
+        }
+        return handler;
+    }
+
+    private IEnumerable<string> OrleansArguments()
+    {
+        if (Deployment.CommonDatabase is { } common)
+            yield return $"--ConnectionStrings:Coordinator={MachineDatabase.ConnectionString(MachineOf(common))}";
+        foreach (Machine machine in Servers.Where(machine => machine.Database is not null))
+            yield return $"--Coordinator:Orleans:Databases:{machine.Letter}={MachineDatabase.ConnectionString(machine)}";
+        if (Options.UsesTls)
+        {
+            yield return "--Coordinator:Orleans:Tls=Require";
+            yield return $"--Coordinator:Orleans:CertificateAuthority={Authority}";
+        }
+    }
+
+    private IEnumerable<string> ClusterArguments(Machine server)
+    {
+        yield return "--Coordinator:Host=Cluster";
+        yield return $"--ConnectionStrings:Coordinator={MachineDatabase.ConnectionString(server)}";
+        yield return $"--Coordinator:Cluster:SiloId={server.Name}";
+        yield return "--Coordinator:Cluster:Secret=the secret of the failure matrix";
+        foreach ((int index, Machine machine) in Servers.Index())
+        {
+            yield return $"--Coordinator:Cluster:Silos:{index}:Id={machine.Name}";
+            yield return $"--Coordinator:Cluster:Silos:{index}:Url={UrlOf(machine)}";
+            yield return $"--Coordinator:Cluster:Silos:{index}:Link={(Options.UsesTls ? "wss" : "ws")}://{machine.Address}:{PeerPort}";
+        }
+        if (Options.UsesTls)
+            yield return $"--Coordinator:Cluster:CertificateAuthority={Authority}";
+    }
+}

@@ -1,0 +1,58 @@
+using System.Diagnostics;
+using Coordinator.Client;
+
+namespace Coordinator.Benchmarks.Matrix;
+
+/// <summary>
+/// Measures a cluster's write capacity, and then offers ten times that rate for longer than a session's TTL. It runs in
+/// its own process, so that it does not delay the thread pool of the clients that hold locks.
+/// </summary>
+internal static class RequestBurst
+{
+    public const string Command = "matrix-burst";
+
+    private const int Clients = 30, Workers = 120, Factor = 10, CapacitySeconds = 3, BurstSeconds = 12;
+
+    /// <param name="args">The certificate authority or an empty string, followed by the servers' URLs.</param>
+    public static async Task<int> RunAsync(string[] args)
+    {
+        CoordinatorClient[] clients = [.. Enumerable.Range(0, Clients).Select(number => new CoordinatorClient(new CoordinatorClientOptions
+        {
+            Endpoints = [args[1 + (number % (args.Length - 1))]],
+            CertificateAuthority = args[0].Length > 0 ? args[0] : null,
+        }))];
+        long succeeded = 0, failed = 0, offered = 0;
+        async Task PutAsync(long number)
+        {
+            Task put = clients[number % Clients].Configuration.PutAsync($"burst/{number % 1_000}", "");
+            await put.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Interlocked.Increment(ref put.IsCompletedSuccessfully ? ref succeeded : ref failed);
+        }
+
+        Stopwatch clock = new();
+        // The first round only warms the processes.
+        for (int round = 0; round < 2; round++)
+        {
+            succeeded = 0;
+            clock.Restart();
+            await Task.WhenAll(Enumerable.Range(0, Workers).Select(async worker =>
+            {
+                while (clock.Elapsed.TotalSeconds < CapacitySeconds)
+                    await PutAsync(worker);
+            }));
+        }
+        double capacity = Interlocked.Exchange(ref succeeded, 0) / clock.Elapsed.TotalSeconds;
+
+        // The open requests are abandoned when the process exits, which ends the burst.
+        for (clock.Restart(); clock.Elapsed.TotalSeconds < BurstSeconds;)
+        {
+            if (offered < clock.Elapsed.TotalSeconds * capacity * Factor)
+                _ = PutAsync(offered++);
+            else
+                await Task.Delay(5);
+        }
+        Console.WriteLine(
+            $"Writes per second: capacity {capacity:F0}, offered {offered / BurstSeconds}, served {succeeded / BurstSeconds}, failed {failed / BurstSeconds}.");
+        return 0;
+    }
+}
