@@ -159,8 +159,8 @@ public sealed class CoordinatorClientOptions
     /// </remarks>
     public ILoggerFactory? LoggerFactory { get; set; }
 
-    /// <summary>Opens a WebSocket-compatible transport that replaces the network connection.</summary>
-    internal Func<Uri, CoordinatorClientOptions, CancellationToken, Task<WebSocket>>? OpenSocket { get; set; }
+    /// <summary>Opens a channel that replaces the network connection.</summary>
+    internal Func<Uri, CoordinatorClientOptions, CancellationToken, Task<Connection.IMessageChannel>>? OpenSocket { get; set; }
 
     /// <summary>
     /// Opens a connection to an endpoint from <see cref="Machine.ILocalServer.Route"/>, and returns null for any other

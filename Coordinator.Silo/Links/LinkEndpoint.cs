@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.WebSockets;
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Http;
@@ -132,7 +133,7 @@ internal sealed class LinkEndpoint : IAsyncDisposable
             if (socket.State == WebSocketState.Open)
                 await DrainUntilClosedAsync(socket, deadline.Token);
         }
-        catch (Exception e) when (LinkConnection.IsLost(e))
+        catch (Exception e) when (IMessageChannel.IsLost(e))
         {
             // The caller disconnected or timed out before it authenticated.
         }

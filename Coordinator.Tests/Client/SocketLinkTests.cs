@@ -3,6 +3,7 @@ using System.Net.WebSockets;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Contracts;
+using Coordinator.Server.Wire;
 
 namespace Coordinator.Tests.Client;
 
@@ -10,12 +11,14 @@ namespace Coordinator.Tests.Client;
 public sealed class SocketLinkTests
 {
     [Fact]
-    public void The_next_connection_does_not_prefer_an_address_to_which_a_write_failed()
+    public async Task The_next_connection_does_not_prefer_an_address_to_which_a_write_failed()
     {
+        using MemoryChannel unwritable = new();
+        await unwritable.CloseAsync(WebSocketCloseStatus.NormalClosure, CancellationToken.None);
         CoordinatorClientOptions options = new()
         {
             Endpoints = { "http://127.0.0.1:1" },
-            OpenSocket = (_, _, _) => Task.FromResult<WebSocket>(new DeafSocket()),
+            OpenSocket = (_, _, _) => Task.FromResult<IMessageChannel>(unwritable),
         };
         ClientGroups groups = new(options);
         ClientLoop loop = new(groups, 0, groups.Clock);
@@ -29,34 +32,5 @@ public sealed class SocketLinkTests
         link.Write();
 
         Assert.Null(addresses.Serving);
-    }
-
-    private sealed class DeafSocket : WebSocket
-    {
-        private readonly TaskCompletionSource<WebSocketReceiveResult> _aborted = new();
-
-        public override WebSocketCloseStatus? CloseStatus => null;
-
-        public override string? CloseStatusDescription => null;
-
-        public override WebSocketState State => WebSocketState.Open;
-
-        public override string? SubProtocol => null;
-
-        public override void Abort() => _aborted.TrySetException(new WebSocketException("aborted"));
-
-        public override void Dispose() => Abort();
-
-        public override Task CloseAsync(WebSocketCloseStatus closeStatus, string? statusDescription, CancellationToken cancellationToken) =>
-            Task.CompletedTask;
-
-        public override Task CloseOutputAsync(WebSocketCloseStatus closeStatus, string? statusDescription, CancellationToken cancellationToken) =>
-            Task.CompletedTask;
-
-        public override Task<WebSocketReceiveResult> ReceiveAsync(ArraySegment<byte> buffer, CancellationToken cancellationToken) => _aborted.Task;
-
-        public override Task SendAsync(
-            ArraySegment<byte> buffer, WebSocketMessageType messageType, bool endOfMessage, CancellationToken cancellationToken) =>
-            Task.FromException(new WebSocketException("nobody takes it"));
     }
 }

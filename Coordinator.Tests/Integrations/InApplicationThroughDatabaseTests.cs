@@ -1,4 +1,3 @@
-using System.Net.WebSockets;
 using Coordinator.Client;
 using Coordinator.Grains.Orleans;
 using Coordinator.InApplication;
@@ -182,7 +181,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
             MessageSocket socket = await accepted.Task.WaitAsync(timeout.Token);
             foreach (int number in (int[])[(2 * i) - 1, 2 * i])
             {
-                Assert.Equal(1, (await socket.ReceiveAsync(buffer, timeout.Token)).Count);
+                Assert.Equal(1, (await socket.ReceiveAsync(buffer, timeout.Token)).Length);
                 Assert.Equal(number, buffer[0]);
             }
         }
@@ -201,8 +200,8 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         // Send messages 7 and 8 without the earlier ones. To the receiver, this looks like a conversation that ended
         // long ago.
         await Task.WhenAll(paused.Post(socket, 7, [1]), paused.Post(socket, 8, [1])).WaitAsync(timeout.Token);
-        Assert.Equal(WebSocketMessageType.Close, (await socket.ReceiveAsync(new byte[8], timeout.Token)).MessageType);
-        Assert.Equal(WebSocketState.CloseReceived, socket.State);
+        Assert.True((await socket.ReceiveAsync(new byte[8], timeout.Token)).IsClosed);
+        Assert.True(socket.WasClosed);
     }
 
     private Task<IHost> StartAsync(NotedLogs? logs, InstanceConnections connections, string? connectionString = null)

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.WebSockets;
 using System.Text;
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Server.Links;
 using Coordinator.Silo.Links;
@@ -103,7 +104,7 @@ internal sealed class RawLink : IDisposable
         using CancellationTokenSource timeout = new(TimeSpan.FromSeconds(60));
         try
         {
-            return (await LinkSocket.ReceiveAsync(_socket, new byte[Limits.MessageBytesMax], timeout.Token)).Bytes.ToArray();
+            return (await LinkSocket.ReceiveAsync(new WebSocketChannel(_socket), new byte[Limits.MessageBytesMax], timeout.Token)).Bytes.ToArray();
         }
         catch (WebSocketException)
         {

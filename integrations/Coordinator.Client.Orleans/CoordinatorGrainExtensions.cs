@@ -1,5 +1,5 @@
-using System.Net.WebSockets;
 using System.Runtime.CompilerServices;
+using Coordinator.Client.Connection;
 using Coordinator.Grains;
 using Orleans;
 
@@ -81,14 +81,14 @@ public static class CoordinatorGrainExtensions
             await ending.ConfigureAwait(false);
     }
 
-    private static Task<WebSocket> OpenSocketAsync(IGrainFactory grains)
+    private static Task<IMessageChannel> OpenSocketAsync(IGrainFactory grains)
     {
         // Create the socket before checking whether a silo is reachable. Creating the socket registers it as open, so a
         // silo that begins to stop at this moment waits for the socket to close.
-        GrainSocket socket = new(grains, Calls.GetOrCreateValue(grains));
+        GrainChannel socket = new(grains, Calls.GetOrCreateValue(grains));
         if (grains.ReachesOthers())
-            return Task.FromResult<WebSocket>(socket);
+            return Task.FromResult<IMessageChannel>(socket);
         socket.Dispose();
-        return Task.FromException<WebSocket>(new WebSocketException("The silo is stopping, and no other silo is available to connect to."));
+        return Task.FromException<IMessageChannel>(new IOException("The silo is stopping, and no other silo is available to connect to."));
     }
 }

@@ -28,6 +28,7 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
     private readonly TaskCompletionSource _settled = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private (long Since, TimeSpan For) _start;
     private volatile RunningHost? _running;
+    private PrimaryRoute? _lastRoute;
     private int? _level;
 
     /// <summary>Completes when the instance is first ready, or when waiting longer for it would be useless.</summary>
@@ -48,7 +49,7 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
 
     public DateTimeOffset? GracePeriodEnd => _running?.Host.HeldBackUntil;
 
-    public string? Route => _running?.Route is { } route ? route.Endpoint : "";
+    public string? Route => _running is not { } running ? null : running.Route is { } route ? route.Endpoint : "";
 
     /// <inheritdoc cref="Client.CoordinatorClientOptions.OpenRoute"/>
     public IMessageSocket? OpenRoute(Uri uri, TimeSpan maxStall, Action stalled, CancellationToken aborted) => uri.Host != PrimaryRoute.Host ? null
@@ -63,7 +64,9 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
     /// <summary>Follows the readiness of a host until the host must stop.</summary>
     public async Task FollowAsync(RunningHost running, InstanceDatabase database)
     {
-        _running = running;
+        if (_lastRoute is not null)
+            running.Route?.Adopt(_lastRoute);
+        (_running, _lastRoute) = (running, running.Route);
         bool hasJoined = false;
         long readyAt = Stopwatch.GetTimestamp();
         try

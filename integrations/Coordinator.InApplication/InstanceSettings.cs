@@ -1,5 +1,5 @@
-using System.Net.WebSockets;
 using Coordinator.Client;
+using Coordinator.Client.Connection;
 using Coordinator.Configuration.Provider;
 using Coordinator.Replica.State;
 using Coordinator.Server.Instances;
@@ -44,13 +44,13 @@ internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceColle
     private IEnumerable<T> Instances<T>() =>
         services.Where(service => service.ServiceType == typeof(T)).Select(service => service.ImplementationInstance).OfType<T>();
 
-    private async Task<WebSocket> OpenStoredAsync(CancellationToken cancellationToken)
+    private async Task<IMessageChannel> OpenStoredAsync(CancellationToken cancellationToken)
     {
         CoordinationState state = await StoredState.ReadAsync(InstanceDatabase.Of(read()), cancellationToken);
         return OwnConnection.Open([new StoredSilo(state)], _interfaces, state.Membership.ClusterId, NullLogger.Instance, CancellationToken.None);
     }
 
-    private async Task<WebSocket> OpenAsync(CancellationToken cancellationToken) =>
+    private async Task<IMessageChannel> OpenAsync(CancellationToken cancellationToken) =>
         await (await _running.Task.WaitAsync(cancellationToken)).OpenSocketAsync(cancellationToken);
 
     private async Task JoinBrieflyAsync(Func<CoordinatorClient, Task> use, CancellationToken cancellationToken)

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
-using System.Net.WebSockets;
 using Coordinator.Client;
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;
@@ -70,7 +70,7 @@ internal sealed class InstanceSilo(
     /// Waits for a running silo and opens a connection to it for the application's client. The first call starts the
     /// silo if the application's host has not started yet.
     /// </summary>
-    public async Task<WebSocket> OpenSocketAsync(CancellationToken cancellationToken)
+    public async Task<IMessageChannel> OpenSocketAsync(CancellationToken cancellationToken)
     {
         Start();
         (SiloHost host, Task<Guid> bootstrapped, _, CancellationToken ending) = await _running.Task.WaitAsync(cancellationToken);

@@ -56,7 +56,7 @@ internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
             await ConnectAsync(socket, deadline.Token);
             outcome = await ShakeHandsAsync(new HandshakeSocket(socket), deadline.Token);
         }
-        catch (Exception e) when (LinkConnection.IsLost(e) || e is HttpRequestException)
+        catch (Exception e) when (IMessageChannel.IsLost(e) || e is HttpRequestException)
         {
             if (!deadline.IsCancellationRequested)
                 outcome = new DialOutcome.NotReached(ReasonOf(e));

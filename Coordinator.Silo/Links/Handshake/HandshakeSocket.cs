@@ -1,4 +1,5 @@
 using System.Net.WebSockets;
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
 using Coordinator.Server.Links;
@@ -9,11 +10,16 @@ namespace Coordinator.Silo.Links;
 /// Sends and receives WebSocket messages during the handshake, before both silos have authenticated. Each message
 /// contains one small frame.
 /// </summary>
-internal sealed class HandshakeSocket(WebSocket socket)
+internal sealed class HandshakeSocket(IMessageChannel socket)
 {
     private readonly byte[] _incoming = new byte[LinkLimits.MaxHandshakeMessageBytes];
 
-    public WebSocket Socket => socket;
+    public HandshakeSocket(WebSocket socket)
+        : this(new WebSocketChannel(socket))
+    {
+    }
+
+    public IMessageChannel Socket => socket;
 
     /// <summary>Sends a frame.</summary>
     /// <returns>The bytes of the message.</returns>
@@ -22,7 +28,7 @@ internal sealed class HandshakeSocket(WebSocket socket)
         int bytes = frame.CalculateSize();
         byte[] message = new byte[FrameLimits.HeaderBytes + bytes];
         FrameLane.WriteFrame(frame, bytes, message);
-        await socket.SendAsync(message.AsMemory(), WebSocketMessageType.Binary, endOfMessage: true, deadline);
+        await socket.SendAsync(message, deadline);
         return message;
     }
 

@@ -1,5 +1,6 @@
 using System.Net.WebSockets;
 using System.Threading.Channels;
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
 using Coordinator.Server.Wire;
@@ -61,44 +62,27 @@ public sealed class WireOutboxTests
     }
 
     /// <summary>A socket whose sends block until the test lets them finish.</summary>
-    private sealed class HeldSocket : WebSocket
+    private sealed class HeldSocket : IMessageChannel
     {
         private readonly Channel<byte[]> _sent = Channel.CreateUnbounded<byte[]>();
         private readonly SemaphoreSlim _finished = new(0);
-
-        public override WebSocketCloseStatus? CloseStatus => null;
-
-        public override string? CloseStatusDescription => null;
-
-        public override WebSocketState State => WebSocketState.Open;
-
-        public override string? SubProtocol => null;
 
         public Task<byte[]> NextAsync() => _sent.Reader.ReadAsync().AsTask().WaitAsync(HttpTestSilo.WaitTimeout);
 
         public void Finish() => _finished.Release();
 
-        public override Task SendAsync(
-            ArraySegment<byte> buffer, WebSocketMessageType messageType, bool endOfMessage, CancellationToken cancellationToken)
+        public ValueTask SendAsync(ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
         {
-            Assert.True(endOfMessage);
-            _sent.Writer.TryWrite([.. buffer]);
-            return _finished.WaitAsync(cancellationToken);
+            _sent.Writer.TryWrite(message.ToArray());
+            return new ValueTask(_finished.WaitAsync(cancellationToken));
         }
 
-        public override void Abort() => _sent.Writer.TryComplete();
+        public void Abort() => _sent.Writer.TryComplete();
 
-        public override void Dispose() => _finished.Dispose();
+        public void Dispose() => _finished.Dispose();
 
-        public override Task CloseAsync(
-            WebSocketCloseStatus closeStatus, string? statusDescription, CancellationToken cancellationToken) =>
-            throw new NotSupportedException();
+        public ValueTask CloseAsync(WebSocketCloseStatus status, CancellationToken cancellationToken) => throw new NotSupportedException();
 
-        public override Task CloseOutputAsync(
-            WebSocketCloseStatus closeStatus, string? statusDescription, CancellationToken cancellationToken) =>
-            throw new NotSupportedException();
-
-        public override Task<WebSocketReceiveResult> ReceiveAsync(
-            ArraySegment<byte> buffer, CancellationToken cancellationToken) => throw new NotSupportedException();
+        public ValueTask<ChannelRead> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken) => throw new NotSupportedException();
     }
 }

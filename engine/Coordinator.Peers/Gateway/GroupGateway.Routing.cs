@@ -56,14 +56,8 @@ public partial class GroupGateway
                 return target;
             if (left <= TimeSpan.Zero)
                 return null;
-            try
-            {
-                await changed.Task.WaitAsync(left, _time, abandoned);
-            }
-            catch (TimeoutException)
-            {
+            if (!await CallerContext.WaitAsync(changed.Task, left, _time, abandoned))
                 return null;
-            }
         }
         return null;
     }
@@ -88,18 +82,9 @@ public partial class GroupGateway
         return true;
     }
 
-    private async Task ChangedAsync(TaskCompletionSource changed, CancellationToken abandoned)
-    {
-        try
-        {
-            await changed.Task.WaitAsync(RouteRetry, _time, abandoned);
-        }
-        catch (TimeoutException)
-        {
-            // Retry the request even though no change was signaled. A peer can become ready to serve requests without a
-            // leadership change.
-        }
-    }
+    // The wait is limited, because a peer can become ready to serve requests without a leadership change.
+    private Task<bool> ChangedAsync(TaskCompletionSource changed, CancellationToken abandoned) =>
+        CallerContext.WaitAsync(changed.Task, RouteRetry, _time, abandoned);
 
     /// <summary>Returns the currently known leader, or <see langword="null"/> if there is none.</summary>
     private ServingPeer? LocateLeader(bool isForwarded)

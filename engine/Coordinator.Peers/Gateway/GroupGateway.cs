@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Coordinator.Contracts;
 using Coordinator.Peers;
+using Coordinator.Peers.Threads;
 using Coordinator.Replica.State;
 
 namespace Coordinator.Grains;
@@ -78,7 +79,7 @@ public partial class GroupGateway : IAsyncDisposable
         _sessions = new SessionEndListeners(group);
         _forwarder = others is null ? null : new RequestForwarder(others, IsSuperseded, time);
         _grants = new GrantWaiter(
-            group, (command, abandoned) => ExecuteAsync(command, NewOrigin(), abandoned), RunInBackground, leaderTimeout * 2, time,
+            group, (command, abandoned) => ExecuteAsync(command, NewOrigin(), abandoned), RunInBackground, leaderTimeout * 2, ContextTime.For(time),
             _stopping.Token);
     }
 

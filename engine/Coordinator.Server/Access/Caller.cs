@@ -1,6 +1,7 @@
 using System.Net;
 using System.Security.Claims;
 using Coordinator.Contracts;
+using Coordinator.Peers;
 
 namespace Coordinator.Server.Access;
 
@@ -68,7 +69,7 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
     {
         if (NeverExpires)
         {
-            await Task.Delay(Timeout.InfiniteTimeSpan, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(Timeout.InfiniteTimeSpan, ended).WhenEnded();
             return;
         }
         try

@@ -1,17 +1,16 @@
-using System.Net.WebSockets;
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Grains;
+using Coordinator.Peers.Threads;
 using Coordinator.Server.Access;
-using Coordinator.Server.Orleans;
 using Coordinator.Server.Wire;
 using Coordinator.Silo.Http;
 
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// An in-memory connection between the application's client and the silo in the same process. The connection does not
-/// use an Orleans grain. A grain depends on the Orleans directory and could be unreachable for seconds after another
-/// instance exits.
+/// An in-memory connection between the application's client and the silo in the same process. A dedicated thread serves
+/// it, so the primary instance keeps its own locks while the application blocks the thread pool.
 /// </summary>
 internal static class OwnConnection
 {
@@ -25,18 +24,17 @@ internal static class OwnConnection
     /// A token that is canceled when the silo stops. The cancellation notifies the client.
     /// </param>
     /// <returns>The client's end of the connection.</returns>
-    public static WebSocket Open(IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, CancellationToken stopping)
+    public static IMessageChannel Open(IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, CancellationToken stopping)
     {
-        GrainCallWebSocket socket = new();
-        // Do not capture the execution context of the call that happened to open the connection.
-        using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
-        _ = Task.Run(() => ServeAsync(socket, gateways, options, clusterId, log, stopping), CancellationToken.None);
-        return new OwnSocket(socket);
+        MemoryChannel channel = new();
+        // The connection logs its own failure, and ends when either side closes it.
+        _ = ThreadContext.RunAsync("Coordinator own client", () => ServeAsync(channel, gateways, options, clusterId, log, stopping));
+        return channel.OtherEnd;
     }
 
     /// <summary>Serves a client that has the permissions of the application itself.</summary>
     public static async Task ServeAsync(
-        WebSocket socket, IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, CancellationToken stopping)
+        IMessageChannel channel, IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, CancellationToken stopping)
     {
         CheckedGateway gateway = new(gateways, options, log);
         string id = Guid.NewGuid().ToString();
@@ -47,10 +45,10 @@ internal static class OwnConnection
             SiloId = id,
             ProtocolVersion = Limits.ProtocolVersion,
         };
-        WireSettings settings = new(gateway, welcome, new HttpInterfaceOptions(), TimeProvider.System, log);
+        WireSettings settings = new(gateway, welcome, new HttpInterfaceOptions(), ContextTime.Instance, log);
         try
         {
-            using WireConnection connection = new(socket, settings, id, Caller.Application);
+            using WireConnection connection = new(channel, settings, id, Caller.Application);
             await connection.RunAsync(stopping);
         }
         catch (Exception e)
@@ -59,7 +57,7 @@ internal static class OwnConnection
         }
         finally
         {
-            socket.Abort();
+            channel.Abort();
         }
     }
 }

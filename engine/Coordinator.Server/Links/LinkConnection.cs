@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using System.Net.WebSockets;
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
 using Coordinator.Grains;
@@ -33,6 +34,7 @@ internal sealed class LinkConnection
     private readonly ConcurrentDictionary<long, TaskCompletionSource> _asked = new();
     private readonly CancellationTokenSource _aborted = new();
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskScheduler _scheduler = CallerContext.Scheduler;
     private long _heard;
     private int _checks;
     private PingTime? _lastPing;
@@ -114,7 +116,7 @@ internal sealed class LinkConnection
             string? problem = await ReadAsync();
             Interlocked.CompareExchange(ref _reason, problem ?? "The other server closed the link.", null);
         }
-        catch (Exception e) when (IsLost(e))
+        catch (Exception e) when (IMessageChannel.IsLost(e))
         {
             Interlocked.CompareExchange(ref _reason, e.Message, null);
         }
@@ -148,17 +150,14 @@ internal sealed class LinkConnection
         await _calls.EndAsync();
     }
 
-    internal static bool IsLost(Exception e) =>
-        e is WebSocketException or OperationCanceledException or IOException or ObjectDisposedException;
-
     private async Task SendAsync()
     {
         try
         {
             await _outbox.RunAsync(_aborted.Token);
-            await _handshake.Socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, _aborted.Token);
+            await _handshake.Socket.CloseAsync(WebSocketCloseStatus.NormalClosure, _aborted.Token);
         }
-        catch (Exception e) when (IsLost(e))
+        catch (Exception e) when (IMessageChannel.IsLost(e))
         {
             Abort(e.Message);
         }
@@ -269,10 +268,12 @@ internal sealed class LinkConnection
         // Abort the connection on a separate task. All links share one timer, so aborting here would delay the liveness
         // checks of the other links.
         if (_failedChecks.Silent >= maxChecks)
-            _ = Task.Run(() => Abort($"No data was received for {_context.Options.DeadAfter.TotalSeconds} s."));
+            AbortLater($"No data was received for {_context.Options.DeadAfter.TotalSeconds} s.");
         else if (_failedChecks.Stuck >= maxChecks)
-            _ = Task.Run(() => Abort($"A message could not be sent for {_context.Options.DeadAfter.TotalSeconds} s."));
+            AbortLater($"A message could not be sent for {_context.Options.DeadAfter.TotalSeconds} s.");
     }
+
+    private void AbortLater(string reason) => _ = Task.Factory.StartNew(() => Abort(reason), CancellationToken.None, TaskCreationOptions.None, _scheduler);
 
     private sealed record PingTime(long Number, DateTimeOffset Sent);
 

@@ -1,4 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Net.WebSockets;
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Orleans;
 using Coordinator.Grains.Orleans;
@@ -35,12 +37,14 @@ internal sealed class ConnectionGrain(
     private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(20);
 
     private readonly TimeProvider _time = TimeProvider.System;
-    private readonly GrainCallWebSocket _socket = new();
+    private readonly MemoryChannel _channel = new();
+    private readonly byte[] _message = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);
 
     // A stopping silo waits for all pending grain calls, so the client's long polls must end when the silo stops.
     private readonly CancellationTokenSource _stopping =
         CancellationTokenSource.CreateLinkedTokenSource(ending.Token);
     private Task? _running;
+    private Task<ChannelRead>? _receiving;
     private ITimer? _watch;
     private long _sent;
     private long _received;
@@ -54,7 +58,7 @@ internal sealed class ConnectionGrain(
             await _watch.DisposeAsync();
         if (_running is { } running)
             await running.WaitAsync(cancellationToken);
-        _socket.Dispose();
+        _channel.Dispose();
         // Dispose of the token source to unlink it from the silo's shutdown token, which outlives the grain.
         _stopping.Dispose();
     }
@@ -63,7 +67,7 @@ internal sealed class ConnectionGrain(
     {
         Check(number, ref _sent);
         _running ??= Open();
-        await _socket.WriteFromClientAsync(message);
+        await _channel.SendAsync(message, CancellationToken.None);
     }
 
     public async Task<byte[]?> ReceiveAsync(long number)
@@ -77,10 +81,16 @@ internal sealed class ConnectionGrain(
         {
             // Do not cancel this read when the silo stops. The client must still receive the goodbye message that the
             // connection sends before it closes.
-            byte[]? message = await _socket.ReadForClientAsync(PollTimeout, _time);
-            if (message is not null)
-                _received++;
-            return message;
+            _receiving ??= _channel.ReceiveAsync(_message, CancellationToken.None).AsTask();
+            ChannelRead read = await _receiving.WaitAsync(PollTimeout, _time);
+            _receiving = null;
+            _received++;
+            return _message[..Math.Max(0, read.Length)];
+        }
+        catch (TimeoutException)
+        {
+            // The next poll continues the same read.
+            return null;
         }
         finally
         {
@@ -89,15 +99,14 @@ internal sealed class ConnectionGrain(
         }
     }
 
-    public Task CloseAsync()
+    public async Task CloseAsync()
     {
-        _socket.CompleteInput();
-        // If the connection was never opened, abort the socket here, because nothing else would end the client's
+        await _channel.CloseAsync(WebSocketCloseStatus.NormalClosure, CancellationToken.None);
+        // If the connection was never opened, abort the channel here, because nothing else would end the client's
         // pending poll.
         if (_running is null)
-            _socket.Abort();
+            _channel.Abort();
         DeactivateOnIdle();
-        return Task.CompletedTask;
     }
 
     private Task Open()
@@ -124,7 +133,7 @@ internal sealed class ConnectionGrain(
                 ProtocolVersion = Limits.ProtocolVersion,
             };
             WireSettings settings = new(new CheckedGateway(groups.Gateways, options.Value, logger), welcome, options.Value, _time, logger);
-            using WireConnection connection = new(_socket, settings, id, Caller.Orleans);
+            using WireConnection connection = new(_channel.OtherEnd, settings, id, Caller.Orleans);
             await connection.RunAsync(_stopping.Token);
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
@@ -137,7 +146,7 @@ internal sealed class ConnectionGrain(
         }
         finally
         {
-            _socket.Abort();
+            _channel.Abort();
         }
     }
 
@@ -147,7 +156,7 @@ internal sealed class ConnectionGrain(
     private void GiveUpIfUnresponsive()
     {
         if (Volatile.Read(ref _polls) == 0 && _time.GetElapsedTime(Volatile.Read(ref _polledAt)) > MaxSilence)
-            _socket.Abort();
+            _channel.Abort();
     }
 
     private static void Check(long number, ref long expected)

@@ -1,4 +1,4 @@
-using System.Net.WebSockets;
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Server.Access;
@@ -74,9 +74,9 @@ public static class CoordinatorWire
                 "This path requires a WebSocket connection.", status: StatusCodes.Status426UpgradeRequired);
             return;
         }
-        using WebSocket socket = await context.WebSockets.AcceptWebSocketAsync();
+        using WebSocketChannel channel = new(await context.WebSockets.AcceptWebSocketAsync());
         HttpSpans.Leave();
-        using WireConnection connection = new(socket, settings, context.Connection.Id, InterfaceServices.CallerOf(context));
+        using WireConnection connection = new(channel, settings, context.Connection.Id, InterfaceServices.CallerOf(context));
         try
         {
             await connection.RunAsync(stopping);

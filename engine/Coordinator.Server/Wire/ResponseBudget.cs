@@ -1,3 +1,5 @@
+using Coordinator.Peers;
+
 namespace Coordinator.Server.Wire;
 
 /// <summary>
@@ -37,7 +39,7 @@ internal sealed class ResponseBudget(long maxBytes)
         }
         try
         {
-            await waiter.Value.Served.Task.WaitAsync(abandoned);
+            await waiter.Value.Served.Task.InCallerContext().WaitAsync(abandoned);
         }
         catch (OperationCanceledException)
         {

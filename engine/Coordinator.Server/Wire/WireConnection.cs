@@ -1,4 +1,5 @@
 using System.Net.WebSockets;
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
 using Coordinator.Server.Access;
@@ -14,7 +15,7 @@ internal sealed record WireSettings(
 }
 
 /// <summary>
-/// One client's WebSocket connection, from its first message until it closes. No request, watch or buffer remains after
+/// One client's connection, from its first message until it closes. No request, watch or buffer remains after
 /// <see cref="RunAsync"/> completes.
 /// </summary>
 internal sealed class WireConnection : IDisposable
@@ -24,7 +25,7 @@ internal sealed class WireConnection : IDisposable
     private static readonly TimeSpan ResponseGrace = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan CloseGrace = TimeSpan.FromSeconds(2);
 
-    private readonly WebSocket _socket;
+    private readonly IMessageChannel _channel;
     private readonly WireSettings _settings;
     private readonly string _id;
     private readonly Caller _caller;
@@ -33,14 +34,14 @@ internal sealed class WireConnection : IDisposable
     private readonly SessionEndSubscriptions _watches;
     private readonly WireRequests _requests;
 
-    public WireConnection(WebSocket socket, WireSettings settings, string id, Caller caller)
+    public WireConnection(IMessageChannel channel, WireSettings settings, string id, Caller caller)
     {
-        _socket = socket;
+        _channel = channel;
         _settings = settings;
         _id = id;
         _caller = caller;
-        _reader = new WireReader(socket);
-        _outbox = new WireOutbox(socket, settings.Options);
+        _reader = new WireReader(channel);
+        _outbox = new WireOutbox(channel, settings.Options);
         _watches = new SessionEndSubscriptions(settings.Gateway.Gateways,
             ended => _outbox.Send(new ServerFrame { SessionEnded = ended }), settings.Options.SessionsPerConnectionMax);
         _requests = new WireRequests(settings.Gateway, settings.Watches, _outbox, _watches, settings.Options, caller);
@@ -67,8 +68,8 @@ internal sealed class WireConnection : IDisposable
         }
         finally
         {
-            await ended.CancelAsync();
-            _socket.Abort();
+            ended.Cancel();
+            _channel.Abort();
             await outdated;
             await sending;
             await reading;
@@ -110,7 +111,7 @@ internal sealed class WireConnection : IDisposable
                     return null;
             }
         }
-        catch (Exception e) when (IsLost(e))
+        catch (Exception e) when (IMessageChannel.IsLost(e))
         {
             return null;
         }
@@ -169,18 +170,16 @@ internal sealed class WireConnection : IDisposable
         try
         {
             await sending.WaitAsync(deadline.Token);
-            if (_socket.State is not (WebSocketState.Open or WebSocketState.CloseReceived))
-                return;
             FramingError? error = reading.IsCompleted ? await reading : null;
-            await _socket.CloseOutputAsync(CloseStatusOf(error, !reading.IsCompleted), null, deadline.Token);
+            await _channel.CloseAsync(CloseStatusOf(error, !reading.IsCompleted), deadline.Token);
             if (!reading.IsCompleted)
                 await reading.WaitAsync(deadline.Token);
             else if (error is not null)
                 await _reader.DiscardAsync(deadline.Token);
         }
-        catch (Exception e) when (IsLost(e))
+        catch (Exception e) when (IMessageChannel.IsLost(e))
         {
-            // The connection is already lost. RunAsync aborts the socket afterward.
+            // The connection is already lost. RunAsync aborts the channel afterward.
         }
     }
 
@@ -191,7 +190,4 @@ internal sealed class WireConnection : IDisposable
         ErrorCode.RequestTooLarge => WebSocketCloseStatus.MessageTooBig,
         _ => WebSocketCloseStatus.PolicyViolation,
     };
-
-    private static bool IsLost(Exception e) =>
-        e is WebSocketException or OperationCanceledException or IOException or ObjectDisposedException;
 }

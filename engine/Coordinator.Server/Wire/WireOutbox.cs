@@ -1,7 +1,8 @@
-using System.Net.WebSockets;
 using System.Threading.Channels;
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
+using Coordinator.Peers;
 using Coordinator.Silo.Http;
 using Google.Protobuf;
 
@@ -9,7 +10,7 @@ namespace Coordinator.Server.Wire;
 
 /// <summary>
 /// The send queue of one client connection. Any thread can add a frame, and a single loop packs the frames into
-/// WebSocket messages.
+/// messages.
 /// </summary>
 /// <remarks>
 /// Large query responses and batches of watch events have the lowest priority and are added only when the queue has
@@ -17,7 +18,7 @@ namespace Coordinator.Server.Wire;
 /// never exceed the configured limit. If a client stops reading, its connection is aborted and other clients are not
 /// affected.
 /// </remarks>
-internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options) : IDisposable
+internal sealed class WireOutbox(IMessageChannel channel, HttpInterfaceOptions options) : IDisposable
 {
     /// <summary>
     /// A response of up to this size is queued immediately, even if the send queue has no room for large frames. Such
@@ -30,7 +31,9 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
     private readonly OutgoingFrames _frames = new();
     private readonly byte[] _message = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);
     private CancellationTokenSource _sendTimeout = new();
-    private readonly SemaphoreSlim _turn = new(1);
+
+    // A budget of one unit is a fair lock. Unlike SemaphoreSlim, it resumes its waiters without the thread pool.
+    private readonly ResponseBudget _turns = new(1);
     private TaskCompletionSource? _room;
     private long _waitingBytes;
 
@@ -57,7 +60,7 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
         }
         Overflowed = true;
         _waiting.Writer.TryComplete();
-        socket.Abort();
+        channel.Abort();
     }
 
     /// <summary>
@@ -81,16 +84,11 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
     /// </summary>
     public async Task WhenRoomAsync(Action send, CancellationToken abandoned)
     {
-        await _turn.WaitAsync(abandoned);
-        try
-        {
-            await WhenRoomAsync(abandoned);
-            send();
-        }
-        finally
-        {
-            _turn.Release();
-        }
+        using ResponseBudget.Share turn = _turns.Open();
+        await turn.ReserveAsync(1, abandoned);
+        abandoned.ThrowIfCancellationRequested();
+        await WhenRoomAsync(abandoned);
+        send();
     }
 
     /// <summary>
@@ -106,7 +104,7 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
             // Check again before waiting. A send may have completed just before the wait was registered, and that send
             // would not have signaled the wait.
             if (HasNoRoom)
-                await room.Task.WaitAsync(abandoned);
+                await room.Task.InCallerContext().WaitAsync(abandoned);
         }
     }
 
@@ -124,19 +122,15 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
             while (await _waiting.Reader.WaitToReadAsync())
                 await SendWaitingAsync();
         }
-        catch (Exception e) when (e is WebSocketException or OperationCanceledException or ObjectDisposedException)
+        catch (Exception e) when (IMessageChannel.IsLost(e))
         {
             // The read loop sees the same failure and reports it.
             _waiting.Writer.TryComplete();
-            socket.Abort();
+            channel.Abort();
         }
     }
 
-    public void Dispose()
-    {
-        _sendTimeout.Dispose();
-        _turn.Dispose();
-    }
+    public void Dispose() => _sendTimeout.Dispose();
 
     private async Task SendWaitingAsync()
     {
@@ -154,8 +148,7 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
             if (written == 0)
                 return;
             ArmSendTimeout();
-            await socket.SendAsync(_message.AsMemory(0, written), WebSocketMessageType.Binary,
-                WebSocketMessageFlags.EndOfMessage, _sendTimeout.Token);
+            await channel.SendAsync(_message.AsMemory(0, written), _sendTimeout.Token);
             Interlocked.Add(ref _waitingBytes, _frames.PendingBytes - before);
             if (!HasNoRoom)
                 Interlocked.Exchange(ref _room, null)?.TrySetResult();

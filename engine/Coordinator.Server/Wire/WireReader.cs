@@ -1,4 +1,4 @@
-using System.Net.WebSockets;
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
 
@@ -8,7 +8,7 @@ namespace Coordinator.Server.Wire;
 /// Reads a connection's messages one at a time into a single buffer. The reader never buffers more than the message
 /// size limit, and it stops reading after an error.
 /// </summary>
-internal sealed class WireReader(WebSocket socket)
+internal sealed class WireReader(IMessageChannel channel)
 {
     private readonly byte[] _message = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);
     private readonly FrameDecoder<ClientFrame> _decoder = FrameDecoder.ForSilo();
@@ -17,21 +17,12 @@ internal sealed class WireReader(WebSocket socket)
     /// <param name="deadline">Aborts the connection when canceled.</param>
     public async ValueTask<WireReadResult> ReadAsync(List<ClientFrame> frames, CancellationToken deadline)
     {
-        int count = 0;
-        while (true)
-        {
-            ValueWebSocketReceiveResult received = await socket.ReceiveAsync(_message.AsMemory(count), deadline);
-            if (received.MessageType == WebSocketMessageType.Close)
-                return new WireReadResult.Closed();
-            if (received.MessageType != WebSocketMessageType.Binary)
-                return Failed(ErrorCode.InvalidRequest, "Received a text message, but messages must be binary.");
-            count += received.Count;
-            if (received.EndOfMessage)
-                break;
-            if (count == _message.Length)
-                return Failed(ErrorCode.RequestTooLarge, $"A message exceeds the limit of {Limits.MessageBytesMax} bytes.");
-        }
-        return _decoder.Decode(_message.AsSpan(0, count), frames) is { } error
+        ChannelRead read = await channel.ReceiveAsync(_message, deadline);
+        if (read.IsClosed)
+            return new WireReadResult.Closed();
+        if (read.IsInvalid)
+            return new WireReadResult.Failed(new FramingError(read.Error, read.Reason));
+        return _decoder.Decode(_message.AsSpan(0, read.Length), frames) is { } error
             ? new WireReadResult.Failed(error)
             : WireReadResult.More;
     }
@@ -42,12 +33,10 @@ internal sealed class WireReader(WebSocket socket)
     /// </summary>
     public async Task DiscardAsync(CancellationToken deadline)
     {
-        while ((await socket.ReceiveAsync(_message.AsMemory(), deadline)).MessageType != WebSocketMessageType.Close)
+        while (!(await channel.ReceiveAsync(_message, deadline)).IsClosed)
         {
         }
     }
-
-    private static WireReadResult.Failed Failed(ErrorCode code, string message) => new(new FramingError(code, message));
 }
 
 /// <summary>The outcome of reading one message.</summary>

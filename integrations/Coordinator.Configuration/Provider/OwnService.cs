@@ -1,6 +1,6 @@
-using System.Net.WebSockets;
 using System.Runtime.CompilerServices;
 using Coordinator.Client;
+using Coordinator.Client.Connection;
 
 namespace Coordinator.Configuration.Provider;
 
@@ -19,7 +19,7 @@ namespace Coordinator.Configuration.Provider;
 /// process that fails before or after its host runs has no other way to reach the cluster.
 /// </param>
 internal sealed record OwnService(
-    string Name, Action Check, Func<CancellationToken, Task<WebSocket>> OpenStored, Func<CancellationToken, Task<WebSocket>> Open, Task Running,
+    string Name, Action Check, Func<CancellationToken, Task<IMessageChannel>> OpenStored, Func<CancellationToken, Task<IMessageChannel>> Open, Task Running,
     Func<Func<CoordinatorClient, Task>, CancellationToken, Task> JoinBriefly)
 {
     /// <summary>
@@ -48,7 +48,7 @@ internal sealed record OwnService(
     /// <summary>Returns whether a test has connected the client to an in-memory cluster instead.</summary>
     public static bool IsReplaced(CoordinatorClientOptions client) => client.Platform is not null;
 
-    public static void Connect(CoordinatorClientOptions client, Func<CancellationToken, Task<WebSocket>> open)
+    public static void Connect(CoordinatorClientOptions client, Func<CancellationToken, Task<IMessageChannel>> open)
     {
         if (IsReplaced(client))
             return;

@@ -11,7 +11,7 @@ namespace Coordinator.Server.Instances.Streams;
 
 /// <summary>
 /// Determines whether this instance's client can use a stream to the primary instance, and opens such streams. A stream
-/// is closed when its primary instance is declared dead or this silo has stopped. This type is thread-safe.
+/// outlives this silo, and is closed when its primary instance is declared dead. This type is thread-safe.
 /// </summary>
 internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
 {
@@ -21,7 +21,7 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
     private readonly InstanceKeys _keys;
     private readonly OrleansGroups _groups;
     private readonly ISiloStatusOracle _silos;
-    private readonly ConcurrentDictionary<ClientStream, SiloAddress> _open = [];
+    private volatile ConcurrentDictionary<ClientStream, SiloAddress> _open = [];
     private volatile Route _route = new(Changes: -1, Endpoint: null, Primary: null);
     private volatile bool _isDisposed;
 
@@ -52,6 +52,13 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
     public IMessageSocket OpenProbe(SiloAddress primary, CancellationToken aborted) =>
         Open(primary, _groups.Address.ToParsableString(), StreamProtocol.HandshakeTimeout, stalled: () => { }, aborted);
 
+    /// <summary>Takes over the streams of this instance's previous silo. Call it before opening a stream.</summary>
+    public void Adopt(PrimaryRoute previous)
+    {
+        _open = previous._open;
+        Abort(primary => _silos.GetApproximateSiloStatus(primary) is SiloStatus.Dead or SiloStatus.None);
+    }
+
     public void SiloStatusChangeNotification(SiloAddress updatedSilo, SiloStatus status)
     {
         if (status == SiloStatus.Dead)
@@ -62,7 +69,6 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
     {
         _isDisposed = true;
         _silos.UnSubscribeFromSiloStatusEvents(this);
-        Abort(_ => true);
     }
 
     private ClientStream Open(SiloAddress primary, string prober, TimeSpan maxStall, Action stalled, CancellationToken aborted)
@@ -102,9 +108,10 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
             return known;
         if (group.Gateway.Leader() is not null)
             return _route = new Route(changes, "", null);
-        if (group.FindServingSilo() is not { } primary)
-            return _route = new Route(changes, null, null);
-        return _route = _groups.RemotePeers.FactsOf(primary)?.StreamGreeting is { IsEmpty: false } greeting && greeting == _groups.StreamGreeting
+        // A primary instance with a starved thread pool sends no reports, but still accepts streams.
+        if (group.FindServingSilo() is not { } primary || _groups.RemotePeers.FactsOf(primary) is not { } facts)
+            return _route = known.Primary is { } last && !_silos.IsDeadSilo(last) ? known with { Changes = changes } : new Route(changes, null, null);
+        return _route = facts.StreamGreeting is { IsEmpty: false } greeting && greeting == _groups.StreamGreeting
             ? new Route(changes, $"http://{Host}/{primary.ToParsableString()}", primary)
             : new Route(changes, "", null);
     }

@@ -1,6 +1,8 @@
 using System.Net.Sockets;
 using System.Net.WebSockets;
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
+using Coordinator.Peers.Threads;
 
 namespace Coordinator.Server.Instances.Streams;
 
@@ -13,23 +15,14 @@ namespace Coordinator.Server.Instances.Streams;
 /// message is processed on the reading thread.
 /// </remarks>
 /// <param name="heard">Called when data arrives.</param>
-internal sealed class ServedStream(Socket socket, Stream stream, Action? heard) : WebSocket
+internal sealed class ServedStream(Socket socket, Stream stream, Action? heard) : IMessageChannel
 {
     private readonly ThreadContext _reads = new();
     private readonly ThreadContext _continuations = new();
     private readonly byte[] _message = GC.AllocateUninitializedArray<byte>(StreamProtocol.HeaderBytes + Limits.MessageBytesMax);
-    private volatile bool _isAborted;
-
-    public override WebSocketCloseStatus? CloseStatus => null;
-
-    public override string? CloseStatusDescription => null;
-
-    public override string? SubProtocol => null;
-
-    public override WebSocketState State => _isAborted ? WebSocketState.Aborted : WebSocketState.Open;
 
     /// <summary>Runs <paramref name="serve"/> to its end. The calling thread becomes the reading thread.</summary>
-    public void Run(Func<WebSocket, Task> serve)
+    public void Run(Func<IMessageChannel, Task> serve)
     {
         Thread writer = new(() => _continuations.Run(_continuations)) { IsBackground = true, Name = "Coordinator stream, writing" };
         writer.UnsafeStart();
@@ -40,49 +33,35 @@ internal sealed class ServedStream(Socket socket, Stream stream, Action? heard) 
         serving.GetAwaiter().GetResult();
     }
 
-    public override void Abort()
-    {
-        _isAborted = true;
-        socket.Dispose();
-    }
+    public void Abort() => socket.Dispose();
 
-    public override void Dispose() => Abort();
+    public void Dispose() => Abort();
 
-    public override Task CloseOutputAsync(WebSocketCloseStatus closeStatus, string? statusDescription, CancellationToken cancellationToken) =>
-        SendAsync(ArraySegment<byte>.Empty, WebSocketMessageType.Close, endOfMessage: true, cancellationToken);
-
-    public override Task CloseAsync(WebSocketCloseStatus closeStatus, string? statusDescription, CancellationToken cancellationToken) =>
-        CloseOutputAsync(closeStatus, statusDescription, cancellationToken);
+    public ValueTask CloseAsync(WebSocketCloseStatus status, CancellationToken cancellationToken) => SendAsync(default, cancellationToken);
 
     /// <summary>Writes a message before it returns. The stream's stall limit takes the place of the token.</summary>
-    public override Task SendAsync(ArraySegment<byte> buffer, WebSocketMessageType messageType, bool endOfMessage, CancellationToken cancellationToken)
+    public ValueTask SendAsync(ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
     {
-        buffer.AsSpan().CopyTo(_message.AsSpan(StreamProtocol.HeaderBytes));
+        message.CopyTo(_message.AsMemory(StreamProtocol.HeaderBytes));
         try
         {
-            StreamProtocol.Write(stream, _message.AsSpan(0, StreamProtocol.HeaderBytes + buffer.Count));
-            return Task.CompletedTask;
+            StreamProtocol.Write(stream, _message.AsSpan(0, StreamProtocol.HeaderBytes + message.Length));
+            return default;
         }
         catch (Exception e) when (StreamProtocol.IsLost(e))
         {
-            return Task.FromException(new WebSocketException(WebSocketError.ConnectionClosedPrematurely, e));
+            return ValueTask.FromException(new IOException(e.Message, e));
         }
     }
 
-    public override async Task<WebSocketReceiveResult> ReceiveAsync(ArraySegment<byte> buffer, CancellationToken cancellationToken)
+    public ValueTask<ChannelRead> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken)
     {
-        ValueWebSocketReceiveResult received = await ReceiveAsync(buffer.AsMemory(), cancellationToken);
-        return new WebSocketReceiveResult(received.Count, received.MessageType, received.EndOfMessage);
-    }
-
-    public override ValueTask<ValueWebSocketReceiveResult> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken)
-    {
-        TaskCompletionSource<ValueWebSocketReceiveResult> received = new();
+        TaskCompletionSource<ChannelRead> received = new();
         _reads.Post(_ => Receive(buffer, received, cancellationToken), null);
-        return new ValueTask<ValueWebSocketReceiveResult>(received.Task);
+        return new ValueTask<ChannelRead>(received.Task);
     }
 
-    private void Receive(Memory<byte> buffer, TaskCompletionSource<ValueWebSocketReceiveResult> received, CancellationToken cancellationToken)
+    private void Receive(Memory<byte> buffer, TaskCompletionSource<ChannelRead> received, CancellationToken cancellationToken)
     {
         int length;
         try
@@ -92,14 +71,13 @@ internal sealed class ServedStream(Socket socket, Stream stream, Action? heard) 
         }
         catch (Exception e)
         {
-            received.SetException(e is SocketException ? new WebSocketException(WebSocketError.ConnectionClosedPrematurely, e) : e);
+            received.SetException(e is SocketException ? new IOException(e.Message, e) : e);
             return;
         }
-        WebSocketMessageType type = length == 0 ? WebSocketMessageType.Close : WebSocketMessageType.Binary;
-        received.SetResult(new ValueWebSocketReceiveResult(length, type, endOfMessage: true));
+        received.SetResult(length == 0 ? ChannelRead.Closed : new ChannelRead(length));
     }
 
-    private async Task ServeAsync(Func<WebSocket, Task> serve)
+    private async Task ServeAsync(Func<IMessageChannel, Task> serve)
     {
         try
         {

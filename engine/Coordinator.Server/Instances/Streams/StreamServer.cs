@@ -7,6 +7,7 @@ using System.Text;
 using Coordinator.Client.Connection;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
+using Coordinator.Peers.Threads;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
 using Google.Protobuf;
@@ -137,7 +138,7 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
         SslStream? tls = null;
         try
         {
-            using CancellationTokenSource timeout = new(StreamProtocol.HandshakeTimeout);
+            using CancellationTokenSource timeout = new(StreamProtocol.HandshakeTimeout, TimerThread.For(TimeProvider.System));
             using CancellationTokenRegistration registration = timeout.Token.Register(socket.Dispose);
             SocketStream plain = new(socket, MaxStall, stalled: () => { });
             tls = new SslStream(plain);

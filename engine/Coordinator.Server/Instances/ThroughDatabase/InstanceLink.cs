@@ -1,6 +1,6 @@
 using System.Net;
-using System.Net.WebSockets;
 using Coordinator.Contracts;
+using Coordinator.Peers.Threads;
 using Coordinator.Server.Links;
 using Coordinator.Silo.Links;
 using Google.Protobuf;
@@ -50,7 +50,7 @@ internal sealed class InstanceLink
     /// <summary>
     /// Whether the other end closed the link, because it is stopping or no longer serves this instance.
     /// </summary>
-    public bool WasClosed => _socket.State == WebSocketState.CloseReceived;
+    public bool WasClosed => _socket.WasClosed;
 
     public static LinkContext Context(LinkHandlers handlers, ILogger log) => new(
         new LinkOptions
@@ -63,7 +63,7 @@ internal sealed class InstanceLink
             PingInterval = PingInterval,
             DeadAfter = DeadAfter,
         },
-        handlers, TimeProvider.System, log);
+        handlers, TimerThread.For(TimeProvider.System), log);
 
     /// <summary>Runs the link until it closes. Pending requests then fail with an unknown outcome.</summary>
     public async Task RunAsync()

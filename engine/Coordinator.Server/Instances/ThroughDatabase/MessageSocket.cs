@@ -1,16 +1,19 @@
 using System.Net.WebSockets;
 using System.Threading.Channels;
+using Coordinator.Client.Connection;
+using Coordinator.Peers;
 
 namespace Coordinator.Server.Instances;
 
 /// <summary>
 /// One end of a conversation, which is a logical connection between two instances through a <see cref="MessageTable"/>.
-/// It is exposed as a WebSocket. An empty message marks the end of the conversation.
+/// An empty message marks the end of the conversation.
 /// </summary>
-internal sealed class MessageSocket(MessageTable table, Guid conversation, Guid other) : WebSocket
+internal sealed class MessageSocket(MessageTable table, Guid conversation, Guid other) : IMessageChannel
 {
     private readonly Channel<byte[]> _received = Channel.CreateUnbounded<byte[]>();
-    private volatile WebSocketState _state = WebSocketState.Open;
+    private volatile bool _wasClosed;
+    private bool _isAborted;
     private int _sent;
 
     public Guid Conversation => conversation;
@@ -18,57 +21,35 @@ internal sealed class MessageSocket(MessageTable table, Guid conversation, Guid 
     /// <summary>The other instance's address in the message table.</summary>
     public Guid Other => other;
 
-    public override WebSocketCloseStatus? CloseStatus => null;
-
-    public override string? CloseStatusDescription => null;
-
-    public override string? SubProtocol => null;
-
-    public override WebSocketState State => _state;
+    /// <summary>Whether the other end has ended the conversation.</summary>
+    public bool WasClosed => _wasClosed;
 
     /// <summary>Queues an incoming message without blocking.</summary>
     public void Receive(byte[] message) => _received.Writer.TryWrite(message);
 
     /// <summary>Aborts the conversation and notifies the other end if possible.</summary>
-    public override void Abort()
+    public void Abort()
     {
-        if (_state == WebSocketState.Open)
-        {
-            _state = WebSocketState.Aborted;
+        if (!Interlocked.Exchange(ref _isAborted, true) && !_wasClosed)
             table.Post(this, Interlocked.Increment(ref _sent), []);
-        }
         table.Forget(this);
         _received.Writer.TryComplete();
     }
 
-    public override void Dispose() => Abort();
+    public void Dispose() => Abort();
 
-    public override Task CloseOutputAsync(WebSocketCloseStatus closeStatus, string? statusDescription, CancellationToken cancellationToken) =>
-        SendAsync(ArraySegment<byte>.Empty, WebSocketMessageType.Close, endOfMessage: true, cancellationToken);
+    public ValueTask CloseAsync(WebSocketCloseStatus status, CancellationToken cancellationToken) => SendAsync(default, cancellationToken);
 
-    public override Task CloseAsync(WebSocketCloseStatus closeStatus, string? statusDescription, CancellationToken cancellationToken) =>
-        CloseOutputAsync(closeStatus, statusDescription, cancellationToken);
+    public ValueTask SendAsync(ReadOnlyMemory<byte> message, CancellationToken cancellationToken) =>
+        new(table.Post(this, Interlocked.Increment(ref _sent), message.ToArray()).InCallerContext().WaitAsync(cancellationToken));
 
-    public override Task SendAsync(ArraySegment<byte> buffer, WebSocketMessageType messageType, bool endOfMessage, CancellationToken cancellationToken) =>
-        table.Post(this, Interlocked.Increment(ref _sent), [.. buffer]).WaitAsync(cancellationToken);
-
-    public override async Task<WebSocketReceiveResult> ReceiveAsync(ArraySegment<byte> buffer, CancellationToken cancellationToken)
+    public async ValueTask<ChannelRead> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken)
     {
-        byte[] message;
-        try
-        {
-            message = await _received.Reader.ReadAsync(cancellationToken);
-        }
-        catch (ChannelClosedException e)
-        {
-            throw new WebSocketException(WebSocketError.ConnectionClosedPrematurely, e);
-        }
-        if (message.Length == 0)
-        {
-            _state = WebSocketState.CloseReceived;
-            return new WebSocketReceiveResult(0, WebSocketMessageType.Close, endOfMessage: true);
-        }
-        message.CopyTo(buffer.AsSpan());
-        return new WebSocketReceiveResult(message.Length, WebSocketMessageType.Binary, endOfMessage: true);
+        if (!await _received.Reader.WaitToReadAsync(cancellationToken) || !_received.Reader.TryRead(out byte[]? message))
+            throw new IOException("The connection through the database was lost.");
+        if (message.Length > 0)
+            return ChannelRead.Copy(message, buffer);
+        _wasClosed = true;
+        return ChannelRead.Closed;
     }
 }

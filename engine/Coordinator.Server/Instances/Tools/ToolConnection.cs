@@ -1,6 +1,6 @@
-using System.Net.WebSockets;
 using System.Threading.Channels;
 using Coordinator.Client;
+using Coordinator.Client.Connection;
 using Coordinator.InApplication;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
@@ -127,7 +127,7 @@ internal sealed class ToolConnection : IAsyncDisposable
         }
     }
 
-    private async Task<WebSocket> OpenSocketAsync(CancellationToken cancellationToken)
+    private async Task<IMessageChannel> OpenSocketAsync(CancellationToken cancellationToken)
     {
         if (_offline is not null)
             return OwnConnection.Open([_offline], new HttpInterfaceOptions(), _offline.ClusterId, NullLogger.Instance, CancellationToken.None);

@@ -1,4 +1,3 @@
-using System.Net.WebSockets;
 using Coordinator.Peers.Storage;
 using Coordinator.Silo.Http;
 using Npgsql;
@@ -36,8 +35,8 @@ internal static class ToolInvitations
     public static Task PostAsync(MessageTable table) => table.Post(new MessageSocket(table, Guid.NewGuid(), Address), number: 1, [1]);
 
     /// <summary>Receives the greeting with which an instance starts the conversation.</summary>
-    public static Task ReceiveGreetingAsync(WebSocket socket, CancellationToken cancellationToken) =>
-        socket.ReceiveAsync(new ArraySegment<byte>(new byte[1]), cancellationToken);
+    public static Task ReceiveGreetingAsync(MessageSocket socket, CancellationToken cancellationToken) =>
+        socket.ReceiveAsync(new byte[1], cancellationToken).AsTask();
 
     /// <summary>Accepts invitations until the host stops.</summary>
     public static async Task AcceptAsync(InstanceDatabase database, RunningHost running, HttpInterfaceOptions interfaces, ILogger log)
@@ -84,7 +83,7 @@ internal static class ToolInvitations
             InstanceDatabase separate = new(database.ConnectionString, database.DataSource);
             await using MessageTable table = await MessageTable.OpenAsync(separate, unexpected => unexpected.Abort(), ending.Token);
             using MessageSocket socket = table.Connect(tool);
-            await socket.SendAsync(new ArraySegment<byte>([1]), WebSocketMessageType.Binary, endOfMessage: true, ending.Token);
+            await socket.SendAsync((byte[])[1], ending.Token);
             InstanceLog.ServesTool(log);
             await OwnConnection.ServeAsync(socket, running.Host.Groups, interfaces, await running.Bootstrapped, log, ending.Token);
         }

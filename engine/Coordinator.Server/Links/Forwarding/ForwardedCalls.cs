@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Coordinator.Contracts;
+using Coordinator.Peers;
 using Coordinator.Silo.Links;
 
 namespace Coordinator.Server.Links;
@@ -41,7 +42,7 @@ internal sealed class ForwardedCalls(LinkOutbox outbox, LinkContext context, str
             return $"Two pending requests have the same correlation id {id}.";
         }
         ForwardedCall call = new(silo, request, response => Reply(id, response), abandoned.Token);
-        _ = Task.Run(() => WorkAsync(id, call, waits, work));
+        _ = CallerContext.Run(() => WorkAsync(id, call, waits, work));
         return null;
     }
 
@@ -55,7 +56,7 @@ internal sealed class ForwardedCalls(LinkOutbox outbox, LinkContext context, str
     {
         foreach ((CancellationTokenSource abandoned, _) in _open.Values)
             Cancel(abandoned);
-        await Task.WhenAll(_open.Values.Select(open => open.Work));
+        await Task.WhenAll(_open.Values.Select(open => open.Work.InCallerContext()));
     }
 
     private async Task WorkAsync(long id, ForwardedCall call, bool waits, TaskCompletionSource work)

@@ -43,7 +43,8 @@ internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, s
                 yield return NotSent();
                 yield break;
             }
-            await foreach (ForwardedAnswer response in responses.Reader.ReadAllAsync(abandoned))
+            // ReadAllAsync would resume on the thread pool.
+            while (await responses.Reader.WaitToReadAsync(abandoned) && responses.Reader.TryRead(out ForwardedAnswer? response))
                 yield return response;
         }
         finally

@@ -1,19 +1,19 @@
-using System.Net.WebSockets;
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 
 namespace Coordinator.Server.Links;
 
 /// <summary>
-/// The result of reading one WebSocket message. It contains the message's frames, or an error in <c>Problem</c>. Both
+/// The result of reading one message. It contains the message's frames, or an error in <c>Problem</c>. Both
 /// are empty if the connection was closed.
 /// </summary>
 internal readonly record struct LinkRead(ReadOnlyMemory<byte> Bytes, string? Problem);
 
 /// <summary>
-/// Sends and receives HMAC-authenticated messages on a WebSocket, with one buffer per direction. Every returned message
+/// Sends and receives HMAC-authenticated messages on a channel, with one buffer per direction. Every returned message
 /// was sent unmodified by the silo that authenticated in this link's handshake.
 /// </summary>
-internal sealed class LinkSocket(WebSocket socket, LinkHmac outgoing, LinkHmac incoming) : IDisposable
+internal sealed class LinkSocket(IMessageChannel channel, LinkHmac outgoing, LinkHmac incoming) : IDisposable
 {
     private readonly byte[] _outgoing = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);
     private readonly byte[] _incoming = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);
@@ -26,15 +26,14 @@ internal sealed class LinkSocket(WebSocket socket, LinkHmac outgoing, LinkHmac i
     public ValueTask SendAsync(int count, CancellationToken aborted)
     {
         outgoing.Write(_outgoing.AsSpan(0, count), _outgoing.AsSpan(count, LinkHmac.Bytes));
-        return socket.SendAsync(_outgoing.AsMemory(0, count + LinkHmac.Bytes), WebSocketMessageType.Binary,
-            WebSocketMessageFlags.EndOfMessage, aborted);
+        return channel.SendAsync(_outgoing.AsMemory(0, count + LinkHmac.Bytes), aborted);
     }
 
     /// <summary>Receives and verifies a message.</summary>
     /// <returns>The frames, which are valid until the next call.</returns>
     public async ValueTask<LinkRead> ReceiveAsync(CancellationToken aborted)
     {
-        LinkRead read = await ReceiveAsync(socket, _incoming, aborted);
+        LinkRead read = await ReceiveAsync(channel, _incoming, aborted);
         if (read.Problem is not null || read.Bytes.IsEmpty)
             return read;
         int frames = read.Bytes.Length - LinkHmac.Bytes;
@@ -45,22 +44,13 @@ internal sealed class LinkSocket(WebSocket socket, LinkHmac outgoing, LinkHmac i
 
     /// <summary>Reads one message, which must fit in the buffer.</summary>
     public static async ValueTask<LinkRead> ReceiveAsync(
-        WebSocket socket, Memory<byte> buffer, CancellationToken aborted)
+        IMessageChannel channel, Memory<byte> buffer, CancellationToken aborted)
     {
-        int count = 0;
-        while (true)
-        {
-            ValueWebSocketReceiveResult received = await socket.ReceiveAsync(buffer[count..], aborted);
-            if (received.MessageType == WebSocketMessageType.Close)
-                return default;
-            if (received.MessageType != WebSocketMessageType.Binary)
-                return new LinkRead(default, "Received a text message, but messages must be binary.");
-            count += received.Count;
-            if (received.EndOfMessage)
-                return count > 0 ? new LinkRead(buffer[..count], null) : new LinkRead(default, "Received an empty message.");
-            if (count == buffer.Length)
-                return new LinkRead(default, $"A message exceeds the limit of {buffer.Length} bytes.");
-        }
+        ChannelRead read = await channel.ReceiveAsync(buffer, aborted);
+        return read.IsClosed ? default
+            : read.IsInvalid ? new LinkRead(default, read.Reason)
+            : read.Length == 0 ? new LinkRead(default, "Received an empty message.")
+            : new LinkRead(buffer[..read.Length], null);
     }
 
     public void Dispose()

@@ -1,13 +1,39 @@
-namespace Coordinator.Server.Instances.Streams;
+namespace Coordinator.Peers.Threads;
 
 /// <summary>
 /// A synchronization context that runs its callbacks on the thread that calls <see cref="Run"/>. Invariant: every
 /// callback runs. The thread pool runs the callbacks that are posted after <see cref="Complete"/>.
 /// </summary>
+/// <remarks>
+/// Asynchronous code in this context does not need the thread pool if it awaits tasks directly, combines them with
+/// <see cref="CallerContext"/> and takes its timers from <see cref="ContextTime"/>.
+/// </remarks>
 internal sealed class ThreadContext : SynchronizationContext
 {
     private readonly Queue<(SendOrPostCallback Callback, object? State)> _work = [];
     private bool _isCompleted;
+
+    /// <summary>Runs work and its continuations on a new thread, which ends with the work.</summary>
+    public static Task RunAsync(string threadName, Func<Task> work)
+    {
+        ThreadContext context = new();
+        TaskCompletionSource<Task> started = new();
+        async Task RunToEndAsync()
+        {
+            try
+            {
+                await work();
+            }
+            finally
+            {
+                context.Complete();
+            }
+        }
+
+        context.Post(_ => started.SetResult(RunToEndAsync()), null);
+        new Thread(() => context.Run(context)) { IsBackground = true, Name = threadName }.UnsafeStart();
+        return started.Task.Unwrap();
+    }
 
     public override void Post(SendOrPostCallback d, object? state)
     {

@@ -1,0 +1,46 @@
+using System.Net.WebSockets;
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Connection;
+
+/// <summary>One end of a connection that delivers whole messages once and in order, or ends.</summary>
+/// <remarks>
+/// One send and one receive can be pending at a time, and canceling either makes the channel unusable. Any thread can
+/// call <see cref="Abort"/>, which ends both.
+/// </remarks>
+internal interface IMessageChannel : IDisposable
+{
+    /// <summary>Sends a message. The caller can reuse the memory when the task has completed.</summary>
+    ValueTask SendAsync(ReadOnlyMemory<byte> message, CancellationToken cancellationToken);
+
+    /// <summary>Waits for the next message and copies it into <paramref name="buffer"/>.</summary>
+    ValueTask<ChannelRead> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken);
+
+    /// <summary>Notifies the other end that no more messages follow.</summary>
+    /// <param name="status">The reason, which only a WebSocket transmits.</param>
+    ValueTask CloseAsync(WebSocketCloseStatus status, CancellationToken cancellationToken);
+
+    void Abort();
+
+    /// <summary>Returns whether an exception from a channel means that its connection has ended.</summary>
+    static bool IsLost(Exception e) => e is WebSocketException or OperationCanceledException or IOException or ObjectDisposedException;
+}
+
+/// <summary>The result of a receive: a message, the end of the channel, or an invalid message.</summary>
+/// <param name="Length">The length of the message, or -1 if there is none.</param>
+/// <param name="Error">The error code if the message is invalid.</param>
+/// <param name="Reason">Why the message is invalid, or the reason that the other end gave for closing.</param>
+internal readonly record struct ChannelRead(int Length, ErrorCode Error = ErrorCode.Ok, string Reason = "")
+{
+    public static ChannelRead Closed => new(-1);
+
+    public bool IsInvalid => Error != ErrorCode.Ok;
+
+    public bool IsClosed => Length < 0 && !IsInvalid;
+
+    public static ChannelRead TooLarge(int limit) => new(-1, ErrorCode.RequestTooLarge, $"A message exceeds the limit of {limit} bytes.");
+
+    /// <summary>Copies a message into the receiver's buffer if it fits.</summary>
+    public static ChannelRead Copy(ReadOnlySpan<byte> message, Memory<byte> buffer) =>
+        message.TryCopyTo(buffer.Span) ? new ChannelRead(message.Length) : TooLarge(buffer.Length);
+}

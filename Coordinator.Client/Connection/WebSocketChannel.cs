@@ -1,0 +1,38 @@
+using System.Net.WebSockets;
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Connection;
+
+/// <summary>A channel over the binary messages of a WebSocket. Its tasks complete on the thread pool.</summary>
+internal sealed class WebSocketChannel(WebSocket socket) : IMessageChannel
+{
+    /// <summary>Called whenever a part of a message arrives.</summary>
+    public Action? Progressed { get; set; }
+
+    public ValueTask SendAsync(ReadOnlyMemory<byte> message, CancellationToken cancellationToken) =>
+        socket.SendAsync(message, WebSocketMessageType.Binary, endOfMessage: true, cancellationToken);
+
+    public async ValueTask<ChannelRead> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken)
+    {
+        for (int length = 0; length < buffer.Length;)
+        {
+            ValueWebSocketReceiveResult part = await socket.ReceiveAsync(buffer[length..], cancellationToken).ConfigureAwait(false);
+            Progressed?.Invoke();
+            if (part.MessageType == WebSocketMessageType.Close)
+                return ChannelRead.Closed with { Reason = $"{socket.CloseStatus} {socket.CloseStatusDescription}".TrimEnd() };
+            if (part.MessageType != WebSocketMessageType.Binary)
+                return new ChannelRead(-1, ErrorCode.InvalidRequest, "Received a text message, but messages must be binary.");
+            length += part.Count;
+            if (part.EndOfMessage)
+                return new ChannelRead(length);
+        }
+        return ChannelRead.TooLarge(buffer.Length);
+    }
+
+    public ValueTask CloseAsync(WebSocketCloseStatus status, CancellationToken cancellationToken) =>
+        new(socket.CloseOutputAsync(status, null, cancellationToken));
+
+    public void Abort() => socket.Abort();
+
+    public void Dispose() => socket.Dispose();
+}

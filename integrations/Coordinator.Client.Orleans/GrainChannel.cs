@@ -1,0 +1,95 @@
+using System.Net.WebSockets;
+using Coordinator.Client.Connection;
+using Coordinator.Contracts.Orleans;
+using Coordinator.Grains;
+using Orleans;
+
+namespace Coordinator.Client.Orleans;
+
+/// <summary>
+/// The client's end of a channel over grain calls. Invariant: a failed grain call ends the connection, because the
+/// client cannot know whether the message arrived.
+/// </summary>
+internal sealed class GrainChannel : IMessageChannel
+{
+    private readonly IGrainFactory _grains;
+    private readonly OpenCalls _calls;
+    private readonly IConnectionGrain _grain;
+    private long _sent;
+    private long _received;
+    private int _hasEnded;
+
+    /// <summary>Creates a connection that a new connection grain serves.</summary>
+    /// <param name="calls">Tracks the open connection and its pending grain calls.</param>
+    public GrainChannel(IGrainFactory grains, OpenCalls calls)
+    {
+        _grains = grains;
+        _calls = calls;
+        _grain = grains.GetGrain<IConnectionGrain>(Guid.NewGuid());
+        calls.Begin();
+    }
+
+    public void Abort()
+    {
+        // Calling the grain of a connection that has ended would activate the grain again.
+        bool isReachable = Volatile.Read(ref _hasEnded) == 0 && _grains.ReachesOthers();
+        try
+        {
+            if (TryEnd() && isReachable)
+                _grain.CloseAsync().Ignore();
+        }
+        // The Orleans client or silo has been disposed, so the grain cannot be notified.
+        catch (Exception)
+        {
+            return;
+        }
+    }
+
+    public ValueTask CloseAsync(WebSocketCloseStatus status, CancellationToken cancellationToken) =>
+        Volatile.Read(ref _hasEnded) == 0 && _grains.ReachesOthers() ? new ValueTask(_grain.CloseAsync()) : default;
+
+    public void Dispose() => Abort();
+
+    public ValueTask SendAsync(ReadOnlyMemory<byte> message, CancellationToken cancellationToken) =>
+        new(SendCountedAsync(message.ToArray()).WaitAsync(cancellationToken));
+
+    public async ValueTask<ChannelRead> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken)
+    {
+        byte[]? message = null;
+        while (message is null)
+            message = await ReceiveCountedAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
+        _received++;
+        if (message.Length > 0)
+            return ChannelRead.Copy(message, buffer);
+        TryEnd();
+        return ChannelRead.Closed;
+    }
+
+    private async Task SendCountedAsync(byte[] message)
+    {
+        using OpenCalls.Scope call = _calls.Open();
+        ThrowIfEnded();
+        await _grain.SendAsync(_sent++, message).ConfigureAwait(false);
+    }
+
+    private async Task<byte[]?> ReceiveCountedAsync()
+    {
+        using OpenCalls.Scope call = _calls.Open();
+        ThrowIfEnded();
+        return await _grain.ReceiveAsync(_received).ConfigureAwait(false);
+    }
+
+    private void ThrowIfEnded()
+    {
+        if (Volatile.Read(ref _hasEnded) != 0)
+            throw new IOException("The connection is closed.");
+    }
+
+    private bool TryEnd()
+    {
+        if (Interlocked.Exchange(ref _hasEnded, 1) != 0)
+            return false;
+        _calls.End();
+        return true;
+    }
+}
