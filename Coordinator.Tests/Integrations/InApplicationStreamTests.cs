@@ -4,6 +4,9 @@ using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Threading.Channels;
 using Coordinator.Client;
+using Coordinator.Client.Connection;
+using Coordinator.Contracts;
+using Coordinator.Contracts.Framing;
 using Coordinator.Grains;
 using Coordinator.InApplication;
 using Coordinator.Server.Hosts;
@@ -51,6 +54,32 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         await PutAsync(other, "2");
         Assert.True(held.IsHeld);
         await held.ReleaseAsync();
+    }
+
+    [Fact]
+    public async Task A_stream_outlives_a_restart_of_its_silo_and_ends_when_the_primary_instance_is_declared_dead()
+    {
+        await PutAsync(await StartAsync(), "1");
+        using Connections connections = new();
+        IHost other = await StartAsync(connections);
+        await Of(other).Locks.AcquireAsync("orders", WaitTimeout);
+        await connections.WaitForAsync(PrimaryRoute.Host);
+        InstanceSilo silo = other.Services.GetRequiredService<InstanceSilo>();
+        OrleansHost first = (OrleansHost)silo.Running!;
+        PrimaryRoute route = first.Services.GetRequiredService<PrimaryRoute>();
+        SiloAddress primary = route.Primary!;
+        using IMessageSocket stream = route.Open(WaitTimeout, () => { }, CancellationToken.None);
+        Assert.NotNull(Exchange(stream, new ClientFrame { Hello = new Hello { ProtocolVersion = Limits.ProtocolVersion, ClientName = "test" } }).Welcome);
+
+        first.Services.GetRequiredService<IFatalErrorHandler>().OnFatalException(this, "The silo was declared dead.");
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        while (silo.Running is null || silo.Running == first || other.Services.GetRequiredService<InstanceAvailability>().Route is null)
+            await Task.Delay(20, timeout.Token);
+
+        ClientFrame read = new() { CorrelationId = 1, Query = new Query { GetConfig = new GetConfig { Key = "a" } } };
+        Assert.NotNull(Exchange(stream, read).Query);
+        ((OrleansHost)silo.Running).Services.GetRequiredService<PrimaryRoute>().SiloStatusChangeNotification(primary, global::Orleans.Runtime.SiloStatus.Dead);
+        Assert.True(Record.Exception(() => Exchange(stream, read)) is IOException or ObjectDisposedException);
     }
 
     [Fact]
@@ -162,6 +191,17 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
 
         await using LockHandle next = await waiting;
         Assert.True(next.FencingToken > held.FencingToken);
+    }
+
+    private static ServerFrame Exchange(IMessageSocket stream, ClientFrame request)
+    {
+        byte[] message = new byte[IMessageSocket.HeaderRoom + Limits.MessageBytesMax];
+        OutgoingFrames outgoing = new();
+        outgoing.Add(request);
+        stream.Send(message.AsMemory(0, IMessageSocket.HeaderRoom + outgoing.WriteMessage(message.AsSpan(IMessageSocket.HeaderRoom))));
+        List<ServerFrame> frames = [];
+        Assert.Null(FrameDecoder.ForClient().Decode(message.AsSpan(0, stream.Receive(message, out _)), frames));
+        return Assert.Single(frames);
     }
 
     private async Task<IPEndPoint> FindOnlyPortAsync()

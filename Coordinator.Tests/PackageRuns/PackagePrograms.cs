@@ -41,6 +41,9 @@ internal static class PackagePrograms
             case ("starving", [var connectionString, var folder]):
                 StarvingInstance.Run(connectionString, folder);
                 return true;
+            case (BlockingApplication.Name, [var connectionString, var folder, var connections]):
+                BlockingApplication.Run(connectionString, folder, Enum.Parse<InApplication.InstanceConnections>(connections));
+                return true;
             case ("load", _):
                 Upgrade.LoadProgram.RunAsync(args).GetAwaiter().GetResult();
                 return true;

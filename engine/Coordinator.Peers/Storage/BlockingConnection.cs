@@ -24,6 +24,21 @@ internal static class BlockingConnection
     /// <summary>Makes the connection's socket block. The caller must then close it with <see cref="Close"/>.</summary>
     public static void Begin(NpgsqlConnection connection) => SetBlocking(connection, true);
 
+    /// <summary>Runs the initializer of a connection that is opened synchronously, and makes it block.</summary>
+    public static void Initialize(NpgsqlConnection connection, Func<NpgsqlConnection, Task> initialize, TimeSpan timeout)
+    {
+        Begin(connection);
+        Watchdog.Run(
+            connection,
+            () =>
+            {
+                initialize(connection).GetAwaiter().GetResult();
+                return true;
+            },
+            timeout,
+            TimeProvider.System);
+    }
+
     /// <summary>Returns the connection to its pool.</summary>
     public static void Close(NpgsqlConnection connection)
     {

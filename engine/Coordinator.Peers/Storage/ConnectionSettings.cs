@@ -98,7 +98,12 @@ internal static class ConnectionSettings
         if (application is not null)
             DataSourceLogin.Share(application, builder);
         builder.UsePhysicalConnectionInitializer(
-            initialize is null ? ConnectionSocket.LimitRetransmissions : _ => throw new NotSupportedException("Connections must be opened asynchronously."),
+            connection =>
+            {
+                ConnectionSocket.LimitRetransmissions(connection);
+                if (initialize is not null)
+                    BlockingConnection.Initialize(connection, initialize, TimeSpan.FromSeconds(ConnectTimeoutSeconds));
+            },
             connection =>
             {
                 ConnectionSocket.LimitRetransmissions(connection);

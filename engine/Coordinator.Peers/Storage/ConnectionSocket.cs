@@ -23,6 +23,8 @@ internal static class ConnectionSocket
     /// <summary>Allows for three retransmissions on a local network.</summary>
     private const int MaxUnacknowledgedMs = 2_000;
 
+    private const string ReadBuffer = "Npgsql.Internal.NpgsqlReadBuffer, Npgsql";
+
     /// <summary>Returns the connection's socket, or throws if it is not accessible.</summary>
     public static Socket Of(NpgsqlConnection connection) =>
         ConnectorOf(connection) is { } connector && SocketOf(connector) is { } socket
@@ -43,6 +45,16 @@ internal static class ConnectionSocket
         if (OperatingSystem.IsLinux() && !IsLocal(connection))
             Of(connection).SetRawSocketOption((int)SocketOptionLevel.Tcp, TcpUserTimeout, BitConverter.GetBytes(MaxUnacknowledgedMs));
     }
+
+    /// <summary>Returns whether Npgsql has read bytes from the socket that it has not processed yet.</summary>
+    public static bool HasBufferedInput(NpgsqlConnection connection) => ConnectorOf(connection) is { } connector && BytesLeftOf(BufferOf(connector)) > 0;
+
+    [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_ReadBuffer")]
+    [return: UnsafeAccessorType(ReadBuffer)]
+    private static extern object BufferOf(NpgsqlConnector connector);
+
+    [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_ReadBytesLeft")]
+    private static extern int BytesLeftOf([UnsafeAccessorType(ReadBuffer)] object buffer);
 
     [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_Connector")]
     private static extern NpgsqlConnector? ConnectorOf(NpgsqlConnection connection);

@@ -16,6 +16,7 @@ namespace Coordinator.Peers.Storage;
 internal static class DataSourceLogin
 {
     private const string Handler = "Npgsql.Internal.TransportSecurityHandler, Npgsql";
+    private static readonly TimeSpan PasswordTimeout = TimeSpan.FromMinutes(1);
 
     /// <summary>
     /// Configures <paramref name="builder"/> so that each new connection authenticates with the current credentials of
@@ -28,13 +29,19 @@ internal static class DataSourceLogin
         {
             builder.ConnectionStringBuilder.Password = null;
             builder.UsePasswordProvider(
-                _ => PasswordOf(source, false, CancellationToken.None).AsTask().GetAwaiter().GetResult()!,
+                _ => WaitForPassword(source)!,
                 async (_, cancellationToken) => (await PasswordOf(source, true, cancellationToken))!);
         }
         builder.UseSslClientAuthenticationOptionsCallback(TlsOptionsOf(source));
         if (HandlerOf(source) is { } handler && SupportsEncryption(handler))
             builder.UseRootCertificatesCallback(RootCertificatesOf(handler)!);
     }
+
+    // Many applications implement only the asynchronous callback. It needs the thread pool only if it really waits.
+    private static string? WaitForPassword(NpgsqlDataSource source) =>
+        Task.Factory.StartNew(
+            () => PasswordOf(source, true, CancellationToken.None).AsTask(), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)
+        .Unwrap().WaitAsync(PasswordTimeout).GetAwaiter().GetResult();
 
     /// <summary>
     /// Returns the data source's password, or <see langword="null"/> if there is none or it comes from elsewhere, such

@@ -12,9 +12,9 @@ namespace Coordinator.Peers.Threads;
 /// <para>Invariants: work starts in the order in which it was scheduled. A thread that starts work while more work is
 /// queued wakes another thread, so a blocked write or a long turn delays no other peer.</para>
 /// </remarks>
-internal sealed class PeerThreads : IDisposable
+internal sealed class PeerThreads(string name = "Coordinator peers", int? maxThreads = null) : IDisposable
 {
-    /// <summary>The maximum number of threads. The write and the epoch read can each block one of them.</summary>
+    /// <summary>The default thread limit. The write and the epoch read can each block one of them.</summary>
     internal static readonly int MaxThreads = 2 + Math.Clamp(Environment.ProcessorCount, 2, 8);
 
     [ThreadStatic]
@@ -42,6 +42,33 @@ internal sealed class PeerThreads : IDisposable
             woken = _ofThisThread == this ? null : FindHelp();
         }
         woken?.Set();
+    }
+
+    /// <summary>Schedules work that can block and throw. The caller does not resume on these threads.</summary>
+    /// <param name="cancellationToken">Cancels the work if it has not started.</param>
+    public Task<T> RunAsync<T>(Func<T> work, CancellationToken cancellationToken)
+    {
+        TaskCompletionSource<T> result = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        CancellationTokenRegistration registration = cancellationToken.UnsafeRegister((_, token) => result.SetCanceled(token), null);
+        Schedule(() =>
+        {
+            registration.Dispose();
+            if (result.Task.IsCanceled)
+                return;
+            try
+            {
+                result.SetResult(work());
+            }
+            catch (OperationCanceledException e)
+            {
+                result.SetCanceled(e.CancellationToken);
+            }
+            catch (Exception e)
+            {
+                result.SetException(e);
+            }
+        });
+        return result.Task;
     }
 
     /// <summary>Lets another thread start the scheduled work, because the current thread stays busy.</summary>
@@ -79,11 +106,11 @@ internal sealed class PeerThreads : IDisposable
 
     private bool TryStart()
     {
-        if (_count == MaxThreads)
+        if (_count == (maxThreads ?? MaxThreads))
             return false;
         try
         {
-            new Thread(Run) { IsBackground = true, Name = "Coordinator peers" }.UnsafeStart();
+            new Thread(Run) { IsBackground = true, Name = name }.UnsafeStart();
         }
         catch (Exception e) when (e is OutOfMemoryException or ThreadStartException && _count > 0)
         {

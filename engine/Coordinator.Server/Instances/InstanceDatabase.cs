@@ -16,7 +16,6 @@ namespace Coordinator.Server.Instances;
 /// </param>
 internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSource DataSource)
 {
-    private const int MessageSeconds = 10;
     private static readonly TimeSpan MaxResponse = TimeSpan.FromSeconds(2);
 
     /// <summary>The instance's single connection to the Orleans tables, or null if no silo is running.</summary>
@@ -172,11 +171,7 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     public NpgsqlDataSource OpenMessages()
     {
         PeerDatabaseOptions database = new() { ConnectionString = ConnectionString, DataSource = DataSource };
-        NpgsqlConnectionStringBuilder messages = new(ConnectionSettings.Build(database))
-        {
-            Pooling = false,
-            CommandTimeout = MessageSeconds,
-        };
+        NpgsqlConnectionStringBuilder messages = new(ConnectionSettings.Build(database)) { Pooling = false };
         return ConnectionSettings.Source(messages.ConnectionString, DataSource, DatabaseSession.InitializeAsync);
     }
 }

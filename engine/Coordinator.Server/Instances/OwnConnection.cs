@@ -24,7 +24,8 @@ internal static class OwnConnection
     /// A token that is canceled when the silo stops. The cancellation notifies the client.
     /// </param>
     /// <returns>The client's end of the connection.</returns>
-    public static IMessageChannel Open(IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, CancellationToken stopping)
+    public static IMessageChannel Open(
+        IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, CancellationToken stopping)
     {
         MemoryChannel channel = new();
         // The connection logs its own failure, and ends when either side closes it.

@@ -7,6 +7,7 @@ using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
+using Coordinator.Peers.Threads;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Links;
 using Coordinator.Server.Sessions;
@@ -119,7 +120,7 @@ internal sealed class DatabaseHost : SiloHost
         _gateways = [.. _others.Select((others, group) => new InstanceGateway(group, LeaderTimeout, others, () => _kept?.Groups.Gateways[group]))];
         _abandoned = new AbandonedSessions(_gateways, _bootstrapped.Task, loggers);
         _stopped = Task.Delay(Timeout.Infinite, _stopping.Token);
-        _running = Task.Run(RunAsync);
+        _running = ThreadContext.RunAsync("Coordinator instance", RunAsync);
     }
 
     /// <summary>Completes with the cluster id when it is known.</summary>
@@ -153,7 +154,7 @@ internal sealed class DatabaseHost : SiloHost
     /// <exception cref="Exception">A database connection broke.</exception>
     private async Task WaitAsync(MessageTable table, params Task[] tasks)
     {
-        await Task.WhenAny([table.Ended, _stopped, .. tasks]);
+        await CallerContext.WhenAny([table.Ended, _stopped, .. tasks]);
         if (table.Ended.IsCompleted)
             await table.Ended;
     }
@@ -175,7 +176,7 @@ internal sealed class DatabaseHost : SiloHost
                 {
                     // Wait and then reconnect. No request can be served without the database. Any Raft peers that run
                     // in this instance detect the outage independently.
-                    await Task.Delay(Pause, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                    await Task.Delay(Pause, ContextTime.Instance, _stopping.Token).WhenEnded();
                 }
             }
         }
@@ -224,7 +225,7 @@ internal sealed class DatabaseHost : SiloHost
                 unresponsive = await FollowAsync(table, primary) ? null : primary.Address;
             else if (!isOwn && isFree && mayKeep && await table.TakeAsync(primary, _name, _stopping.Token))
                 _formerAddress = table.Address;
-            await WaitAsync(table, changed, exited, Task.Delay(Pause));
+            await WaitAsync(table, changed, exited, Task.Delay(Pause, ContextTime.Instance));
         }
         // Stop the Raft peers before giving up the primary role. Pending requests then get an error response, and the
         // senders can retry on the next primary instance.
@@ -296,7 +297,7 @@ internal sealed class DatabaseHost : SiloHost
             Task changed = table.Changed, exited = ProcessExits.NextAsync();
             if (table.PrimaryInstance is not { Lives: true } now || now.Address != primary.Address || now.HasExited())
                 break;
-            await Task.WhenAny(running, changed, exited, _stopped);
+            await CallerContext.WhenAny(running, changed, exited, _stopped);
         }
         // If the database stalled, the primary could not respond. A takeover would only prolong the outage.
         bool isUnresponsive = running.IsCompleted && !link.WasClosed && !table.Ended.IsCompleted && !table.HasStalled;
@@ -357,7 +358,7 @@ internal sealed class DatabaseHost : SiloHost
             if (_reported is { } facts && _kept is not null)
                 link.Report(facts);
         }
-        asker.Running = Task.Run(async () =>
+        asker.Running = CallerContext.Run(async () =>
         {
             await link.RunAsync();
             _askers.TryRemove(id, out _);

@@ -1,6 +1,7 @@
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Peers;
+using Coordinator.Peers.Threads;
 using Coordinator.Replica;
 
 namespace Coordinator.Server.Instances;
@@ -22,7 +23,7 @@ internal sealed class KeptPeers : IAsyncDisposable
         Groups = groups;
         _durabilityMarkers = durabilityMarkers;
         _report = report;
-        _publisher = new SiloStatusPublisher(groups, Report, TimeProvider.System);
+        _publisher = new SiloStatusPublisher(groups, Report, ContextTime.Instance);
         groups.Hosted.OnGroupChanged = _publisher.GroupChanged;
         foreach (SiloGroup group in groups.Groups)
             _publisher.GroupChanged(group.Group);

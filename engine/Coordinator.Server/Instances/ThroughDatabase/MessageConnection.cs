@@ -1,23 +1,28 @@
 using System.Diagnostics;
-using System.Diagnostics.CodeAnalysis;
+using System.Net.Sockets;
+using Coordinator.Peers.Storage;
+using Coordinator.Peers.Threads;
 using Npgsql;
 
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// Shares one database connection between commands and the wait for notifications. This type is thread-safe.
+/// Shares one database connection between commands and the wait for notifications, without the thread pool. This type
+/// is thread-safe.
 /// </summary>
-/// <remarks>Invariant: commands run one at a time in arrival order, and never wait for a notification.</remarks>
-[SuppressMessage("Reliability", "CA2213", Justification = "The semaphore and the CancellationTokenSource have no timer or wait handle.")]
+/// <remarks>Invariant: commands run on one thread in arrival order, and never wait for a notification.</remarks>
 internal sealed class MessageConnection(NpgsqlConnection connection) : IAsyncDisposable
 {
+    private const int NotificationTimeoutMs = 100;
+    private static readonly TimeSpan CommandTimeout = TimeSpan.FromSeconds(10);
+
     /// <summary>Less than the shortest delay that can make an <see cref="InstanceLink"/> time out.</summary>
     private static readonly TimeSpan MinStall = TimeSpan.FromSeconds(1);
 
-    private readonly SemaphoreSlim _turn = new(1, 1);
+    private readonly PeerThreads _thread = new("Coordinator messages", maxThreads: 1);
     private readonly Lock _gate = new();
-    private CancellationTokenSource? _interruption;
-    private int _commands;
+    private Socket? _socket;
+    private bool _isClosed;
     private long? _runningSince;
     private long? _stallEndedAt;
 
@@ -33,78 +38,78 @@ internal sealed class MessageConnection(NpgsqlConnection connection) : IAsyncDis
 
     private bool IsStalled => _runningSince is { } since && Stopwatch.GetElapsedTime(since) >= MinStall;
 
-    /// <summary>Runs a command with exclusive use of the connection.</summary>
+    public Task OpenAsync(CancellationToken cancellationToken) => _thread.RunAsync(
+        () =>
+        {
+            connection.Open();
+            return _socket = ConnectionSocket.Of(connection);
+        },
+        cancellationToken);
+
+    /// <summary>Runs a command with exclusive use of the connection. A timeout closes the connection.</summary>
     /// <param name="cancellationToken">Cancels only the wait for the connection.</param>
-    public async Task<T> UseAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken)
+    public Task<T> UseAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken) =>
+        _thread.RunAsync(() => Run(() => command(connection).GetAwaiter().GetResult()), cancellationToken);
+
+    /// <summary>Raises the connection's notification event for notifications that arrive between commands.</summary>
+    /// <returns>A task that fails when the connection has closed.</returns>
+    public Task ListenAsync() => Task.Factory.StartNew(
+        () =>
+        {
+            // The response to a command also makes the socket readable, so the commands' thread checks again.
+            Socket socket = _socket!;
+            bool Read() => socket.Poll(TimeSpan.Zero, SelectMode.SelectRead) && Run(() => connection.Wait(NotificationTimeoutMs));
+            while (true)
+            {
+                if (socket.Poll(CommandTimeout, SelectMode.SelectRead))
+                    _thread.RunAsync(Read, CancellationToken.None).GetAwaiter().GetResult();
+            }
+        },
+        CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+    /// <summary>Closes the connection. The running command and all later commands fail.</summary>
+    public async ValueTask DisposeAsync()
     {
-        CancellationTokenSource? interruption;
-        Task turn;
         lock (_gate)
-            (_commands, turn, interruption, _interruption) = (_commands + 1, _turn.WaitAsync(cancellationToken), _interruption, null);
+        {
+            _isClosed = true;
+            if (_runningSince is not null)
+                _socket?.Dispose();
+        }
+        await _thread.RunAsync(
+            () =>
+            {
+                connection.Dispose();
+                return true;
+            },
+            CancellationToken.None);
+        _thread.Dispose();
+    }
+
+    private T Run<T>(Func<T> command)
+    {
+        T RunAndNotify()
+        {
+            T result = command();
+            // Npgsql can receive a notification together with a response, and leaves it in its buffer.
+            while (ConnectionSocket.HasBufferedInput(connection))
+                connection.Wait(NotificationTimeoutMs);
+            return result;
+        }
+
+        lock (_gate)
+        {
+            ObjectDisposedException.ThrowIf(_isClosed, this);
+            _runningSince = Stopwatch.GetTimestamp();
+        }
         try
         {
-            if (interruption is not null)
-                await interruption.CancelAsync();
-            await turn;
-        }
-        finally
-        {
-            lock (_gate)
-                _commands--;
-        }
-        try
-        {
-            lock (_gate)
-                _runningSince = Stopwatch.GetTimestamp();
-            return await command(connection);
+            return Watchdog.Run(connection, RunAndNotify, CommandTimeout, TimeProvider.System);
         }
         finally
         {
             lock (_gate)
                 (_stallEndedAt, _runningSince) = (IsStalled ? Stopwatch.GetTimestamp() : _stallEndedAt, null);
-            _turn.Release();
         }
     }
-
-    /// <summary>
-    /// Waits for a notification, and returns early when a command needs the connection. Do not call this method
-    /// concurrently.
-    /// </summary>
-    /// <param name="isNotified">Returns whether a notification has already arrived during a command.</param>
-    [SuppressMessage("Reliability", "CA2000", Justification = "A command can cancel the source after the wait has ended.")]
-    public async Task WaitAsync(TimeSpan timeout, Func<bool> isNotified, CancellationToken cancellationToken)
-    {
-        await _turn.WaitAsync(cancellationToken);
-        CancellationTokenSource interruption = new();
-        try
-        {
-            lock (_gate)
-            {
-                if (_commands > 0 || isNotified())
-                    return;
-                _interruption = interruption;
-            }
-            await using CancellationTokenRegistration stopping = cancellationToken.Register(interruption.Cancel);
-            await connection.WaitAsync(Math.Max(1, (int)Math.Ceiling(timeout.TotalMilliseconds)), interruption.Token);
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            // A canceled wait leaves the connection usable, and sends no cancel request to PostgreSQL.
-        }
-        finally
-        {
-            lock (_gate)
-                _interruption = null;
-            _turn.Release();
-        }
-    }
-
-    /// <summary>Closes the connection after the pending commands. Later commands fail.</summary>
-    public async ValueTask DisposeAsync() => await UseAsync(
-        async open =>
-        {
-            await open.DisposeAsync();
-            return true;
-        },
-        CancellationToken.None);
 }

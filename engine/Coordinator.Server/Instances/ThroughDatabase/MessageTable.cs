@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Threading.Channels;
+using Coordinator.Peers;
 using Coordinator.Peers.Storage;
 using Npgsql;
 
@@ -41,7 +42,6 @@ internal sealed class MessageTable : IAsyncDisposable
     private readonly NpgsqlConnection _connection;
     private readonly MessageConnection _shared;
     private readonly Action<MessageSocket> _accept;
-    private readonly SemaphoreSlim _written = new(0);
     private readonly Channel<Outgoing> _outgoing = Channel.CreateUnbounded<Outgoing>(new UnboundedChannelOptions { SingleReader = true });
     private readonly ConcurrentDictionary<Guid, MessageSocket> _open = new();
     private readonly CancellationTokenSource _ending = new();
@@ -50,6 +50,8 @@ internal sealed class MessageTable : IAsyncDisposable
     private volatile bool _isNotified;
     private volatile bool _hasBeenNotified;
     private volatile bool _isPrimaryNotified;
+    private volatile bool _hasWritten;
+    private TaskCompletionSource _woken = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private bool _listens;
 
     private MessageTable(InstanceDatabase database, NpgsqlDataSource source, NpgsqlConnection connection, Action<MessageSocket> accept)
@@ -90,7 +92,7 @@ internal sealed class MessageTable : IAsyncDisposable
         try
         {
             database.Tables?.Clear();
-            opened = new MessageTable(database, source, await source.OpenConnectionAsync(cancellationToken), accept);
+            opened = new MessageTable(database, source, source.CreateConnection(), accept);
             await opened.BeginAsync(cancellationToken);
             return opened;
         }
@@ -151,16 +153,16 @@ internal sealed class MessageTable : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _ending.CancelAsync();
-        await Ended.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _ending.Cancel();
         _database.Messages = null;
         await _shared.DisposeAsync();
+        await Ended.WhenEnded();
         await _source.DisposeAsync();
         _ending.Dispose();
-        _written.Dispose();
     }
 
-    private async Task BeginAsync(CancellationToken cancellationToken)
+    /// <summary>Subscribes to notifications, and returns the timeline.</summary>
+    private async Task<long> SubscribeAsync()
     {
         _connection.Notification += (_, reported) =>
         {
@@ -169,19 +171,26 @@ internal sealed class MessageTable : IAsyncDisposable
                 _isPrimaryNotified = true;
             else
                 _isNotified = true;
+            Wake();
         };
         _listens = _connection.IsDirect();
         if (_listens)
         {
             await using NpgsqlCommand listen = new($"LISTEN \"{ChannelOf}{Address:N}\"; LISTEN {PrimaryInstance.Channel}", _connection);
-            await listen.ExecuteNonQueryAsync(cancellationToken);
+            await listen.ExecuteNonQueryAsync();
         }
         // Messages that are older than a minute were addressed to an instance that has exited.
         await using NpgsqlBatch expire = _connection.CreateWrite(
             "DELETE FROM coordinator_orleans.instance_message WHERE sent_at < clock_timestamp() - interval '1 minute'");
-        await expire.ExecuteNonQueryAsync(cancellationToken);
-        Timeline = (await ServerHistory.ReadMomentAsync(_connection)).Timeline;
-        _primary = await PrimaryInstance.ReadAsync(_connection, cancellationToken);
+        await expire.ExecuteNonQueryAsync();
+        return (await ServerHistory.ReadMomentAsync(_connection)).Timeline;
+    }
+
+    private async Task BeginAsync(CancellationToken cancellationToken)
+    {
+        await _shared.OpenAsync(cancellationToken);
+        Timeline = await _shared.UseAsync(_ => SubscribeAsync(), cancellationToken).InCallerContext().WaitAsync(cancellationToken);
+        _primary = await _shared.UseAsync(connection => PrimaryInstance.ReadAsync(connection, CancellationToken.None), cancellationToken);
         Ended = RunAsync();
         _database.Messages = _shared;
         _database.Tables?.Clear();
@@ -189,13 +198,16 @@ internal sealed class MessageTable : IAsyncDisposable
 
     private async Task RunAsync()
     {
-        Task reading = Task.Run(ReceiveAsync), writing = Task.Run(SendAsync);
-        Task first = await Task.WhenAny(reading, writing);
-        await _ending.CancelAsync();
+        List<Task> loops = [CallerContext.Run(ReceiveAsync), CallerContext.Run(SendAsync)];
+        if (_listens)
+            loops.Add(_shared.ListenAsync());
+        Task first = await CallerContext.WhenAny([.. loops]);
+        _ending.Cancel();
         _outgoing.Writer.TryComplete();
         foreach (MessageSocket socket in _open.Values)
             socket.Abort();
-        await Task.WhenAll(reading, writing).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _shared.DisposeAsync();
+        await Task.WhenAll(loops).WhenEnded();
         while (_outgoing.Reader.TryRead(out Outgoing? unsent))
             unsent.Sent.SetCanceled();
         await first;
@@ -218,6 +230,8 @@ internal sealed class MessageTable : IAsyncDisposable
         bool missesNotifications = !_listens;
         while (true)
         {
+            if (_woken.Task.IsCompleted)
+                Interlocked.Exchange(ref _woken, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
             // If notifications are not arriving, poll quickly at first, and back off as the time since the last message
             // grows.
             TimeSpan messageInterval = missesNotifications
@@ -232,42 +246,52 @@ internal sealed class MessageTable : IAsyncDisposable
             {
                 bool wasNotified = _isNotified;
                 _isNotified = false;
-                if (await _shared.UseAsync(_ => TakeAsync(take), _ending.Token) > 0)
+                List<Incoming> taken = await _shared.UseAsync(_ => TakeAsync(take), _ending.Token);
+                foreach ((Guid conversation, int number, Guid sender, byte[] message) in taken)
+                    Receive(conversation, number, sender, message);
+                if (taken.Count > 0)
                     (missesNotifications, takenAt) = (!wasNotified, Stopwatch.GetTimestamp());
                 polledAt = Stopwatch.GetTimestamp();
             }
             if (isPrimaryDue)
             {
                 _isPrimaryNotified = false;
-                Report(await _shared.UseAsync(connection => PrimaryInstance.ReadAsync(connection, _ending.Token), _ending.Token));
+                Report(await _shared.UseAsync(connection => PrimaryInstance.ReadAsync(connection, CancellationToken.None), _ending.Token));
                 primaryReadAt = Stopwatch.GetTimestamp();
             }
             if (isMessageDue || isPrimaryDue)
                 continue;
             TimeSpan pause = TimeSpan.FromMilliseconds(Math.Ceiling(Math.Min(untilMessages.TotalMilliseconds, untilPrimary.TotalMilliseconds)));
-            if (_listens)
-                await _shared.WaitAsync(pause, () => _isNotified || _isPrimaryNotified, _ending.Token);
-            else if (await _written.WaitAsync(pause, _ending.Token))
-                (takenAt, polledAt) = (Stopwatch.GetTimestamp(), 0);
+            if (_hasWritten && !_listens)
+                (_hasWritten, takenAt, polledAt) = (false, Stopwatch.GetTimestamp(), 0);
+            else
+                await CallerContext.WaitAsync(_woken.Task, pause, TimeProvider.System, _ending.Token);
         }
+    }
+
+    private void Wake()
+    {
+        // The barrier ensures that the reader sees the caller's flag, or that this method sees the reader's new signal.
+        Interlocked.MemoryBarrier();
+        _woken.TrySetResult();
     }
 
     private Task<bool> PrepareAsync(NpgsqlBatch batch) => _shared.UseAsync(
         async _ =>
         {
             if (_listens)
-                await batch.PrepareAsync(_ending.Token);
+                await batch.PrepareAsync(CancellationToken.None);
             return true;
         },
         _ending.Token);
 
-    private async Task<int> TakeAsync(NpgsqlBatch take)
+    private static async Task<List<Incoming>> TakeAsync(NpgsqlBatch take)
     {
-        int count = 0;
-        await using NpgsqlDataReader rows = await take.ExecuteReaderAsync(_ending.Token);
-        for (; await rows.ReadAsync(_ending.Token); count++)
-            Receive(rows.GetGuid(0), rows.GetInt32(1), rows.GetGuid(2), rows.GetFieldValue<byte[]>(3));
-        return count;
+        List<Incoming> taken = [];
+        await using NpgsqlDataReader rows = await take.ExecuteReaderAsync();
+        while (await rows.ReadAsync())
+            taken.Add(new Incoming(rows.GetGuid(0), rows.GetInt32(1), rows.GetGuid(2), rows.GetFieldValue<byte[]>(3)));
+        return taken;
     }
 
     private void Receive(Guid conversation, int number, Guid sender, byte[] message)
@@ -328,7 +352,7 @@ internal sealed class MessageTable : IAsyncDisposable
             messages.TypedValue = [.. batch.Select(one => one.Message)];
             try
             {
-                await WriteAsync(() => put.ExecuteNonQueryAsync(_ending.Token), _ending.Token);
+                await WriteAsync(() => put.ExecuteNonQueryAsync(CancellationToken.None), _ending.Token);
             }
             catch
             {
@@ -349,10 +373,12 @@ internal sealed class MessageTable : IAsyncDisposable
         finally
         {
             // Make a polling reader look now and often, because a write usually leads to a response.
-            if (_written.CurrentCount == 0)
-                _written.Release();
+            _hasWritten = true;
+            Wake();
         }
     }
+
+    private sealed record Incoming(Guid Conversation, int Number, Guid Sender, byte[] Message);
 
     private sealed record Outgoing(MessageSocket From, int Number, byte[] Message, TaskCompletionSource Sent);
 }

@@ -1,0 +1,52 @@
+using Coordinator.InApplication;
+using Coordinator.Tests.Client;
+using Coordinator.Tests.PackageRuns;
+using Coordinator.Tests.Postgres;
+
+namespace Coordinator.Tests.Integrations;
+
+/// <summary>Tests that an application that blocks its thread pool keeps its locks and can acquire more.</summary>
+[Trait("Category", "Slow")]
+[Trait("Category", "Processes")]
+public sealed class InApplicationBlockingWorkTests(PostgresServer server) : InApplicationTest(server)
+{
+    [Theory]
+    [InlineData(InstanceConnections.Direct)]
+    [InlineData(InstanceConnections.ThroughDatabase)]
+    public async Task A_single_instance_serves_synchronous_callers_parallel_loops_and_sleeping_jobs(InstanceConnections connections)
+    {
+        using UserProcess application = BlockingApplication.Start(ConnectionString, Folder, connections);
+        await application.ReadAsync("ready");
+
+        await ExpectAsync(application, "callers", $"acquired {BlockingApplication.Callers}");
+
+        await ExpectAsync(application, "parallel", "starved");
+        await ExpectAsync(application, "use", "served");
+        await ExpectAsync(application, "", "held True");
+
+        await ExpectAsync(application, "jobs", $"billed {BlockingApplication.Tenants}");
+    }
+
+    [Fact]
+    public async Task Two_starved_instances_exchange_messages_through_the_database()
+    {
+        using UserProcess primary = BlockingApplication.Start(ConnectionString, Folder, InstanceConnections.ThroughDatabase);
+        await primary.ReadAsync("ready");
+        await ExpectAsync(primary, "parallel", "starved");
+        using UserProcess other = BlockingApplication.Start(ConnectionString, Folder, InstanceConnections.ThroughDatabase);
+        await other.ReadAsync("ready");
+        await ExpectAsync(other, "parallel", "starved");
+
+        await ExpectAsync(other, "use", "served");
+        await ExpectAsync(primary, "use", "served");
+
+        await ExpectAsync(other, "", "held True");
+        await ExpectAsync(primary, "", "held True");
+    }
+
+    private static async Task ExpectAsync(UserProcess application, string input, string output)
+    {
+        application.Write(input);
+        Assert.Equal(output, await application.ReadAsync());
+    }
+}
