@@ -25,13 +25,18 @@ internal static class OrleansGroupExtensions
             builder.Services.AddKeyedSingleton(OrleansGroups.ProviderName, tables);
         else
             builder.Services.AddKeyedSingleton(OrleansGroups.ProviderName, (_, _) => OrleansTables.Source(options.ConnectionString, options.DataSource));
-        builder.AddGrainDirectory(OrleansGroups.ProviderName, (services, _) => new ActivationTable(
-            OrleansTables.SourceOf(services), services.GetRequiredService<IOptions<ClusterOptions>>().Value.ClusterId));
-        builder.AddAdoNetGrainStorage(OrleansGroups.ProviderName, configure => configure.Configure<IServiceProvider>((storage, services) =>
+        if (options.Membership is { } store)
         {
-            storage.Invariant = OrleansTables.Invariant;
-            storage.DataSource = OrleansTables.ProviderSourceOf(services);
-        }));
+            builder.AddGrainDirectory(
+                OrleansGroups.ProviderName, (services, _) => new PeerDatabaseDirectory(store, new(services.GetRequiredService<OrleansGroups>)));
+            DeferredGrainStorage.Add(builder.Services, OrleansGroups.ProviderName, () => AddStorage(builder));
+        }
+        else
+        {
+            builder.AddGrainDirectory(OrleansGroups.ProviderName, (services, _) => new ActivationTable(
+                OrleansTables.SourceOf(services), services.GetRequiredService<IOptions<ClusterOptions>>().Value.ClusterId));
+            AddStorage(builder);
+        }
         builder.AddPlacementDirector<PeerPlacement, PeerPlacementDirector>();
         builder.Services.AddSingleton(options);
         builder.Services.AddSingleton<PeerStorageLocations>();
@@ -56,6 +61,13 @@ internal static class OrleansGroupExtensions
         return builder;
     }
 
+    private static void AddStorage(ISiloBuilder builder) =>
+        builder.AddAdoNetGrainStorage(OrleansGroups.ProviderName, configure => configure.Configure<IServiceProvider>((storage, services) =>
+        {
+            storage.Invariant = OrleansTables.Invariant;
+            storage.DataSource = OrleansTables.ProviderSourceOf(services);
+        }));
+
     private static T CreateWithLogger<T>(IServiceProvider services) => ActivatorUtilities.CreateInstance<T>(services, OrleansLog.For<T>(services));
 }
 
@@ -79,7 +91,9 @@ internal sealed class OrleansGroupLifecycle(
     {
         observer.Subscribe(
             "Coordinator.Tables", ServiceLifecycleStage.First,
-            stopping => OrleansTables.InstallAsync(OrleansTables.SourceOf(services), stopping, log));
+            stopping => groups.Options.Membership is { HasMoved: true } store
+                ? store.OpenAsync(log, stopping)
+                : OrleansTables.InstallAsync(OrleansTables.SourceOf(services), stopping, log));
         observer.Subscribe("Coordinator", ServiceLifecycleStage.Active, Start, _ => StopAsync());
         observer.Subscribe(
             "Coordinator.End", ServiceLifecycleStage.ApplicationServices, _ => Task.CompletedTask,

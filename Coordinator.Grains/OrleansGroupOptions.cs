@@ -28,6 +28,12 @@ public sealed record OrleansGroupOptions
     internal NpgsqlDataSource? Tables { get; init; }
 
     /// <summary>
+    /// The open membership store of a server that has a database per peer, or <see langword="null"/> if the Orleans
+    /// tables stay in one database. The caller disposes it.
+    /// </summary>
+    internal MembershipStore? Membership { get; init; }
+
+    /// <summary>
     /// Whether the silo uses few connections and polls less while nothing changes, as an application instance must.
     /// </summary>
     internal bool IsCompact { get; init; }

@@ -87,7 +87,7 @@ public sealed class OrleansGroups : IAsyncDisposable
         _bootstrap = new OrleansBootstrap(
             _databases, Locations, Options, new OrleansRestore(options.Restore, AskOthersAsync, notice),
             new OneCluster(AskOthersAsync, notice, Time), DurabilityMarker, Time, _log);
-        _sender = new PeerSender(GrainOf, LoopOf, _log);
+        _sender = new PeerSender(GrainOf, LoopOf, CanAddress, _log);
         Tombstones = new PeerTombstones(Time);
         Groups = [.. Enumerable.Range(0, options.Groups).Select(group => new OrleansGroup(group, this, _log))];
         Hosted.SetGroups(Groups.Select(group => group.Hosted));
@@ -209,7 +209,8 @@ public sealed class OrleansGroups : IAsyncDisposable
     {
         try
         {
-            await UnlessStoppingAsync(GrainOf(key).BeginAsync).WaitAsync(cancellationToken);
+            if (CanAddress(key))
+                await UnlessStoppingAsync(GrainOf(key).BeginAsync).WaitAsync(cancellationToken);
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
         {
@@ -332,6 +333,13 @@ public sealed class OrleansGroups : IAsyncDisposable
     /// </summary>
     private string DatabaseOf(PeerKey key) => Locations.IsShared ? "" : Locations.Find(key) ?? "";
 
+    /// <summary>Searches the databases for a peer whose location is unknown.</summary>
+    internal async Task SearchDatabasesAsync(PeerKey key)
+    {
+        await Founded;
+        await _bootstrap.LearnStoredAsync(key, _stopping.Token);
+    }
+
     /// <summary>Opens the database that stores the peer, waiting indefinitely for it.</summary>
     /// <exception cref="GroupStartException">None of the databases contains the peer.</exception>
     internal async Task<PeerDatabase> OpenDatabaseAsync(PeerKey key, CancellationToken cancellationToken)
@@ -432,7 +440,10 @@ public sealed class OrleansGroups : IAsyncDisposable
             await Task.WhenAll(
                 supervisor.RunAsync(_stopping.Token), supervisor.CheckForwardedAsync(_stopping.Token), supervisor.FollowMembershipAsync(_stopping.Token),
                 balancer.RunAsync(_stopping.Token), primary.RunAsync(_stopping.Token), catalogue.RunAsync(_stopping.Token),
-                _bootstrap.FollowAsync(_stopping.Token));
+                _bootstrap.FollowAsync(_stopping.Token),
+                Options.Membership is { } store
+                    ? new MembershipMaintenance(store, Gateways[0], DatabaseAt, _log).RunAsync(_stopping.Token)
+                    : Task.CompletedTask);
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
@@ -445,6 +456,13 @@ public sealed class OrleansGroups : IAsyncDisposable
             _bootstrapped.TrySetException(e);
         }
     }
+
+    /// <summary>
+    /// Returns whether a call to the peer can succeed. An inactive peer cannot be activated while the database with its
+    /// directory row is unavailable, and Orleans would log every attempt.
+    /// </summary>
+    private bool CanAddress(PeerKey key) =>
+        Options.Membership is not { HasMoved: true } store || Groups[key.Group].RunsElsewhere(key.Peer) || store.Find(Locations.Find(key))?.Problem is null;
 
     private PeerLoop? LoopOf(PeerKey key) => Find(key)?.FindHosted(key.Peer)?.Loop;
 }

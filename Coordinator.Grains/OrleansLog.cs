@@ -53,6 +53,12 @@ internal static partial class OrleansLog
         + "Call UseCoordinatorMembership to apply the recommended settings")]
     public static partial void MembershipDiffers(ILogger log, string setting, object value, object recommended);
 
+    [LoggerMessage(3130, LogLevel.Information, "The server membership is now stored in databases {Databases}")]
+    public static partial void MembershipStored(ILogger log, string databases);
+
+    [LoggerMessage(3131, LogLevel.Warning, "Failed to check or change where the server membership is stored: {Why}")]
+    public static partial void MembershipMaintenanceWaits(ILogger log, string why);
+
     [LoggerMessage(3112, LogLevel.Warning, "Failed to update the group catalog: {Why}")]
     public static partial void CatalogueWaits(ILogger log, string why);
 

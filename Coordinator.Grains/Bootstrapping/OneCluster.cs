@@ -70,8 +70,11 @@ internal sealed class OneCluster(
                     + $"If the other cluster is obsolete, stop its silos first.");
             }
         }
-        notice.Report(null);
+        Accept();
     }
+
+    /// <summary>Clears the notice that this silo waits for other silos.</summary>
+    public void Accept() => notice.Report(null);
 
     private bool Wait(string why)
     {

@@ -50,7 +50,8 @@ internal sealed partial class OrleansBootstrap
             if (_claiming.GetValueOrDefault(location) is not { IsCompleted: false })
                 _claiming[location] = ClaimAsync(location, cancellationToken);
         }
-        Claim[] claims = [.. locations.Databases.Select(location => new Claim(location, _claiming[location]))];
+        Claim[] claims =
+            [.. locations.Databases.Select(name => new Claim(name, _claiming[name], IsDown: options.Membership?.Find(name)?.Problem is not null))];
         List<StoredSilo> stored = await GatherAsync(claims, time, log, cancellationToken);
         StoredSilo[] knowing = [.. stored.Where(one => one.Bootstrap is not null)];
         ClusterBootstrap? bootstrap = knowing.Length > 0
@@ -93,7 +94,7 @@ internal sealed partial class OrleansBootstrap
     internal static async Task<List<StoredSilo>> GatherAsync(
         Claim[] claims, TimeProvider time, ILogger log, CancellationToken cancellationToken)
     {
-        Task all = Task.WhenAll(claims.Select(claim => claim.Stored));
+        Task all = Task.WhenAll(claims.Where(claim => !claim.IsDown).Select(claim => claim.Stored));
         await Task.WhenAny(all, Task.Delay(WaitTimeout, time, cancellationToken));
         while (true)
         {
@@ -109,7 +110,7 @@ internal sealed partial class OrleansBootstrap
             foreach (Task<StoredSilo> failed in ended.Where(claim => !claim.IsCompletedSuccessfully))
                 await failed;
             OrleansLog.FoundingWaits(log, "No reachable database knows the cluster. A new cluster is bootstrapped when all databases are reachable.");
-            await Task.WhenAny(claims.Select(claim => claim.Stored).Where(claim => !claim.IsCompleted));
+            await Task.WhenAny(claims.Select(claim => claim.Stored).Except(ended));
         }
     }
 
@@ -251,5 +252,6 @@ internal sealed partial class OrleansBootstrap
     /// <param name="Stored">
     /// A task that completes with the database's row in the <c>silo</c> table once the database is reachable.
     /// </param>
-    internal sealed record Claim(string Place, Task<StoredSilo> Stored);
+    /// <param name="IsDown">Whether the database is already known to be unavailable.</param>
+    internal sealed record Claim(string Place, Task<StoredSilo> Stored, bool IsDown = false);
 }

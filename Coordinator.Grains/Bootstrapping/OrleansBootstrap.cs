@@ -64,7 +64,12 @@ internal sealed partial class OrleansBootstrap(
                     // Publish the cluster ID before comparing it with those of the other silos. If two silos start
                     // concurrently with different clusters, at least one of them then detects the conflict.
                     _found = ByteString.CopyFrom(clusterId.ToByteArray());
-                    await one.CheckAsync(clusterId, cancellationToken);
+                    // Silos that found each other in the peer databases share those databases. The check would only
+                    // wait for lost silos.
+                    if (options.Membership is { HasMoved: true })
+                        one.Accept();
+                    else
+                        await one.CheckAsync(clusterId, cancellationToken);
                     _isBootstrapped = true;
                     return clusterId;
                 }

@@ -39,6 +39,8 @@ internal sealed class GroupCataloguePublisher(OrleansGroups silo, IGrainFactory 
 
     private async Task ReportAsync(OrleansGroup group, CancellationToken stopping)
     {
+        if (silo.Options.Membership?.Original.Problem is not null)
+            return;
         if (group.Gateway.Leader()?.Status is not { } leader || _reported[group.Group] == (leader.Membership, leader.FeatureLevel))
             return;
         await silo.UnlessStoppingAsync(() => grains.GetGrain<IGroupCatalogueGrain>(group.Group).TellAsync(CatalogueEntry.Of(leader))).WaitAsync(stopping);

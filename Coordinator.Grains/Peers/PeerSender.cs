@@ -12,7 +12,7 @@ namespace Coordinator.Grains;
 /// dropped, and a dropped snapshot is reported to its sender.
 /// </summary>
 /// <remarks>Invariant: at most one snapshot is in transit between two peers.</remarks>
-internal sealed class PeerSender(Func<PeerKey, IRaftPeerGrain> grainOf, Func<PeerKey, PeerLoop?> local, ILogger log)
+internal sealed class PeerSender(Func<PeerKey, IRaftPeerGrain> grainOf, Func<PeerKey, PeerLoop?> local, Func<PeerKey, bool> canAddress, ILogger log)
 {
     // Each process uses a random sender ID. After a peer moves to another silo, receivers therefore cannot confuse the
     // peer's new message numbers with the old ones.
@@ -38,7 +38,8 @@ internal sealed class PeerSender(Func<PeerKey, IRaftPeerGrain> grainOf, Func<Pee
     {
         try
         {
-            GrainOf(envelope).ReceiveAsync(EnvelopeCodec.Encode(envelope)).Ignore();
+            if (canAddress(new PeerKey(envelope.Group, envelope.To)))
+                GrainOf(envelope).ReceiveAsync(EnvelopeCodec.Encode(envelope)).Ignore();
         }
         catch (Exception e)
         {

@@ -30,6 +30,19 @@ internal sealed class ActivationTable(NpgsqlDataSource tables, string cluster) :
         "DELETE FROM coordinator_orleans.activation WHERE cluster = $1 AND provider = $2 AND silo = ANY (string_to_array($3, '|'))",
         string.Join('|', siloAddresses.Select(silo => silo.ToParsableString())));
 
+    /// <summary>Copies the directory to each target. A row that a target already has takes precedence.</summary>
+    public static async Task CopyAsync(MembershipDatabase source, IEnumerable<MembershipDatabase> targets, string cluster)
+    {
+        string rows = (await source.QueryAsync(
+            "SELECT coalesce(json_agg(a), '[]')::text FROM coordinator_orleans.activation a WHERE cluster = $1", row => row.GetString(0), cluster))[0];
+        await Task.WhenAll(targets.Where(target => target != source).Select(target => target.ExecuteAsync(
+            """
+            INSERT INTO coordinator_orleans.activation
+            SELECT * FROM json_populate_recordset(NULL::coordinator_orleans.activation, $1::json) ORDER BY grain ON CONFLICT DO NOTHING
+            """,
+            rows)));
+    }
+
     private async Task<GrainAddress?> QueryAsync(string sql, params string[] values)
     {
         await using NpgsqlCommand command = tables.CreateCommand(sql);

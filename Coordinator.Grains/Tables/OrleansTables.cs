@@ -24,6 +24,7 @@ public static partial class OrleansTables
     private const int MaxConnections = 4;
     private const int LifetimeSeconds = 60;
     private const int SingleCommandSeconds = 10;
+    private const int QuorumCommandSeconds = 3;
     private const long AdvisoryLock = 0x436f_6f72_644f_726c;
 
     private static readonly TimeSpan OpenRetryDelay = TimeSpan.FromSeconds(1);
@@ -84,6 +85,18 @@ public static partial class OrleansTables
         return ConnectionSettings.Source(builder.ConnectionString, application);
     }
 
+    /// <summary>
+    /// Creates a data source for one of several databases. Its commands fail quickly, because the caller can continue
+    /// with the other databases. The caller disposes it.
+    /// </summary>
+    internal static NpgsqlDataSource QuorumSource(string connectionString)
+    {
+        NpgsqlConnectionStringBuilder builder = Settings(connectionString);
+        (builder.Pooling, builder.MinPoolSize, builder.MaxPoolSize, builder.ConnectionLifetime) = (true, 0, MaxConnections, LifetimeSeconds);
+        (builder.Timeout, builder.CommandTimeout, builder.CancellationTimeout, builder.KeepAlive) = (QuorumCommandSeconds, QuorumCommandSeconds, -1, 0);
+        return ConnectionSettings.Source(builder.ConnectionString, application: null);
+    }
+
     /// <summary>Returns the silo's data source in the form that the Orleans ADO.NET providers need.</summary>
     internal static ProviderDataSource ProviderSourceOf(IServiceProvider services) => new(SourceOf(services));
 
@@ -107,7 +120,7 @@ public static partial class OrleansTables
         () => InstallNowAsync(source, cancellationToken), PeerDatabaseOptions.DefaultOpenTimeout, OpenRetryDelay, TimeProvider.System,
         log ?? NullLogger.Instance, cancellationToken);
 
-    private static async Task InstallNowAsync(NpgsqlDataSource source, CancellationToken cancellationToken)
+    internal static async Task InstallNowAsync(NpgsqlDataSource source, CancellationToken cancellationToken)
     {
         await using NpgsqlConnection connection = await source.OpenConnectionAsync(cancellationToken);
         await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync(cancellationToken);

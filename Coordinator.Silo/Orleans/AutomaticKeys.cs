@@ -27,7 +27,7 @@ internal static class AutomaticKeys
         OrleansOptions orleans = options.Orleans!;
         if (orleans.Tls == OrleansTlsMode.Require)
             return (options, null);
-        if (!await DecideAsync(tables, wanted: options.OpenPortWarning is not null, cancellationToken))
+        if (!(orleans.Membership?.UsesAutomaticKeys ?? await DecideAsync(tables, wanted: options.OpenPortWarning is not null, cancellationToken)))
         {
             if (options.OpenPortWarning is { } warning)
                 log.ToKnow(warning);
@@ -41,7 +41,9 @@ internal static class AutomaticKeys
                 + "authenticated connections. Set the option to Require on all servers.");
             return (options with { Orleans = orleans with { Tls = OrleansTlsMode.Require } }, null);
         }
-        InstanceKeys keys = await InstanceKeys.OpenAsync(connectionString, orleans.DataSource, TimeProvider.System, cancellationToken);
+        InstanceKeys keys = orleans.Membership is { } copies
+            ? await InstanceKeys.OpenAsync(copies, TimeProvider.System)
+            : await InstanceKeys.OpenAsync(connectionString, orleans.DataSource, TimeProvider.System, cancellationToken);
         return (Apply(keys, options, log), keys);
     }
 

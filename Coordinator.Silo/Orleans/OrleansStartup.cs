@@ -1,4 +1,6 @@
+using Coordinator.Grains;
 using Coordinator.Grains.Backup;
+using Coordinator.Peers.Startup;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Hosting;
@@ -16,30 +18,52 @@ internal static class OrleansStartup
         string connectionString, CoordinatorOptions options, ServerCertificate? certificate, Uri? url, ClusterRestore? restore,
         Action<SiloHost> serve, ILoggerFactory loggers, CancellationToken cancellationToken)
     {
-        CoordinatorOptions secured;
-        InstanceKeys? keys;
+        OrleansOptions orleans = options.Orleans!;
+        MembershipStore? membership = orleans.Databases.Count > 0 ? new(connectionString, orleans.Databases, orleans.ClusterId) : null;
+        InstanceKeys? keys = null;
         try
         {
-            // The silo needs the Orleans tables to find other silos. Installing them also detects an unusable database
-            // early.
-            await using NpgsqlDataSource tables = await OrleansHost.OpenTablesAsync(connectionString, loggers.CreateLogger("Coordinator"), cancellationToken);
-            (secured, keys) = await AutomaticKeys.SecureAsync(tables, connectionString, options, loggers.CreateLogger("Coordinator"), cancellationToken);
+            (CoordinatorOptions secured, keys) = await OpenTablesAsync(
+                connectionString, options with { Orleans = orleans with { Membership = membership } }, loggers.CreateLogger("Coordinator"), cancellationToken);
+            OrleansHost host = await OrleansHost.StartAsync(
+                connectionString, secured.ToServerOptions(), Resolve(secured, certificate), url, restore, serve, loggers, cancellationToken);
+            (host.Keys, host.Membership) = (keys, membership);
+            return host;
+        }
+        catch
+        {
+            if (keys is not null)
+                await keys.DisposeAsync();
+            if (membership is not null)
+                await membership.DisposeAsync();
+            throw;
+        }
+    }
+
+    /// <summary>Opens the tables in which silos find each other, and reads how silos secure their connections.</summary>
+    private static async Task<(CoordinatorOptions Options, InstanceKeys? Keys)> OpenTablesAsync(
+        string connectionString, CoordinatorOptions options, ILogger log, CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (options.Orleans!.Membership is { } membership)
+            {
+                await membership.OpenAsync(log, cancellationToken);
+                return await AutomaticKeys.SecureAsync(membership.Original.Source, connectionString, options, log, cancellationToken);
+            }
+            await using NpgsqlDataSource tables = await OrleansHost.OpenTablesAsync(connectionString, log, cancellationToken);
+            if (await MemberRows.IsSealedAsync(tables, options.Orleans.ClusterId, cancellationToken))
+            {
+                throw new StartupException(
+                    ExitCode.GroupNotStarted,
+                    "The database belongs to a cluster that has a database per peer. "
+                    + "Set Coordinator:Orleans:Databases or Coordinator:Orleans:PrivateDatabases as on the other servers.");
+            }
+            return await AutomaticKeys.SecureAsync(tables, connectionString, options, log, cancellationToken);
         }
         catch (Exception e) when (SiloHost.ToStartupException(e, connectionString) is { } explained)
         {
             throw explained;
-        }
-        try
-        {
-            OrleansHost host = await OrleansHost.StartAsync(
-                connectionString, secured.ToServerOptions(), Resolve(secured, certificate), url, restore, serve, loggers, cancellationToken);
-            host.Keys = keys;
-            return host;
-        }
-        catch when (keys is not null)
-        {
-            await keys.DisposeAsync();
-            throw;
         }
     }
 

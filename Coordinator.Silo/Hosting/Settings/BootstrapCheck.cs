@@ -31,6 +31,18 @@ internal static class BootstrapCheck
     {
         if (options.ConnectionString is not { } database)
             return PostgresFolder.HasClusterFor(options.SharedFolder);
+        // With a database per peer, any one database can be unavailable or empty.
+        Task<bool>[] checks = [.. (options.Orleans?.Databases.Values ?? []).Prepend(database).Distinct().Select(HasClusterAsync)];
+        await foreach (Task<bool> check in Task.WhenEach(checks))
+        {
+            if (check.IsCompletedSuccessfully && await check)
+                return true;
+        }
+        return await checks[0];
+    }
+
+    private static async Task<bool> HasClusterAsync(string database)
+    {
         try
         {
             return await DatabaseContents.HasClusterAsync(database);

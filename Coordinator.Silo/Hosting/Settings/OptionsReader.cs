@@ -4,6 +4,7 @@ using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Coordinator.Grains.Backup;
 using Coordinator.Installation;
+using Coordinator.Installation.Postgres;
 using Coordinator.Peers.Startup;
 using Coordinator.Replica.State;
 using Coordinator.Server.Access;
@@ -73,7 +74,7 @@ internal static class OptionsReader
         CertificateOptions? certificate = ReadCertificate(settings, storage.SharedFolder);
         (string? operatorToken, string? operatorTokenPath) = ReadOperatorToken(settings);
         bool requiresAuthentication = settings.Flag("RequireAuthentication", false);
-        return new CoordinatorOptions
+        CoordinatorOptions options = new()
         {
             Listen = listen,
             Certificate = certificate,
@@ -108,6 +109,10 @@ internal static class OptionsReader
             Postgres = storage.Postgres,
             ConnectionString = storage.ConnectionString,
         };
+        // Peer databases need no additional database. An existing private PostgreSQL may still store the membership.
+        return options is { ConnectionString: null, Orleans.Databases: { Count: > 0 } databases } && !PostgresFolder.HasClusterFor(options.SharedFolder)
+            ? options with { ConnectionString = databases.MinBy(database => database.Key, StringComparer.Ordinal).Value }
+            : options;
     }
 
     /// <summary>

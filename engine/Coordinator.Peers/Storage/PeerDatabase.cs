@@ -50,6 +50,10 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// <summary>The threads that run this database's writes and epoch reads, and the loops of its peers.</summary>
     internal PeerThreads Threads { get; } = new();
 
+    /// <summary>Creates the tables again if the database was emptied while it was open.</summary>
+    internal Task EnsureSchemaAsync(CancellationToken cancellationToken) =>
+        _connections.UseAsync(connection => Migrator.MigrateAsync(connection, SchemaMigrations.Steps), cancellationToken);
+
     /// <summary>Connects to the database, rejects unsafe settings (safety rule 7) and migrates the schema.</summary>
     /// <exception cref="DatabaseRefusedException">
     /// The settings are unsafe, the schema is too new, or the server rejected the connection.

@@ -71,6 +71,9 @@ internal sealed class OrleansHost : SiloHost
     /// </summary>
     public InstanceKeys? Keys { get; set; }
 
+    /// <summary>The membership store that this host disposes after its keys, or null if it owns none.</summary>
+    public MembershipStore? Membership { get; set; }
+
     public override void RenewSecretKeys(IReadOnlyList<ReadOnlyMemory<byte>> keys)
     {
         _groups.SecretKey = SecretKey.IdOfFirst(keys);
@@ -170,6 +173,8 @@ internal sealed class OrleansHost : SiloHost
                 _host.Dispose();
             if (Keys is not null)
                 await Keys.DisposeAsync();
+            if (Membership is not null)
+                await Membership.DisposeAsync();
         }
     }
 
@@ -251,11 +256,19 @@ internal sealed class OrleansHost : SiloHost
                 clustering.Invariant = OrleansTables.Invariant;
                 clustering.DataSource = OrleansTables.ProviderSourceOf(services);
             }));
-            silo.UseAdoNetReminderService(configure => configure.Configure<IServiceProvider>((reminders, services) =>
+            if (orleans.Membership is { } store)
             {
-                reminders.Invariant = OrleansTables.Invariant;
-                reminders.DataSource = OrleansTables.ProviderSourceOf(services);
-            }));
+                // Reminders would depend on one database. The silos activate the peers without them.
+                silo.UseQuorumMembership(store);
+            }
+            else
+            {
+                silo.UseAdoNetReminderService(configure => configure.Configure<IServiceProvider>((reminders, services) =>
+                {
+                    reminders.Invariant = OrleansTables.Invariant;
+                    reminders.DataSource = OrleansTables.ProviderSourceOf(services);
+                }));
+            }
             if (orleans.Zone is { } zone)
                 silo.UseSiloMetadata(new Dictionary<string, string> { [PeerDirectory.ZoneKey] = zone });
             if (orleans.Secure is { } secure)
@@ -270,6 +283,7 @@ internal sealed class OrleansHost : SiloHost
                 ConnectionString = connectionString,
                 DataSource = orleans.DataSource,
                 Tables = orleans.Tables,
+                Membership = orleans.Membership,
                 IsCompact = options.IsCompact,
                 RenewsStorage = orleans.RenewsStorage,
                 PrimaryProbeInterval = orleans.PrimaryProbeInterval,

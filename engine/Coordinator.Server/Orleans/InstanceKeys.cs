@@ -6,6 +6,7 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Peers.Storage;
 using Microsoft.AspNetCore.Connections;
@@ -31,6 +32,9 @@ internal sealed class InstanceKeys : IAsyncDisposable
     private static readonly TimeSpan Life = TimeSpan.FromDays(3650);
     private static readonly TimeSpan RenewInterval = TimeSpan.FromHours(1);
 
+    /// <summary>The interval with several databases, where a renewal also fills a replaced database.</summary>
+    private static readonly TimeSpan CopyInterval = TimeSpan.FromSeconds(10);
+
     /// <summary>
     /// How long the database is not queried again after an unknown certificate. A silo that registers in that time
     /// connects at its next attempt.
@@ -38,6 +42,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
     internal static readonly TimeSpan RejectionPause = TimeSpan.FromMilliseconds(250);
 
     private readonly NpgsqlDataSource _database;
+    private readonly MembershipStore? _copies;
     private readonly X509Certificate2 _own;
     private readonly Lazy<SslStreamCertificateContext> _context;
     private readonly TimeProvider _time;
@@ -49,8 +54,9 @@ internal sealed class InstanceKeys : IAsyncDisposable
     private long? _rejectedAt;
     private bool _ownsDatabase;
 
-    private InstanceKeys(NpgsqlDataSource database, X509Certificate2 own, TimeProvider time)
+    private InstanceKeys(NpgsqlDataSource database, X509Certificate2 own, TimeProvider time, MembershipStore? copies = null)
     {
+        _copies = copies;
         _database = database;
         _own = own;
         _context = new(() => SslStreamCertificateContext.Create(own, additionalCertificates: null, offline: true));
@@ -91,12 +97,30 @@ internal sealed class InstanceKeys : IAsyncDisposable
         try
         {
             await OrleansTables.InstallAsync(tables, cancellationToken);
-            await ListAsync(tables, own, cancellationToken);
+            await ListAsync(tables, HashOf(own), cancellationToken);
             return new InstanceKeys(tables, own, time);
         }
         catch
         {
             own.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Generates this silo's key pair and registers its certificate in a majority of the databases.</summary>
+    /// <param name="copies">The databases, which the caller disposes after the keys.</param>
+    /// <exception cref="IOException">Too few databases are available.</exception>
+    public static async Task<InstanceKeys> OpenAsync(MembershipStore copies, TimeProvider time)
+    {
+        InstanceKeys keys = new(copies.Original.Source, Make(time.GetUtcNow()), time, copies);
+        try
+        {
+            await keys.RegisterAsync();
+            return keys;
+        }
+        catch
+        {
+            await keys.DisposeAsync();
             throw;
         }
     }
@@ -199,9 +223,13 @@ internal sealed class InstanceKeys : IAsyncDisposable
         await StopRenewingAsync();
         try
         {
-            await using NpgsqlCommand forget = _database.CreateCommand("DELETE FROM coordinator_orleans.instance_key WHERE hash = $1");
-            forget.Parameters.Add(new NpgsqlParameter { Value = HashOf(_own) });
-            await forget.ExecuteNonQueryAsync();
+            byte[] hash = HashOf(_own);
+            await WriteAsync(async database =>
+            {
+                await using NpgsqlCommand forget = database.CreateCommand("DELETE FROM coordinator_orleans.instance_key WHERE hash = $1");
+                forget.Parameters.Add(new NpgsqlParameter { Value = hash });
+                return await forget.ExecuteNonQueryAsync();
+            });
         }
         catch (Exception e) when (DatabaseConnections.IsFault(e))
         {
@@ -262,7 +290,15 @@ internal sealed class InstanceKeys : IAsyncDisposable
 
     private static byte[] HashOf(X509Certificate2 certificate) => SHA256.HashData(certificate.RawData);
 
-    private static async Task ListAsync(NpgsqlDataSource database, X509Certificate2 own, CancellationToken cancellationToken)
+    private Task WriteAsync(Func<NpgsqlDataSource, Task<int>> write) => _copies?.WriteAsync(copy => copy.UseAsync(write)) ?? write(_database);
+
+    private Task RegisterAsync()
+    {
+        (byte[] hash, CancellationToken stopping) = (HashOf(_own), _stopping.Token);
+        return WriteAsync(database => ListAsync(database, hash, stopping));
+    }
+
+    private static async Task<int> ListAsync(NpgsqlDataSource database, byte[] hash, CancellationToken cancellationToken)
     {
         // Register this silo's certificate. Also delete registrations that have not been renewed for a week. Such
         // registrations are left behind by silos that were killed.
@@ -271,8 +307,8 @@ internal sealed class InstanceKeys : IAsyncDisposable
             WITH old AS (DELETE FROM coordinator_orleans.instance_key WHERE seen_at < now() - interval '7 days' AND hash <> $1)
             INSERT INTO coordinator_orleans.instance_key (hash) VALUES ($1) ON CONFLICT (hash) DO UPDATE SET seen_at = now()
             """);
-        list.Parameters.Add(new NpgsqlParameter { Value = HashOf(own) });
-        await list.ExecuteNonQueryAsync(cancellationToken);
+        list.Parameters.Add(new NpgsqlParameter { Value = hash });
+        return await list.ExecuteNonQueryAsync(cancellationToken);
     }
 
     /// <summary>
@@ -295,7 +331,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
                 _registered = [];
                 try
                 {
-                    _registered = ReadRegistered();
+                    _registered = _copies is null ? ReadRegistered() : Task.Run(() => ReadCopiesAsync(_copies, name)).GetAwaiter().GetResult();
                 }
                 finally
                 {
@@ -304,6 +340,19 @@ internal sealed class InstanceKeys : IAsyncDisposable
             }
             return _registered.Contains(name) && (_listed[name] = true);
         }
+    }
+
+    private static async Task<HashSet<string>> ReadCopiesAsync(MembershipStore copies, string wanted)
+    {
+        HashSet<string> registered = new(StringComparer.Ordinal);
+        await foreach ((_, List<string>? names) in MembershipDatabase.EachAsync(
+            copies.All, copy => copy.QueryAsync("SELECT upper(encode(hash, 'hex')) FROM coordinator_orleans.instance_key", row => row.GetString(0))))
+        {
+            registered.UnionWith(names ?? []);
+            if (registered.Contains(wanted))
+                break;
+        }
+        return registered;
     }
 
     private HashSet<string> ReadRegistered()
@@ -322,8 +371,8 @@ internal sealed class InstanceKeys : IAsyncDisposable
         {
             try
             {
-                await Task.Delay(RenewInterval, _time, _stopping.Token);
-                await ListAsync(_database, _own, _stopping.Token);
+                await Task.Delay(_copies is null ? RenewInterval : CopyInterval, _time, _stopping.Token);
+                await RegisterAsync();
             }
             catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
             {
@@ -331,7 +380,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
             }
             catch (Exception e) when (DatabaseConnections.IsFault(e))
             {
-                // Ignore the database failure. The registration is renewed again in an hour, long before it expires.
+                // Ignore the database failure. The registration is renewed again long before it expires.
             }
         }
     }

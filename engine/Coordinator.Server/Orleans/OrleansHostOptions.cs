@@ -1,5 +1,6 @@
 using System.Collections.ObjectModel;
 using System.Net;
+using Coordinator.Grains;
 using Npgsql;
 using Orleans.Configuration;
 using Orleans.Hosting;
@@ -27,6 +28,9 @@ internal record OrleansHostOptions
     /// The data source for the Orleans tables, which the caller disposes, or null if the silo creates its own.
     /// </summary>
     public NpgsqlDataSource? Tables { get; init; }
+
+    /// <summary>The open membership store if each peer has its own database, or null. The caller disposes it.</summary>
+    public MembershipStore? Membership { get; init; }
 
     /// <summary>A callback that applies further configuration to the silo, or null if there is none.</summary>
     public Action<ISiloBuilder>? Configure { get; init; }

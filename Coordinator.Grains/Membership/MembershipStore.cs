@@ -1,0 +1,151 @@
+using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// Locates the Orleans membership and the peer directory of servers that have a database per peer. Both start in the
+/// <see cref="Original"/> database, where earlier versions expect them, and move to the peer databases at feature level
+/// 12. This type is thread-safe.
+/// </summary>
+/// <remarks>
+/// Invariant: the move seals the original membership, copies the directory, and then seeds the register. Any silo that
+/// finds the seal completes the move, so the original membership and the register are never both writable.
+/// </remarks>
+internal sealed class MembershipStore : IAsyncDisposable
+{
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
+
+    private readonly TaskCompletionSource _moved = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    public MembershipStore(string original, IReadOnlyDictionary<string, string> peers, string cluster)
+    {
+        Cluster = cluster;
+        Peers = [.. peers.OrderBy(one => one.Key, StringComparer.Ordinal).Select(one => new MembershipDatabase(one.Key, one.Value))];
+        Original = Peers.FirstOrDefault(one => AddressOf(peers[one.Name]) == AddressOf(original)) ?? new("ConnectionStrings:Coordinator", original);
+        All = [.. Peers.Union([Original])];
+        Register = new MembershipRegister(Peers, cluster);
+    }
+
+    /// <summary>The Orleans cluster ID.</summary>
+    public string Cluster { get; }
+
+    /// <summary>The database of <c>ConnectionStrings:Coordinator</c>, which can be a peer database.</summary>
+    public MembershipDatabase Original { get; }
+
+    public IReadOnlyList<MembershipDatabase> Peers { get; }
+
+    public IReadOnlyList<MembershipDatabase> All { get; }
+
+    public MembershipRegister Register { get; }
+
+    public bool HasMoved => _moved.Task.IsCompleted;
+
+    /// <summary>
+    /// Whether the cluster uses generated keys, or <see langword="null"/> if the original database still decides.
+    /// </summary>
+    public bool? UsesAutomaticKeys => Register.Recent?.Content.UsesAutomaticKeys;
+
+    public MembershipDatabase? Find(string? name) => Peers.FirstOrDefault(one => one.Name == name);
+
+    /// <summary>Waits until the membership can be read. A register without a quorum is awaited indefinitely.</summary>
+    public async Task OpenAsync(ILogger log, CancellationToken cancellationToken)
+    {
+        await DatabaseOpener.WaitAsync(
+            () => FollowMoveAsync(cancellationToken), PeerDatabaseOptions.DefaultOpenTimeout, RetryDelay, TimeProvider.System, log, cancellationToken);
+        if (HasMoved)
+        {
+            await DatabaseOpener.WaitAsync(
+                () => Register.ChangeAsync(known => known, voters: null, cancellationToken), TimeSpan.MaxValue, RetryDelay, TimeProvider.System, log,
+                cancellationToken);
+        }
+    }
+
+    /// <summary>Detects and completes a move that another silo has started.</summary>
+    public async Task FollowMoveAsync(CancellationToken cancellationToken)
+    {
+        if (HasMoved || await Register.ExistsAsync().WaitAsync(cancellationToken))
+            _moved.TrySetResult();
+        else
+            await CompleteIfSealedAsync(cancellationToken);
+    }
+
+    /// <summary>Moves the membership and the directory to the peer databases, which must all be available.</summary>
+    public async Task MoveAsync(CancellationToken cancellationToken)
+    {
+        await FollowMoveAsync(cancellationToken);
+        if (HasMoved)
+            return;
+        if (Register.Problems is { Length: > 0 } problems)
+            throw new IOException($"The server membership moves to the peer databases when all of them are available.{problems}");
+        await MemberRows.SealAsync(Original, Cluster);
+        await CompleteIfSealedAsync(cancellationToken);
+    }
+
+    /// <summary>Runs an operation where its data is now. An operation that overlaps the move runs in both places.</summary>
+    public async Task<T> RouteAsync<T>(Func<Task<T>> beforeMove, Func<Task<T>> afterMove, CancellationToken cancellationToken)
+    {
+        if (HasMoved)
+            return await afterMove();
+        try
+        {
+            T result = await beforeMove();
+            if (!await CompleteIfSealedAsync(cancellationToken))
+                return result;
+        }
+        catch (Exception e) when (HasMoved && DatabaseConnections.IsFault(e))
+        {
+            // The original database is no longer needed.
+        }
+        return await afterMove();
+    }
+
+    /// <summary>Writes to all databases, and returns as soon as every silo that can start would find the write.</summary>
+    /// <exception cref="IOException">Too few databases are available.</exception>
+    public async Task WriteAsync(Func<MembershipDatabase, Task> write)
+    {
+        HashSet<MembershipDatabase> written = [];
+        await foreach ((MembershipDatabase database, bool succeeded) in MembershipDatabase.EachAsync(All, WriteOneAsync))
+        {
+            if (succeeded && written.Add(database) && IsEnough(written))
+                return;
+        }
+        throw new IOException($"Too few of the databases that store the server membership are available.{Register.Problems}");
+
+        async Task<bool> WriteOneAsync(MembershipDatabase database)
+        {
+            await write(database);
+            return true;
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (MembershipDatabase database in All)
+            await database.DisposeAsync();
+    }
+
+    private bool IsEnough(HashSet<MembershipDatabase> written) => Register.Recent?.Voters.Current is { } voters
+        ? written.Count(one => voters.ContainsKey(one.Name)) > voters.Count / 2
+        : written.Contains(Original);
+
+    private async Task<bool> CompleteIfSealedAsync(CancellationToken cancellationToken)
+    {
+        if (await MemberRows.ReadSealedAsync(Original, Cluster) is not { } membership)
+            return HasMoved;
+        if (!await Register.ExistsAsync())
+        {
+            await ActivationTable.CopyAsync(Original, Peers, Cluster);
+            await Register.ChangeAsync(known => known ?? membership, voters: null, cancellationToken);
+        }
+        _moved.TrySetResult();
+        return true;
+    }
+
+    private static (string?, int, string?) AddressOf(string connectionString)
+    {
+        Npgsql.NpgsqlConnectionStringBuilder parts = ConnectionStringReader.Read(connectionString);
+        return (parts.Host, parts.Port, parts.Database ?? parts.Username);
+    }
+}
