@@ -1,6 +1,5 @@
 # Three Orleans servers with TLS and authentication, at https://localhost:7401, 7402 and 7403. Each of the three peers
-# has its own PostgreSQL server, and a fourth stores the membership. The cluster tolerates the loss of any one server or
-# any one peer's database.
+# has its own PostgreSQL server. The cluster tolerates the loss of any one server or database.
 #
 #   echo "COORDINATOR_SECRET=$(openssl rand -hex 24)" >> .env     # once, unless already set: the database password
 #   echo "COORDINATOR_TOKEN=$(openssl rand -hex 24)" >> .env      # once: the operator token
@@ -14,7 +13,6 @@ x-silo: &silo
   restart: unless-stopped
   depends_on:
     certificates: {condition: service_completed_successfully}
-    postgres: {condition: service_healthy}
     postgres1: {condition: service_healthy}
     postgres2: {condition: service_healthy}
     postgres3: {condition: service_healthy}
@@ -27,7 +25,7 @@ x-options: &options
   Coordinator__OperatorToken: ${COORDINATOR_TOKEN:?set it to at least 20 characters}
   # The CA certificate that the servers use to authenticate each other is in the same directory.
   Coordinator__Certificate__File: /certificates/silo.pem
-  ConnectionStrings__Coordinator: Host=postgres;Database=coordinator;Username=coordinator;Password='${COORDINATOR_SECRET}'
+  ConnectionStrings__Coordinator: Host=postgres1;Database=coordinator;Username=coordinator;Password='${COORDINATOR_SECRET}'
   Coordinator__Orleans__Databases__peer1: Host=postgres1;Database=coordinator;Username=coordinator;Password='${COORDINATOR_SECRET}'
   Coordinator__Orleans__Databases__peer2: Host=postgres2;Database=coordinator;Username=coordinator;Password='${COORDINATOR_SECRET}'
   Coordinator__Orleans__Databases__peer3: Host=postgres3;Database=coordinator;Username=coordinator;Password='${COORDINATOR_SECRET}'
@@ -66,9 +64,6 @@ services:
     ports: ["127.0.0.1:7403:7400"]
     volumes: ["silo3:/data", "certificates:/certificates:ro"]
     environment: {<<: *options, Coordinator__Orleans__SiloName: silo3, Coordinator__Orleans__Url: "https://localhost:7403"}
-  postgres:
-    <<: *postgres
-    volumes: ["postgres:/var/lib/postgresql/data"]
   postgres1:
     <<: *postgres
     volumes: ["postgres1:/var/lib/postgresql/data"]
@@ -79,4 +74,4 @@ services:
     <<: *postgres
     volumes: ["postgres3:/var/lib/postgresql/data"]
 
-volumes: {certificates: {}, silo1: {}, silo2: {}, silo3: {}, postgres: {}, postgres1: {}, postgres2: {}, postgres3: {}}
+volumes: {certificates: {}, silo1: {}, silo2: {}, silo3: {}, postgres1: {}, postgres2: {}, postgres3: {}}

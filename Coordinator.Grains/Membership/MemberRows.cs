@@ -17,7 +17,6 @@ internal static class MemberRows
     /// <summary>An SQL expression for the parsable address of a row's silo.</summary>
     public const string SiloSql = "address || ':' || port || '@' || generation";
 
-    // An earlier version reports this name when it fails to join.
     private const string Constraint = "membership_has_moved_upgrade_this_server";
 
     public static async Task<bool> IsSealedAsync(NpgsqlDataSource tables, string cluster, CancellationToken cancellationToken)

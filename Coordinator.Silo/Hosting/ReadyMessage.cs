@@ -131,6 +131,8 @@ internal static class ReadyMessage
             ? "Servers on other machines need a shared PostgreSQL server. Set ConnectionStrings__Coordinator."
             : IPAddress.IsLoopback(options.Orleans.Address ?? options.Listen.Address)
             ? "To add servers on other machines, restart this server on an address that they can reach: --listen http://ADDRESS:PORT."
+            : options.Orleans.Databases.Count > 0
+            ? "On another machine, run the same program with the same databases and its own --listen address."
             : "On another machine, run the same program with the same ConnectionStrings__Coordinator and its own --listen address.")}
 
         """;

@@ -65,6 +65,10 @@ internal static class OrleansStartup
         {
             throw explained;
         }
+        catch (IOException e)
+        {
+            throw new StartupException(ExitCode.NoPostgres, e.Message, e);
+        }
     }
 
     private static OrleansOptions Resolve(CoordinatorOptions options, ServerCertificate? certificate)

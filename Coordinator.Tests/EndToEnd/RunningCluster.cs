@@ -93,7 +93,7 @@ public sealed class RunningCluster : IAsyncLifetime
             string[] joins = silo == 0 ? [] : ["--join", _homes[0].DataFolder];
             return _silos[silo] = SiloProcess.Start(
                 _homes[silo],
-                new SiloStart { SharesPostgres = true },
+                new SiloStart { SharesPostgres = true, ProgramFolder = ProgramFolder },
                 [
                     "--Coordinator:Host", "Orleans", "--Coordinator:Orleans:SiloName", IdOf(silo),
                     "--Coordinator:Orleans:PrivateDatabases", $"{Count}", .. joins, .. Args(silo),

@@ -46,7 +46,8 @@ public sealed class MembershipStoreTests(PostgresServer server) : IClassFixture<
 
         await MemberRows.SealAsync(store.Original, Cluster);
 
-        await Assert.ThrowsAsync<PostgresException>(() => TryInsertAsync(earlier, 3));
+        Assert.False(await TryInsertAsync(earlier, 3));
+        await Assert.ThrowsAsync<PostgresException>(() => store.Original.ExecuteAsync("UPDATE coordinator_orleans.membership SET version = version + 1"));
         MembershipTableData moved = await table.ReadAllAsync(default);
         Assert.Equal((true, 2, 2), (store.HasMoved, moved.Version.Version, moved.Members.Count));
         Assert.Equal(peer.ActivationId, (await store.Find("b")!.UseAsync(source => new ActivationTable(source, Cluster).Lookup(peer.GrainId)))?.ActivationId);

@@ -71,6 +71,33 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     }
 
     [UpgradeFact]
+    public async Task Orleans_servers_with_a_database_per_peer_move_their_membership_only_after_the_confirmation()
+    {
+        RunningCluster cluster = new() { IsOrleans = true, ProgramFolder = await EarlierProgram.PreviousRelease.FolderAsync() };
+        bool hasMoved = false;
+        try
+        {
+            await cluster.InitializeAsync();
+            await ReplaceServersAsync("client", cluster.Urls, async (silo, program) =>
+            {
+                cluster.ProgramFolder = program;
+                await cluster.Silo(silo).StopAsync();
+                Assert.False(HasMoved() && program != SiloProcess.ProgramFolder);
+                cluster.Start(silo);
+                await cluster.AwaitAllAsync();
+            });
+            await RunningCluster.UntilAsync(() => Task.FromResult(HasMoved()), "the membership has moved");
+        }
+        finally
+        {
+            await cluster.DisposeAsync();
+        }
+
+        bool HasMoved() =>
+            hasMoved |= RunningCluster.All.Any(silo => cluster.Silo(silo).Output.Contains("membership is now stored", StringComparison.Ordinal));
+    }
+
+    [UpgradeFact]
     public Task Directly_connected_application_instances_upgrade_and_roll_back_under_load() => ReplaceInstancesAsync(InstanceConnections.Direct);
 
     [UpgradeFact]

@@ -47,6 +47,16 @@ public sealed partial class ChartTests
     }
 
     [HelmFact]
+    public async Task A_new_installation_needs_only_the_three_peer_databases()
+    {
+        string[] objects = await RenderAsync([.. Operated, "databases.silosKey="]);
+
+        Assert.Equal(3, objects.Count(one => one.Contains("\nkind: Cluster\n", StringComparison.Ordinal)));
+        Assert.Contains("minAvailable: 2\n", Find(objects, "PodDisruptionBudget", "coordinator-databases"), StringComparison.Ordinal);
+        Assert.Matches(@"ConnectionStrings__Coordinator\s+value: Host=coordinator-peer1-rw;", Find(objects, "StatefulSet", "coordinator"));
+    }
+
+    [HelmFact]
     public async Task Pods_that_are_not_ready_do_not_block_a_node_drain()
     {
         const string Policy = "\n  unhealthyPodEvictionPolicy: AlwaysAllow\n";

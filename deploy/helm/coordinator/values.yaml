@@ -9,10 +9,11 @@ image:
   pullSecrets: [] # The names of image pull secrets.
 
 databases:
-  # To use your own PostgreSQL servers, name a secret with one connection string for each peer (peerKeys) and one for
-  # cluster membership (silosKey). Use an odd number of peers, each on its own PostgreSQL server. If peerKeys is empty,
-  # all peers use the membership database.
+  # To use your own PostgreSQL servers, name a secret with one connection string for each peer (peerKeys). Use an odd
+  # number of peers, each on its own PostgreSQL server.
   existingSecret: ""
+  # An additional database. Set it to "" for a new installation. An installation of version 0.1.0 needs it until the
+  # upgrade is confirmed. If peerKeys is empty, all peers use this database.
   silosKey: silos
   peerKeys: [peer1, peer2, peer3]
 

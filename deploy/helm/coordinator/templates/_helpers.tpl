@@ -48,6 +48,11 @@ valueFrom:
 {{- end }}
 {{- end }}
 
+{{/* The keys of all databases, separated by commas. The first is used for ConnectionStrings:Coordinator. */}}
+{{- define "coordinator.databaseKeys" -}}
+{{- prepend .Values.databases.peerKeys .Values.databases.silosKey | compact | uniq | join "," | required "Set databases.peerKeys or databases.silosKey." -}}
+{{- end }}
+
 {{/* A pod that is not ready must not block a node drain. This policy requires Kubernetes 1.27 or later. */}}
 {{- define "coordinator.evictsUnhealthy" -}}
 {{- if semverCompare ">=1.27-0" .Capabilities.KubeVersion.Version }}unhealthyPodEvictionPolicy: AlwaysAllow{{ end }}

@@ -2,8 +2,9 @@
 {{- $name := include "coordinator.name" . }}
 {{- $peers := list }}
 {{- range .Values.databases.peerKeys }}{{ $peers = append $peers (printf "%s-%s" $name .) }}{{ end }}
-{{- $all := prepend $peers (printf "%s-%s" $name .Values.databases.silosKey) }}
-{{- range prepend .Values.databases.peerKeys .Values.databases.silosKey }}
+{{- $all := list }}
+{{- range include "coordinator.databaseKeys" . | splitList "," }}
+{{- $all = append $all (printf "%s-%s" $name .) }}
 ---
 apiVersion: postgresql.cnpg.io/v1
 kind: Cluster
@@ -61,8 +62,7 @@ metadata:
   name: {{ $name }}-databases
   labels: {{- include "coordinator.labels" . | nindent 4 }}
 spec:
-  # Evict one database at a time, including the membership database. Without that database, the peers of a drained
-  # server cannot start elsewhere, and the loss of another peer's database would then cost the quorum.
+  # Evict one database at a time.
   minAvailable: {{ sub (len $all) 1 }}
   {{- include "coordinator.evictsUnhealthy" . | nindent 2 }}
   selector:

@@ -117,7 +117,7 @@ spec:
             - name: Coordinator__Orleans__Zone
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - name: ConnectionStrings__Coordinator
-              {{- include "coordinator.connectionString" (list . .Values.databases.silosKey) | nindent 14 }}
+              {{- include "coordinator.connectionString" (list . (include "coordinator.databaseKeys" . | splitList "," | first)) | nindent 14 }}
             {{- range .Values.databases.peerKeys }}
             - name: Coordinator__Orleans__Databases__{{ . }}
               {{- include "coordinator.connectionString" (list $ .) | nindent 14 }}
@@ -175,7 +175,7 @@ spec:
         - name: databases
           projected:
             sources:
-              {{- range prepend .Values.databases.peerKeys .Values.databases.silosKey }}
+              {{- range include "coordinator.databaseKeys" . | splitList "," }}
               - secret: {name: {{ $name }}-{{ . }}-app, items: [{key: pgpass, path: {{ . }}}]}
               {{- end }}
         {{- end }}
