@@ -41,13 +41,16 @@ internal sealed partial class OrleansGroup
     public bool AwaitsPeers(GroupView view) => !view.AllCaughtUp && _silo.Time.GetElapsedTime(_startedAt) < PeersTimeout;
 
     public FailureTolerance GetTolerance(GroupView view) =>
-        FailureTolerance.Of(view, member => DependenciesOf(view, new PeerId(member.PeerId))).CappedBy(_silo.MembershipTolerance());
+        FailureTolerance.Of(view, member => DependenciesOf(view, new PeerId(member.PeerId))).CappedBy(GetMembershipTolerance());
 
     public DatabaseHealth GetDatabaseHealth() => _silo.Health();
 
     private string DurabilityMarkers => _silo.Locations.IsShared
         ? (_silo.DurabilityMarker.Folder is not null ? "the durability marker file and the clients" : "the clients")
         : "the durability markers outside it and the clients";
+
+    private (int, string?) GetMembershipTolerance() => Options.Membership?.GetTolerance()
+        ?? (_silo.Locations.IsShared ? (int.MaxValue, null) : (0, "No peer can start or move without the database of the grain directory."));
 
     /// <summary>Lists a voter's dependencies. A peer that runs away from its database needs two machines.</summary>
     private IEnumerable<Dependency> DependenciesOf(GroupView view, PeerId voter)

@@ -132,12 +132,6 @@ public sealed class OrleansGroups : IAsyncDisposable
 
     internal SiloNames Names { get; }
 
-    /// <summary>
-    /// Returns how many failures Orleans membership tolerates now, and its problem as a sentence, if it has one. The
-    /// result caps the figure in the status. The callback must not block.
-    /// </summary>
-    internal Func<(int FailuresTolerated, string? Problem)> MembershipTolerance { get; set; } = () => (int.MaxValue, null);
-
     /// <summary>Recognizes starved silos. Only application instances have this service.</summary>
     internal IBusySilos? BusySilos { get; set; }
 

@@ -49,6 +49,20 @@ internal sealed class MembershipStore : IAsyncDisposable
 
     public MembershipDatabase? Find(string? name) => Peers.FirstOrDefault(one => one.Name == name);
 
+    /// <summary>Returns how many more databases can fail before no server can start, and the current problem.</summary>
+    public (int FailuresTolerated, string? Problem) GetTolerance()
+    {
+        if (Register.Recent?.Voters is not { } voters)
+        {
+            return (0, $"No server can start without database {Original.Name}{(Original.Problem is null ? "" : ", which is unavailable")}. "
+                + $"The server membership moves to the peer databases when the upgrade is confirmed and all of them are available.{Register.Problems}");
+        }
+        Dictionary<string, Guid> available = Register.AvailableCopies;
+        string missing = string.Join(", ", voters.Current.Except(available).Select(one => one.Key));
+        return (Math.Max(0, voters.Surplus(available.Values)),
+            missing.Length == 0 ? null : $"The copy of the server membership in database {missing} is unavailable.{Register.Problems}");
+    }
+
     /// <summary>Waits until the membership can be read. A register without a quorum is awaited indefinitely.</summary>
     public async Task OpenAsync(ILogger log, CancellationToken cancellationToken)
     {
