@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Net;
+using System.Net.WebSockets;
 using Coordinator.Client;
 using Coordinator.Peers.Startup;
 using Coordinator.Tests.EndToEnd;
@@ -44,6 +45,39 @@ public sealed class OrleansClusterTests(OrleansCluster cluster, ITestOutputHelpe
         Output.WriteLine($"Served alone after {Stopwatch.GetElapsedTime(struckAt).TotalSeconds:F1} s.");
         await cluster.BringBackAsync(1, 2);
         Assert.Equal("yes", (await client.Configuration.GetAsync("alone"))?.GetString());
+    }
+
+    [Fact]
+    public async Task A_dead_silo_disconnects_its_clients_and_stays_live_until_its_database_lets_it_rejoin()
+    {
+        using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(3));
+        using ClientWebSocket socket = new();
+        await socket.ConnectAsync(new UriBuilder(cluster.Urls[2]) { Scheme = "ws", Path = "/v1/connect" }.Uri, timeout.Token);
+        SiloProcess silo = cluster.Silo(2);
+        silo.Signal(UnixSignal.Stop);
+        await cluster.UntilElsewhereAsync(2);
+        // Only a starting silo writes this table.
+        await AlterQueriesAsync("ADD CONSTRAINT rejects CHECK (false) NOT VALID");
+        Task back = cluster.BringBackAsync(2);
+        await silo.WroteAsync("Rejoining the cluster: Cannot use database");
+        Assert.Equal(HttpStatusCode.OK, await silo.GetStatusAsync("/health/live"));
+        Assert.Equal(HttpStatusCode.ServiceUnavailable, await silo.GetStatusAsync("/health/ready"));
+        await AlterQueriesAsync("DROP CONSTRAINT rejects");
+        await Assert.ThrowsAsync<WebSocketException>(async () =>
+        {
+            while (true)
+                await socket.ReceiveAsync(new byte[1024], timeout.Token);
+        });
+        await back;
+        await using CoordinatorClient client = cluster.Client(2);
+        await client.Configuration.PutAsync("rejoined", "yes");
+
+        async Task AlterQueriesAsync(string change)
+        {
+            await using NpgsqlConnection connection = await cluster.ConnectAsync();
+            await using NpgsqlCommand alter = new($"ALTER TABLE coordinator_orleans.OrleansQuery {change}", connection);
+            await alter.ExecuteNonQueryAsync();
+        }
     }
 
     [Fact]
