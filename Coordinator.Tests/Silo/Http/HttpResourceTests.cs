@@ -46,6 +46,18 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task The_nil_nonce_counts_as_missing()
+    {
+        string body = $$"""{"ttlSeconds":10,"nonce":"{{Guid.Empty}}"}""";
+        await _silo.SendAsync("POST", "/v1/sessions", body);
+        await _silo.SendAsync("POST", "/v1/sessions", body);
+        await _silo.SendAsync("POST", "/v1/leases/nightly/acquire", body);
+        Command[] proposed = [.. _silo.Group.Proposed];
+        Assert.NotEqual(proposed[0].CreateSession.Nonce, proposed[1].CreateSession.Nonce);
+        Assert.Empty(proposed[2].AcquireLease.Nonce);
+    }
+
+    [Fact]
     public async Task Session_creation_uses_the_given_nonce_or_generates_a_random_one()
     {
         const string Nonce = "00112233-4455-6677-8899-aabbccddeeff";

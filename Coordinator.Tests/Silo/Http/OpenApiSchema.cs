@@ -71,8 +71,8 @@ internal static class OpenApiSchema
     private static bool IsInRange(JsonElement schema, JsonElement value, bool isRequest) =>
         (!schema.TryGetProperty("enum", out JsonElement choices) || choices.EnumerateArray().Any(choice =>
             string.Equals(choice.GetString(), value.GetString(), isRequest ? StringComparison.OrdinalIgnoreCase : StringComparison.Ordinal)))
-        && Items(schema, "minimum").All(min => value.GetDouble() >= min.GetDouble())
-        && Items(schema, "maximum").All(max => value.GetDouble() <= max.GetDouble());
+        && Items(schema, "minimum").All(min => value.ValueKind == JsonValueKind.Null || value.GetDouble() >= min.GetDouble())
+        && Items(schema, "maximum").All(max => value.ValueKind == JsonValueKind.Null || value.GetDouble() <= max.GetDouble());
 
     private static bool HasType(JsonElement value, string? type) => value.ValueKind switch
     {

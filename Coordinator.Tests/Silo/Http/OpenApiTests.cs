@@ -29,6 +29,22 @@ public sealed class OpenApiTests
     }
 
     [Fact]
+    public void Exactly_the_optional_fields_of_a_request_body_are_nullable()
+    {
+        JsonElement[] objects =
+        [
+            .. Descendants(Document).Where(one => one.Name == "requestBody").SelectMany(body => Descendants(body.Value))
+                .Where(one => one.Name is "schema" or "items").Select(one => one.Value).Where(schema => schema.TryGetProperty("properties", out _)),
+        ];
+
+        Assert.NotEmpty(objects);
+        Assert.All(objects, schema => Assert.Equal(
+            Items(schema, "required").Select(name => name.GetString()),
+            schema.GetProperty("properties").EnumerateObject().Where(field => Mismatches(field.Value, JsonElement.Parse("null")).Count > 0)
+                .Select(field => field.Name)));
+    }
+
+    [Fact]
     public void Every_reference_resolves_and_every_property_has_a_type()
     {
         JsonProperty[] all = [.. Descendants(Document)];

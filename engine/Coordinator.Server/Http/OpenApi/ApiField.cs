@@ -52,12 +52,18 @@ internal sealed record ApiField(string Name, string Description, Func<JsonObject
     public ApiField OrWord(string word) => this with { Schema = () => new() { ["anyOf"] = new JsonArray(Schema(), EnumOf([word])) } };
 
     /// <summary>Creates the schema of an object that has the given fields.</summary>
+    /// <remarks>
+    /// Optional fields are nullable. Otherwise, some generated clients send 0 or false for an unset field, which would
+    /// disable an access policy, set a quota to zero, or retry a failed job run.
+    /// </remarks>
     public static JsonObject ObjectOf(IReadOnlyList<ApiField> fields)
     {
         JsonObject properties = [];
         foreach (ApiField field in fields)
         {
             JsonObject property = field.Schema();
+            if (!field.IsRequired)
+                AllowNull(property);
             property["description"] = field.Description;
             properties.Add(field.Name, property);
         }
@@ -70,4 +76,15 @@ internal sealed record ApiField(string Name, string Description, Func<JsonObject
     public static JsonObject EnumOf(IEnumerable<string> choices) => new() { ["type"] = "string", ["enum"] = ArrayOf(choices) };
 
     public static JsonArray ArrayOf(IEnumerable<string> texts) => new([.. texts.Select(text => JsonValue.Create(text))]);
+
+    private static void AllowNull(JsonObject schema)
+    {
+        if (schema["anyOf"] is JsonArray alternatives)
+            alternatives.Add((JsonNode)new JsonObject { ["type"] = "null" });
+        else if (schema["type"] is JsonArray types)
+            types.Add((JsonNode)"null");
+        else
+            schema["type"] = ArrayOf([(string)schema["type"]!, "null"]);
+        (schema["enum"] as JsonArray)?.Add(null);
+    }
 }

@@ -1,5 +1,7 @@
 using System.Globalization;
+using System.Security.Cryptography;
 using Coordinator.Contracts;
+using Google.Protobuf;
 
 namespace Coordinator.Server.Http;
 
@@ -134,6 +136,22 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             Reject(code, $"\"{name}\": {problem}");
         return text;
     }
+
+    /// <summary>
+    /// Reads the "nonce" field. The nil UUID counts as missing, because generated clients send it for an unset field.
+    /// Requests of different callers would otherwise be taken for retries of one request.
+    /// </summary>
+    /// <returns>The nonce, or null if the field is missing.</returns>
+    public ByteString? Nonce()
+    {
+        if (Text("nonce") is not { } text)
+            return null;
+        if (!Guid.TryParse(text, out Guid nonce))
+            Reject(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
+        return nonce == Guid.Empty ? null : ByteString.CopyFrom(nonce.ToByteArray(bigEndian: true));
+    }
+
+    public ByteString NonceOrRandom() => Nonce() ?? ByteString.CopyFrom(RandomNumberGenerator.GetBytes(CommandRules.NonceBytes));
 
     /// <summary>Reads an integer for which 0 is a meaningful value. Returns null if the field is missing.</summary>
     public long? NonNegativeNumber(string name)

@@ -1,10 +1,8 @@
 using System.Globalization;
-using System.Security.Cryptography;
 using System.Text.Json.Serialization;
 using Coordinator.Contracts;
 using Coordinator.Server.Access;
 using Coordinator.Silo.Http;
-using Google.Protobuf;
 
 namespace Coordinator.Server.Http;
 
@@ -39,7 +37,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
         GrowGroup grow = new()
         {
-            Nonce = ReadNonce(fields),
+            Nonce = fields.NonceOrRandom(),
             Learner = fields.Flag("learner") ?? false,
             Silo = fields.Text("silo") ?? "",
             Replaces = fields.PositiveNumber("replaces"),
@@ -146,16 +144,6 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
     /// </summary>
     private static string RoleOf(ClusterAnswer response) =>
         response.Group?.Peers.FirstOrDefault(peer => peer.PeerId == response.PeerId)?.Role ?? "learner";
-
-    private static ByteString ReadNonce(RequestFields fields)
-    {
-        if (fields.Text("nonce") is not { } text)
-            return ByteString.CopyFrom(RandomNumberGenerator.GetBytes(CommandRules.NonceBytes));
-        if (Guid.TryParse(text, out Guid nonce))
-            return ByteString.CopyFrom(nonce.ToByteArray(bigEndian: true));
-        fields.Reject(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
-        return ByteString.Empty;
-    }
 
     private static RouteHandler WithGroup(Func<HttpContext, RequestTarget, int, Task> next) => (context, target, parameters) =>
         IsNumber(parameters[0], out int group)

@@ -64,14 +64,8 @@ internal sealed class LeaseResource(CheckedGateway gateway, HttpInterfaceOptions
             TraceId = fields.Text("traceId", ResourceName.LabelProblem, ErrorCode.InvalidRequest),
             LockDelayUs =
                 fields.Microseconds("lockDelaySeconds", ErrorCode.InvalidHoldTime, TimeSpan.Zero, Limits.LockDelayMax) ?? 0,
+            Nonce = fields.Nonce() ?? ByteString.Empty,
         };
-        if (fields.Text("nonce") is { } nonce)
-        {
-            if (Guid.TryParse(nonce, out Guid known))
-                acquire.Nonce = ByteString.CopyFrom(known.ToByteArray(bigEndian: true));
-            else
-                fields.Reject(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
-        }
         return new Command { AcquireLease = acquire };
     }
 }

@@ -1,10 +1,8 @@
 using System.Diagnostics;
 using System.Globalization;
-using System.Security.Cryptography;
 using Coordinator.Contracts;
 using Coordinator.Server.Access;
 using Coordinator.Silo.Http;
-using Google.Protobuf;
 
 namespace Coordinator.Server.Http;
 
@@ -43,7 +41,7 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         {
             TtlUs = ttl ?? 0,
             Metadata = fields.Text("metadata", ResourceName.LabelProblem, ErrorCode.InvalidRequest),
-            Nonce = ReadNonce(fields),
+            Nonce = fields.NonceOrRandom(),
         };
         if (await HttpCommands.ExecuteAsync(context, target, gateway, new Command { CreateSession = create }, fields) is { Result: var result })
         {
@@ -168,16 +166,6 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         SessionIdFormat.Parse(parameter[0], gateway.Groups) is { } session
             ? next(context, target, session)
             : Problems.WriteAsync(context, ErrorCode.InvalidRequest, SessionIdFormat.Allowed(gateway.Groups));
-
-    private static ByteString ReadNonce(RequestFields fields)
-    {
-        if (fields.Text("nonce") is not { } text)
-            return ByteString.CopyFrom(RandomNumberGenerator.GetBytes(16));
-        if (Guid.TryParse(text, out Guid nonce))
-            return ByteString.CopyFrom(nonce.ToByteArray(bigEndian: true));
-        fields.Reject(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
-        return ByteString.Empty;
-    }
 
     private static string? NamespaceProblem(string text) =>
         text.Contains('/', StringComparison.Ordinal) ? "A namespace cannot contain '/'." : ResourceName.Problem(text);
