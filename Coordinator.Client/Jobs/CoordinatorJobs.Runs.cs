@@ -108,12 +108,14 @@ public partial class CoordinatorJobs
     /// <returns>The run, or <see langword="null"/> if the job's lock is held.</returns>
     /// <exception cref="CoordinatorException">The run cannot be started. The code gives the reason.</exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
-    internal async Task<JobRun?> TryStartAsync(string name, StartRun run, DateTimeOffset scheduledFor, int attempt, string? partition = null)
+    internal async Task<JobRun?> TryStartAsync(
+        string name, StartRun run, DateTimeOffset scheduledFor, int attempt, string? partition = null, TimeSpan lockDelay = default)
     {
         AcquireRequest request = new()
         {
             Names = [name],
             Run = run,
+            LockDelay = lockDelay,
             Label = Instance,
             TraceId = AcquireOptions.CurrentTraceId,
         };

@@ -15,6 +15,7 @@ internal sealed class PartitionMember
     private readonly CoordinatorClient _client;
     private readonly ClientGroups _groups;
     private readonly string _service;
+    private readonly TimeSpan _lockDelay;
     private readonly Func<PartitionHandle, CancellationToken, Task> _work;
     private readonly Action<PartitionEvent> _observer;
     private readonly MemberMachine _machine;
@@ -36,6 +37,7 @@ internal sealed class PartitionMember
         Acquires.CheckName(service);
         Acquires.CheckName(PartitionKeys.MembersOf(service) + _id);
         (_client, _groups, _service, _work, _observer) = (client, client.Locks.Groups, service, work, observer);
+        _lockDelay = settings.LockDelay;
         _machine = new MemberMachine(service, _id, _groups.Options.ClientName, settings);
     }
 
@@ -235,7 +237,7 @@ internal sealed class PartitionMember
         try
         {
             string name = PartitionKeys.LockOf(_service, partition);
-            AcquireRequest request = new() { Kind = HoldingKind.Lock, Names = [name], Label = _id, RejectsDeadlock = false };
+            AcquireRequest request = new() { Kind = HoldingKind.Lock, Names = [name], Label = _id, RejectsDeadlock = false, LockDelay = _lockDelay };
             holding = await _groups.TryAcquireAsync(request, PartitionOwner.AcquireWait, _stopping).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
         catch (CoordinatorException e) when (e.Code is ErrorCode.PermissionDenied or ErrorCode.QuotaExceeded)

@@ -18,6 +18,8 @@ internal sealed record PartitionSettings
     /// <summary>The maximum number of partitions that a running member hands over at a time.</summary>
     public int MaxConcurrentMoves { get; init; } = 64;
 
+    public TimeSpan LockDelay { get; init; }
+
     public TimeSpan RetryDelay { get; init; } = TimeSpan.FromSeconds(1);
 
     public TimeSpan MaxRetryDelay { get; init; } = TimeSpan.FromMinutes(1);

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Globalization;
 using Coordinator.Client;
 using Coordinator.Tests.Client;
@@ -33,9 +34,11 @@ public sealed class ExitedClientTests : IDisposable
         _children.Add(int.Parse(await paused.ReadAsync(), CultureInfo.InvariantCulture));
 
         UnixSignals.Send(paused.Pid, UnixSignal.Stop);
+        long killedAt = Stopwatch.GetTimestamp();
         UnixSignals.Send(killed.Pid, UnixSignal.Kill);
 
         await using LockHandle freed = await client.Locks.AcquireAsync("killed/plain", WaitTimeout);
+        Assert.True(Stopwatch.GetElapsedTime(killedAt) >= TimeSpan.FromSeconds(2), "The killed process's last writes had no time to finish.");
         await silo.WroteAsync("because its process has exited");
         Assert.Null(await client.Locks.TryAcquireAsync("paused/plain"));
         Assert.Null(await client.Locks.TryAcquireAsync("killed/opted-out"));

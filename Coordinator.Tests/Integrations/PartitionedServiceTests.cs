@@ -50,6 +50,20 @@ public sealed class PartitionedServiceTests : JobTest
     }
 
     [Fact]
+    public async Task The_next_owner_waits_for_the_lock_delay()
+    {
+        await StartServiceAsync("one", options => (options.PartitionCount, options.LockDelay) = (1, TimeSpan.FromSeconds(30)));
+        await StartServiceAsync("two", options => options.PartitionCount = 1);
+        PartitionHandle former = Assert.Single(_running.Keys);
+        Cluster.PauseHolder(former);
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
+        Assert.Equal(0, Count("two"));
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(20));
+        Assert.Equal(1, Count("two"));
+        await Cluster.ResumeHolderAsync(former);
+    }
+
+    [Fact]
     public async Task A_paused_instance_loses_its_partition_and_its_token_is_rejected()
     {
         JobInstance one = await StartServiceAsync("one", options => options.PartitionCount = 1);

@@ -121,6 +121,24 @@ public sealed class HostedClientTests
     }
 
     [Fact]
+    public async Task The_next_leader_waits_for_the_lock_delay()
+    {
+        await using TestCluster cluster = new();
+        using IHost leader = Build(cluster, "leader", _ => { }, services: services => services
+            .AddLeaderService<Worker>("work", options => options.LockDelay = TimeSpan.FromSeconds(30)));
+        await leader.StartAsync();
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
+        Task<LeadershipHandle> next = cluster.CreateClient().Elections.CampaignAsync("work", "");
+
+        cluster.CutOff(leader.Services.GetRequiredService<CoordinatorClient>());
+
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
+        Assert.False(next.IsCompleted);
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(15));
+        await using LeadershipHandle leads = await next;
+    }
+
+    [Fact]
     public async Task Standby_instance_of_a_multi_leader_service_does_not_trigger_the_long_wait_warning()
     {
         await using TestCluster cluster = new();

@@ -8,6 +8,25 @@ namespace Coordinator.Tests.Integrations.Jobs;
 [Trait("Category", "Slow")]
 public sealed class JobFaultTests : JobTest
 {
+    [Fact]
+    public async Task A_lost_run_restarts_after_the_lock_delay()
+    {
+        Work.Do = Work.UntilReportedAsync;
+        foreach (string name in new[] { "one", "two" })
+            await StartAsync(name, job => (job.OnLostRun, job.LockDelay) = (LostRun.StartAgain, TimeSpan.FromMinutes(1)));
+        await Cluster.SkipAsync(Hour);
+
+        Cluster.PauseHolder(Work.Runs[0]);
+        for (int step = 0; step < 60 && !(await OutcomesAsync()).Contains(JobRunOutcome.Lost); step++)
+            await Cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
+
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(40));
+        Assert.Single(Work.Runs);
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
+        Assert.Equal(2, Work.Runs[1].Attempt);
+        await Cluster.ResumeHolderAsync(Work.Runs[0]);
+    }
+
     [Theory]
     [InlineData(LostRun.StartAgain)]
     [InlineData(LostRun.GiveUp)]

@@ -32,6 +32,7 @@ public sealed class JobSetupTests : JobTest
     [InlineData("TimeLimit", "0s", "TimeLimit is 00:00:00, but must be greater than 0")]
     [InlineData("TimeLimit", "1000h", "TimeLimit is 41.16:00:00, but must be greater than 0 and at most 30 days")]
     [InlineData("SucceedsWithin", "9000h", "SucceedsWithin is 375.00:00:00, but must be greater than 0 and at most 366 days")]
+    [InlineData("LockDelay", "2m", "LockDelay is 00:02:00, but must be from 0 to 1 minute")]
     [InlineData("Restarts", "0", "Restarts is 0, but must be from 1 to 10")]
     [InlineData("Retries", "101", "Retries is 101, but must be from 0 to 100")]
     [InlineData("RetryDelay", "25h", "RetryDelay is 1.01:00:00, but must be from 0 to 1 day")]

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Coordinator.Client.Liveness;
 using Coordinator.Client.Machine;
 using Coordinator.Contracts;
@@ -16,6 +17,8 @@ namespace Coordinator.Server.Sessions;
 /// </remarks>
 internal sealed class AbandonedSessions : IAsyncDisposable
 {
+    /// <summary>The time that the last requests of an exited process get to finish, such as SQL statements.</summary>
+    private static readonly TimeSpan ExitMargin = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly IReadOnlyList<GroupGateway> _gateways;
@@ -47,19 +50,23 @@ internal sealed class AbandonedSessions : IAsyncDisposable
         if (!clusterId.IsCompletedSuccessfully)
             return;
         string prefix = SessionFileName.PrefixOf(await clusterId);
-        // Remember the pending files, because a starting client deletes old ones.
-        string[] pending = [];
+        // The time at which each exit was first seen. An entry outlasts its file, which a starting client can delete.
+        Dictionary<string, long> pending = [];
         try
         {
             while (true)
             {
                 Task exited = ProcessExits.NextAsync();
-                string[] names = [.. pending.Union(folder.FindExited(prefix))];
-                bool[] isDone = await Task.WhenAll(names.Select(name => TryExpireAsync(name, stopping)));
-                pending = [.. names.Where((_, index) => !isDone[index])];
-                foreach (string name in names.Except(pending))
+                foreach (string name in folder.FindExited(prefix))
+                    pending.TryAdd(name, Stopwatch.GetTimestamp());
+                string[] due = [.. pending.Keys.Where(name => Stopwatch.GetElapsedTime(pending[name]) >= ExitMargin)];
+                bool[] isDone = await Task.WhenAll(due.Select(name => TryExpireAsync(name, stopping)));
+                foreach (string name in due.Where((_, index) => isDone[index]))
+                {
+                    pending.Remove(name);
                     folder.Delete(name);
-                await (pending.Length == 0 ? exited.WaitAsync(stopping) : Task.Delay(RetryDelay, stopping));
+                }
+                await (pending.Count == 0 ? exited.WaitAsync(stopping) : Task.Delay(RetryDelay, stopping));
             }
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)

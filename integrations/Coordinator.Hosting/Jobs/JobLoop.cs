@@ -190,7 +190,7 @@ internal sealed class JobLoop(
         JobRun? run;
         try
         {
-            run = await client.Jobs.TryStartAsync(state.Name, start, state.Schedule.InZone(due), step.Attempt, state.Partition?.Name);
+            run = await client.Jobs.TryStartAsync(state.Name, start, state.Schedule.InZone(due), step.Attempt, state.Partition?.Name, state.Options.LockDelay);
         }
         catch (CoordinatorException e) when (IsStaleJobState(e.Code))
         {

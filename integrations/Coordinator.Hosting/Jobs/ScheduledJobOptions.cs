@@ -118,6 +118,11 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions
     /// <value>From one second to one day. The default is 30 seconds.</value>
     public TimeSpan PartitionRefreshInterval { get; set; } = PartitionSourceType.DefaultRefreshInterval;
 
+    /// <summary>Gets or sets how long the next run waits after a run's session expires.</summary>
+    /// <value>From zero to one minute. The default is zero.</value>
+    /// <remarks>The delay lets a failed instance's last writes finish. It does not apply to an orderly stop.</remarks>
+    public TimeSpan LockDelay { get; set; }
+
     internal GuardedWorkScopes Scopes { get; } = new();
 
     internal PartitionSourceType? PartitionSource { get; private set; }
@@ -171,6 +176,8 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions
             yield return $"{nameof(RetryDelay)} is {RetryDelay}, but must be from 0 to 1 day.";
         if (SucceedsWithin <= TimeSpan.Zero || SucceedsWithin > MaxSuccess)
             yield return $"{nameof(SucceedsWithin)} is {SucceedsWithin}, but must be greater than 0 and at most {MaxSuccess.Days} days.";
+        if (LockDelay < TimeSpan.Zero || LockDelay > Limits.LockDelayMax)
+            yield return $"{nameof(LockDelay)} is {LockDelay}, but must be from 0 to 1 minute.";
         if (PartitionSourceType.FindIntervalProblem(PartitionRefreshInterval) is { } interval)
             yield return interval;
     }

@@ -47,6 +47,11 @@ public sealed class LeaderServiceOptions : IGuardedWorkOptions
     /// <value>A positive time of at most one day. The default is 30 seconds.</value>
     public TimeSpan StopTimeout { get; set; } = TimeSpan.FromSeconds(30);
 
+    /// <summary>Gets or sets how long the next leader waits after a leader's session expires.</summary>
+    /// <value>From zero to one minute. The default is zero.</value>
+    /// <remarks>The delay lets a failed instance's last writes finish. It does not apply to an orderly stop.</remarks>
+    public TimeSpan LockDelay { get; set; }
+
     internal GuardedWorkScopes Scopes { get; } = new();
 
     /// <inheritdoc/>
@@ -62,6 +67,7 @@ public sealed class LeaderServiceOptions : IGuardedWorkOptions
         Require(RetryDelay > TimeSpan.Zero, nameof(RetryDelay), RetryDelay, "greater than 0");
         Require(RetryDelayMax >= RetryDelay && RetryDelayMax <= TimeSpan.FromDays(1), nameof(RetryDelayMax), RetryDelayMax,
             $"from {nameof(RetryDelay)} to 1 day");
+        Require(LockDelay >= TimeSpan.Zero && LockDelay <= Limits.LockDelayMax, nameof(LockDelay), LockDelay, "from 0 to 1 minute");
         Require(StopTimeout > TimeSpan.Zero && StopTimeout <= TimeSpan.FromDays(1), nameof(StopTimeout), StopTimeout,
             "greater than 0 and at most 1 day");
     }

@@ -113,7 +113,7 @@ internal sealed class LeaderServiceRunner<TService>(
             {
                 // Disable deadlock detection. A standby instance continues its other work while it waits for the
                 // leadership, so the wait cannot be part of a deadlock.
-                AcquireOptions standby = new() { RefusesDeadlock = false };
+                AcquireOptions standby = new() { RefusesDeadlock = false, LockDelay = _options.LockDelay };
                 if (_options.Leaders == 1)
                     return await client.Elections.CampaignAsync(state.Name, _options.Value, standby, stopping);
                 standby = standby with { Label = _options.Value, Wait = PermitWait };

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Client;
 using Coordinator.Client.Partitions;
+using Coordinator.Contracts;
 
 namespace Coordinator.Hosting;
 
@@ -55,6 +56,11 @@ public sealed class PartitionedServiceOptions : IGuardedWorkOptions
     /// </summary>
     public string? ClientKey { get; set; }
 
+    /// <summary>Gets or sets how long the next owner waits after an owner's session expires.</summary>
+    /// <value>From zero to one minute. The default is zero.</value>
+    /// <remarks>The delay lets a failed instance's last writes finish. It does not apply to an orderly stop.</remarks>
+    public TimeSpan LockDelay { get; set; }
+
     internal GuardedWorkScopes Scopes { get; } = new();
 
     internal PartitionSourceType? PartitionSource { get; private set; }
@@ -69,6 +75,7 @@ public sealed class PartitionedServiceOptions : IGuardedWorkOptions
         RetryDelay = RetryDelay,
         MaxRetryDelay = MaxRetryDelay,
         StopTimeout = StopTimeout,
+        LockDelay = LockDelay,
     };
 
     /// <summary>Creates one partition for each name that a source lists, such as each tenant.</summary>
@@ -89,6 +96,8 @@ public sealed class PartitionedServiceOptions : IGuardedWorkOptions
             yield return $"{nameof(PartitionCount)} cannot be combined with {nameof(UsePartitionSource)}. Remove one of them.";
         if (PartitionSource is null && PartitionCount is < 1 or > PartitionSet.MaxCount)
             yield return $"{nameof(PartitionCount)} is {PartitionCount}. Set it to a number from 1 to {PartitionSet.MaxCount}, or call UsePartitionSource.";
+        if (LockDelay < TimeSpan.Zero || LockDelay > Limits.LockDelayMax)
+            yield return $"{nameof(LockDelay)} is {LockDelay}, but must be from 0 to 1 minute.";
         if (PartitionSourceType.FindIntervalProblem(PartitionRefreshInterval) is { } interval)
             yield return interval;
         if (MaxPartitionsPerInstance < 1)
