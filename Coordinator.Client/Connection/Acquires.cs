@@ -44,8 +44,11 @@ internal static class Acquires
                     $"'{request.Names[0]}' was granted {grants} times, but each grant expired before the client could return it. "
                     + $"Increase MaxHold ({(long)request.MaxHold.TotalMilliseconds} ms) to several round trips to the cluster.");
             }
-            if (request.MaxHold == TimeSpan.Zero && remaining == TimeSpan.Zero)
-                return null;
+            if (remaining == TimeSpan.Zero && grants >= MaxExpiredGrants)
+            {
+                throw new CoordinatorTimeoutException(
+                    $"'{request.Names[0]}' was granted {grants} times, but each grant was lost before the client could return it. Increase SessionTtl.");
+            }
             TimeSpan left = wait - (groups.Clock.Now().Monotonic - start);
             remaining = wait == Timeout.InfiniteTimeSpan ? wait : left > TimeSpan.Zero ? left : TimeSpan.Zero;
         }

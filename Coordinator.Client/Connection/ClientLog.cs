@@ -65,6 +65,9 @@ internal static partial class ClientLog
             case ClientEvent.CycleFound(var name, var cycle):
                 CycleFound(log, name, cycle);
                 break;
+            case ClientEvent.ClusterAwaited(var name, var reason):
+                ClusterAwaited(log, name, reason);
+                break;
             case ClientEvent.LeaseLost(var name, var token, var reason, var isStopping):
                 LeaseLost(log, isStopping ? LogLevel.Information : LogLevel.Warning, name, token, reason);
                 break;
@@ -116,6 +119,9 @@ internal static partial class ClientLog
 
     [LoggerMessage(4024, LogLevel.Warning, "Possible deadlock: the wait for \"{Name}\" ends only if a holder in the cycle releases its lock. {Cycle}")]
     private static partial void CycleFound(ILogger log, string name, string cycle);
+
+    [LoggerMessage(4025, LogLevel.Warning, "Still waiting for \"{Name}\" because the cluster is unavailable. {Reason}")]
+    private static partial void ClusterAwaited(ILogger log, string name, string reason);
 
     [LoggerMessage(EventId = 4030, Message = "Lease \"{Name}\" with token {Token} has ended. {Reason}")]
     private static partial void LeaseLost(ILogger log, LogLevel level, string name, long token, string reason);

@@ -44,6 +44,7 @@ internal sealed class ClientLoop
     // canceled before the loop sends another frame or completes another call.
     private readonly List<LossMonitor> _justLost = [];
     private readonly TaskCompletionSource _ended = new();
+    private readonly TaskCompletionSource _releasesCommitted = new();
     private volatile SocketLink? _link;
 
     // A connection that is being opened to replace the current one.
@@ -51,6 +52,7 @@ internal sealed class ClientLoop
     private TimeSpan _tickAt = TimeSpan.MaxValue;
     private int _finishings;
     private bool _hasSent;
+    private bool _isExiting;
     private long _sessionId;
     private volatile bool _isStopped;
 
@@ -139,6 +141,13 @@ internal sealed class ClientLoop
     /// <param name="message">The message of the resulting exceptions.</param>
     public void TimeOut(string message) => Post(new LoopInput(LoopInputKind.TimeOut, Reason: message));
 
+    /// <summary>Commits the releases that were already requested, because the process is exiting.</summary>
+    public Task CommitReleasesAsync()
+    {
+        Post(new LoopInput(LoopInputKind.Exit));
+        return _releasesCommitted.Task;
+    }
+
     /// <summary>Wakes the loop thread to check for work.</summary>
     public void Wake() => _inbox.Signal();
 
@@ -158,6 +167,8 @@ internal sealed class ClientLoop
 
     private void Run()
     {
+        if (_options.Platform is null)
+            ReleasesAtExit.Add(this);
         while (!_isStopped)
         {
             TakeTurn(null, []);
@@ -168,6 +179,8 @@ internal sealed class ClientLoop
                 _inbox.Wait(Shorter(idle, UntilTick()));
         }
         Close();
+        ReleasesAtExit.Remove(this);
+        _releasesCommitted.TrySetResult();
         _ended.SetResult();
         _options.Platform?.Ended(this);
         _options.Platform?.End();
@@ -209,6 +222,8 @@ internal sealed class ClientLoop
                 if (_clock.Now() is var now && now.Monotonic >= _tickAt)
                     _machine.Tick(now);
                 Execute(ended);
+                if (_isExiting && !_machine.HasOpenReleases)
+                    _releasesCommitted.TrySetResult();
                 isLoopNeeded = ArmTick() || _hasSent || _isStopped;
             }
             // An exception here means that an invariant is broken. Stop the client, and notify the application that all
@@ -264,7 +279,7 @@ internal sealed class ClientLoop
                 _machine.Connected(input.Link!.Number, now);
                 break;
             case LoopInputKind.Disconnected:
-                _machine.Disconnected(input.Link!.Number, input.Reason, now);
+                _machine.Disconnected(input.Link!.Number, input.Reason, now, input.IsPermanent);
                 if (input.Code != ErrorCode.Ok && input.Link == _link)
                     RejectUnsent(input.Code, input.Reason, now);
                 break;
@@ -286,6 +301,10 @@ internal sealed class ClientLoop
                 // wait for the shutdown.
                 _options.Platform?.Finishing(this, ++_finishings);
                 _machine.Shutdown(now);
+                break;
+            case LoopInputKind.Exit:
+                _isExiting = true;
+                _machine.CommitReleases(now);
                 break;
             case LoopInputKind.StopWaiting when input.Items == _finishings:
                 foreach (PendingCall release in _calls.Where(call => call.IsFinishing).ToArray())

@@ -28,6 +28,9 @@ internal enum LoopInputKind
     Forgotten,
     Shutdown,
 
+    /// <summary>The process is exiting. See <see cref="ReleasesAtExit"/>.</summary>
+    Exit,
+
     /// <summary>
     /// In another session, the client has started or finished revoking a write that its caller stopped waiting for. See
     /// <see cref="ClientGroups.ShareRevocation"/>.
@@ -49,4 +52,4 @@ internal enum LoopInputKind
 /// <summary>An event for the client loop. The kind determines which fields are used.</summary>
 internal readonly record struct LoopInput(
     LoopInputKind Kind, PendingCall? Call = null, SocketLink? Link = null, string Reason = "", LossMonitor? Monitor = null,
-    int Items = 0, long Bytes = 0, ErrorCode Code = ErrorCode.Ok, ClientEffect.RevocationChanged? Revocation = null);
+    int Items = 0, long Bytes = 0, ErrorCode Code = ErrorCode.Ok, ClientEffect.RevocationChanged? Revocation = null, bool IsPermanent = false);

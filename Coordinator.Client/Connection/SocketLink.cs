@@ -149,6 +149,7 @@ internal sealed class SocketLink
     {
         string reason;
         ErrorCode code = ErrorCode.Ok;
+        bool isPermanent = false;
         try
         {
             using IMessageSocket socket = _dialer.Open(_uri, _aborted.Token);
@@ -164,10 +165,12 @@ internal sealed class SocketLink
         catch (Exception e)
         {
             reason = Describe(e);
+            for (Exception? cause = e; cause is not null; cause = cause.InnerException)
+                isPermanent |= cause is System.Security.Authentication.AuthenticationException;
             if (e is UnauthenticatedException)
                 (reason, code) = (e.Message, ErrorCode.Unauthenticated);
         }
-        _loop.Post(new LoopInput(LoopInputKind.Disconnected, Link: this, Reason: _reason ?? reason, Code: code));
+        _loop.Post(new LoopInput(LoopInputKind.Disconnected, Link: this, Reason: _reason ?? reason, Code: code, IsPermanent: isPermanent));
         _platform?.End();
     }
 

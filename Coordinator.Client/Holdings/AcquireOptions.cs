@@ -14,6 +14,10 @@ public sealed record AcquireOptions
     /// <see langword="null"/>, which means that the <c>Acquire</c> methods wait without limit and the <c>TryAcquire</c>
     /// methods try once.
     /// </value>
+    /// <remarks>
+    /// A wait that you specify continues while the cluster is unavailable, unless the cause is a configuration error.
+    /// Without one, the call fails after <see cref="CoordinatorClientOptions.RequestTimeout"/> without a session.
+    /// </remarks>
     public TimeSpan? Wait { get; init; }
 
     /// <summary>
@@ -128,6 +132,7 @@ public sealed record AcquireOptions
             : MaxHold >= TimeSpan.Zero ? MaxHold
             : throw new ArgumentException($"{nameof(MaxHold)} is negative ({MaxHold}). Use a positive time, or zero for no limit."),
         LockDelay = LockDelay,
+        WaitsForever = Wait == Timeout.InfiniteTimeSpan,
         AtLeast = AtLeastFor,
         Label = Label ?? "",
         TraceId = TraceId ?? CurrentTraceId,

@@ -35,6 +35,9 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
 
     public bool IsBounded => Wait != Timeout.InfiniteTimeSpan;
 
+    /// <summary>Whether the caller chose the wait time, which then also applies during an outage.</summary>
+    public bool HasExplicitWait => IsBounded || Request.WaitsForever;
+
     /// <summary>
     /// The time at which the wait for the resource times out, or <see cref="TimeSpan.MaxValue"/> if it has no limit.
     /// </summary>

@@ -35,6 +35,9 @@ internal sealed record AcquireRequest
 
     public TimeSpan LockDelay { get; init; }
 
+    /// <summary>Whether the caller specified an infinite wait, instead of omitting the wait.</summary>
+    public bool WaitsForever { get; init; }
+
     /// <summary>
     /// The minimum hold time. No other session can acquire the lock until this time has elapsed since the lock was
     /// granted.

@@ -56,6 +56,9 @@ internal abstract record ClientEvent
     /// </summary>
     public sealed record CycleFound(string Name, string Cycle) : ClientEvent;
 
+    /// <summary>An acquire request with an explicit wait continues although the cluster is unavailable.</summary>
+    public sealed record ClusterAwaited(string Name, string Reason) : ClientEvent;
+
     public sealed record ReleaseRequested(string Name, long Token, string Reason) : ClientEvent;
 
     /// <summary>A release was rejected and will be retried.</summary>

@@ -28,13 +28,13 @@ internal sealed partial class ClientMachine
     /// <summary>
     /// Reports that the connection identified by <paramref name="number"/> could not be opened or has closed.
     /// </summary>
-    public void Disconnected(int number, string reason, ClientInstant now)
+    public void Disconnected(int number, string reason, ClientInstant now, bool isPermanent = false)
     {
         Advance(now);
         if (_move.IsOpening(number))
             _move.Fail(reason);
         else if (_link.IsPresent(number))
-            OnLinkGone(reason);
+            OnLinkGone(reason, isPermanent);
         Work();
     }
 
@@ -44,12 +44,13 @@ internal sealed partial class ClientMachine
             return;
         if (welcome.ProtocolVersion != Limits.ProtocolVersion)
         {
-            DropLink($"The server uses protocol version {welcome.ProtocolVersion}, but the client requires version {Limits.ProtocolVersion}.");
+            DropLink(
+                $"The server uses protocol version {welcome.ProtocolVersion}, but the client requires version {Limits.ProtocolVersion}.", isPermanent: true);
             return;
         }
         if (_cluster.FindProblem(welcome) is { } problem)
         {
-            DropLink(problem);
+            DropLink(problem, isPermanent: true);
             return;
         }
         if (_link.IsHinted && _cluster.IsAnother(welcome.ClusterId))
@@ -134,16 +135,16 @@ internal sealed partial class ClientMachine
             _open.Add(_quorum.Ask(_open.NewId()));
     }
 
-    private void DropLink(string reason)
+    private void DropLink(string reason, bool isPermanent = false)
     {
         _link.Disconnect();
-        OnLinkGone(reason);
+        OnLinkGone(reason, isPermanent);
     }
 
-    private void OnLinkGone(string reason)
+    private void OnLinkGone(string reason, bool isPermanent)
     {
         _move.OnLinkGone();
-        _link.End(reason);
+        _link.End(reason, isPermanent);
         LeaveLink();
     }
 

@@ -8,6 +8,18 @@ namespace Coordinator.Client.Machine;
 /// </summary>
 internal sealed partial class ClientMachine
 {
+    /// <summary>Whether the release of a lock or lease was requested but is not known to be committed.</summary>
+    public bool HasOpenReleases => _open.All.Any(operation => operation is ReleaseOperation or ReleaseLeaseOperation);
+
+    /// <summary>Requests the immediate commit of all open releases.</summary>
+    public void CommitReleases(ClientInstant now)
+    {
+        Advance(now);
+        foreach (ReleaseOperation release in _open.InOrder().OfType<ReleaseOperation>())
+            _open.Repeat(release);
+        Work();
+    }
+
     private void OnOrdered(ReleaseOperation release, CommandAnswer response)
     {
         _link.OnSuccess();

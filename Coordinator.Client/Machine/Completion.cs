@@ -24,7 +24,7 @@ internal abstract record Completion
     public sealed record Leased(Lease Lease) : Completion;
 
     /// <summary>
-    /// The acquire request definitely failed. The resource is not held and will not be granted later.
+    /// The acquire request conflicted with another holder or waiter. The resource will not be granted later.
     /// </summary>
     public sealed record NotAcquired : Completion;
 

@@ -9,6 +9,8 @@ namespace Coordinator.Client.Machine;
 /// </summary>
 internal sealed partial class Holdings
 {
+    private TimeSpan _nextOutageLog = TimeSpan.MinValue;
+
     public void BeginAcquire(AcquireOperation acquire)
     {
         // Set the deadline only once. A request that was forwarded by the state machine of another group keeps its
@@ -128,18 +130,24 @@ internal sealed partial class Holdings
         UpdateQuorumCheck();
     }
 
-    /// <summary>
-    /// Handles a request whose wait time elapsed in the client-side queue. The request makes one last attempt without
-    /// waiting, so that the caller learns whether the lock is held or the cluster is unreachable.
-    /// </summary>
+    /// <summary>Handles a request whose wait time elapsed in the client-side queue.</summary>
     private void EndLocalWait(AcquireOperation acquire)
     {
         bool wasBlocking = !_queues.CanBePassed(acquire);
         _queues.Leave(acquire);
+        BeginLastTry(acquire);
+        ServeAfterWaiter(acquire, wasBlocking);
+    }
+
+    /// <summary>
+    /// Makes one last attempt without waiting, so that the caller learns whether the lock is free, the lock is held, or
+    /// the cluster is unreachable.
+    /// </summary>
+    private void BeginLastTry(AcquireOperation acquire)
+    {
         (acquire.IsTrying, acquire.IsLongAt, acquire.YieldAt) = (true, TimeSpan.MaxValue, TimeSpan.MaxValue);
         acquire.GiveUpAt = UnsentEnd(acquire);
         BeginTry(acquire);
-        ServeAfterWaiter(acquire, wasBlocking);
     }
 
     // Reevaluating a queue can examine all of its waiters. Skip that work if the removed request was not blocking them.
@@ -182,8 +190,8 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Returns the time at which an acquire request fails if the cluster is unreachable. The request fails when the
-    /// request timeout expires or shortly after its wait time ends, whichever comes first.
+    /// Returns the time at which an unsent acquire request fails, unless <see cref="AwaitCluster"/> extends it. That is
+    /// when the request timeout expires or shortly after the wait time ends, whichever comes first.
     /// </summary>
     private TimeSpan UnsentEnd(AcquireOperation acquire)
     {
@@ -209,11 +217,24 @@ internal sealed partial class Holdings
                 EndLocalWait(acquire);
             return true;
         }
+        if (clock.Monotonic >= acquire.GiveUpAt && acquire.HasExplicitWait && CanWait(acquire) && !link.IsProblemPermanent)
+            AwaitCluster(acquire);
         // The server should have timed out this request by now. Send a cancel request, because the client may report
         // "not acquired" only after the replicated log has confirmed it.
         if (acquire.Session is not null && acquire.Cancel is null && clock.Monotonic >= acquire.CancelAt)
             BeginCancel(acquire, releaseIfGranted: false);
         return false;
+    }
+
+    /// <summary>Continues an explicit wait during an outage. The cause is logged once per request timeout.</summary>
+    private void AwaitCluster(AcquireOperation acquire)
+    {
+        acquire.GiveUpAt = UnsentEnd(acquire);
+        open.Arm(acquire);
+        if (clock.Monotonic < _nextOutageLog)
+            return;
+        _nextOutageLog = clock.Monotonic + options.RequestTimeout;
+        effects.Log(new ClientEvent.ClusterAwaited(acquire.Request.Names[0], link.Problem));
     }
 
     private void OnAcquireResponse(AcquireOperation acquire, CommandAnswer response, CommandResult result)
@@ -251,9 +272,13 @@ internal sealed partial class Holdings
         }
         bool isRepeatable = result.Outcome == Outcome.Cancelled
             || (result.Error == ErrorCode.LockAlreadyHeld && acquire.Upgrades is null);
-        if (acquire.Cancel is not null && (isEnd || isRepeatable))
+        // A canceled attempt does not show whether the lock is free, so the caller needs another attempt.
+        bool needsAttempt = acquire.Cancel is null
+            ? result.Outcome == Outcome.Cancelled && !CanWait(acquire)
+            : isRepeatable || (isEnd && CanWait(acquire));
+        if (needsAttempt)
         {
-            EndCanceled(acquire);
+            ResolveAndRequeue(acquire);
             return;
         }
         // Send a new acquire request if wait time remains and a retry can succeed. A retry can succeed in two cases:
@@ -320,20 +345,25 @@ internal sealed partial class Holdings
 
     public void EndWithSession(AcquireOperation acquire)
     {
-        bool isOver = acquire.Caller is null || (!acquire.IsTry && clock.Monotonic >= acquire.WaitEnd);
         if (acquire.Upgrades is not null)
         {
             callers.Complete(acquire, new Completion.Rejected(ErrorCode.SessionNotFound, Session.LossText));
             Resolve(acquire);
             return;
         }
-        if (isOver)
+        if (acquire.Caller is null)
         {
             // If the cluster still grants this request, the lock is released when the session ends.
-            callers.Complete(acquire, new Completion.NotAcquired());
             Resolve(acquire);
             return;
         }
+        TimeSpan deadline = acquire.GiveUpAt;
         AcquireInNextSession(acquire);
+        // The loss of a session does not extend a wait that has already ended.
+        if (!acquire.IsTry && !CanWait(acquire))
+        {
+            acquire.GiveUpAt = deadline;
+            open.Arm(acquire);
+        }
     }
 }

@@ -89,7 +89,8 @@ internal sealed partial class Holdings
         }
         else
         {
-            EndCanceled(acquire);
+            // A cancellation proves no conflict, because it can reach the log before the acquire request does.
+            ResolveAndRequeue(acquire);
         }
         open.Close(cancel);
         FinishCancel(cancel);

@@ -4,8 +4,8 @@ namespace Coordinator.Client.Machine;
 
 /// <summary>
 /// Moves acquire requests from the server back to the client-side queues. This happens when a limit is reached or when
-/// other callers must be allowed to go first. Invariant: a request moves back only after the replicated log shows that
-/// both the acquire request and its cancel request have ended (safety rule 16).
+/// an attempt was canceled. Invariant: a request moves back only after the replicated log shows that both the acquire
+/// request and its cancel request have ended (safety rule 16).
 /// </summary>
 internal sealed partial class Holdings
 {
@@ -32,34 +32,34 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Handles an acquire request whose cancellation the cluster has confirmed. If the client canceled it only to let
-    /// other callers pass, the request returns to the client-side queue. Otherwise, it completes as not acquired.
+    /// Ends the current attempt, and makes another one if the caller is still there. After the wait time has elapsed,
+    /// that attempt does not wait.
     /// </summary>
-    private void EndCanceled(AcquireOperation acquire)
-    {
-        if (acquire.Request.Names.Count > 1 && CanWait(acquire))
-        {
-            ResolveAndRequeue(acquire);
-            return;
-        }
-        callers.Complete(acquire, new Completion.NotAcquired());
-        Resolve(acquire);
-    }
-
     private void ResolveAndRequeue(AcquireOperation acquire)
     {
         acquire.ReturnsToQueue = true;
         Resolve(acquire);
         // Keep the request's timer running, because the caller's timeout also applies while the cancel request is
         // pending.
-        if (acquire.Cancel is not null)
+        if (acquire is { Cancel: not null, Caller: not null })
             open.Arm(acquire);
     }
 
     private void Requeue(AcquireOperation acquire)
     {
+        if (acquire.Upgrades is { Node: null } or { Session.IsAlive: false })
+        {
+            callers.Complete(acquire, new Completion.Rejected(ErrorCode.LockNotHeld, HoldingText.Of(ErrorCode.LockNotHeld, HoldingKind.Lock, isShared: true)));
+            open.Disarm(acquire);
+            return;
+        }
         open.Reset(acquire);
         (acquire.IsResolved, acquire.ReturnsToQueue, acquire.CancelAt) = (false, false, TimeSpan.MaxValue);
+        if (!CanWait(acquire))
+        {
+            BeginLastTry(acquire);
+            return;
+        }
         if (acquire.IsProbe)
         {
             _queues.WaitForSlot(acquire);

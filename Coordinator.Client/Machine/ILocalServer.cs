@@ -18,6 +18,9 @@ internal interface ILocalServer
     /// <summary>The reason why the server cannot serve requests, or null if no reason is known.</summary>
     string? Problem { get; }
 
+    /// <summary>Whether <see cref="Problem"/> lasts until an operator corrects it, such as a wrong password.</summary>
+    bool IsProblemPermanent { get; }
+
     /// <summary>
     /// The endpoint of the primary instance if the client should connect to it, an empty string if the client should
     /// connect to the server in its own process, or null if the client should keep its connection.

@@ -26,6 +26,9 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     // The number of consecutive connections that ended without a successful response.
     private int _failures;
 
+    // The number of consecutive connection attempts that failed because of a configuration error.
+    private int _permanentFailures;
+
     // The number of consecutive rejections on this connection that were caused by the state of the connected server.
     private int _rejections;
 
@@ -77,6 +80,9 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         : IsRejectionRecent ? _rejection!.Value.Text
         : _problem.Length == 0 && _phase is Phase.Connecting or Phase.Greeting ? $"{Endpoint}: The server has not responded yet."
         : _problem;
+
+    /// <summary>Whether waiting cannot resolve the problem, such as an untrusted certificate on every server.</summary>
+    public bool IsProblemPermanent => options.LocalServer?.IsProblemPermanent ?? _permanentFailures >= options.Endpoints.Count;
 
     /// <summary>
     /// The error code with which a server recently rejected a request, or <see langword="null"/> if there was no recent
@@ -185,6 +191,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         if (outage.Length > 0)
             NoteRejection(ErrorCode.NoQuorum, outage);
         _phase = Phase.Ready;
+        _permanentFailures = 0;
         _rejections = 0;
         _expected = 0;
         effects.Log(new ClientEvent.Connected(Endpoint, siloId));
@@ -275,8 +282,9 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     /// <summary>
     /// Records that the connection could not be opened or has closed, and schedules the next attempt.
     /// </summary>
-    public void End(string reason)
+    public void End(string reason, bool isPermanent)
     {
+        _permanentFailures = isPermanent ? _permanentFailures + 1 : 0;
         _problem = $"{Endpoint}: {reason}";
         effects.Log(new ClientEvent.NotConnected(Endpoint, reason, _failures > options.Endpoints.Count));
         _phase = Phase.Idle;

@@ -69,6 +69,7 @@ public sealed class AcquireTests
         Assert.Equal(2, cancel.Command.RequestId);
         Assert.False(_host.Completed.ContainsKey(caller));
         _host.Respond(cancel, Outcome.Cancelled);
+        _host.Respond(TakeLastTry(), ErrorCode.LockNotAcquired);
         Assert.IsType<Completion.NotAcquired>(_host.Completed[caller]);
     }
 
@@ -93,6 +94,7 @@ public sealed class AcquireTests
         again = _host.TakeNext(frame => frame.Command is { CancelWait: not null });
         Assert.Equal(cancel, again);
         _host.Respond(again, Outcome.Cancelled);
+        _host.Respond(TakeLastTry(), ErrorCode.LockNotAcquired);
         Assert.IsType<Completion.NotAcquired>(_host.Completed[caller]);
     }
 
@@ -206,16 +208,45 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_timed_out_acquire_request_completes_as_not_acquired_when_its_session_is_lost()
+    public void A_timed_out_acquire_request_reports_no_conflict_when_its_session_is_lost()
     {
         var (caller, _) = TimeOut();
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7 } });
-        Assert.IsType<Completion.NotAcquired>(_host.Completed[caller]);
-        AssertNothingIsOpen();
+        _host.PassTicking(_host.Options.MaxLastResponse - _host.Options.WaitGrace);
+        Assert.IsType<Completion.TimedOut>(_host.Completed[caller]);
     }
 
     [Fact]
-    public void An_infinite_wait_times_out_if_the_cluster_stays_unavailable()
+    public void A_free_lock_is_acquired_although_the_cancel_request_overtook_the_acquire_request()
+    {
+        var (caller, cancel) = TimeOut();
+        _host.Respond(cancel, Outcome.Cancelled);
+        _host.Respond(TakeLastTry(), Outcome.Granted, 42);
+        Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
+    }
+
+    [Fact]
+    public void Explicit_waits_outlast_an_outage_and_log_its_cause_once_per_request_timeout()
+    {
+        _host.Submit(new AcquireOperation("a", TimeSpan.FromMinutes(5)));
+        _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["b"], WaitsForever = true }, Timeout.InfiniteTimeSpan));
+        _host.PassTicking(TimeSpan.FromSeconds(35));
+        Assert.Empty(_host.Completed);
+        Assert.Equal(3, _host.Logged.OfType<ClientEvent.ClusterAwaited>().Count(logged => logged.Reason.Contains("http://one", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public void An_explicit_wait_ends_at_the_request_timeout_if_waiting_cannot_help()
+    {
+        object caller = _host.Submit(new AcquireOperation("a", TimeSpan.FromMinutes(5)));
+        _host.PassTicking(TimeSpan.FromSeconds(9.5));
+        _host.Machine.Disconnected(_host.Link, "untrusted certificate", _host.Now, isPermanent: true);
+        _host.PassTicking(TimeSpan.FromSeconds(0.5));
+        Assert.Contains("untrusted", Assert.IsType<Completion.TimedOut>(_host.Completed[caller]).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_call_without_a_wait_times_out_if_the_cluster_stays_unavailable()
     {
         var (_, caller, _) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Disconnect();
@@ -230,8 +261,8 @@ public sealed class AcquireTests
     [InlineData(0, 2)]
     [InlineData(1, 2)]
     [InlineData(5, 5)]
-    [InlineData(60, 10)]
-    public void An_acquire_request_without_a_connection_times_out_after_2_to_10_seconds(int wait, int end)
+    [InlineData(60, 60)]
+    public void An_acquire_request_without_a_connection_times_out_after_its_wait_or_2_seconds(int wait, int end)
     {
         object caller = _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(wait)));
         _host.Disconnect("refused");
@@ -402,6 +433,8 @@ public sealed class AcquireTests
         _host.PassTicking(FiveSeconds + _host.Options.WaitGrace - TimeSpan.FromSeconds(4));
         return (caller, _host.TakeNext(frame => frame.Command is not null));
     }
+
+    private ClientFrame TakeLastTry() => _host.TakeNext(frame => frame.Command is { AcquireLock.WaitUs: 0 });
 
     private void AssertNothingIsOpen()
     {

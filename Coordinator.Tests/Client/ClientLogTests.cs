@@ -32,6 +32,7 @@ public sealed class ClientLogTests
             new ClientEvent.ReleaseRefused(ErrorCode.Internal, "why"),
             new ClientEvent.OwnHoldingAwaited("a", 8, "why"),
             new ClientEvent.CycleFound("a", "why"),
+            new ClientEvent.ClusterAwaited("a", "why"),
             new ClientEvent.LeaseLost("a", 8, "why", IsStopping: false),
         ];
         Assert.Equal(
@@ -40,7 +41,8 @@ public sealed class ClientLogTests
         foreach (ClientEvent happened in events)
             ClientLog.Write(log, 0, happened);
 
-        Assert.Equal([4000, 4001, 4001, 4002, 4003, 4010, 4011, 4012, 4012, 4013, 4014, 4020, 4021, 4022, 4023, 4024, 4030], log.Lines.Select(line => line.Id));
+        Assert.Equal(
+            [4000, 4001, 4001, 4002, 4003, 4010, 4011, 4012, 4012, 4013, 4014, 4020, 4021, 4022, 4023, 4024, 4025, 4030], log.Lines.Select(line => line.Id));
         Assert.Equal(
             [4000, 4010, 4012, 4021],
             log.Lines.Where(line => line.Level == LogLevel.Information).Select(line => line.Id));

@@ -277,8 +277,7 @@ public sealed class CoordinatorClientTests
         CoordinatorTimeoutException e = await Assert.ThrowsAsync<CoordinatorTimeoutException>(
             () => client.Configuration.GetAsync("k")).WaitAsync(WaitTimeout);
         Assert.Contains(silo.Address, e.Message, StringComparison.Ordinal);
-        await Assert.ThrowsAsync<CoordinatorTimeoutException>(
-            () => client.Locks.AcquireAsync("a", Timeout.InfiniteTimeSpan)).WaitAsync(WaitTimeout);
+        await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => client.Locks.AcquireAsync("a")).WaitAsync(WaitTimeout);
     }
 
     [Fact]

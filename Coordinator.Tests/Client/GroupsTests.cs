@@ -264,7 +264,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
         });
         await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => client.Cluster.CountGroupsAsync());
         await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => ToListAsync(client.Locks.ListAsync(), listed => listed));
-        await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => client.Locks.AcquireAllAsync([OfGroup0, OfGroup1], WaitTimeout));
+        await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => client.Locks.AcquireAllAsync([OfGroup0, OfGroup1]));
     }
 
     private string[] Held(int group) => _silo.Look(cluster => cluster.Held.Select(held => held.Name).ToArray(), group);

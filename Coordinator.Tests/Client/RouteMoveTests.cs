@@ -89,6 +89,8 @@ public sealed class RouteMoveTests
 
         public string? Problem => null;
 
+        public bool IsProblemPermanent => false;
+
         public string? Route { get; set; }
 
         public DateTimeOffset? GracePeriodEnd => null;

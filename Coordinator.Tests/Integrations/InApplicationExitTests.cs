@@ -9,7 +9,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Tests that the lock of a killed primary instance is released long before its session's TTL.</summary>
+/// <summary>Tests that the lock of an exited primary instance is released long before its session's TTL.</summary>
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class InApplicationExitTests(PostgresServer server) : InApplicationTest(server)
@@ -40,6 +40,19 @@ public sealed class InApplicationExitTests(PostgresServer server) : InApplicatio
 
         await AssertAcquiresAsync(await StartInstanceAsync(InstanceConnections.ThroughDatabase), token);
         Assert.False(await IsTrueAsync("SELECT EXISTS (SELECT FROM coordinator_orleans.instance_message)"));
+    }
+
+    [Fact]
+    public async Task Returning_from_Main_commits_the_requested_release_and_no_other()
+    {
+        using UserProcess primary = UserProcess.Start("return", $"{ConnectionString}\n{Folder}");
+        await primary.FollowAsync(_ => { }).WaitAsync(WaitTimeout);
+
+        CoordinatorClient next = await StartInstanceAsync(InstanceConnections.ThroughDatabase);
+
+        Assert.Null(await next.Locks.TryAcquireAsync("held"));
+        await using LockHandle? freed = await next.Locks.TryAcquireAsync("disposed");
+        Assert.NotNull(freed);
     }
 
     private static async Task AssertAcquiresAsync(CoordinatorClient client, long formerToken)

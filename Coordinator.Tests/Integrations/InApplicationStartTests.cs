@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using Coordinator.Client;
 using Coordinator.Grains.Orleans;
 using Coordinator.InApplication;
-using Coordinator.Tests.Backup;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
@@ -17,6 +16,7 @@ namespace Coordinator.Tests.Integrations;
 public sealed class InApplicationStartTests(PostgresServer server) : InApplicationTest(server)
 {
     private const int HostFailed = 11;
+    private const int ClusterAwaited = 4025;
     private const int Joined = 4500;
     private const int JoinedThroughDatabase = 4507;
     private const int Unavailable = 4501;
@@ -56,6 +56,24 @@ public sealed class InApplicationStartTests(PostgresServer server) : InApplicati
             Assert.NotNull(migrating);
         }
         Assert.True(await IsTrueAsync("SELECT bool_and(status = 6) FROM coordinator_orleans.member"));
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task An_explicit_wait_outlasts_a_database_that_accepts_connections_late()
+    {
+        string role = $"{Database}_late";
+        await ExecuteAsync($"CREATE ROLE {role} LOGIN PASSWORD 'secret' CONNECTION LIMIT 0; GRANT CREATE ON DATABASE {Database} TO {role}");
+        using NotedLogs logs = new();
+        HostApplicationBuilder builder = Builder(new NpgsqlConnectionStringBuilder(ConnectionString) { Username = role, Password = "secret" }.ConnectionString);
+        builder.Logging.AddProvider(logs);
+        builder.Services.Configure<CoordinatorClientOptions>(options => options.RequestTimeout = TimeSpan.FromSeconds(2));
+        Task<LockHandle> acquiring = Of(Add(builder)).Locks.AcquireAsync("migrations", 2 * WaitTimeout);
+
+        await Task.WhenAny(acquiring, logs.FirstAsync(ClusterAwaited));
+        await ExecuteAsync($"ALTER ROLE {role} CONNECTION LIMIT -1");
+
+        await using LockHandle migrating = await acquiring;
     }
 
     [Fact]
@@ -144,7 +162,7 @@ public sealed class InApplicationStartTests(PostgresServer server) : InApplicati
         Exception[] failures =
         [
             await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.TryAcquireAsync("orders")),
-            await GracePeriod.RejectionOfWaitAsync(client, "orders"),
+            await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.AcquireAsync("orders", Brief)),
             await Assert.ThrowsAsync<CoordinatorException>(() => client.Leases.TryAcquireAsync("nightly", "test", WaitTimeout)),
         ];
         Assert.All(failures, failure => Assert.Matches(@"until \d{4}-\d\d-\d\d \d\d:\d\d:\d\dZ, the end of the grace period", failure.Message));
@@ -212,6 +230,8 @@ public sealed class InApplicationStartTests(PostgresServer server) : InApplicati
         builder.Services.Configure<CoordinatorClientOptions>(options => options.RequestTimeout = Brief);
         IHost instance = await StartAsync(builder);
         await logs.FirstAsync(Unavailable).WaitAsync(WaitTimeout);
-        return (await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => Of(instance).Locks.AcquireAsync("orders", WaitTimeout))).Message;
+        // Waiting cannot fix these failures, so even an infinite wait ends.
+        Task acquiring = Of(instance).Locks.AcquireAsync("orders", Timeout.InfiniteTimeSpan);
+        return (await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => acquiring.WaitAsync(WaitTimeout))).Message;
     }
 }

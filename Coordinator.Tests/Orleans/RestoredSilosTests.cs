@@ -47,7 +47,8 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         CoordinatorException heldBack = await Assert.ThrowsAnyAsync<CoordinatorException>(
             () => silo.Grains.GetCoordinator().Locks.TryAcquireAsync(Keys[0]).WaitAsync(WaitTimeout));
         Assert.Equal(ErrorCode.GrantsHeldBack, heldBack.Code);
-        CoordinatorException timedOut = await GracePeriod.RejectionOfWaitAsync(silo.Grains.GetCoordinator(), Keys[0]);
+        CoordinatorException timedOut = await Assert.ThrowsAsync<CoordinatorException>(
+            () => silo.Grains.GetCoordinator().Locks.AcquireAsync(Keys[0], TimeSpan.FromMilliseconds(200)));
         Assert.All([heldBack, timedOut], e => Assert.Matches(@"until \d{4}-\d\d-\d\d \d\d:\d\d:\d\dZ\..* coordctl end-hold-back", e.Message));
         long before = saved.Files.Max(file => Math.Max(file.Header.Index, file.Header.Revision));
         Assert.All(await PutAsync(silo, "after"), put => Assert.True(put.Revision > before));

@@ -7,7 +7,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Coordinator.Tests.PackageRuns;
 
-/// <summary>A program that holds locks until it is killed. Its TTL is longer than any test.</summary>
+/// <summary>A program that holds locks until it exits. Its TTL is longer than any test.</summary>
 internal static class AbandoningHolder
 {
     private static readonly TimeSpan Ttl = TimeSpan.FromHours(1);
@@ -32,14 +32,30 @@ internal static class AbandoningHolder
     /// <summary>Hosts Coordinator, holds the lock "orders", and prints the fencing token.</summary>
     public static async Task RunInApplicationAsync(string connectionString, string folder, string connections)
     {
-        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", connectionString)]);
-        builder.AddCoordinator("shop", options => (options.DataFolder, options.Connections) = (folder, Enum.Parse<InstanceConnections>(connections)));
-        builder.Services.Configure<CoordinatorClientOptions>(options => (options.SessionTtl, options.RequestTimeout) = (Ttl, WaitTimeout));
-        using IHost host = builder.Build();
+        using IHost host = Build(connectionString, folder, Enum.Parse<InstanceConnections>(connections));
         await host.StartAsync();
         await using LockHandle held = await host.Services.GetRequiredService<CoordinatorClient>().Locks.AcquireAsync("orders", WaitTimeout);
         await Console.Out.WriteLineAsync($"{held.FencingToken}");
         await Console.In.ReadLineAsync();
+    }
+
+    /// <summary>Acquires "held" and "disposed", and disposes only the second lock. Exit detection is off.</summary>
+    public static async Task ReturnFromMainAsync(string connectionString, string folder)
+    {
+        IHost host = Build(connectionString, folder, InstanceConnections.ThroughDatabase, expiresOnExit: false);
+        CoordinatorClient client = host.Services.GetRequiredService<CoordinatorClient>();
+        LockHandle held = await client.Locks.AcquireAsync("held", WaitTimeout);
+        AppDomain.CurrentDomain.ProcessExit += (_, _) => GC.KeepAlive(held);
+        await using LockHandle disposed = await client.Locks.AcquireAsync("disposed", WaitTimeout);
+    }
+
+    private static IHost Build(string connectionString, string folder, InstanceConnections connections, bool expiresOnExit = true)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+        builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", connectionString)]);
+        builder.AddCoordinator("shop", options => (options.DataFolder, options.Connections) = (folder, connections));
+        builder.Services.Configure<CoordinatorClientOptions>(
+            options => (options.SessionTtl, options.RequestTimeout, options.ExpiresSessionsOnExit) = (Ttl, WaitTimeout, expiresOnExit));
+        return builder.Build();
     }
 }

@@ -35,6 +35,9 @@ internal static class PackagePrograms
             case ("abandon", [var silo, var name]):
                 AbandoningHolder.RunAsync(silo, name).GetAwaiter().GetResult();
                 return true;
+            case ("return", [var connectionString, var folder]):
+                AbandoningHolder.ReturnFromMainAsync(connectionString, folder).GetAwaiter().GetResult();
+                return true;
             case ("abandon", [var connectionString, var folder, var connections]):
                 AbandoningHolder.RunInApplicationAsync(connectionString, folder, connections).GetAwaiter().GetResult();
                 return true;

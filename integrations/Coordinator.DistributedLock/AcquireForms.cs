@@ -18,17 +18,17 @@ internal sealed class AcquireForms<THolding, THandle>(
     where THandle : class
 {
     public THandle Acquire(TimeSpan? timeout, CancellationToken cancellationToken) =>
-        toHandle(Calls.Result(acquire(Timeouts.ToWait(timeout), cancellationToken)));
+        toHandle(Calls.Result(acquire(OptionsOf(timeout), cancellationToken)));
 
     public THandle? TryAcquire(TimeSpan timeout, CancellationToken cancellationToken) =>
         Calls.Result(tryAcquire(Timeouts.ToWait(timeout), cancellationToken)) is { } holding ? toHandle(holding) : null;
 
     public ValueTask<THandle> AcquireAsync(TimeSpan? timeout, CancellationToken cancellationToken)
     {
-        return new(WaitAsync(Timeouts.ToWait(timeout)));
+        return new(WaitAsync(OptionsOf(timeout)));
 
-        async Task<THandle> WaitAsync(TimeSpan wait) =>
-            toHandle(await Calls.ResultAsync(acquire(wait, cancellationToken)).ConfigureAwait(false));
+        async Task<THandle> WaitAsync(AcquireOptions options) =>
+            toHandle(await Calls.ResultAsync(acquire(options, cancellationToken)).ConfigureAwait(false));
     }
 
     public ValueTask<THandle?> TryAcquireAsync(TimeSpan timeout, CancellationToken cancellationToken)
@@ -38,4 +38,6 @@ internal sealed class AcquireForms<THolding, THandle>(
         async Task<THandle?> WaitAsync(TimeSpan wait) =>
             await Calls.ResultAsync(tryAcquire(wait, cancellationToken)).ConfigureAwait(false) is { } holding ? toHandle(holding) : null;
     }
+
+    private static AcquireOptions OptionsOf(TimeSpan? timeout) => new() { Wait = timeout is null ? null : Timeouts.ToWait(timeout) };
 }

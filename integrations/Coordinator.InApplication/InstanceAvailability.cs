@@ -16,7 +16,7 @@ namespace Coordinator.InApplication;
 /// </summary>
 internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable, ILogger log) : ILocalServer
 {
-    /// <summary>The longest time for which the application's startup and its requests wait for the silo.</summary>
+    /// <summary>The longest time for which the application's startup and brief requests wait for the silo.</summary>
     public static readonly TimeSpan MaxStart = TimeSpan.FromSeconds(15);
 
     /// <summary>The time that waiting requests get to connect and complete after the silo has become ready.</summary>
@@ -29,6 +29,7 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
     private (long Since, TimeSpan For) _start;
     private volatile RunningHost? _running;
     private PrimaryRoute? _lastRoute;
+    private volatile bool _needsOperator;
     private int? _level;
 
     /// <summary>Completes when the instance is first ready, or when waiting longer for it would be useless.</summary>
@@ -46,6 +47,8 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
     }
 
     public string? Problem => outage.Begun is { IsCompleted: true } begun ? begun.Result : null;
+
+    public bool IsProblemPermanent => _needsOperator && Problem is not null;
 
     public DateTimeOffset? GracePeriodEnd => _running?.Host.HeldBackUntil;
 
@@ -114,6 +117,10 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
         lock (_gate)
         {
             before = Problem;
+            // A running host's connections can be rejected temporarily, for example at the connection limit.
+            _needsOperator = failure.Kind == InstanceFailureKind.DatabaseRejected
+                ? failure.Message != _running?.RecentRejection
+                : failure.Kind == InstanceFailureKind.ClusterRejected && !isResettable;
             if (before != failure.Message)
             {
                 outage.End();

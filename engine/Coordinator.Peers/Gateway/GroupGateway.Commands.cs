@@ -50,6 +50,9 @@ public partial class GroupGateway
         CommandAnswer response = command.OperationCase == Command.OperationOneofCase.AcquireLock
             ? await _grants.WaitAsync(command, future, leader, origin.StartedAt, abandoned)
             : await future.Response.WaitAsync(abandoned);
+        // A wait that the gateway cancels during the grace period met no holder, so it ends as a wait that expires.
+        if (response.Result?.Error == ErrorCode.LockNotAcquired && command.AcquireLock is { WaitUs: > 0 } && leader.Status.HeldBackUntilMs > 0)
+            response.Result = new CommandResult { Error = ErrorCode.GrantsHeldBack };
         if (response.Result?.Error == ErrorCode.GrantsHeldBack && leader.Status.HeldBackUntilMs is > 0 and var until)
             response.Message = $"No locks are granted until {DateTimeOffset.FromUnixTimeMilliseconds(until):u}. {ErrorText.Of(ErrorCode.GrantsHeldBack)}";
         else if (response.Result?.Error is ErrorCode.OutcomeUnknown or ErrorCode.NoQuorum)

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Diagnostics;
 using System.Globalization;
 using Coordinator.Client;
 
@@ -82,7 +81,7 @@ internal static class LockAndElectCommands
     {
         using LossReason whyLost = new();
         await using CoordinatorClient client = Connection.Open(parsed, parsed.GetValue(held.Ttl), whyLost);
-        Task<HoldingHandle> acquiring = AcquireAsync(parsed.GetValue(held.Wait) ?? usualWait, left => acquire(client, held.OptionsOf(parsed, left)));
+        Task<HoldingHandle> acquiring = acquire(client, held.OptionsOf(parsed, parsed.GetValue(held.Wait) ?? usualWait ?? Timeout.InfiniteTimeSpan));
         await HoldBackCommand.ExplainWaitAsync(client, parsed.GetRequiredValue(held.Name), acquiring);
         await using HoldingHandle handle = await acquiring;
         int? code = await HeldProcess.RunAsync(parsed.GetRequiredValue(held.CommandLine), VariablesOf(handle), signals, handle.LostToken);
@@ -105,28 +104,6 @@ internal static class LockAndElectCommands
         [FencingTokenVariable] = handle.FencingToken.ToString(CultureInfo.InvariantCulture),
         [FencingFloorVariable] = handle.Floor.ToString(CultureInfo.InvariantCulture),
     };
-
-    /// <summary>
-    /// Acquires the lock, semaphore or leadership, and retries while the cluster is unavailable until the wait time is
-    /// over.
-    /// </summary>
-    /// <param name="acquire">Makes one attempt. It receives the remaining wait time.</param>
-    private static async Task<HoldingHandle> AcquireAsync(TimeSpan? wait, Func<TimeSpan, Task<HoldingHandle>> acquire)
-    {
-        long begun = Stopwatch.GetTimestamp();
-        TimeSpan left = wait ?? Timeout.InfiniteTimeSpan;
-        while (true)
-        {
-            try
-            {
-                return await acquire(left);
-            }
-            catch (CoordinatorTimeoutException e) when (wait is null || (left = wait.Value - Stopwatch.GetElapsedTime(begun)) > TimeSpan.Zero)
-            {
-                await Console.Error.WriteLineAsync($"coordctl: {e.Message} Retrying.");
-            }
-        }
-    }
 
     /// <summary>The arguments and options that the "lock" and "elect" commands share.</summary>
     private sealed class Held

@@ -4,7 +4,7 @@ namespace Coordinator.Control;
 
 /// <summary>
 /// Determines why a lock or leadership was lost. This class acts as the client's logger and recognizes the relevant log
-/// messages by their stable event ids.
+/// messages by their stable event ids. It also prints the cause of an outage during a wait.
 /// </summary>
 internal sealed class LossReason : ILoggerFactory, ILogger
 {
@@ -12,6 +12,7 @@ internal sealed class LossReason : ILoggerFactory, ILogger
     private const int NotConnected = 4001;
     private const int SessionLost = 4012;
     private const int HoldingLost = 4020;
+    private const int ClusterAwaited = 4025;
 
     private volatile string? _problem;
     private volatile string? _loss;
@@ -40,6 +41,9 @@ internal sealed class LossReason : ILoggerFactory, ILogger
                 break;
             case NotConnected:
                 _problem ??= formatter(state, exception);
+                break;
+            case ClusterAwaited:
+                Console.Error.WriteLine($"coordctl: {formatter(state, exception)}");
                 break;
             case SessionLost or HoldingLost:
                 _loss = formatter(state, exception);

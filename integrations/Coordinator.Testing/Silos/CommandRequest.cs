@@ -61,14 +61,8 @@ internal sealed class CommandRequest
     {
         switch (response.Result)
         {
-            case { Outcome: Outcome.Granted or Outcome.Released }:
+            case { Outcome: Outcome.Granted or Outcome.Released or Outcome.Cancelled }:
                 End(response);
-                break;
-            case { Outcome: Outcome.Cancelled }:
-                CommandAnswer notAcquired = Rejected(ErrorCode.LockNotAcquired, HoldingText.Of(ErrorCode.LockNotAcquired, _command));
-                notAcquired.Result.Outcome = Outcome.NotAcquired;
-                notAcquired.Position = response.Position;
-                End(notAcquired);
                 break;
             // The cancellation has not been recorded in the log yet, so retry it. Any other outcome is reported by the
             // response to the acquire request itself.

@@ -102,9 +102,13 @@ internal sealed partial class LibraryClient
     private void Submit(Operation operation, Action<Completion> done)
     {
         _running++;
+        if (operation is AcquireOperation called)
+            Invariants.AcquireCalled(this, called);
         Action<Completion> caller = completion =>
         {
             _running--;
+            if (operation is AcquireOperation returned)
+                Invariants.AcquireReturned(this, returned, completion);
             done(completion);
         };
         Run(machine => machine.Submit(operation, caller, Now));

@@ -91,6 +91,14 @@ internal abstract class Invariant
     {
     }
 
+    public virtual void AcquireCalled(LibraryClient client, AcquireOperation acquire)
+    {
+    }
+
+    public virtual void AcquireReturned(LibraryClient client, AcquireOperation acquire, Completion completion)
+    {
+    }
+
     public virtual void SessionCompleted(SessionBelief session, long sentUs)
     {
     }

@@ -1,3 +1,4 @@
+using Coordinator.Client.Machine;
 using Coordinator.Contracts;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
@@ -22,6 +23,11 @@ internal sealed partial class InvariantSet
         foreach (Invariant invariant in _all)
             invariant.CommandSent(client, command);
     }
+
+    public void AcquireCalled(LibraryClient client, AcquireOperation acquire) => Report(invariant => invariant.AcquireCalled(client, acquire));
+
+    public void AcquireReturned(LibraryClient client, AcquireOperation acquire, Completion completion) =>
+        Report(invariant => invariant.AcquireReturned(client, acquire, completion));
 
     public void CommandFirstSent(LibraryClient client, Command command) => Report(invariant => invariant.CommandFirstSent(client, command));
 

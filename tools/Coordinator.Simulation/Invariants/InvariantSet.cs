@@ -65,7 +65,7 @@ internal sealed partial class InvariantSet
             new LockDelays(Ledger), new HoldingsEndInTime(Ledger), new NoDeadlock(Ledger),
             new ClientDeadlineFirst(events), new HolderDeadlineFirst(world), new WritersAreAlone(),
             new GivingBackPasses(Ledger), new MembershipChanges(membership, happenings), new SnapshotsAgree(), histories,
-            new GivenUpIsNotAppliedLate(Ledger), new WritersStayExclusive(Ledger, world), new ReentriesDoNotWait(),
+            new GivenUpIsNotAppliedLate(Ledger), new WritersStayExclusive(Ledger, world), new ReentriesDoNotWait(), new NotAcquiredMeansConflict(),
             new MonotonicReads(), new WatchersSeeEachRevisionOnce(Config, happenings),
             new StreamsReportEachRevisionOnce(Config, happenings), new ObservedElectionsGoForward(Ledger, happenings), new HoldersAreNotified(Ledger),
             new TransactionsAreWhole(Config), new ConditionsDecide(Config), new BoundKeysEndWithSession(), new RollBackRestores(Config),
