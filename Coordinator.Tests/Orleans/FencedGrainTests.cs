@@ -135,6 +135,22 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
         Assert.Equal((token, 5), await Account.GetAsync().WaitAsync(WaitTimeout));
     }
 
+    [Fact]
+    public async Task Unfenced_state_is_kept_and_a_record_that_yields_nothing_is_not_overwritten()
+    {
+        await ReadyAsync();
+        await Account.DepositAsync(5).WaitAsync(WaitTimeout);
+        await LeaveAsync();
+        await ChangeStoredAsync(await StoredAsync(), "100");
+        Assert.Equal(101, (await Account.DepositAsync(1).WaitAsync(WaitTimeout)).Balance);
+
+        await LeaveAsync();
+        await ChangeStoredAsync(await StoredAsync(), "null");
+        Exception failure = await Assert.ThrowsAnyAsync<Exception>(() => Account.DepositAsync(1).WaitAsync(WaitTimeout));
+        Assert.Contains("To migrate", failure.ToString(), StringComparison.Ordinal);
+        Assert.Equal("null", await StoredAsync());
+    }
+
     private static string LockName => "grain/account/a";
 
     private async Task LeaveAsync()

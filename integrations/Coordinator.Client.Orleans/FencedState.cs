@@ -6,17 +6,33 @@ namespace Coordinator.Client.Orleans;
 /// The persisted state of a <see cref="FencedGrain"/>. The state consists of a value and the fencing token of the
 /// activation that wrote the value.
 /// </summary>
-/// <remarks>The stored token never decreases, unless the grain's lock is renamed or moved to another cluster.</remarks>
+/// <remarks>
+/// The stored token never decreases, unless the grain's lock is renamed or moved to another cluster. With the
+/// serializers that Orleans provides, a value that an unfenced grain stored is read with the token 0.
+/// </remarks>
 /// <typeparam name="T">The type of the value.</typeparam>
 [GenerateSerializer]
 [Alias("Coordinator.FencedState`1")]
-public sealed class FencedState<T>
+[Newtonsoft.Json.JsonConverter(typeof(FencedStateNewtonsoftConverter))]
+[System.Text.Json.Serialization.JsonConverter(typeof(FencedStateJsonConverter))]
+public sealed class FencedState<T> : IFencedState
 {
+    [NonSerialized]
+    private bool _isAssigned;
+
     /// <summary>Gets or sets the fencing token of the activation that last wrote the state.</summary>
     [Id(0)]
     public long Token { get; set; }
 
     /// <summary>Gets or sets the stored value.</summary>
     [Id(1)]
-    public T? Value { get; set; }
+    public T? Value
+    {
+        get;
+        set => (field, _isAssigned) = (value, true);
+    }
+
+    bool IFencedState.IsBlank => !_isAssigned && Token == 0 && EqualityComparer<T>.Default.Equals(Value, default);
+
+    void IFencedState.Assign(object? value) => Value = value is null ? default : (T)value;
 }

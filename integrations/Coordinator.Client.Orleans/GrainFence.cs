@@ -36,7 +36,7 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
             return;
         lifecycle.Subscribe(nameof(GrainFence), GrainLifecycleStage.First, this);
         lifecycle.AddMigrationParticipant(this);
-        lifecycle.Subscribe($"{nameof(GrainFence)}.Migrated", GrainLifecycleStage.SetupState + 1, ReadAgainAsync);
+        lifecycle.Subscribe($"{nameof(GrainFence)}.State", GrainLifecycleStage.SetupState + 1, CheckStatesAsync);
     }
 
     public long Token => Lock.FencingToken;
@@ -122,21 +122,30 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
     private void End(string why) =>
         _grain.GrainContext.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, why));
 
-    /// <summary>
-    /// Reloads the state after a migration. The migrated state was read under the previous activation's lock, and
-    /// another activation might have written since that lock was released.
-    /// </summary>
-    private async Task ReadAgainAsync(CancellationToken cancellationToken)
+    /// <summary>Ensures that each state is current, and that a write cannot replace data that was not read.</summary>
+    private async Task CheckStatesAsync(CancellationToken cancellationToken)
     {
-        if (!_hasMigrated)
-            return;
+        foreach (IStorage storage in FindStates())
+        {
+            // A migrated state was read under the previous activation's lock, and another activation might have written
+            // since that lock was released.
+            if (_hasMigrated)
+                await storage.ReadStateAsync(cancellationToken).ConfigureAwait(true);
+            Type? typed = storage.GetType().GetInterface(typeof(IStorage<>).Name);
+            if (typed?.GetProperty(nameof(IStorage<>.State))!.GetValue(storage) is IFencedState { IsBlank: true } state && storage.RecordExists)
+                throw IFencedState.Unreadable(state.GetType().GenericTypeArguments[0], "the storage serializer found neither a fencing token nor a value");
+        }
+    }
+
+    private IEnumerable<IStorage> FindStates()
+    {
         for (Type type = _grain.GetType(); type != typeof(Grain); type = type.BaseType!)
         {
             foreach (FieldInfo field in type.GetFields(
                 BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly))
             {
                 if (field.GetValue(_grain) is IStorage state)
-                    await state.ReadStateAsync(cancellationToken).ConfigureAwait(true);
+                    yield return state;
             }
         }
     }

@@ -1,0 +1,103 @@
+using System.Text.Json;
+using Coordinator.Client.Orleans;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans;
+using Orleans.Serialization;
+using Orleans.Storage;
+
+namespace Coordinator.Tests.Orleans;
+
+/// <summary>Tests that fenced grains read the state of unfenced grains and of earlier versions.</summary>
+public sealed class UnfencedStateTests
+{
+    private static readonly ServiceProvider Services = new ServiceCollection().AddSerializer().BuildServiceProvider();
+
+    [Theory]
+    [InlineData("binary")]
+    [InlineData("Newtonsoft")]
+    [InlineData("Newtonsoft without type names")]
+    [InlineData("System.Text.Json")]
+    public void Fenced_and_unfenced_values_are_read_without_loss(string format)
+    {
+        IGrainStorageSerializer serializer = SerializerOf(format);
+        Check(100L);
+        Check("text");
+        Check(new byte[] { 1, 2 });
+        Check(new List<long> { 100 });
+        Check(new Dictionary<string, long> { ["a"] = 100 });
+        Check(new Counter { Value = 100 });
+        Check(new Pair<string> { Token = 100, Other = "owner" }, hasTokenProperty: true);
+        Check(new Pair<List<long>> { Token = 100, Other = [] }, hasTokenProperty: true);
+        Check(new Payment(1234567890.123456789012345678m, new DateTimeOffset(2026, 1, 1, 0, 0, 0, TimeSpan.FromHours(5)), "2026-01-01T00:00:00+05:00"));
+
+        void Check<T>(T value, bool hasTokenProperty = false)
+        {
+            if (hasTokenProperty && format == "Newtonsoft without type names")
+                AssertUnreadable(serializer, value);
+            else
+                AssertReads(serializer.Serialize(value), 0, value);
+            AssertReads(serializer.Serialize(new FencedState<T> { Token = 7, Value = value }), 7, value);
+            AssertReads(serializer.Serialize(new FencedState<T> { Token = 7 }), 7, default(T));
+            if (format != "binary")
+                return;
+            // A pair has the binary format of fenced state in earlier versions.
+            AssertReads(serializer.Serialize(new Pair<T> { Token = 7, Other = value }), 7, value);
+            Pair<T> earlier = serializer.Deserialize<Pair<T>>(serializer.Serialize(new FencedState<T> { Token = 7, Value = value }))!;
+            Assert.Equal((7, JsonSerializer.Serialize(value)), (earlier.Token, JsonSerializer.Serialize(earlier.Other)));
+        }
+
+        void AssertReads<T>(BinaryData stored, long token, T value)
+        {
+            FencedState<T> read = serializer.Deserialize<FencedState<T>>(stored)!;
+            Assert.Equal((token, JsonSerializer.Serialize(value)), (read.Token, JsonSerializer.Serialize(read.Value)));
+        }
+    }
+
+    [Fact]
+    public void A_binary_record_that_could_be_either_kind_is_rejected() => AssertUnreadable(SerializerOf("binary"), new Pair<string> { Token = 100 });
+
+    private static void AssertUnreadable<T>(IGrainStorageSerializer serializer, T value) => Assert.Contains(
+        "To migrate", Assert.Throws<InvalidOperationException>(() => serializer.Deserialize<FencedState<T>>(serializer.Serialize(value))).Message,
+        StringComparison.Ordinal);
+
+    private static IGrainStorageSerializer SerializerOf(string format)
+    {
+        OrleansJsonSerializerOptions json = new();
+        if (format == "Newtonsoft without type names")
+            json.JsonSerializerSettings.TypeNameHandling = Newtonsoft.Json.TypeNameHandling.None;
+        return format switch
+        {
+            "binary" => new OrleansGrainStorageSerializer(Services.GetRequiredService<Serializer>()),
+            "System.Text.Json" => new TextJsonSerializer(),
+            _ => new JsonGrainStorageSerializer(new OrleansJsonSerializer(Options.Create(json))),
+        };
+    }
+
+    [GenerateSerializer]
+    internal sealed class Counter
+    {
+        [Id(0)]
+        public long Value { get; set; }
+    }
+
+    [GenerateSerializer]
+    internal sealed class Pair<T>
+    {
+        [Id(0)]
+        public long Token { get; set; }
+
+        [Id(1)]
+        public T? Other { get; set; }
+    }
+
+    [GenerateSerializer]
+    internal sealed record Payment(decimal Amount, DateTimeOffset At, string Note);
+
+    private sealed class TextJsonSerializer : IGrainStorageSerializer
+    {
+        public BinaryData Serialize<T>(T? input) => BinaryData.FromObjectAsJson(input);
+
+        public T Deserialize<T>(BinaryData input) => input.ToObjectFromJson<T>()!;
+    }
+}

@@ -1,0 +1,95 @@
+using Newtonsoft.Json;
+using Newtonsoft.Json.Serialization;
+
+namespace Coordinator.Client.Orleans;
+
+/// <summary>
+/// Reads both fenced and unfenced state with Orleans' default JSON serializer. The converter reads ahead only to the
+/// type name or first property, because buffering values would round decimals and change dates.
+/// </summary>
+internal sealed class FencedStateNewtonsoftConverter : JsonConverter
+{
+    public override bool CanWrite => false;
+
+    public override bool CanConvert(Type objectType) => objectType.IsAssignableTo(typeof(IFencedState));
+
+    public override void WriteJson(JsonWriter writer, object? value, JsonSerializer serializer) => throw new NotSupportedException();
+
+    public override object? ReadJson(JsonReader reader, Type objectType, object? existingValue, JsonSerializer serializer)
+    {
+        Type valueType = objectType.GenericTypeArguments[0];
+        if (reader.TokenType == JsonToken.Null)
+            return null;
+        if ((reader.Value is double && valueType == typeof(decimal)) || (reader.Value is DateTime && valueType != typeof(DateTime)))
+            throw IFencedState.Unreadable(valueType, "converting the unfenced value could lose precision");
+        using ReplayingReader replay = new(reader, valueType) { MaxDepth = reader.MaxDepth };
+        string? first = reader.TokenType == JsonToken.StartObject ? replay.ReadAhead() : null;
+        if (first == "$ref")
+            return serializer.Deserialize(replay);
+        if (first == "$id")
+        {
+            replay.ReadAhead();
+            first = replay.ReadAhead();
+        }
+        replay.IsFenced = first == "$type"
+            ? replay.ReadAhead()!.Split('[')[0].Contains("FencedState`1", StringComparison.Ordinal)
+            : IsNamed(first, "Token") || (IsNamed(first, "Value") && !HasValueProperty(serializer.ContractResolver.ResolveContract(valueType)));
+        var state = (IFencedState)Activator.CreateInstance(objectType)!;
+        state.Assign(replay.IsFenced ? null : serializer.Deserialize(replay, valueType));
+        if (!replay.IsFenced)
+            return state;
+        if (first == "$type")
+            replay.DropLastProperty();
+        serializer.Populate(replay, state);
+        return state;
+    }
+
+    private static bool IsNamed(string? name, string expected) => string.Equals(name, expected, StringComparison.OrdinalIgnoreCase);
+
+    private static bool HasValueProperty(JsonContract contract) => (contract as JsonObjectContract)?.Properties.GetClosestMatchProperty("Value") is not null;
+
+    /// <summary>Returns the tokens that were read ahead, and then continues with the underlying reader.</summary>
+    private sealed class ReplayingReader(JsonReader inner, Type valueType) : JsonReader
+    {
+        private readonly List<(JsonToken Type, object? Value)> _ahead = [(inner.TokenType, inner.Value)];
+
+        /// <summary>Whether the object is read as fenced state, in which case other properties would be lost.</summary>
+        public bool IsFenced { get; set; }
+
+        public string? ReadAhead()
+        {
+            inner.Read();
+            _ahead.Add((inner.TokenType, inner.Value));
+            return inner.Value as string;
+        }
+
+        public void DropLastProperty() => _ahead.RemoveRange(_ahead.Count - 2, 2);
+
+        public override bool Read()
+        {
+            if (_ahead.Count == 0)
+                return Follow(inner.Read());
+            SetToken(_ahead[0].Type, _ahead[0].Value);
+            _ahead.RemoveAt(0);
+            return true;
+        }
+
+        public override string? ReadAsString() => _ahead.Count > 0 ? base.ReadAsString() : Follow(inner.ReadAsString());
+
+        public override decimal? ReadAsDecimal() => _ahead.Count > 0 ? base.ReadAsDecimal() : Follow(inner.ReadAsDecimal());
+
+        public override double? ReadAsDouble() => _ahead.Count > 0 ? base.ReadAsDouble() : Follow(inner.ReadAsDouble());
+
+        public override DateTime? ReadAsDateTime() => _ahead.Count > 0 ? base.ReadAsDateTime() : Follow(inner.ReadAsDateTime());
+
+        public override DateTimeOffset? ReadAsDateTimeOffset() => _ahead.Count > 0 ? base.ReadAsDateTimeOffset() : Follow(inner.ReadAsDateTimeOffset());
+
+        private TResult Follow<TResult>(TResult result)
+        {
+            SetToken(inner.TokenType, inner.Value);
+            if (IsFenced && Depth == 1 && TokenType == JsonToken.PropertyName && Value is string name && !IsNamed(name, "Token") && !IsNamed(name, "Value"))
+                throw IFencedState.Unreadable(valueType, $"it has the property \"{name}\" next to a token or value");
+            return result;
+        }
+    }
+}

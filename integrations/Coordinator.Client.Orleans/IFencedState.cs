@@ -1,0 +1,16 @@
+namespace Coordinator.Client.Orleans;
+
+/// <summary>A <see cref="FencedState{T}"/> of any value type.</summary>
+internal interface IFencedState
+{
+    /// <summary>Whether the serializer found neither a token nor a value.</summary>
+    bool IsBlank { get; }
+
+    /// <summary>Sets the value. Null selects the default value.</summary>
+    void Assign(object? value);
+
+    /// <summary>Creates the exception that fails an activation whose stored state cannot be read safely.</summary>
+    static InvalidOperationException Unreadable(Type value, string reason) => new(
+        $"The stored state cannot be read as FencedState<{value.Name}>, because {reason}. Nothing was written. To migrate, derive from FencedGrain, "
+        + "inject the old state with its old type and name (\"state\" for Grain<T>), and copy it with WriteAsync to a FencedState with a new name.");
+}
