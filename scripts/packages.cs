@@ -64,7 +64,8 @@ IEnumerable<string> ProblemsOf(string package)
     foreach (XElement needed in about.Descendants().Where(element => element.Name.LocalName == "dependency"))
     {
         string id = needed.Attribute("id")!.Value;
-        if (id.StartsWith("Coordinator.", StringComparison.Ordinal) && !File.Exists(Path.Combine(feed, $"{id}.{needed.Attribute("version")!.Value}.nupkg")))
-            yield return $"depends on {id} {needed.Attribute("version")!.Value}, which is not in the feed";
+        string range = needed.Attribute("version")!.Value;
+        if (id.StartsWith("Coordinator.", StringComparison.Ordinal) && (range != $"[{version}]" || !File.Exists(Path.Combine(feed, $"{id}.{version}.nupkg"))))
+            yield return $"depends on {id} {range}, which is not exactly the version in the feed";
     }
 }
