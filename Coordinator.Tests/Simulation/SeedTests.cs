@@ -18,7 +18,7 @@ public sealed class SeedTests
     private const ulong EverydayReleasesCount = 4;
     private const ulong ReleasesCount = 30;
     private const ulong EverydayOrderedCount = 2;
-    private const ulong OrderedCount = 8;
+    private const ulong OrderedCount = 12;
 
     /// <summary>Simulation events that are too rare to be expected within the few seeds that these tests run.</summary>
     private static readonly Happening[] Rare =
