@@ -36,7 +36,7 @@ internal static partial class OrleansLog
     [LoggerMessage(3106, LogLevel.Warning, "A message to peer {Peer} was dropped: {Why}")]
     public static partial void MessageDropped(ILogger log, string peer, string why);
 
-    [LoggerMessage(3107, LogLevel.Information, "Moving peer {Peer} to silo {Silo}, which has fewer peers")]
+    [LoggerMessage(3107, LogLevel.Information, "Moving peer {Peer} to silo {Silo}, which is next to its database or has fewer peers")]
     public static partial void PeerMoves(ILogger log, string peer, string silo);
 
     [LoggerMessage(3108, LogLevel.Debug, "Peer balancing is postponed: {Why}")]

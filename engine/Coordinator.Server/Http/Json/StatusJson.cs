@@ -20,7 +20,8 @@ internal sealed record StatusJson(
             ready, groups.Select(group => ToJson(group, isCompact: groups.Length > 1)),
             weakest.Durability is { } durability ? new(durability.FaultsTolerated, durability.Because) : null,
             weakest.Database is { } database
-                ? new(database.Available, database.CheckedAt, database.Refusals, Math.Round((database.OldestSnapshotAge ?? TimeSpan.Zero).TotalSeconds, 1))
+                ? new(database.Available, database.CheckedAt, database.Refusals, Math.Round((database.OldestSnapshotAge ?? TimeSpan.Zero).TotalSeconds, 1),
+                    database.Outage)
                 : null,
             UpgradeOf(groups), groups[0].Silos.Count > 0 ? SilosOf(groups, warnings) : null, ProgramVersion.Number, ToJson(warnings));
     }
@@ -84,7 +85,7 @@ internal sealed record PeerStatusJson(
 
 internal sealed record DurabilityJson(int FaultsTolerated, string Because);
 
-internal sealed record DatabaseJson(bool Available, DateTimeOffset CheckedAt, IEnumerable<string> Refusals, double OldestSnapshotSeconds);
+internal sealed record DatabaseJson(bool Available, DateTimeOffset CheckedAt, IEnumerable<string> Refusals, double OldestSnapshotSeconds, string? Outage);
 
 internal sealed record UpgradeJson(int Level, int Possible, bool CanGoBack);
 
