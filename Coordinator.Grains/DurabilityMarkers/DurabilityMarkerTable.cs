@@ -2,7 +2,9 @@ using System.Threading.Channels;
 using Coordinator.Contracts;
 using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
 using Coordinator.Peers.Storage;
+using Coordinator.Peers.Threads;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 using Npgsql;
@@ -59,9 +61,9 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
         _connections = new DatabaseConnections(database, time);
         _connectionString = database.ConnectionString;
         _isOnSameServer = isOnSameServer;
-        _time = time;
+        _time = ContextTime.For(time);
         _log = log;
-        _writing = Task.Run(WriteAllAsync);
+        _writing = _connections.RunInBackground(WriteAllAsync);
     }
 
     /// <summary>The connection pool, which peers in the same database can share while the table is open.</summary>
@@ -299,7 +301,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
 
         public TaskCompletionSource<StorageMark> Completion { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-        public Task<StorageMark> Held => field ??= Completion.Task.WaitAsync(stopping);
+        public Task<StorageMark> Held => field ??= Completion.Task.InCallerContext().WaitAsync(stopping);
 
         public void Add(StorageWitness? next)
         {

@@ -22,6 +22,8 @@ public sealed class InApplicationBlockingWorkTests(PostgresServer server) : InAp
 
         await ExpectAsync(application, "parallel", "starved");
         await ExpectAsync(application, "use", "served");
+        await CloseConnectionsAsync();
+        await ExpectAsync(application, "use", "served");
         await ExpectAsync(application, "", "held True");
 
         await ExpectAsync(application, "jobs", $"billed {BlockingApplication.Tenants}");
@@ -43,6 +45,10 @@ public sealed class InApplicationBlockingWorkTests(PostgresServer server) : InAp
         await ExpectAsync(other, "", "held True");
         await ExpectAsync(primary, "", "held True");
     }
+
+    /// <summary>Makes the instance reconnect and reactivate its peer.</summary>
+    private Task CloseConnectionsAsync() =>
+        ExecuteAsync("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()");
 
     private static async Task ExpectAsync(UserProcess application, string input, string output)
     {

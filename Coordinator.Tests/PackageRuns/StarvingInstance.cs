@@ -26,10 +26,8 @@ internal static class StarvingInstance
         builder.Services.Configure<CoordinatorClientOptions>(options => options.RequestTimeout = TimeSpan.FromMinutes(1));
         using IHost host = builder.Build();
         host.Start();
-        // A write and a read open the peer's database connections, which needs the thread pool.
         CoordinatorConfiguration configuration = host.Services.GetRequiredService<CoordinatorClient>().Configuration;
         configuration.PutAsync("a", "0").GetAwaiter().GetResult();
-        configuration.GetAsync("a").GetAwaiter().GetResult();
         while (Report("ready"))
         {
             TaskCompletionSource released = new();

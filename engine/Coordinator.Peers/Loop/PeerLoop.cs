@@ -100,7 +100,7 @@ public sealed class PeerLoop : IAsyncDisposable
             HostLog.PeerHalted(log, Key, _status.Service, _status.Detail ?? "");
         _outgoing = new HeldMessages(Send, PostTick, time);
         _ticks = new PeerTicks(options, PostTick, time);
-        // Opening a connection needs the thread pool, which might be starved by the time of the first read.
+        // Opening a connection can need the thread pool, which might be starved by the time of the first read.
         if (IsAlone)
             database.ConnectForEpochReads();
         // Subscribe last, because a tick can start the first turn immediately.

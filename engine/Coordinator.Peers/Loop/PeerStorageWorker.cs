@@ -1,6 +1,7 @@
 using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Storage;
+using Coordinator.Peers.Threads;
 using Coordinator.Replica;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
@@ -12,8 +13,8 @@ namespace Coordinator.Peers;
 /// </summary>
 /// <remarks>
 /// Invariants: at most one write, one epoch read, one snapshot and one reactivation are in flight. Every operation
-/// posts a result to the inbox, even if that result stops the peer. Writes and epoch reads do not use the thread pool.
-/// All other operations move to it first, because they can open a connection, which calls application code.
+/// posts a result to the inbox, even if that result stops the peer. Operations other than writes and epoch reads leave
+/// the peers' threads first, because they can open a connection, which calls application code.
 /// </remarks>
 internal sealed class PeerStorageWorker(
     PeerKey key, PeerDatabase database, IDurabilityMarker? marker, string owner, Action<PeerInput> post, TimeProvider time,
@@ -23,6 +24,7 @@ internal sealed class PeerStorageWorker(
     private static readonly TimeSpan MinRetry = TimeSpan.FromMilliseconds(50);
 
     private readonly CancellationTokenSource _stopping = new();
+    private readonly TimeProvider _time = ContextTime.For(time);
     private Task _write = Task.CompletedTask;
     private Task _epochRead = Task.CompletedTask;
     private Task _epochFailure = Task.CompletedTask;
@@ -32,7 +34,7 @@ internal sealed class PeerStorageWorker(
     private Task _recording = Task.CompletedTask;
     private Task? _lateCopies;
 
-    private SnapshotStorer Snapshots => new(key, database, time, log);
+    private SnapshotStorer Snapshots => new(key, database, _time, log);
 
     public void Begin(ReplicaEffects effects)
     {
@@ -42,13 +44,14 @@ internal sealed class PeerStorageWorker(
         if (effects.ReadEpoch is { } epoch)
             BeginEpochRead(epoch);
         if (effects.WriteSnapshot is { } snapshot)
-            _snapshot = GuardAsync(WriteSnapshotAsync(_snapshot, snapshot));
+            _snapshot = StartAfter(_snapshot, WriteSnapshotAsync, snapshot);
         if (effects.SnapshotInForce is { } inForce)
-            _cleaning = DeleteOldSnapshotsAsync(_cleaning, inForce);
+            _cleaning = StartAfter(_cleaning, DeleteOldSnapshotsAsync, inForce);
         if (effects.RecordWitness is { } record)
-            _recording = GuardAsync(RecordAsync(record));
+            _recording = StartAfter(Task.CompletedTask, RecordAsync, record);
+        // A reactivation can determine whether the pending write committed only after that call has returned.
         if (effects.Reactivate is { } request)
-            _reactivation = GuardAsync(ReactivateAsync(_write, request));
+            _reactivation = StartAfter(_write, ReactivateAsync, request);
     }
 
     public async ValueTask DisposeAsync()
@@ -73,6 +76,17 @@ internal sealed class PeerStorageWorker(
         {
             Halt(broken);
         }
+    }
+
+    private Task StartAfter<T>(Task before, Func<T, Task> operation, T argument)
+    {
+        async Task RunAsync()
+        {
+            await before;
+            await operation(argument);
+        }
+
+        return database.RunInBackground(() => GuardAsync(RunAsync()));
     }
 
     private void Halt(Exception broken)
@@ -114,7 +128,7 @@ internal sealed class PeerStorageWorker(
     private void BeginEpochRead(long epoch) => _epochRead = database.ReadEpochsAsync(reading =>
     {
         if (reading is null)
-            _epochFailure = GuardAsync(ReportEpochFailureAsync(epoch));
+            _epochFailure = StartAfter(Task.CompletedTask, ReportEpochFailureAsync, epoch);
         else
             post(new PeerInput.EpochRead(epoch, Available: true, reading.EpochOf(key)));
     });
@@ -123,15 +137,12 @@ internal sealed class PeerStorageWorker(
     {
         // The replica retries a failed epoch read immediately, and the read fails immediately if the database did not
         // pass its health check. The delay prevents a busy loop.
-        await Task.Delay(MinRetry, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.Delay(MinRetry, _time, _stopping.Token).WhenEnded();
         post(new PeerInput.EpochRead(epoch, Available: false, Stored: null));
     }
 
-    private async Task WriteSnapshotAsync(Task before, SnapshotBytes snapshot)
+    private async Task WriteSnapshotAsync(SnapshotBytes snapshot)
     {
-        // Wait for the previous snapshot write, even if a snapshot from the leader has superseded it. Only one snapshot
-        // is written at a time.
-        await before.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         long? bytes = await Snapshots.WriteAsync(snapshot, _stopping.Token);
         post(new PeerInput.SnapshotWritten(snapshot.Epoch, snapshot.Id, bytes));
     }
@@ -160,7 +171,7 @@ internal sealed class PeerStorageWorker(
         {
             try
             {
-                StorageMark held = marker is null ? record.Mark : await Task.Run(() => marker.WriteAsync(record, _stopping.Token));
+                StorageMark held = marker is null ? record.Mark : await marker.WriteAsync(record, _stopping.Token);
                 // If the stored marker records a later state than this activation has, report that conflict before
                 // reporting the marker write. The replica starts to participate in its group as soon as it learns that
                 // the marker was written.
@@ -176,7 +187,7 @@ internal sealed class PeerStorageWorker(
             catch (Exception problem) when (problem is IOException or UnauthorizedAccessException)
             {
                 HostLog.WitnessNotWritten(log, key.ToString(), problem);
-                await Task.Delay(backoff.NextDelay(), time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(backoff.NextDelay(), _time, _stopping.Token).WhenEnded();
             }
         }
     }
@@ -193,7 +204,7 @@ internal sealed class PeerStorageWorker(
     {
         EpochReading? reading;
         while ((reading = await database.ReadEpochsAsync()) is null)
-            await Task.Delay(MinRetry, time, _stopping.Token);
+            await Task.Delay(MinRetry, _time, _stopping.Token);
         return reading.EpochOf(key) switch
         {
             null => Missing(),
@@ -202,21 +213,14 @@ internal sealed class PeerStorageWorker(
         };
     }
 
-    private async Task DeleteOldSnapshotsAsync(Task before, SnapshotPointer inForce)
-    {
-        await before.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-        await Snapshots.DeleteOthersAsync(inForce, _stopping.Token);
-    }
+    private Task DeleteOldSnapshotsAsync(SnapshotPointer inForce) => Snapshots.DeleteOthersAsync(inForce, _stopping.Token);
 
     /// <summary>
     /// Retries the reactivation until the database reports definitively which activation owns the peer's row (safety
     /// rule 4).
     /// </summary>
-    private async Task ReactivateAsync(Task write, ReactivationRequest request)
+    private async Task ReactivateAsync(ReactivationRequest request)
     {
-        // Wait for the pending write call to return first. Only then can the reactivation determine whether that write
-        // committed.
-        await write.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         ExponentialBackoff backoff = CreateBackoff();
         while (!_stopping.IsCancellationRequested)
         {
@@ -230,7 +234,7 @@ internal sealed class PeerStorageWorker(
                     return;
                 }
                 // During an outage, the connection pool applies its own backoff, and the delays must not add up.
-                await Task.Delay(database.Outage.Description is null ? backoff.NextDelay() : MinRetry, time, _stopping.Token);
+                await Task.Delay(database.Outage.Description is null ? backoff.NextDelay() : MinRetry, _time, _stopping.Token);
             }
             catch (OperationCanceledException)
             {

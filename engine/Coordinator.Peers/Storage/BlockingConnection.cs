@@ -1,5 +1,7 @@
 using System.ComponentModel;
 using System.Data;
+using System.Net.Sockets;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Npgsql;
 
@@ -9,19 +11,25 @@ namespace Coordinator.Peers.Storage;
 /// <remarks>
 /// Npgsql's synchronous methods are not enough. On Unix, its sockets never block, and .NET emulates a blocking read.
 /// That emulation waits for a pool thread if the response arrives just as the read starts to wait. On Linux, this class
-/// therefore makes the socket itself block. Invariant: a blocking socket never returns to the connection pool.
+/// therefore makes the socket itself block. Asynchronous commands then complete on the calling thread too. Invariant:
+/// a blocking socket is never used by a thread of the pool.
 /// </remarks>
 internal static class BlockingConnection
 {
     private const int GetFlags = 3, SetFlags = 4, NonBlocking = 0x800;
 
-    /// <summary>
-    /// Waits while the thread pool opens a connection. Opening calls the application's password and certificate
-    /// callbacks, which must not run on the peers' threads.
-    /// </summary>
-    public static T Open<T>(Func<Task<T>> open) => Task.Run(open).GetAwaiter().GetResult();
+    private static readonly ConditionalWeakTable<Socket, object?> Blocking = [];
 
-    /// <summary>Makes the connection's socket block. The caller must then close it with <see cref="Close"/>.</summary>
+    /// <summary>
+    /// Waits while a new thread opens a connection. Opening calls the application's password and certificate callbacks,
+    /// which must not run on the peers' threads.
+    /// </summary>
+    public static T Open<T>(Func<Task<T>> open) =>
+        Task.Factory.StartNew(open, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).Unwrap().GetAwaiter().GetResult();
+
+    public static bool IsBlocking(this NpgsqlConnection connection) => Blocking.TryGetValue(ConnectionSocket.Of(connection), out _);
+
+    /// <summary>Makes the connection's socket block. <see cref="Close"/> reverses the change.</summary>
     public static void Begin(NpgsqlConnection connection) => SetBlocking(connection, true);
 
     /// <summary>Runs the initializer of a connection that is opened synchronously, and makes it block.</summary>
@@ -63,7 +71,12 @@ internal static class BlockingConnection
     {
         if (!OperatingSystem.IsLinux())
             return;
-        SafeHandle socket = ConnectionSocket.Of(connection).SafeHandle;
+        Socket managed = ConnectionSocket.Of(connection);
+        if (blocks)
+            Blocking.AddOrUpdate(managed, null);
+        else
+            Blocking.Remove(managed);
+        SafeHandle socket = managed.SafeHandle;
         bool isReferenced = false;
         try
         {

@@ -36,7 +36,7 @@ internal sealed class ConfirmedSteps(DatabaseConnections connections, int versio
             if (_try is null || (_try.IsCompleted && connections.Time.GetElapsedTime(_triedAt) > Pause))
             {
                 _triedAt = connections.Time.GetTimestamp();
-                _try = Task.Run(() => TryAsync(level));
+                _try = connections.RunInBackground(() => TryAsync(level));
             }
             return _try;
         }

@@ -39,9 +39,7 @@ internal static class DataSourceLogin
 
     // Many applications implement only the asynchronous callback. It needs the thread pool only if it really waits.
     private static string? WaitForPassword(NpgsqlDataSource source) =>
-        Task.Factory.StartNew(
-            () => PasswordOf(source, true, CancellationToken.None).AsTask(), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)
-        .Unwrap().WaitAsync(PasswordTimeout).GetAwaiter().GetResult();
+        BlockingConnection.Open(() => PasswordOf(source, true, CancellationToken.None).AsTask().WaitAsync(PasswordTimeout));
 
     /// <summary>
     /// Returns the data source's password, or <see langword="null"/> if there is none or it comes from elsewhere, such

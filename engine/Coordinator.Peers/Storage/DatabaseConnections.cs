@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Threads;
 using Npgsql;
 
 namespace Coordinator.Peers.Storage;
@@ -10,6 +11,8 @@ namespace Coordinator.Peers.Storage;
 /// provides no connections if the last health check found that the server does not meet the requirements. Writes
 /// and epoch reads never wait for a connection that another command uses. A command must not start a second command on
 /// another connection, because it could wait for its own connection.
+/// <para>A compact pool does not need the thread pool. Its connections block, one thread runs its shared commands, and
+/// a second thread runs its background work.</para>
 /// </remarks>
 internal sealed class DatabaseConnections : IAsyncDisposable
 {
@@ -24,8 +27,10 @@ internal sealed class DatabaseConnections : IAsyncDisposable
 
     private readonly NpgsqlDataSource _source;
     private readonly DatabaseReconnectBackoff _reconnection;
-    private readonly SemaphoreSlim _shared;
-    private readonly SemaphoreSlim _checking;
+    private readonly SemaphoreSlim _shared = new(ConnectionSettings.MaxShared);
+    private readonly SemaphoreSlim _checking = new(1);
+    private readonly PeerThreads? _commands;
+    private readonly ThreadContext? _background;
     private readonly TimeProvider _time;
     private readonly bool _allowFsyncOff;
     private volatile IReadOnlyList<string> _rejections = [];
@@ -39,9 +44,9 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         string connectionString = ConnectionSettings.Build(options);
         Outage = new DatabaseOutage(connectionString, time);
         _source = ConnectionSettings.Source(connectionString, options.DataSource, VerifyAsync);
-        _reconnection = new DatabaseReconnectBackoff(options.ReconnectDelayMin, options.ReconnectDelayMax, time);
-        _shared = new SemaphoreSlim(options.IsCompact ? 1 : ConnectionSettings.MaxShared);
-        _checking = options.IsCompact ? _shared : new SemaphoreSlim(1);
+        _reconnection = new DatabaseReconnectBackoff(options.ReconnectDelayMin, options.ReconnectDelayMax, options.IsCompact ? TimerThread.For(time) : time);
+        if (options.IsCompact)
+            (_commands, _background) = (new PeerThreads("Coordinator database", maxThreads: 1), ThreadContext.Start("Coordinator storage"));
         _time = time;
         _allowFsyncOff = options.AllowFsyncOff;
         CommandTimeout = options.CommandTimeout;
@@ -138,29 +143,44 @@ internal sealed class DatabaseConnections : IAsyncDisposable
 
     public PostgresNotice? TakeWarning() => Interlocked.Exchange(ref _warning, null);
 
+    /// <summary>Starts work that uses this pool and follows the rules of a <see cref="ThreadContext"/>.</summary>
+    public Task RunInBackground(Func<Task> work) => _background?.RunAsync(work) ?? Task.Run(work);
+
+    /// <summary>Opens a connection. A compact pool blocks the calling thread.</summary>
     public Task<NpgsqlConnection> OpenAsync(CancellationToken cancellationToken) =>
         _rejections is { Count: > 0 } rejections
             ? Task.FromException<NpgsqlConnection>(Rejected(rejections))
             : ConnectAsync(cancellationToken);
 
     /// <summary>Runs a health check, even if the last health check rejected the server.</summary>
-    public async Task<T> CheckAsync<T>(Func<NpgsqlConnection, Task<T>> check, CancellationToken cancellationToken)
-    {
-        await _checking.WaitAsync(cancellationToken);
-        try
+    public Task<T> CheckAsync<T>(Func<NpgsqlConnection, Task<T>> check, CancellationToken cancellationToken) => TakeTurnAsync(
+        _checking,
+        async () =>
         {
             await using NpgsqlConnection connection = await ConnectAsync(cancellationToken);
             return await RunAsync(connection, check, CommandTimeout, cancellationToken);
+        },
+        cancellationToken);
+
+    private async Task<T> TakeTurnAsync<T>(SemaphoreSlim turns, Func<Task<T>> work, CancellationToken cancellationToken)
+    {
+        // A caller on a starved thread pool must not hold the only connection, so the whole turn runs on the thread.
+        if (_commands is not null)
+            return await _commands.RunAsync(() => work().GetAwaiter().GetResult(), cancellationToken).InCallerContext().WaitAsync(cancellationToken);
+        await turns.WaitAsync(cancellationToken);
+        try
+        {
+            return await work();
         }
         finally
         {
-            _checking.Release();
+            turns.Release();
         }
     }
 
     private async Task<T> RunAsync<T>(NpgsqlConnection connection, Func<NpgsqlConnection, Task<T>> command, TimeSpan timeout, CancellationToken cancelled)
     {
-        if (_checking == _shared)
+        if (_commands is not null)
             Volatile.Write(ref _onlyShared, ConnectionSocket.Of(connection));
         try
         {
@@ -174,10 +194,9 @@ internal sealed class DatabaseConnections : IAsyncDisposable
 
     private async Task<NpgsqlConnection> ConnectAsync(CancellationToken cancellationToken)
     {
-        await _reconnection.WaitAsync(cancellationToken);
         try
         {
-            NpgsqlConnection connection = await _source.OpenConnectionAsync(cancellationToken);
+            NpgsqlConnection connection = _commands is null ? await OpenAfterBackoffAsync(cancellationToken) : OpenAfterBackoff(cancellationToken);
             _reconnection.Succeeded();
             return connection;
         }
@@ -198,6 +217,20 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         }
     }
 
+    private async Task<NpgsqlConnection> OpenAfterBackoffAsync(CancellationToken cancellationToken)
+    {
+        await _reconnection.WaitAsync(cancellationToken);
+        return await _source.OpenConnectionAsync(cancellationToken);
+    }
+
+    private NpgsqlConnection OpenAfterBackoff(CancellationToken cancellationToken)
+    {
+        _reconnection.WaitAsync(cancellationToken).GetAwaiter().GetResult();
+        NpgsqlConnection connection = _source.OpenConnection();
+        BlockingConnection.Begin(connection);
+        return connection;
+    }
+
     /// <summary>
     /// Runs <paramref name="command"/> on a pooled connection. A timeout or cancellation closes the socket, which
     /// leaves the outcome of the command unknown.
@@ -205,11 +238,11 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     /// <param name="bytes">The amount of data that the command reads or writes, which extends its timeout.</param>
     /// <exception cref="UnconfirmedException">A synchronous standby did not confirm the commit.</exception>
     /// <exception cref="CorruptRowException">The server cannot read its stored data.</exception>
-    public async Task<T> UseAsync<T>(
-        Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken, long bytes = 0)
+    public Task<T> UseAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken, long bytes = 0) =>
+        TakeTurnAsync(_shared, () => UseInTurnAsync(command, CommandTimeout + TimeFor(bytes), cancellationToken), cancellationToken);
+
+    private async Task<T> UseInTurnAsync<T>(Func<NpgsqlConnection, Task<T>> command, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        TimeSpan timeout = CommandTimeout + TimeFor(bytes);
-        await _shared.WaitAsync(cancellationToken);
         try
         {
             await using NpgsqlConnection connection = await OpenAsync(cancellationToken);
@@ -226,10 +259,6 @@ internal sealed class DatabaseConnections : IAsyncDisposable
             Discard();
             throw;
         }
-        finally
-        {
-            _shared.Release();
-        }
     }
 
     /// <summary>
@@ -243,7 +272,12 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         e is NpgsqlException or DatabaseRefusedException or UnconfirmedException or TimeoutException or SocketException
             or IOException;
 
-    public ValueTask DisposeAsync() => _source.DisposeAsync();
+    public ValueTask DisposeAsync()
+    {
+        _background?.Complete();
+        _commands?.Dispose();
+        return _source.DisposeAsync();
+    }
 
     internal static DatabaseRefusedException Rejected(IReadOnlyList<string> rejections) =>
         new($"The PostgreSQL server does not meet the requirements: {string.Join("; ", rejections)}.") { Rejections = rejections };

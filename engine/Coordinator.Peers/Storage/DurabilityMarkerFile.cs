@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Threads;
 using Coordinator.Replica.Storage;
 
 namespace Coordinator.Peers.Storage;
@@ -74,11 +75,11 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
         WriteAsync(new StorageWitness(new StorageMark(_storageId, 0, 0), moment), cancellationToken);
 
     /// <summary>Updates the durability marker. Cancellation has no effect once the file is being written.</summary>
-    public Task<StorageMark> WriteAsync(StorageWitness marker, CancellationToken cancellationToken) => Task.Run(
+    public Task<StorageMark> WriteAsync(StorageWitness marker, CancellationToken cancellationToken) => CallerContext.Run(
         async () =>
         {
             Directory.CreateDirectory(_folder);
-            await using FileStream locked = await LockAsync(cancellationToken);
+            using FileStream locked = await LockAsync(cancellationToken);
             return Write(marker);
         },
         cancellationToken);
@@ -101,7 +102,7 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
             }
             catch (IOException) when (tries < MaxLockTries)
             {
-                await Task.Delay(LockRetryDelay, cancellationToken);
+                await Task.Delay(LockRetryDelay, ContextTime.Instance, cancellationToken);
             }
         }
     }

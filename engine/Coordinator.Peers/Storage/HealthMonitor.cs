@@ -1,4 +1,5 @@
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Threads;
 using Microsoft.Extensions.Logging;
 using Npgsql;
 
@@ -40,7 +41,7 @@ internal sealed class HealthMonitor : IAsyncDisposable
         _log = log;
         _standbys = new StandbySnapshots(connections.Time);
         _health = new DatabaseHealth(connections.Time.GetUtcNow(), true, [], null, false);
-        _loop = Task.Run(RunAsync);
+        _loop = connections.RunInBackground(RunAsync);
     }
 
     public DatabaseHealth Health => _health;
@@ -62,7 +63,8 @@ internal sealed class HealthMonitor : IAsyncDisposable
     {
         // Run the first health check immediately. The server settings were verified when the database was opened, but
         // the age of MVCC snapshots was not checked.
-        using var timer = new PeriodicTimer(_options.CheckInterval, _connections.Time);
+        using var timer = new PeriodicTimer(_options.CheckInterval, ContextTime.For(_connections.Time));
+        async Task TickAsync() => await timer.WaitForNextTickAsync(_stopping.Token);
         try
         {
             Task tick = Task.CompletedTask;
@@ -74,8 +76,8 @@ internal sealed class HealthMonitor : IAsyncDisposable
                 bool isInOrder = _health is { Available: true, Refusals.Count: 0 };
                 timer.Period = !isInOrder && FaultInterval < _options.CheckInterval ? FaultInterval : _options.CheckInterval;
                 if (tick.IsCompleted)
-                    tick = timer.WaitForNextTickAsync(_stopping.Token).AsTask();
-                await Task.WhenAny(tick, _requestedAt.Task);
+                    tick = TickAsync();
+                await CallerContext.WhenAny(tick, _requestedAt.Task);
             }
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)

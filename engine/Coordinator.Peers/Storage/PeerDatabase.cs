@@ -363,6 +363,9 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// <inheritdoc cref="HealthMonitor.RequestCheck"/>
     internal void RequestCheck() => _monitor.RequestCheck();
 
+    /// <inheritdoc cref="DatabaseConnections.RunInBackground"/>
+    internal Task RunInBackground(Func<Task> work) => _connections.RunInBackground(work);
+
     /// <summary>Starts opening the connection for epoch reads, unless it is open.</summary>
     internal void ConnectForEpochReads() => _epochs.Connect();
 

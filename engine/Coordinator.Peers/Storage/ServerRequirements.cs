@@ -34,6 +34,9 @@ internal sealed record ServerRequirements(string Fsync, string FullPageWrites, b
 
     public static async Task<ServerRequirements> ReadAsync(NpgsqlConnection connection)
     {
+        // Npgsql's own timeout needs the thread pool.
+        if (connection.IsBlocking())
+            return Watchdog.Run(connection, () => Read(connection), TimeSpan.FromSeconds(TimeoutSeconds), TimeProvider.System);
         await using var command = new NpgsqlCommand(Sql, connection) { CommandTimeout = TimeoutSeconds };
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
         await reader.ReadAsync();

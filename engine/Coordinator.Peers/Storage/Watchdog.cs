@@ -25,6 +25,8 @@ internal static class Watchdog
         TimeProvider time,
         CancellationToken cancellationToken = default)
     {
+        if (connection.IsBlocking())
+            return Run(connection, () => command().GetAwaiter().GetResult(), timeout, time, cancellationToken);
         Socket socket = ConnectionSocket.Of(connection);
         Task<T> running = command();
         await ((Task)running.WaitAsync(timeout, time, cancellationToken))
@@ -54,12 +56,14 @@ internal static class Watchdog
     /// </summary>
     /// <exception cref="NpgsqlException">The connection broke, or the server returned an error.</exception>
     /// <exception cref="TimeoutException">The command took longer than <paramref name="timeout"/>.</exception>
-    public static T Run<T>(NpgsqlConnection connection, Func<T> command, TimeSpan timeout, TimeProvider time)
+    public static T Run<T>(NpgsqlConnection connection, Func<T> command, TimeSpan timeout, TimeProvider time, CancellationToken cancellationToken = default)
     {
         // The command and the timer race to take the socket, so a late timer cannot close it under the next command.
         Socket? socket = ConnectionSocket.Of(connection);
         Socket? Take() => Interlocked.Exchange(ref socket, null);
         using ITimer timer = TimerThread.For(time).CreateTimer(_ => Take()?.Dispose(), null, timeout, Timeout.InfiniteTimeSpan);
+        using CancellationTokenRegistration registration = cancellationToken.UnsafeRegister(_ => Take()?.Dispose(), null);
+        Exception Aborted() => cancellationToken.IsCancellationRequested ? new OperationCanceledException(cancellationToken) : TimedOut(timeout);
         T result;
         try
         {
@@ -68,12 +72,12 @@ internal static class Watchdog
         catch (Exception e)
         {
             if (Take() is null)
-                throw TimedOut(timeout);
+                throw Aborted();
             if (e is InvalidOperationException invalid && IsLost(connection, invalid))
                 throw Lost(invalid);
             throw;
         }
-        return Take() is null ? throw TimedOut(timeout) : result;
+        return Take() is null ? throw Aborted() : result;
     }
 
     // Npgsql throws these exceptions when a connection breaks between two commands or at the end of a command.

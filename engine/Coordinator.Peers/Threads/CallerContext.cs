@@ -31,6 +31,10 @@ internal static class CallerContext
     public static Task Run(Func<Task> work) => Task.Factory.StartNew(
         work, CancellationToken.None, TaskCreationOptions.DenyChildAttach | TaskCreationOptions.HideScheduler, Scheduler).Unwrap();
 
+    /// <inheritdoc cref="Run(Func{Task})"/>
+    public static Task<T> Run<T>(Func<Task<T>> work, CancellationToken cancellationToken) =>
+        Task.Factory.StartNew(work, cancellationToken, TaskCreationOptions.DenyChildAttach | TaskCreationOptions.HideScheduler, Scheduler).Unwrap();
+
     /// <summary>Waits for the first of the tasks, and leaves no continuation on the others.</summary>
     public static async Task<Task> WhenAny(params Task[] tasks)
     {

@@ -63,6 +63,11 @@ internal sealed class PeerThreads(string name = "Coordinator peers", int? maxThr
             {
                 result.SetCanceled(e.CancellationToken);
             }
+            // The caller might have stopped waiting, and would not observe a failure.
+            catch (Exception) when (cancellationToken.IsCancellationRequested)
+            {
+                result.SetCanceled(cancellationToken);
+            }
             catch (Exception e)
             {
                 result.SetException(e);

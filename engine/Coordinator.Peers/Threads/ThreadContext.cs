@@ -13,12 +13,19 @@ internal sealed class ThreadContext : SynchronizationContext
     private readonly Queue<(SendOrPostCallback Callback, object? State)> _work = [];
     private bool _isCompleted;
 
+    /// <summary>Starts a context with a new thread, which ends after <see cref="Complete"/>.</summary>
+    public static ThreadContext Start(string threadName)
+    {
+        ThreadContext context = new();
+        new Thread(() => context.Run(context)) { IsBackground = true, Name = threadName }.UnsafeStart();
+        return context;
+    }
+
     /// <summary>Runs work and its continuations on a new thread, which ends with the work.</summary>
     public static Task RunAsync(string threadName, Func<Task> work)
     {
-        ThreadContext context = new();
-        TaskCompletionSource<Task> started = new();
-        async Task RunToEndAsync()
+        ThreadContext context = Start(threadName);
+        return context.RunAsync(async () =>
         {
             try
             {
@@ -28,11 +35,17 @@ internal sealed class ThreadContext : SynchronizationContext
             {
                 context.Complete();
             }
-        }
+        });
+    }
 
-        context.Post(_ => started.SetResult(RunToEndAsync()), null);
-        new Thread(() => context.Run(context)) { IsBackground = true, Name = threadName }.UnsafeStart();
-        return started.Task.Unwrap();
+    /// <summary>Runs work and its continuations in this context.</summary>
+    public Task RunAsync(Func<Task> work)
+    {
+        // The work must not keep the execution context of the call that happened to start it.
+        using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
+        Task<Task> started = new(work, TaskCreationOptions.DenyChildAttach);
+        Post(_ => started.RunSynchronously(TaskScheduler.Default), null);
+        return started.Unwrap();
     }
 
     public override void Post(SendOrPostCallback d, object? state)
