@@ -18,11 +18,17 @@ internal sealed class PeerPlacementAttribute() : PlacementAttribute(PeerPlacemen
 /// </remarks>
 internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, OrleansGroups silo) : IPlacementDirector
 {
+    private static readonly TimeSpan FirstReportTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(20);
+
     public async Task<SiloAddress> OnAddActivation(
         PlacementStrategy strategy, PlacementTarget target, IPlacementContext context)
     {
         if (PeerStorageLocations.ParseKey(target.GrainIdentity.Key.ToString()!) is not { } key)
             throw new ArgumentException($"Grain {target.GrainIdentity} is not a peer.");
+        long startedAt = silo.Time.GetTimestamp();
+        while (AwaitsFirstReport(key.Group) && silo.Time.GetElapsedTime(startedAt) < FirstReportTimeout)
+            await Task.Delay(CheckInterval, silo.Time);
         SiloAddress[] able = [.. context.GetCompatibleSilos(target).GroupBy(host => (silo.AbilityOf(host, key), silo.IsNextToDatabase(host, key)))
             .MaxBy(hosts => hosts.Key)!];
         IReadOnlyList<ZonedSilo<SiloAddress>> hosts = whereabouts.WithZones(able);
@@ -33,4 +39,9 @@ internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, OrleansGr
                 ? wanted
                 : PeerPlacementPolicy.Choose(key, hosts, placed, whereabouts.PeersWith(key));
     }
+
+    // A silo that has just joined knows neither the other silos' abilities nor the group's feature level. It would
+    // choose itself even if it cannot run the peer.
+    private bool AwaitsFirstReport(int group) =>
+        silo.Groups[group].FeatureLevel == 0 && whereabouts.OtherPossibleSilos() is { Count: > 0 } others && !others.Any(silo.IsOfCluster);
 }
