@@ -224,9 +224,10 @@ internal sealed partial class OrleansGroup
     {
         try
         {
-            IRaftPeerGrain leader = _silo.GrainOf(new(Group, PeerAt(location)));
+            PeerId peer = PeerAt(location);
+            IRaftPeerGrain leader = _silo.GrainOf(new(Group, peer));
             byte[] response = await _silo.Forwarded.SendAsync(
-                request, (numbered, ended) => leader.AskAsync(numbered.ToByteArray(), ended), abandoned);
+                request, FindSilo(peer), (numbered, ended) => leader.AskAsync(numbered.ToByteArray(), ended), abandoned);
             ForwardedAnswer parsed = ForwardedAnswer.Parser.ParseFrom(response);
             if (parsed.Failure is not null || parsed.Command?.Result?.Error is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown)
                 _silo.Hurry();

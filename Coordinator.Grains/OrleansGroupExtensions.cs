@@ -53,10 +53,12 @@ internal static class OrleansGroupExtensions
         builder.Services.AddSingleton(_ => new SiloConnections(TimeProvider.System));
         builder.Services.AddOptions<SiloConnectionOptions>().Configure<SiloConnections>((connections, known) => known.Follow(connections));
         builder.Services.TryAddSingleton(_ => new SiloSigns(TimeProvider.System));
-        builder.Services.AddSingleton(CreateWithLogger<SiloDeaths>);
+        builder.Services.AddSingleton<SiloProbes>();
+        builder.Services.AddSingleton(CreateWithLogger<SiloPoller>);
+        builder.Services.TryAddSingleton<IHeartbeats, ApplicationMembership>();
+        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(CreateWithLogger<FailureDetector>);
         builder.Services.AddSingleton(CreateWithLogger<PeerSupervisor>);
         builder.Services.AddSingleton(CreateWithLogger<PeerBalancer>);
-        builder.Services.AddSingleton(CreateWithLogger<PrimaryMonitor>);
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, OrleansGroupLifecycle>();
         return builder;
     }
@@ -80,7 +82,7 @@ internal static class OrleansGroupExtensions
 /// peers. The groups are disposed last, when no grain can use them anymore.
 /// </remarks>
 internal sealed class OrleansGroupLifecycle(
-    OrleansGroups groups, OwnMembershipMonitor standing, PeerSupervisor supervisor, PeerBalancer balancer, PrimaryMonitor primary,
+    OrleansGroups groups, OwnMembershipMonitor standing, PeerSupervisor supervisor, PeerBalancer balancer,
     IServiceProvider services, ILogger<OrleansGroups> log)
     : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
@@ -104,11 +106,12 @@ internal sealed class OrleansGroupLifecycle(
 
     private Task Start(CancellationToken cancellationToken)
     {
-        MembershipSettings.WarnAboutDifferences(services, log);
+        if (!groups.Options.OwnsMembership)
+            MembershipSettings.WarnAboutDifferences(services, log);
         foreach (GroupGateway gateway in groups.Gateways)
             gateway.Doubt = standing.Doubt;
         _standing = Task.Run(() => standing.RunAsync(_stopping.Token), cancellationToken);
-        groups.Start(supervisor, balancer, primary);
+        groups.Start(supervisor, balancer);
         return Task.CompletedTask;
     }
 

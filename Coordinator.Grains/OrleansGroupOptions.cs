@@ -38,11 +38,8 @@ public sealed record OrleansGroupOptions
     /// </summary>
     internal bool IsCompact { get; init; }
 
-    /// <summary>
-    /// The interval of <see cref="PrimaryMonitor"/> in a cluster with one peer, or <see langword="null"/> to rely on
-    /// Orleans' probes.
-    /// </summary>
-    internal TimeSpan? PrimaryProbeInterval { get; init; }
+    /// <summary>Whether the silo is dedicated to Coordinator, whose heartbeats then replace Orleans' votes.</summary>
+    internal bool OwnsMembership { get; init; }
 
     /// <summary>
     /// Gets the connection strings of the peer databases, by name. Every silo must be able to reach all of them.

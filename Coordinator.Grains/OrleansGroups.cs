@@ -132,14 +132,9 @@ public sealed class OrleansGroups : IAsyncDisposable
 
     internal SiloNames Names { get; }
 
-    /// <summary>Recognizes starved silos. Only application instances have this service.</summary>
-    internal IBusySilos? BusySilos { get; set; }
-
     internal PeerTombstones Tombstones { get; }
 
     internal ForwardedCalls Forwarded { get; } = new();
-
-    internal MissedProbes PrimaryProbes { get; } = new();
 
     internal TimeProvider Time { get; } = TimeProvider.System;
 
@@ -176,10 +171,10 @@ public sealed class OrleansGroups : IAsyncDisposable
     /// <summary>
     /// Loads the existing groups or bootstraps new ones, and keeps their peers running until the silo stops.
     /// </summary>
-    internal void Start(PeerSupervisor supervisor, PeerBalancer balancer, PrimaryMonitor primary)
+    internal void Start(PeerSupervisor supervisor, PeerBalancer balancer)
     {
         _supervisor = supervisor;
-        _running = Task.Run(() => RunAsync(supervisor, balancer, primary));
+        _running = Task.Run(() => RunAsync(supervisor, balancer));
     }
 
     /// <summary>
@@ -420,7 +415,7 @@ public sealed class OrleansGroups : IAsyncDisposable
         await Task.WhenAll(Groups.Select(group => group.StopPeersAsync()));
     }
 
-    private async Task RunAsync(PeerSupervisor supervisor, PeerBalancer balancer, PrimaryMonitor primary)
+    private async Task RunAsync(PeerSupervisor supervisor, PeerBalancer balancer)
     {
         try
         {
@@ -433,7 +428,7 @@ public sealed class OrleansGroups : IAsyncDisposable
                 (group, member) => Groups[group.Number].FindSilo(new PeerId(member.PeerId))?.ToString()));
             await Task.WhenAll(
                 supervisor.RunAsync(_stopping.Token), supervisor.CheckForwardedAsync(_stopping.Token), supervisor.FollowMembershipAsync(_stopping.Token),
-                balancer.RunAsync(_stopping.Token), primary.RunAsync(_stopping.Token), catalogue.RunAsync(_stopping.Token),
+                balancer.RunAsync(_stopping.Token), catalogue.RunAsync(_stopping.Token),
                 _bootstrap.FollowAsync(_stopping.Token),
                 Options.Membership is { } store
                     ? new MembershipMaintenance(store, Gateways[0], DatabaseAt, _log).RunAsync(_stopping.Token)

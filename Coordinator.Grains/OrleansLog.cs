@@ -99,9 +99,26 @@ internal static partial class OrleansLog
     public static partial void SiloIsGone(ILogger log, string silo);
 
     [LoggerMessage(3129, LogLevel.Warning,
-        "Declaring silo {Silo} dead because it is the primary instance and did not respond in time for the short SessionTtl. "
-        + "If that instance was only busy, increase SessionTtl")]
+        "Declaring silo {Silo} dead because it is the primary instance and has stopped writing heartbeats. "
+        + "If that instance was only paused and SessionTtl is below 9 s, increase SessionTtl")]
     public static partial void PrimaryIsUnresponsive(ILogger log, string silo);
+
+    [LoggerMessage(3140, LogLevel.Warning, "Declaring silo {Silo} dead because it has stopped writing heartbeats")]
+    public static partial void SiloMissedHeartbeats(ILogger log, string silo);
+
+    [LoggerMessage(3141, LogLevel.Warning, "Declaring silo {Silo} dead because it does not respond to the other silos. Check its network and firewall")]
+    public static partial void SiloIsIsolated(ILogger log, string silo);
+
+    [LoggerMessage(3142, LogLevel.Warning,
+        "This server is waiting to join, because it cannot reach the running server at {Endpoint} or any other server. "
+        + "Open that port, or start that server with a reachable address (Coordinator:Orleans:Endpoint)")]
+    public static partial void JoinWaits(ILogger log, string endpoint);
+
+    [LoggerMessage(3143, LogLevel.Debug, "Failed to write or read the heartbeats: {Why}")]
+    public static partial void HeartbeatFailed(ILogger log, string why);
+
+    [LoggerMessage(1007, LogLevel.Information, "Server {Silo} was listed as active but has exited. It is now marked as dead")]
+    public static partial void SiloFoundDead(ILogger log, string silo);
 
     [LoggerMessage(3124, LogLevel.Warning,
         "A single silo with a wrong clock could declare the other silos dead. Call UseCoordinatorMembership after configuring the application's clustering")]

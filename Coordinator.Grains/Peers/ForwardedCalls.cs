@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Contracts;
+using Orleans.Runtime;
 
 namespace Coordinator.Grains;
 
@@ -22,14 +23,15 @@ internal sealed class ForwardedCalls
     private long _last = Random.Shared.NextInt64();
 
     /// <summary>Forwards a request and tracks it until it completes.</summary>
+    /// <param name="target">The silo that is expected to serve the request, or null if it is unknown.</param>
     /// <param name="ask">Sends the request without retrying.</param>
     /// <exception cref="TimeoutException">
     /// The request or its response was lost. The request may have been executed.
     /// </exception>
     public async Task<byte[]> SendAsync(
-        ForwardedRequest request, Func<ForwardedRequest, CancellationToken, Task<byte[]>> ask, CancellationToken abandoned)
+        ForwardedRequest request, SiloAddress? target, Func<ForwardedRequest, CancellationToken, Task<byte[]>> ask, CancellationToken abandoned)
     {
-        Sent sent = new();
+        Sent sent = new(target);
         request.Number = Interlocked.Increment(ref _last);
         _sent[request.Number] = sent;
         using var either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, sent.Lost.Token);
@@ -45,6 +47,13 @@ internal sealed class ForwardedCalls
         {
             _sent.TryRemove(request.Number, out _);
         }
+    }
+
+    /// <summary>Fails the pending requests to a silo whose responses cannot arrive.</summary>
+    public void Fail(SiloAddress target)
+    {
+        foreach (Sent sent in _sent.Values.Where(sent => target.Equals(sent.Target)))
+            sent.Lost.Cancel();
     }
 
     /// <summary>Serves another silo's request, and tracks it as pending until it completes.</summary>
@@ -95,8 +104,10 @@ internal sealed class ForwardedCalls
     }
 
     [SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is never used.")]
-    private sealed class Sent
+    private sealed class Sent(SiloAddress? target)
     {
+        public SiloAddress? Target => target;
+
         public CancellationTokenSource Lost { get; } = new();
 
         /// <summary>Whether the request was already pending at an earlier check.</summary>

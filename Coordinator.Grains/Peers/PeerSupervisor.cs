@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using Coordinator.Contracts;
 using Coordinator.Grains.Orleans;
 using Coordinator.Peers;
 using Coordinator.Replica.Storage;
@@ -15,7 +14,7 @@ namespace Coordinator.Grains;
 /// <remarks>Invariant: idle groups add no data to a call.</remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed partial class PeerSupervisor(
-    OrleansGroups silo, PeerDirectory whereabouts, PeersHereClient others, SiloConnections connections, SiloDeaths deaths,
+    OrleansGroups silo, PeerDirectory whereabouts, PeersHereClient others, SiloConnections connections, SiloPoller poller,
     IClusterMembershipService membership, ILogger log)
 {
     /// <summary>
@@ -23,11 +22,6 @@ internal sealed partial class PeerSupervisor(
     /// silo. After this time, every silo tries to activate the peer.
     /// </summary>
     private static readonly TimeSpan DesignatedSiloTimeout = TimeSpan.FromSeconds(2);
-
-    /// <summary>
-    /// The time after which a silo that has not responded is checked for liveness. A normal response is much faster.
-    /// </summary>
-    private static readonly TimeSpan MaxResponse = TimeSpan.FromMilliseconds(300);
 
     private readonly SemaphoreSlim _beginning = new(OrleansGroups.MaxLoads);
     private readonly Dictionary<PeerKey, Task> _begun = [];
@@ -43,7 +37,7 @@ internal sealed partial class PeerSupervisor(
             try
             {
                 if (mayBeDead)
-                    await Task.WhenAll(OthersOf(Live()).Select(other => DeclareDeadIfGoneAsync(other, stopping)));
+                    await Task.WhenAll(OthersOf(Live()).Select(other => poller.CheckExitAsync(other, stopping)));
                 Look(stopping);
             }
             catch (Exception e) when (!stopping.IsCancellationRequested)
@@ -88,45 +82,9 @@ internal sealed partial class PeerSupervisor(
 
     private async Task AskAsync(SiloAddress other, CancellationToken stopping)
     {
-        SiloFacts? reported = null;
-        try
-        {
-            Task<byte[]> response = others.AskAsync(other, silo.RemotePeers.VersionOf(other));
-            await ((Task)response).WaitAsync(MaxResponse, silo.Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (silo.BusySilos?.OnPolled(other, response.IsCompletedSuccessfully) == true)
-                Hurry();
-            if (!response.IsCompletedSuccessfully)
-                await DeclareDeadIfGoneAsync(other, stopping);
-            reported = SiloFacts.Parser.ParseFrom(await response.WaitAsync(stopping));
-        }
-        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
-        {
-            return;
-        }
-        catch (Exception e)
-        {
-            OrleansLog.SiloNotReached(log, other.ToString(), e.Message);
-        }
-        // Keep the last report of a starved silo that still serves its streams.
-        if (reported is not null || silo.BusySilos?.IsAlive(other) != true)
-            silo.RemotePeers.Update(other, reported);
+        await poller.PollAsync(other, stopping);
         if (!silo.IsReady)
             Hurry();
-    }
-
-    /// <summary>
-    /// Declares a silo dead as soon as the silo's process is known to have exited. Otherwise, Orleans would need
-    /// several seconds of missed probes to detect the failure, and requests to that silo would wait during that time.
-    /// </summary>
-    private async Task DeclareDeadIfGoneAsync(SiloAddress other, CancellationToken stopping)
-    {
-        if (!await SiloEndpoint.IsDesertedAsync(other.Endpoint, stopping))
-            return;
-        // Mark the other silo as unreachable now. Followers on this silo whose leader ran there can then start
-        // elections without waiting for Orleans to update the membership table.
-        silo.RemotePeers.Update(other, facts: null);
-        silo.BusySilos?.Forget(other);
-        await deaths.DeclareAsync(other, OthersOf(Live()), stopping);
     }
 
     private void Begin(IReadOnlyList<PeerKey> nowhere, SiloAddress[] live, CancellationToken stopping)

@@ -24,11 +24,11 @@ internal sealed class ObservedMembershipTable(IMembershipTable table, Membership
     /// </summary>
     public CancellationToken Detached { get; set; }
 
-    /// <summary>Whether Orleans' heartbeats are discarded, because the host writes the heartbeats itself.</summary>
-    public bool SkipsHeartbeats { get; set; }
-
-    /// <summary>Returns whether a vote against another silo must be rejected, because that silo is alive.</summary>
-    public Func<SiloAddress, bool>? IsSpared { get; set; }
+    /// <summary>
+    /// The timeout that this silo announces if the <see cref="FailureDetector"/> writes its heartbeats. Orleans' own
+    /// heartbeats are then discarded.
+    /// </summary>
+    public TimeSpan? HeartbeatTimeout { get; set; }
 
     /// <summary>Called after each successful read of the table.</summary>
     public Action? Responded { get; set; }
@@ -49,16 +49,19 @@ internal sealed class ObservedMembershipTable(IMembershipTable table, Membership
         Detached.IsCancellationRequested ? _lastRead : _lastRead = Report(await rollback.ReadAllAsync(cancellationToken), isWhole: true);
 
     public Task<bool> InsertRowAsync(MembershipEntry entry, TableVersion tableVersion, CancellationToken cancellationToken) =>
-        Detached.IsCancellationRequested ? Task.FromResult(true) : table.InsertRowAsync(SiloSigns.Mark(entry), tableVersion, cancellationToken);
+        Detached.IsCancellationRequested ? Task.FromResult(true)
+        : table.InsertRowAsync(SiloSigns.Mark(entry, HeartbeatTimeout), tableVersion, cancellationToken);
 
     public Task<bool> UpdateRowAsync(
         MembershipEntry entry, string etag, TableVersion tableVersion, CancellationToken cancellationToken) =>
         Detached.IsCancellationRequested ? Task.FromResult(true)
-        : !entry.SiloAddress.Equals(own.SiloAddress) && IsSpared?.Invoke(entry.SiloAddress) == true ? Task.FromResult(false)
         : table.UpdateRowAsync(signs.Restore(entry, own.SiloAddress), etag, tableVersion, cancellationToken);
 
     public Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken) =>
-        SkipsHeartbeats ? Task.CompletedTask : table.UpdateIAmAliveAsync(entry, cancellationToken);
+        HeartbeatTimeout is null ? table.UpdateIAmAliveAsync(entry, cancellationToken) : Task.CompletedTask;
+
+    public Task WriteHeartbeatAsync(DateTime now, CancellationToken cancellationToken) =>
+        table.UpdateIAmAliveAsync(new MembershipEntry { SiloAddress = own.SiloAddress, IAmAliveTime = now }, cancellationToken);
 
     public Task InitializeMembershipTable(bool tryInitTableVersion) => InitializeMembershipTableAsync(tryInitTableVersion, default);
 

@@ -1,3 +1,4 @@
+using Coordinator.Replica.Failover;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 using Orleans;
@@ -19,7 +20,7 @@ internal interface IPeersHereService : IGrainService
     /// <param name="since">The version of the last applied response, or 0 if there is none.</param>
     /// <returns>A serialized <c>SiloFacts</c> message with the changes since that version.</returns>
     [Alias("Tell")]
-    // A longer timeout is not needed, because an unresponsive silo is declared dead within this time.
+    // A longer timeout is not needed, because the caller polls again.
     [ResponseTimeout("00:00:03")]
     Task<byte[]> TellAsync(long since);
 
@@ -32,7 +33,7 @@ internal interface IPeersHereService : IGrainService
     [ResponseTimeout("00:00:03")]
     Task<bool> IsDesertedAsync(string silo);
 
-    /// <summary>Returns whether a third silo, the primary instance, has also missed the called silo's probes.</summary>
+    /// <summary>Returns whether a third silo has also missed the called silo's probes.</summary>
     /// <param name="silo">The silo to check, formatted with <see cref="SiloAddress.ToParsableString"/>.</param>
     [Alias("IsUnresponsive")]
     [ResponseTimeout("00:00:03")]
@@ -47,7 +48,7 @@ internal interface IPeersHereService : IGrainService
 
 /// <inheritdoc cref="IPeersHereService"/>
 internal sealed class PeersHereService(
-    GrainId id, global::Orleans.Runtime.Silo silo, ILoggerFactory logs, OrleansGroups groups, PeerDirectory whereabouts)
+    GrainId id, global::Orleans.Runtime.Silo silo, ILoggerFactory logs, OrleansGroups groups, PeerDirectory whereabouts, SiloProbes probes)
     : GrainService(id, silo, logs), IPeersHereService
 {
     // Run outside the silo's scheduler to avoid delaying its other work.
@@ -55,9 +56,10 @@ internal sealed class PeersHereService(
 
     public Task<bool> IsDesertedAsync(string silo) => Task.Run(async () =>
         SiloAddress.FromParsableString(silo) is var asked && whereabouts.OtherPossibleSilos().Contains(asked)
-        && await SiloEndpoint.IsDesertedAsync(asked.Endpoint, CancellationToken.None));
+        && await SiloEndpoint.ProbeAsync(asked.Endpoint, CancellationToken.None) == PortState.Closed);
 
-    public Task<bool> IsUnresponsiveAsync(string silo) => Task.FromResult(groups.PrimaryProbes.Confirms(SiloAddress.FromParsableString(silo)));
+    public Task<bool> IsUnresponsiveAsync(string silo) =>
+        Task.FromResult(probes.ContactOf(SiloAddress.FromParsableString(silo)) is not (MemberContact.Unknown or MemberContact.Responsive));
 
     public Task<long[]> FindOpenAsync(long[] forwarded) => Task.Run(() => groups.Forwarded.FindOpen(forwarded));
 }

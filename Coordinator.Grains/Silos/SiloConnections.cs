@@ -1,5 +1,8 @@
 using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans;
 using Orleans.Configuration;
+using Orleans.Runtime;
 
 namespace Coordinator.Grains;
 
@@ -19,6 +22,18 @@ internal sealed class SiloConnections(TimeProvider time)
 
     /// <summary>Completes when the next connection closes.</summary>
     public Task NextEnd => _nextEnd.Task;
+
+    /// <summary>
+    /// Starts closing all connections to a silo, so that the next call opens a new one. This method uses reflection,
+    /// because Orleans does not expose which silo an inbound connection belongs to.
+    /// </summary>
+    public static void Close(IServiceProvider services, SiloAddress silo)
+    {
+        Type? manager = typeof(ConnectionOptions).Assembly.GetType("Orleans.Runtime.Messaging.ConnectionManager");
+        if (manager?.GetMethod("CloseAsync", [typeof(SiloAddress)])?.Invoke(services.GetRequiredService(manager), [silo]) is not Task closing)
+            throw new NotSupportedException("The connections cannot be closed: this version of Orleans has no ConnectionManager.CloseAsync.");
+        closing.Ignore();
+    }
 
     public void Follow(SiloConnectionOptions options)
     {

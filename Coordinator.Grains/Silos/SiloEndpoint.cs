@@ -8,28 +8,53 @@ internal static class SiloEndpoint
 {
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>
-    /// Returns whether the port is closed (<c>ECONNREFUSED</c>). This does not prove that the silo has exited,
-    /// because a firewall can cause the same error, and an address such as 127.0.0.1 can refer to the wrong machine. A
-    /// timeout proves nothing, because a paused silo does not respond either.
-    /// </summary>
-    public static async Task<bool> IsDesertedAsync(IPEndPoint endpoint, CancellationToken cancellationToken)
+    /// <summary>Opens and closes a connection. An unreachable port always takes the whole timeout.</summary>
+    public static async Task<PortState> ProbeAsync(IPEndPoint endpoint, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(WaitTimeout);
         using Socket socket = new(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        Task timeout = Task.Delay(WaitTimeout, cancellationToken);
+        Task<SocketError> connecting = ConnectAsync(socket, endpoint);
+        await Task.WhenAny(connecting, timeout);
+        // A starved thread pool can run the timeout first, although the kernel has completed the attempt.
+        if (connecting.IsCompleted || socket.Poll(0, SelectMode.SelectWrite))
+        {
+            switch (await connecting.WaitAsync(cancellationToken))
+            {
+                case SocketError.Success:
+                    return PortState.Open;
+                case SocketError.ConnectionRefused:
+                    return PortState.Closed;
+            }
+        }
+        await timeout;
+        return PortState.Unreachable;
+    }
+
+    private static async Task<SocketError> ConnectAsync(Socket socket, IPEndPoint endpoint)
+    {
         try
         {
-            await socket.ConnectAsync(endpoint, limit.Token);
-            return false;
+            await socket.ConnectAsync(endpoint);
+            return SocketError.Success;
         }
         catch (SocketException e)
         {
-            return e.SocketErrorCode == SocketError.ConnectionRefused;
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            return false;
+            return e.SocketErrorCode;
         }
     }
+}
+
+/// <summary>The result of a connection attempt.</summary>
+internal enum PortState
+{
+    /// <summary>The machine accepted the connection, as it also does for a paused process.</summary>
+    Open,
+
+    /// <summary>
+    /// The attempt failed with <c>ECONNREFUSED</c>. This does not prove an exit, because a firewall can cause the same
+    /// error, and an address such as 127.0.0.1 can refer to the wrong machine.
+    /// </summary>
+    Closed,
+
+    Unreachable,
 }

@@ -57,10 +57,13 @@ internal sealed class SiloSigns(TimeProvider time)
     }
 
     /// <summary>
-    /// Returns a copy of this silo's new membership row, with the identifier of this process appended to the host name.
+    /// Returns a copy of this silo's new membership row, with its timeout and process appended to the host name.
     /// </summary>
-    public static MembershipEntry Mark(MembershipEntry own) =>
-        Copy(own, $"{own.HostName} {ProcessMark.Own}".TrimEnd(), own.StartTime, own.IAmAliveTime);
+    public static MembershipEntry Mark(MembershipEntry own, TimeSpan? timeout) =>
+        Copy(own, $"{AnnouncedTimeout.Append(own.HostName, timeout)} {ProcessMark.Own}".TrimEnd(), own.StartTime, own.IAmAliveTime);
+
+    /// <summary>Parses a host name that <see cref="Mark"/> has stored.</summary>
+    public static (string Name, TimeSpan? Timeout) ParseHost(string? stored) => AnnouncedTimeout.Split(stored?.Split(' ')[0] ?? "");
 
     /// <summary>
     /// Converts a membership row that Orleans has changed back to the stored format before the row is written. The
@@ -121,13 +124,6 @@ internal sealed class SiloSigns(TimeProvider time)
     {
         lock (_gate)
             return _signs.GetValueOrDefault(silo) is { IsRenewed: true };
-    }
-
-    /// <summary>Returns whether the silo has written no heartbeat for so long that it counts as stale.</summary>
-    public bool IsUnresponsive(SiloAddress silo)
-    {
-        lock (_gate)
-            return _signs.GetValueOrDefault(silo) is { } sign && sign.Unresponsive > MembershipSettings.MaxSilence;
     }
 
     private void AddSilence()
@@ -191,7 +187,7 @@ internal sealed class SiloSigns(TimeProvider time)
         {
             DateTime alive = now - Unresponsive;
             MembershipEntry reported = Copy(
-                Stored, Stored.HostName?.Split(' ')[0] ?? "", Stored.StartTime < alive ? Stored.StartTime : alive, alive);
+                Stored, ParseHost(Stored.HostName).Name, Stored.StartTime < alive ? Stored.StartTime : alive, alive);
             for (int vote = 0; vote < reported.SuspectTimes?.Count; vote++)
             {
                 (SiloAddress voter, DateTime at) = reported.SuspectTimes[vote];

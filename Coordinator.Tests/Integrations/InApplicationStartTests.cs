@@ -45,7 +45,8 @@ public sealed class InApplicationStartTests(PostgresServer server) : InApplicati
         await ExecuteAsync(
             """
             CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(2.2); RETURN NULL; END $$;
-            CREATE TRIGGER slow AFTER INSERT ON coordinator_orleans.instance_key EXECUTE FUNCTION slow()
+            CREATE TRIGGER slow AFTER INSERT ON coordinator_orleans.instance_key
+            FOR EACH ROW WHEN (length(NEW.hash) = 32 AND NEW.seen_at = now()) EXECUTE FUNCTION slow()
             """);
         HostApplicationBuilder builder = Builder();
         builder.Services.Configure<CoordinatorClientOptions>(options => options.RequestTimeout = TimeSpan.FromSeconds(10));

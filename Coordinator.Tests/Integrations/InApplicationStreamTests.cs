@@ -7,7 +7,6 @@ using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
-using Coordinator.Grains;
 using Coordinator.InApplication;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;
@@ -21,10 +20,7 @@ using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
-using Microsoft.Extensions.Time.Testing;
 using Npgsql;
-using Orleans;
 using Orleans.Runtime;
 
 namespace Coordinator.Tests.Integrations;
@@ -110,7 +106,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
 
     [Fact]
     [Trait("Category", "Processes")]
-    public async Task A_probed_primary_instance_is_spared_and_a_killed_one_is_replaced()
+    public async Task A_killed_primary_instance_is_replaced()
     {
         using UserProcess primary = StarvingInstance.Start(ConnectionString, Folder);
         await primary.ReadAsync("ready");
@@ -118,48 +114,11 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         IHost other = await StartAsync(connections);
         LockHandle held = await Of(other).Locks.AcquireAsync("orders", WaitTimeout);
         await connections.WaitForAsync(PrimaryRoute.Host);
-        IServiceProvider services = ((OrleansHost)other.Services.GetRequiredService<InstanceSilo>().Running!).Services;
-        PrimaryRoute route = services.GetRequiredService<PrimaryRoute>();
-        ObservedMembershipTable table = (ObservedMembershipTable)services.GetRequiredService<IMembershipTable>();
-        FakeTimeProvider time = new();
-        BusyInstances busy = new(route, monitorInterval: null, time, NullLogger.Instance);
-        (Func<SiloAddress, bool>? original, table.IsSpared) = (table.IsSpared, busy.Spare);
 
-        using CancellationTokenSource timeout = new(WaitTimeout);
-        SiloAddress? silo;
-        while ((silo = route.Primary) is null || !busy.OnPolled(silo, isInTime: false) || !busy.IsAlive(silo))
-            await Task.Delay(20, timeout.Token);
-        MembershipTableData members = await table.ReadAllAsync(timeout.Token);
-        (MembershipEntry entry, string tag) = members.TryGet(silo)!;
-        entry.Status = global::Orleans.Runtime.SiloStatus.Dead;
-        Assert.False(await table.UpdateRowAsync(entry, tag, members.Version.Next(), timeout.Token));
-        time.Advance(BusyInstances.MaxBusy);
-        Assert.False(busy.OnPolled(silo, isInTime: false));
-
-        table.IsSpared = original;
         UnixSignals.Send(primary.Pid, UnixSignal.Kill);
         await connections.WaitForAsync("this-instance");
         await PutAsync(other, "1");
         Assert.True(held.IsHeld);
-    }
-
-    [Fact]
-    public async Task A_late_primary_instance_is_not_probed_while_another_instance_cannot_use_a_stream()
-    {
-        await PutAsync(await StartAsync(), "1");
-        HostApplicationBuilder different = Builder();
-        different.Services.Configure<HttpInterfaceOptions>(options => options.SecretPrefixes = ["private/"]);
-        await PutAsync(await StartAsync(different), "2");
-        IHost standby = await StartAsync();
-        await PutAsync(standby, "3");
-        PrimaryRoute route = ((OrleansHost)standby.Services.GetRequiredService<InstanceSilo>().Running!).Services.GetRequiredService<PrimaryRoute>();
-        BusyInstances busy = new(route, monitorInterval: null, new FakeTimeProvider(), NullLogger.Instance);
-
-        using CancellationTokenSource timeout = new(WaitTimeout);
-        while (!route.HasIncompatibleInstance)
-            await Task.Delay(20, timeout.Token);
-
-        Assert.False(route.Primary is { } primary && busy.OnPolled(primary, isInTime: false));
     }
 
     // The client belongs to no instance, so no silo can replace the starved instance.

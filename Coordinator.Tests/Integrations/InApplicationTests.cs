@@ -98,7 +98,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task A_running_instance_is_reported_after_it_has_been_unreachable_for_a_minute()
+    public async Task A_running_instance_is_reported_after_it_has_been_unreachable_for_six_seconds()
     {
         StoppedTime time = new();
         IPEndPoint lives = new(IPAddress.Loopback, 1), ended = new(IPAddress.Loopback, 2), reached = new(IPAddress.Loopback, 3);
@@ -107,7 +107,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
             (place, _) => isDatabaseAway ? Task.FromException<bool>(new NpgsqlException()) : Task.FromResult(place.Equals(reached)), time);
         Task<IPEndPoint?> CallAsync()
         {
-            time.Pass(TimeSpan.FromSeconds(10));
+            time.Pass(TimeSpan.FromSeconds(1));
             DateTime now = time.GetUtcNow().UtcDateTime;
             return reach.CallAsync([new(ended, 1, DateTime.UnixEpoch), new(lives, 1, now), new(reached, 1, now)], CancellationToken.None);
         }

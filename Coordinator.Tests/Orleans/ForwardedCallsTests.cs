@@ -1,11 +1,14 @@
+using System.Net;
 using Coordinator.Contracts;
 using Coordinator.Grains;
+using Orleans.Runtime;
 
 namespace Coordinator.Tests.Orleans;
 
 /// <summary>Tests calls between a local and a remote silo when responses are lost.</summary>
 public sealed class ForwardedCallsTests
 {
+    private static readonly SiloAddress Target = SiloAddress.New(IPAddress.Loopback, 1, 1);
     private readonly ForwardedCalls _here = new(), _there = new();
     private readonly TaskCompletionSource<ForwardedAnswer> _response = new();
 
@@ -59,8 +62,18 @@ public sealed class ForwardedCallsTests
 
     private Task CheckAsync() => _here.CheckAsync(numbers => Task.FromResult<long[]?>(_there.FindOpen(numbers)));
 
+    [Fact]
+    public async Task Only_the_requests_to_an_unreachable_silo_fail()
+    {
+        Task<byte[]> asked = SendAsync(isResponseLost: true);
+        _here.Fail(SiloAddress.New(IPAddress.Loopback, 2, 1));
+        Assert.False(asked.IsCompleted);
+        _here.Fail(Target);
+        await Assert.ThrowsAsync<TimeoutException>(() => asked);
+    }
+
     private Task<byte[]> SendAsync(bool isResponseLost, CancellationToken abandoned = default) => _here.SendAsync(
-        new ForwardedRequest(),
+        new ForwardedRequest(), Target,
         async (request, ended) =>
         {
             ForwardedAnswer response = await _there.ServeAsync(request.Number, () => _response.Task);

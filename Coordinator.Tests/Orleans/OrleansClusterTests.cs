@@ -28,10 +28,6 @@ public sealed class OrleansClusterTests(OrleansCluster cluster, ITestOutputHelpe
         return Task.CompletedTask;
     });
 
-    /// <summary>
-    /// Orleans normally needs votes from several silos to declare a silo dead. Here, one vote is enough because silos
-    /// without a recent heartbeat are not counted as voters.
-    /// </summary>
     [Fact]
     public async Task The_only_responsive_silo_of_three_takes_over_all_peers_and_serves_requests()
     {

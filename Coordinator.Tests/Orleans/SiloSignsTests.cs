@@ -7,7 +7,6 @@ using Coordinator.Peers;
 using Coordinator.Tests.Client;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Orleans;
 using Orleans.Configuration;
 using Orleans.Hosting;
@@ -63,7 +62,6 @@ public sealed class SiloSignsTests
         for (; Counts(); counted += Sign)
             _time.Pass(Sign);
         Assert.Equal(TimeSpan.FromSeconds(40), counted);
-        Assert.True(_signs.IsUnresponsive(Other));
     }
 
     [Fact]
@@ -148,35 +146,6 @@ public sealed class SiloSignsTests
     }
 
     [Fact]
-    public async Task A_silo_death_is_logged_once_even_if_it_is_declared_repeatedly()
-    {
-        using Process process = Process.Start("sleep", "60");
-        MembershipEntry stored = Entry();
-        stored.HostName = $"host {ProcessMark.Of(process.Id)}";
-        Take(stored);
-        process.Kill();
-        await process.WaitForExitAsync();
-        Events log = new();
-        SiloDeaths deaths = new(_signs, others: null!, DispatchProxy.Create<IClusterMembershipService, Evicting>(), TimeProvider.System, log);
-        for (int i = 0; i < 3; i++)
-            await deaths.DeclareAsync(Other, [], CancellationToken.None);
-        Assert.Equal([3123], log.Ids);
-    }
-
-    [Fact]
-    public async Task A_single_silo_does_not_declare_a_remote_silo_dead_because_connections_to_it_fail()
-    {
-        MembershipEntry stored = Entry();
-        stored.HostName = "host 0123456789ABCDEF.1.2";
-        Take(stored);
-        Events log = new();
-        SiloDeaths deaths = new(_signs, others: null!, DispatchProxy.Create<IClusterMembershipService, Evicting>(), TimeProvider.System, log);
-        // No other silo is available to confirm that the remote silo is down and not just blocked by a firewall.
-        await deaths.DeclareAsync(Other, [Other], CancellationToken.None);
-        Assert.Empty(log.Ids);
-    }
-
-    [Fact]
     public void The_membership_table_of_the_application_is_wrapped_in_ObservedMembershipTable()
     {
         using IHost host = Build(_ => { });
@@ -219,27 +188,6 @@ public sealed class SiloSignsTests
         ClusterMembershipOptions options = new() { IAmAliveTablePublishTimeout = Sign, NumMissedTableIAmAliveLimit = 7 };
         DateTime last = reported.StartTime > reported.IAmAliveTime ? reported.StartTime : reported.IAmAliveTime;
         return Now - last <= options.IAmAliveTablePublishTimeout * options.NumMissedTableIAmAliveLimit;
-    }
-
-    /// <summary>
-    /// A fake membership service that reports success for every call. Like the real Orleans service, the fake reports
-    /// success before the membership table is written.
-    /// </summary>
-    public class Evicting : DispatchProxy
-    {
-        protected override object? Invoke(MethodInfo? targetMethod, object?[]? args) => Task.FromResult(true);
-    }
-
-    private sealed class Events : ILogger<SiloDeaths>
-    {
-        public List<int> Ids { get; } = [];
-
-        public IDisposable? BeginScope<TState>(TState state) where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-            Ids.Add(eventId.Id);
     }
 
     /// <summary>A read-only membership table.</summary>

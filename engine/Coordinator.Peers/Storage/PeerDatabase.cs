@@ -296,6 +296,9 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// </param>
     internal Task WriteAsync(PeerWrite write, Action<WriteOutcome> ended) => _writer.WriteAsync(write, ended);
 
+    /// <inheritdoc cref="SharedWriter.RunBetweenWrites"/>
+    internal T RunBetweenWrites<T>(Func<NpgsqlConnection, T> command) => _writer.RunBetweenWrites(command);
+
     /// <summary>
     /// Writes one snapshot chunk. The write is idempotent and does not check that this activation still owns the peer
     /// (safety rule 8). Returns <see langword="false"/> if the chunk may not be durable, in which case the caller

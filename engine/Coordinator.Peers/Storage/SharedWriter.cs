@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Data;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Threads;
 using Coordinator.Replica.Storage;
@@ -20,6 +21,9 @@ internal sealed class SharedWriter : IAsyncDisposable
     /// </summary>
     private const long MaxReplacedBytes = 1L << 30;
 
+    /// <summary>The generation of an activation whose connection broke between two writes.</summary>
+    private const int Broken = -1;
+
     private readonly DatabaseConnections _connections;
     private readonly PeerDatabaseOptions _options;
     private readonly ILogger _log;
@@ -27,7 +31,9 @@ internal sealed class SharedWriter : IAsyncDisposable
     private readonly WorkQueue<PendingWrite> _waiting;
     private readonly Dictionary<PeerKey, (long Epoch, int Generation)> _activations = [];
     private readonly ReadOnlyCheck _readOnlyCheck;
+    private readonly Lock _turn = new();
     private WriteStatement? _statement;
+    private bool _isDisposed;
     private int _generation;
 
     public SharedWriter(DatabaseConnections connections, PeerDatabaseOptions options, PeerThreads threads, ILogger log)
@@ -56,16 +62,48 @@ internal sealed class SharedWriter : IAsyncDisposable
         return pending.Outcome;
     }
 
+    /// <summary>
+    /// Runs a short command on the connection of the writes and on the calling thread. If the connection breaks, each
+    /// peer's next write fails, so that the peer reactivates (safety rule 4).
+    /// </summary>
+    public T RunBetweenWrites<T>(Func<NpgsqlConnection, T> command)
+    {
+        lock (_turn)
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
+            try
+            {
+                if (_statement is null)
+                    Prepare([]);
+                NpgsqlConnection connection = _statement!.Connection;
+                return Watchdog.Run(connection, () => command(connection), _connections.WriteTimeout, _connections.Time);
+            }
+            catch (Exception e) when (!IsRolledBack(e) || _statement?.Connection.State != ConnectionState.Open)
+            {
+                DropStatement();
+                foreach (PeerKey key in _activations.Keys.ToArray())
+                    _activations[key] = (_activations[key].Epoch, Broken);
+                throw;
+            }
+        }
+    }
+
     public async ValueTask DisposeAsync()
     {
         await _waiting.CloseAsync();
-        DropStatement();
+        lock (_turn)
+        {
+            _isDisposed = true;
+            DropStatement();
+        }
     }
 
     private void WriteWaiting()
     {
         List<PendingWrite> gathered = Gather();
-        WriteOutcome[] outcomes = Write([.. gathered.Select(p => p.Write)]);
+        WriteOutcome[] outcomes;
+        lock (_turn)
+            outcomes = Write([.. gathered.Select(p => p.Write)]);
         for (int i = 0; i < gathered.Count; i++)
         {
             Complete(gathered[i], outcomes[i]);
@@ -185,6 +223,8 @@ internal sealed class SharedWriter : IAsyncDisposable
         {
             if (!_activations.TryGetValue(write.Key, out (long Epoch, int Generation) last) || last.Epoch != write.Epoch)
                 _activations[write.Key] = (write.Epoch, generation);
+            else if (last.Generation == Broken)
+                throw new NpgsqlException("The database connection was lost after the previous write.");
             else if (last.Generation != generation)
                 throw new DatabaseRefusedException($"The database became read-only after peer {write.Key} was activated.");
         }

@@ -277,7 +277,7 @@ internal sealed class OrleansHost : SiloHost
             silo.UseCoordinatorMembership();
             silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(ports);
             silo.Services.AddSingleton(new PreviousSilo(options.DataFolder));
-            silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, DeadSiloCleanup>();
+            HeartbeatMembership.AddTo(silo, orleans.HeartbeatTimeout);
             silo.UseCoordinator(new OrleansGroupOptions
             {
                 ConnectionString = connectionString,
@@ -286,7 +286,7 @@ internal sealed class OrleansHost : SiloHost
                 Membership = orleans.Membership,
                 IsCompact = options.IsCompact,
                 RenewsStorage = orleans.RenewsStorage,
-                PrimaryProbeInterval = orleans.PrimaryProbeInterval,
+                OwnsMembership = true,
                 Url = url?.GetLeftPart(UriPartial.Authority),
                 Databases = orleans.Databases,
                 ReplaceLostPeersAfter = orleans.ReplaceLostPeersAfter,

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
@@ -15,11 +14,10 @@ namespace Coordinator.Server.Instances;
 /// The database is polled only while the silo is not ready. A ready silo learns of a switch from its
 /// <see cref="InstanceHeartbeat"/>, or stops being ready when the new primary instance takes over the peer.
 /// </remarks>
-/// <param name="unreachable">Receives an instance that has been running but unreachable for a minute.</param>
+/// <param name="unreachable">Receives an instance that is running but has stayed unreachable.</param>
 internal sealed class DirectModeMonitor(NpgsqlDataSource tables, InstanceKeys keys, Func<bool> isReady, Action<IPEndPoint> unreachable)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan ReachInterval = TimeSpan.FromSeconds(10);
 
     private readonly TaskCompletionSource _switched = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -33,7 +31,6 @@ internal sealed class DirectModeMonitor(NpgsqlDataSource tables, InstanceKeys ke
     public async Task RunAsync(CancellationTokenSource ending)
     {
         Task probing = Task.CompletedTask;
-        long probedAt = 0;
         InstanceReach? reach = null;
         while (await Task.WhenAny(Switched, Polling.DelayAsync(PollInterval, TimeProvider.System, ending.Token)) != Switched
             && !ending.IsCancellationRequested)
@@ -45,8 +42,8 @@ internal sealed class DirectModeMonitor(NpgsqlDataSource tables, InstanceKeys ke
             }
             reach ??= new InstanceReach(keys.IsRespondingAsync, TimeProvider.System);
             await IgnoreOutageAsync(ReadModeAsync(ending.Token));
-            if (probing.IsCompleted && Stopwatch.GetElapsedTime(probedAt) >= ReachInterval)
-                (probing, probedAt) = (IgnoreOutageAsync(ProbeAsync(reach, ending.Token)), Stopwatch.GetTimestamp());
+            if (probing.IsCompleted)
+                probing = IgnoreOutageAsync(ProbeAsync(reach, ending.Token));
         }
         await ending.CancelAsync();
         await probing;
@@ -78,7 +75,7 @@ internal sealed class DirectModeMonitor(NpgsqlDataSource tables, InstanceKeys ke
         List<ListedInstance> listed;
         await using (NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken))
             listed = await InstanceReach.ReadAsync(connection, cancellationToken);
-        if (await reach.CallAsync(listed, cancellationToken) is { } endpoint)
+        if (await reach.CallAsync(listed, cancellationToken) is { } endpoint && !isReady())
             unreachable(endpoint);
     }
 }

@@ -1,9 +1,10 @@
 using System.Diagnostics;
-using System.Diagnostics.CodeAnalysis;
+using System.Net;
 using System.Security.Cryptography;
 using System.Text;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
+using Coordinator.Replica.Failover;
 using Npgsql;
 using Orleans;
 using Orleans.Configuration;
@@ -15,30 +16,52 @@ namespace Coordinator.Server.Instances;
 
 /// <summary>
 /// Performs all periodic membership work of an application instance with one statement. The statement writes the silo's
-/// Orleans heartbeat and the deadline of its next heartbeat, and detects changes of the membership and of the
-/// connection mode, and invitations from <c>coordctl</c>.
+/// heartbeat and reads the other heartbeats, the connection mode and whether <c>coordctl</c> is waiting.
 /// </summary>
 /// <remarks>
-/// The deadline is a time on the database's clock, and <see cref="HeartbeatDeadlines"/> reads it. It is stored in
-/// <c>instance_key</c> under a hash that no certificate has, because a new table would prevent
-/// <c>pg_restore --clean</c> of an earlier dump. The row expires with the keys.
+/// The statement also stores a deadline, by which a starting instance of an earlier version judges this instance.
+/// Deadlines and each <see cref="WriterHeartbeat"/> are rows of <c>instance_key</c> that match no certificate, because
+/// a new table would prevent <c>pg_restore --clean</c> of an earlier dump. The rows expire with the keys.
 /// </remarks>
 /// <param name="modeChanged">Called when the instances have switched to communication through the database.</param>
-[SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class InstanceHeartbeat(
-    NpgsqlDataSource tables, Action modeChanged, InvitationSignal invitations, ILocalSiloDetails own, IMembershipTable table,
-    IClusterMembershipService membership, ILoggerFactory loggers)
-    : ILifecycleParticipant<ISiloLifecycle>
+    TimeSpan interval, NpgsqlDataSource tables, Action modeChanged, InvitationSignal invitations, WriterHeartbeat writer, ILocalSiloDetails own,
+    IClusterMembershipService membership)
+    : IHeartbeats
 {
-    /// <summary>The longest time from a heartbeat to its deadline.</summary>
-    public static readonly TimeSpan MaxValidity = MembershipSettings.AliveInterval + TimeSpan.FromSeconds(1.5);
+    /// <summary>Changes with either heartbeat of the <c>member</c> row <c>m</c>, even if a clock is set back.</summary>
+    private const string HeartbeatSql =
+        $"((extract(epoch FROM m.alive_at) + coalesce(extract(epoch FROM {WriterHeartbeat.TimeSql}), 0)) * 1000)::bigint";
 
-    /// <summary>
-    /// The interval of an instance that is alone. It is shorter, because no other instance probes this instance.
-    /// </summary>
+    private const string ExchangeSql =
+        $"""
+        WITH alive AS (
+            UPDATE coordinator_orleans.member SET alive_at = now()
+            WHERE deployment = $1 AND (address, port, generation) = ($2, $3, $4) RETURNING status),
+        deadline AS (
+            INSERT INTO coordinator_orleans.instance_key (hash, seen_at) SELECT $5, now() + interval '6.5 seconds' FROM alive
+            ON CONFLICT (hash) DO UPDATE SET seen_at = excluded.seen_at)
+        SELECT (SELECT version FROM coordinator_orleans.membership WHERE deployment = $1), (SELECT status FROM alive),
+            EXISTS (SELECT FROM coordinator_orleans.instance_keeper), {ToolInvitations.IsWaitingSql}, {WriterHeartbeat.IsOtherServerSql},
+            (SELECT string_agg(silo, ' ') FROM coordinator_orleans.activation WHERE cluster = $1 AND grain LIKE '{PeerStorageLocations.GrainTypeName}/%'),
+            m.address, m.port, m.generation, m.status, m.host, {HeartbeatSql}, now() - greatest(m.alive_at, {WriterHeartbeat.TimeSql})
+        FROM (SELECT) AS one
+        LEFT JOIN coordinator_orleans.member m ON m.deployment = $1 AND m.status <> 6 AND (m.address, m.port, m.generation) <> ($2, $3, $4)
+        """;
+
+    private const string MarkDeadSql =
+        $"""
+        WITH next AS (
+            UPDATE coordinator_orleans.membership SET version = version + 1
+            WHERE deployment = $1 AND version = $5 AND EXISTS (
+                SELECT FROM coordinator_orleans.member m
+                WHERE m.deployment = $1 AND (m.address, m.port, m.generation) = ($2, $3, $4) AND {HeartbeatSql} = $6)
+            RETURNING 1)
+        UPDATE coordinator_orleans.member SET status = 6 FROM next WHERE deployment = $1 AND (address, port, generation) = ($2, $3, $4)
+        """;
+
+    /// <summary>The interval of a primary that is alone, and is therefore the only one to notice a tool.</summary>
     private static readonly TimeSpan AloneInterval = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan AloneValidity = TimeSpan.FromSeconds(4);
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// The interval at which an unchanged membership table is read while other instances run. Their heartbeats would
@@ -49,104 +72,88 @@ internal sealed class InstanceHeartbeat(
     /// <summary>The interval of Orleans' own reads of the membership table, which are only a fallback.</summary>
     private static readonly TimeSpan FallbackRefreshInterval = TimeSpan.FromMinutes(5);
 
-    private readonly ILogger _log = loggers.CreateLogger<InstanceHeartbeat>();
-    private readonly CancellationTokenSource _stopping = new();
-    private Task _running = Task.CompletedTask;
+    private readonly byte[] _deadlineKey = SHA256.HashData(Encoding.UTF8.GetBytes($"heartbeat {own.SiloAddress.ToParsableString()}"));
     private long _refreshedAt = Stopwatch.GetTimestamp();
+    private long _exchangedAt;
+    private bool _isAlone;
+
+    public TimeSpan Interval => interval;
+
+    public bool CanSkip =>
+        writer.IsOnTime && Stopwatch.GetElapsedTime(_exchangedAt) + (interval / 2) < (_isAlone ? AloneInterval : MembershipSettings.AliveInterval);
 
     /// <summary>Replaces the silo's own heartbeats and periodic reads of the membership table.</summary>
-    public static void AddTo(ISiloBuilder silo, NpgsqlDataSource tables, Action modeChanged, InvitationSignal invitations)
+    public static void AddTo(ISiloBuilder silo, TimeSpan timeout, NpgsqlDataSource tables, Action modeChanged, InvitationSignal invitations)
     {
+        TimeSpan interval = FailoverTimeouts.IntervalOf(timeout);
         silo.Configure<ClusterMembershipOptions>(options => options.TableRefreshTimeout = FallbackRefreshInterval);
-        silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(
-            services => ActivatorUtilities.CreateInstance<InstanceHeartbeat>(services, tables, modeChanged, invitations));
+        silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<WriterHeartbeat>(services, interval));
+        silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<WriterHeartbeat>());
+        silo.Services.AddSingleton<IHeartbeats>(
+            services => ActivatorUtilities.CreateInstance<InstanceHeartbeat>(services, interval, tables, modeChanged, invitations));
     }
 
-    /// <summary>Returns the key of the row in <c>instance_key</c> that contains the silo's deadline.</summary>
-    public static byte[] KeyOf(SiloAddress silo) => SHA256.HashData(Encoding.UTF8.GetBytes($"heartbeat {silo.ToParsableString()}"));
-
-    /// <summary>Starts the heartbeats before the silo becomes active.</summary>
-    public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
-        nameof(InstanceHeartbeat), ServiceLifecycleStage.ApplicationServices,
-        _ =>
-        {
-            ((ObservedMembershipTable)table).SkipsHeartbeats = true;
-            _running = Task.Run(RunAsync, CancellationToken.None);
-            return Task.CompletedTask;
-        },
-        async _ =>
-        {
-            await _stopping.CancelAsync();
-            await _running;
-        });
-
-    private async Task RunAsync()
-    {
-        while (!_stopping.IsCancellationRequested)
-        {
-            long startedAt = Stopwatch.GetTimestamp();
-            TimeSpan interval = RetryDelay;
-            try
-            {
-                interval = await BeatAsync(_stopping.Token);
-            }
-            catch (Exception e)
-            {
-                InstanceLog.HeartbeatFailed(_log, e.Message);
-            }
-            if (interval - Stopwatch.GetElapsedTime(startedAt) is { Ticks: > 0 } left)
-                await Task.Delay(left, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-    }
-
-    /// <returns>The time until the next heartbeat.</returns>
-    private async Task<TimeSpan> BeatAsync(CancellationToken cancellationToken)
+    public async Task<HeartbeatReading> ExchangeAsync(CancellationToken cancellationToken)
     {
         ClusterMembershipSnapshot known = membership.CurrentSnapshot;
-        (long? version, long others, bool isThroughDatabase, bool isToolWaiting) = await WriteAsync(cancellationToken);
-        if (isThroughDatabase)
+        _exchangedAt = Stopwatch.GetTimestamp();
+        await using NpgsqlCommand exchange = CreateCommand(ExchangeSql, own.SiloAddress, _deadlineKey);
+        await using NpgsqlDataReader row = await exchange.ExecuteReaderAsync(cancellationToken);
+        await row.ReadAsync(cancellationToken);
+        int version = row[0] as int? ?? 0;
+        var status = (SiloStatus?)(row[1] as int?);
+        if (row.GetBoolean(2))
             modeChanged();
-        if (isToolWaiting)
+        if (row.GetBoolean(3))
             invitations.Raise();
-        // Also compare the number of members, because a restored table can reach the known version again.
-        bool isKnown = version == known.Version.Value
-            && others == known.Members.Values.Count(member => member.Status == SiloStatus.Active && !member.SiloAddress.Equals(own.SiloAddress));
-        if (!isKnown || (others > 0 && Stopwatch.GetElapsedTime(_refreshedAt) >= RefreshInterval))
+        string[] hosts = (row[5] as string ?? "").Split(' ');
+        List<MemberEvidence<SiloAddress>> others = [];
+        do
         {
-            _refreshedAt = Stopwatch.GetTimestamp();
-            await membership.Refresh(default, cancellationToken).AsTask().WaitAsync(cancellationToken);
+            if (row[6] is string)
+                others.Add(EvidenceOf(row, hosts));
         }
-        return others == 0 ? AloneInterval : MembershipSettings.AliveInterval;
+        while (await row.ReadAsync(cancellationToken));
+
+        _isAlone = others.Count == 0;
+        // Also compare the members, because a restored table can reach the known version again.
+        bool isRemoved = status == SiloStatus.Dead || (status is null && known.GetSiloStatus(own.SiloAddress) >= SiloStatus.Joining);
+        bool needsRefresh = isRemoved || version != known.Version.Value
+            || others.Count != known.Members.Values.Count(member => member.Status != SiloStatus.Dead && !member.SiloAddress.Equals(own.SiloAddress))
+            || (!_isAlone && Stopwatch.GetElapsedTime(_refreshedAt) >= RefreshInterval);
+        if (needsRefresh)
+            _refreshedAt = Stopwatch.GetTimestamp();
+        return new HeartbeatReading(isRemoved ? [] : others, needsRefresh, (verdict, stopping) => TryMarkDeadAsync(verdict.Evidence, version, stopping))
+        {
+            IsPrimary = hosts.Contains(own.SiloAddress.ToParsableString()),
+        };
     }
 
-    /// <returns>
-    /// The version of the membership table, or null if this silo has no row, and the number of other active silos.
-    /// </returns>
-    private async Task<(long? Version, long Others, bool IsThroughDatabase, bool IsToolWaiting)> WriteAsync(CancellationToken cancellationToken)
+    /// <param name="hosts">The silos on which the grain directory lists a peer.</param>
+    private static MemberEvidence<SiloAddress> EvidenceOf(NpgsqlDataReader row, string[] hosts)
     {
-        await using NpgsqlCommand beat = tables.CreateCommand(
-            $"""
-            WITH alive AS (
-                UPDATE coordinator_orleans.member SET alive_at = $5
-                WHERE deployment = $1 AND (address, port, generation) = ($2, $3, $4) RETURNING 1),
-            others AS (
-                SELECT count(*) FROM coordinator_orleans.member
-                WHERE deployment = $1 AND status = 3 AND (address, port, generation) <> ($2, $3, $4)),
-            deadline AS (
-                INSERT INTO coordinator_orleans.instance_key (hash, seen_at)
-                SELECT $6, now() + CASE WHEN count = 0 THEN $7 ELSE $8 END FROM others, alive
-                ON CONFLICT (hash) DO UPDATE SET seen_at = excluded.seen_at)
-            SELECT (SELECT version FROM coordinator_orleans.membership, alive WHERE deployment = $1), count,
-                EXISTS (SELECT FROM coordinator_orleans.instance_keeper), {ToolInvitations.IsWaitingSql}
-            FROM others
-            """);
-        SiloAddress silo = own.SiloAddress;
-        object[] values =
-            [own.ClusterId, silo.Endpoint.Address.ToString(), silo.Endpoint.Port, silo.Generation, DateTime.UtcNow, KeyOf(silo), AloneValidity, MaxValidity];
-        foreach (object value in values)
-            beat.Parameters.Add(new NpgsqlParameter { Value = value });
-        await using NpgsqlDataReader row = await beat.ExecuteReaderAsync(cancellationToken);
-        await row.ReadAsync(cancellationToken);
-        return (row.GetFieldValue<int?>(0), row.GetInt64(1), row.GetBoolean(2), row.GetBoolean(3));
+        SiloAddress silo = SiloAddress.New(IPAddress.Parse(row.GetString(6)), row.GetInt32(7), row.GetInt32(8));
+        return new MemberEvidence<SiloAddress>(silo, row.GetInt64(11), SiloSigns.ParseHost(row.GetString(10)).Timeout)
+        {
+            Age = row.GetTimeSpan(12),
+            Role = hosts.Contains(silo.ToParsableString()) ? MemberRole.Primary
+                : (SiloStatus)row.GetInt32(9) < SiloStatus.Active ? MemberRole.Joining
+                : MemberRole.Standby,
+            Database = row.GetBoolean(4) ? DatabaseChange.Restart : DatabaseChange.None,
+        };
+    }
+
+    private async Task<bool> TryMarkDeadAsync(MemberEvidence<SiloAddress> seen, int version, CancellationToken cancellationToken)
+    {
+        await using NpgsqlCommand mark = CreateCommand(MarkDeadSql, seen.Member, version, seen.Heartbeat);
+        return await mark.ExecuteNonQueryAsync(cancellationToken) > 0;
+    }
+
+    private NpgsqlCommand CreateCommand(string sql, SiloAddress silo, params object[] values)
+    {
+        NpgsqlCommand command = tables.CreateCommand(sql);
+        foreach (object value in (object[])[own.ClusterId, silo.Endpoint.Address.ToString(), silo.Endpoint.Port, silo.Generation, .. values])
+            command.Parameters.Add(new NpgsqlParameter { Value = value });
+        return command;
     }
 }

@@ -28,7 +28,7 @@ internal static partial class InstanceLog
     public static partial void IsNotReady(ILogger log, TimeSpan time);
 
     [LoggerMessage(4503, LogLevel.Warning,
-        "This instance ({Own}) has been unable to reach the running instance at {Address} for a minute, and locks and settings may be unavailable here. "
+        "This instance ({Own}) cannot reach the running instance at {Address}, and locks and settings may be unavailable here. "
         + "Allow TCP connections from here to its port {Port}, or set its Address and Port options in AddCoordinator. "
         + "If instances cannot connect to each other, set the Connections option to ThroughDatabase in all of them (see docs/guides/in-application.md)")]
     public static partial void DoesNotReach(ILogger log, string own, string address, int port);
@@ -41,13 +41,6 @@ internal static partial class InstanceLog
 
     [LoggerMessage(4541, LogLevel.Debug, "This instance rejected a client stream on its silo port: {Why}")]
     public static partial void StreamRejected(ILogger log, string why);
-
-    [LoggerMessage(4542, LogLevel.Debug, "The probe of the primary instance failed: {Why}")]
-    public static partial void ProbeFailed(ILogger log, string why);
-
-    [LoggerMessage(4543, LogLevel.Information,
-        "The instance at {Address} misses Orleans' probes but is alive, so it stays in the cluster. The primary instance's thread pool is probably starved")]
-    public static partial void BusyInstanceSpared(ILogger log, string address);
 
     [LoggerMessage(4504, LogLevel.Information, "Locks and settings are available in this instance again")]
     public static partial void ServesAgain(ILogger log);

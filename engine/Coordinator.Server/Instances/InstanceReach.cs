@@ -7,7 +7,7 @@ namespace Coordinator.Server.Instances;
 /// An application instance that accepts direct connections, as listed in the Orleans membership table.
 /// </summary>
 /// <param name="Generation">A number that changes each time the instance starts.</param>
-/// <param name="AliveAt">The time of the instance's last heartbeat, which it writes every 5 s.</param>
+/// <param name="AliveAt">The time of the instance's last heartbeat, which it writes at least every 5 s.</param>
 internal sealed record ListedInstance(IPEndPoint Place, int Generation, DateTime AliveAt);
 
 /// <summary>
@@ -30,7 +30,7 @@ internal sealed class InstanceReach(Func<IPEndPoint, CancellationToken, Task<boo
     /// How long an application instance must be unreachable before it is reported. The delay prevents false reports for
     /// instances that are only starting, stopping or busy.
     /// </summary>
-    private static readonly TimeSpan MinMissed = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MinMissed = TimeSpan.FromSeconds(6);
 
     private readonly HashSet<(IPEndPoint, int)> _reached = [];
     private Dictionary<(IPEndPoint, int), (long Since, DateTime AliveAt)> _missed = [];
@@ -48,14 +48,13 @@ internal sealed class InstanceReach(Func<IPEndPoint, CancellationToken, Task<boo
         return listed;
     }
 
-    /// <summary>
-    /// Probes the instances that have not been reached yet. Call this repeatedly, at intervals of more than 5 s.
-    /// </summary>
-    /// <returns>An instance that has been running but unreachable for a minute, or null if there is none.</returns>
+    /// <summary>Probes the instances that have not been reached yet. Call this method repeatedly.</summary>
+    /// <returns>An instance that is running but has stayed unreachable, or null if there is none.</returns>
     public async Task<IPEndPoint?> CallAsync(IEnumerable<ListedInstance> listed, CancellationToken stopping)
     {
         Dictionary<(IPEndPoint, int), (long Since, DateTime AliveAt)> before = _missed;
         _missed = [];
+        long startedAt = time.GetTimestamp();
         ListedInstance[] called = [.. listed.Where(one => !_reached.Contains((one.Place, one.Generation)))];
         bool[] are = await Task.WhenAll(called.Select(one => isReached(one.Place, stopping)));
         IPEndPoint? unreached = null;
@@ -67,10 +66,9 @@ internal sealed class InstanceReach(Func<IPEndPoint, CancellationToken, Task<boo
                 _reached.Add(key);
                 continue;
             }
-            bool hasLived = before.TryGetValue(key, out (long Since, DateTime AliveAt) missed) && missed.AliveAt != one.AliveAt;
-            long since = hasLived ? missed.Since : time.GetTimestamp();
+            (long since, DateTime aliveAt) = before.GetValueOrDefault(key, (startedAt, one.AliveAt));
             _missed[key] = (since, one.AliveAt);
-            if (time.GetElapsedTime(since) >= MinMissed)
+            if (aliveAt != one.AliveAt && time.GetElapsedTime(since) >= MinMissed)
                 unreached = one.Place;
         }
         return unreached;

@@ -1,18 +1,16 @@
-using System.Collections.Concurrent;
 using System.Net;
 using System.Security.Cryptography;
 using System.Text;
-using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Coordinator.InApplication;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
+using Coordinator.Replica.Failover;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances.Streams;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
 using Npgsql;
-using Orleans.Runtime;
 
 namespace Coordinator.Server.Instances;
 
@@ -54,13 +52,14 @@ internal sealed class InstanceRun(
     private readonly StorageMemory _storageMemory = new();
     private readonly ILogger _log = loggers.CreateLogger(InstanceLog.Category);
     private readonly ConnectionMode _mode = new(options, loggers.CreateLogger(InstanceLog.Category));
-    private readonly ConcurrentDictionary<SiloAddress, bool> _seenAlive = [];
     private ClusterGuard? _guard;
     private volatile RunningHost? _running;
-    private bool _hasWarned;
+    private IPEndPoint? _unreachable;
 
     /// <summary>The session TTL of the application's client. A short TTL speeds up failure detection.</summary>
     public TimeSpan SessionTtl { get; init; } = TimeSpan.MaxValue;
+
+    private TimeSpan HeartbeatTimeout => FailoverTimeouts.OfInstance(SessionTtl);
 
     /// <summary>
     /// Runs the silo until the instances switch to the other connection mode, or until the database loses the cluster.
@@ -131,7 +130,8 @@ internal sealed class InstanceRun(
             }
             direct = ReleaseAfterAsync(direct, keys, tables);
             using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(stopping, lost);
-            await using DatabaseHost host = new(database, silo, cancellationToken => _guard!.IsLostAsync(keys, cancellationToken), report, quiet);
+            await using DatabaseHost host = new(
+                database, silo, HeartbeatTimeout, cancellationToken => _guard!.IsLostAsync(keys, cancellationToken), report, quiet);
             await ServeAsync(host, host.Bootstrapped, address: null, ending);
         }
         finally
@@ -176,7 +176,7 @@ internal sealed class InstanceRun(
         IPAddress address = options.Address ?? await InstanceAddress.TowardsAsync(database.ConnectionString, stopping);
         if (options.Port != 0 && !ListenAddress.IsFree(new IPEndPoint(IPAddress.Any, options.Port)))
             throw new InvalidOperationException($"Port {options.Port} is already in use on this machine. Each instance on a machine needs its own port.");
-        DirectModeMonitor monitor = new(tables, keys, () => _running is { IsReady: true }, unreachable => WarnOnce(address, unreachable));
+        DirectModeMonitor monitor = new(tables, keys, () => _running is { IsReady: true }, unreachable => ReportUnreachable(address, unreachable));
         OrleansHostOptions orleans = new()
         {
             Address = address,
@@ -185,13 +185,12 @@ internal sealed class InstanceRun(
             Tables = tables,
             Configure = builder =>
             {
-                InstanceHeartbeat.AddTo(builder, tables, monitor.ReportSwitch, database.Invitations);
+                InstanceHeartbeat.AddTo(builder, HeartbeatTimeout, tables, monitor.ReportSwitch, database.Invitations);
                 CompactOrleans.Configure(builder);
                 StreamServer.AddTo(builder, keys, interfaces, new GuardedLogger(_log));
-                builder.Services.AddSingleton(new HeartbeatDeadlines(tables, _seenAlive, keys.IsRespondingAsync));
             },
             RenewsStorage = true,
-            PrimaryProbeInterval = PrimaryMonitor.IntervalFor(SessionTtl),
+            HeartbeatTimeout = HeartbeatTimeout,
             DatabaseLost = lost,
             Secure = keys.Use,
             FirstPort = FirstPort,
@@ -225,10 +224,14 @@ internal sealed class InstanceRun(
         return Task.CompletedTask;
     }
 
-    private void WarnOnce(IPAddress own, IPEndPoint unreachable)
+    private void ReportUnreachable(IPAddress own, IPEndPoint unreachable)
     {
-        if (!Interlocked.Exchange(ref _hasWarned, true))
+        if (!unreachable.Equals(Interlocked.Exchange(ref _unreachable, unreachable)))
             InstanceLog.DoesNotReach(_log, own.ToString(), unreachable.Address.ToString(), unreachable.Port);
+        report(new InstanceFailure(
+            $"This instance cannot reach the running instance at {unreachable.Address}. Allow TCP connections from {own} to its port {unreachable.Port}, "
+            + "or set the Connections option to ThroughDatabase in all instances.",
+            InstanceFailureKind.Other));
     }
 
     private ServerOptions ServerOptionsFor(DataFolder folder, string shared) => new()

@@ -1,6 +1,7 @@
 using System.Collections.ObjectModel;
 using System.Net;
 using Coordinator.Grains;
+using Coordinator.Replica.Failover;
 using Npgsql;
 using Orleans.Configuration;
 using Orleans.Hosting;
@@ -40,8 +41,8 @@ internal record OrleansHostOptions
     /// </summary>
     public bool RenewsStorage { get; init; }
 
-    /// <summary>The interval at which the primary instance is probed, or null to rely on Orleans' probes.</summary>
-    public TimeSpan? PrimaryProbeInterval { get; init; }
+    /// <summary>The time without a heartbeat after which other silos can mark this silo as dead.</summary>
+    public TimeSpan HeartbeatTimeout { get; init; } = FailoverTimeouts.Server;
 
     /// <summary>
     /// Canceled when the database no longer contains the cluster. The silo then stops without using the database.

@@ -75,6 +75,9 @@ internal sealed class OutageLoggers : ILoggerFactory
 
     private bool IsExpected<TState>(string category, int eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
     {
+        // Orleans' probes decide nothing in this host, and fail every second for as long as a link is cut.
+        if (category == "Orleans.Runtime.MembershipService.SiloHealthMonitor")
+            return true;
         // A stopping silo cannot route messages any more. Raft and the gateways retry them.
         if (_isStopping && eventId is MessageNotAddressed or RejectionDiscarded)
             return true;

@@ -79,7 +79,8 @@ internal sealed class Deployment(string kind, ApplicationDatabase database, Serv
         await using NpgsqlConnection connection = new(_connectionString + ";Pooling=false");
         await connection.OpenAsync(stopped);
         await using NpgsqlCommand hide = new(
-            "UPDATE coordinator_orleans.member SET host = 'container other.1.1' WHERE status = 3 RETURNING address || ':' || port", connection);
+            "UPDATE coordinator_orleans.member SET host = split_part(host, ' ', 1) || ' other.1.1' WHERE status = 3 RETURNING address || ':' || port",
+            connection);
         TcpListener listener = new(IPEndPoint.Parse((string)(await hide.ExecuteScalarAsync(stopped))!));
         listener.Start();
         return listener;

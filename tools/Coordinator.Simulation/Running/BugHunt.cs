@@ -1,6 +1,7 @@
 using Coordinator.Simulation.Bugs;
 using Coordinator.Simulation.Cluster;
 using Coordinator.Simulation.Engine;
+using Coordinator.Simulation.Failover;
 using Coordinator.Simulation.Partitions;
 using Coordinator.Simulation.Releases;
 
@@ -41,7 +42,8 @@ internal static class BugHunt
     public static (ulong? Seed, string Invariant) Hunt(PlantedBug bug, long limit)
     {
         var others = new SortedSet<string>(StringComparer.Ordinal);
-        ulong first = bug.Seed >= PartitionWorkload.FirstSeed ? PartitionWorkload.FirstSeed
+        ulong first = bug.Seed >= FailoverRun.FirstSeed ? FailoverRun.FirstSeed
+            : bug.Seed >= PartitionWorkload.FirstSeed ? PartitionWorkload.FirstSeed
             : bug.Seed >= ReleaseWorkload.FirstSeed ? ReleaseWorkload.FirstSeed
             : bug.Seed >= Scenario.OrderedReleasesFrom ? Scenario.OrderedReleasesFrom : 1;
         foreach (ulong seed in Enumerable.Range(0, (int)limit).Select(seed => first + (ulong)seed).Prepend(bug.Seed))

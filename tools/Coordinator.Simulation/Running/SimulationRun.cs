@@ -2,6 +2,7 @@ using Coordinator.Simulation.Bugs;
 using Coordinator.Simulation.Clients;
 using Coordinator.Simulation.Cluster;
 using Coordinator.Simulation.Engine;
+using Coordinator.Simulation.Failover;
 using Coordinator.Simulation.Faults;
 
 namespace Coordinator.Simulation.Running;
@@ -32,6 +33,11 @@ internal static class SimulationRun
         var trace = new Trace(events, traceOutput, hashesTrace);
         try
         {
+            if (seed >= FailoverRun.FirstSeed)
+            {
+                new FailoverRun(seed, events, trace).Run();
+                return new RunResult(new Happenings(), events.NowUs, Peers: 0, events.Executed, trace.Hash, trace.Lines);
+            }
             World world = Run(seed, bug, reduction ?? Reduction.None, events, trace);
             return new RunResult(world.Happenings, events.NowUs, world.Scenario.Peers, events.Executed, trace.Hash, trace.Lines);
         }

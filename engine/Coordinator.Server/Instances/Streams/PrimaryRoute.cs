@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Text;
 using Coordinator.Client.Connection;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
@@ -39,18 +38,10 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
     /// <summary>The primary instance, if it is another instance and accepts a stream from this one.</summary>
     public SiloAddress? Primary => Find().Primary;
 
-    /// <summary>Whether a reachable instance is of an earlier version or has other secret settings.</summary>
-    public bool HasIncompatibleInstance => _silos.GetApproximateSiloStatuses(onlyActive: true).Keys
-        .Any(silo => _groups.RemotePeers.FactsOf(silo) is { } facts && facts.StreamGreeting != _groups.StreamGreeting);
-
     /// <summary>Opens a stream to the current primary instance.</summary>
     /// <inheritdoc cref="ClientStream(TimeSpan, Action, Action{ClientStream})"/>
     public IMessageSocket Open(TimeSpan maxStall, Action stalled, CancellationToken aborted) =>
-        Open(Primary ?? throw new IOException("No primary instance is known to accept a stream."), "", maxStall, stalled, aborted);
-
-    /// <summary>Opens a stream whose messages prove to the primary instance that this instance is alive.</summary>
-    public IMessageSocket OpenProbe(SiloAddress primary, CancellationToken aborted) =>
-        Open(primary, _groups.Address.ToParsableString(), StreamProtocol.HandshakeTimeout, stalled: () => { }, aborted);
+        Open(Primary ?? throw new IOException("No primary instance is known to accept a stream."), maxStall, stalled, aborted);
 
     /// <summary>Takes over the streams of this instance's previous silo. Call it before opening a stream.</summary>
     public void Adopt(PrimaryRoute previous)
@@ -71,7 +62,7 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
         _silos.UnSubscribeFromSiloStatusEvents(this);
     }
 
-    private ClientStream Open(SiloAddress primary, string prober, TimeSpan maxStall, Action stalled, CancellationToken aborted)
+    private ClientStream Open(SiloAddress primary, TimeSpan maxStall, Action stalled, CancellationToken aborted)
     {
         ClientStream stream = new(maxStall, stalled, closed => _open.TryRemove(closed, out _));
         try
@@ -80,7 +71,7 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
             _open[stream] = primary;
             if (_isDisposed || _silos.IsDeadSilo(primary))
                 throw new IOException("This instance or the primary instance has left the cluster.");
-            stream.Connect(primary.Endpoint, _keys, [.. _groups.StreamGreeting.Span, .. Encoding.UTF8.GetBytes(prober)], aborted);
+            stream.Connect(primary.Endpoint, _keys, _groups.StreamGreeting.Span, aborted);
             return stream;
         }
         catch

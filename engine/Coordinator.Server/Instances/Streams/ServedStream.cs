@@ -14,8 +14,7 @@ namespace Coordinator.Server.Instances.Streams;
 /// complete together therefore share a message. Both threads have the same synchronization context, so that a received
 /// message is processed on the reading thread.
 /// </remarks>
-/// <param name="heard">Called when data arrives.</param>
-internal sealed class ServedStream(Socket socket, Stream stream, Action? heard) : IMessageChannel
+internal sealed class ServedStream(Socket socket, Stream stream) : IMessageChannel
 {
     private readonly ThreadContext _reads = new();
     private readonly ThreadContext _continuations = new();
@@ -67,7 +66,7 @@ internal sealed class ServedStream(Socket socket, Stream stream, Action? heard) 
         try
         {
             using CancellationTokenRegistration registration = cancellationToken.Register(Abort);
-            length = StreamProtocol.Read(stream, buffer.Span, heard);
+            length = StreamProtocol.Read(stream, buffer.Span);
         }
         catch (Exception e)
         {

@@ -14,7 +14,8 @@ namespace Coordinator.Server.Instances.Streams;
 /// </summary>
 /// <remarks>
 /// The client sends <see cref="Preamble"/>, completes a mutual TLS handshake and sends its <see cref="Greeting"/>. A
-/// probe appends its silo address. The primary instance accepts by repeating the greeting. The messages of the
+/// probe of an earlier version appends its silo address, which is ignored.
+/// The primary instance accepts by repeating the greeting. The messages of the
 /// WebSocket protocol follow. Each message starts with its length, and an empty message closes the stream.
 /// </remarks>
 internal static class StreamProtocol

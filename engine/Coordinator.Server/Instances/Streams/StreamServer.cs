@@ -3,9 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
-using System.Text;
 using Coordinator.Client.Connection;
-using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Peers.Threads;
 using Coordinator.Server.Orleans;
@@ -45,15 +43,11 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
     // The groups are resolved on use, because they depend on Orleans services that depend on this listener.
     private OrleansGroups Groups => services.GetRequiredService<OrleansGroups>();
 
-    private BusyInstances Busy => services.GetRequiredService<BusyInstances>();
-
     /// <summary>Makes a silo serve streams, and registers its <see cref="PrimaryRoute"/>.</summary>
     public static void AddTo(ISiloBuilder silo, InstanceKeys keys, HttpInterfaceOptions options, ILogger log)
     {
         silo.Services.AddSingleton(services => new StreamServer(keys, options, services, log));
         silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<PrimaryRoute>(services, keys));
-        silo.Services.AddSingleton(services => new BusyInstances(
-            services.GetRequiredService<PrimaryRoute>(), services.GetRequiredService<OrleansGroups>().Options.PrimaryProbeInterval, TimeProvider.System, log));
         silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<StreamServer>());
         // Orleans registers the listeners of the silo port and the gateway port under internal keys. An instance has
         // no gateway port.
@@ -70,8 +64,6 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
 
     public void Participate(ISiloLifecycle lifecycle)
     {
-        Groups.BusySilos = Busy;
-        ((ObservedMembershipTable)services.GetRequiredService<IMembershipTable>()).IsSpared = Busy.Spare;
         // Close the streams before the peer stops, so that their open transactions can complete.
         lifecycle.Subscribe(nameof(StreamServer), ServiceLifecycleStage.Active + 1, _ => Task.CompletedTask, StopAsync);
     }
@@ -117,9 +109,8 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
     {
         try
         {
-            using SslStream tls = Authenticate(socket, out SiloAddress? prober);
-            BusyInstances busy = Busy;
-            using ServedStream stream = new(socket, tls, prober is null ? null : () => busy.OnProbeReceived(prober));
+            using SslStream tls = Authenticate(socket);
+            using ServedStream stream = new(socket, tls);
             stream.Run(served => OwnConnection.ServeAsync(served, Groups.Gateways, options, Groups.Founded.Result, log, _stopping.Token));
         }
         // Anyone who reaches the port can cause a failure, which must not end the process.
@@ -133,7 +124,7 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
         }
     }
 
-    private SslStream Authenticate(Socket socket, out SiloAddress? prober)
+    private SslStream Authenticate(Socket socket)
     {
         SslStream? tls = null;
         try
@@ -151,7 +142,6 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
                 throw new IOException("The instances differ in their secret keys, secret prefixes or checked prefixes.");
             if (_stopping.IsCancellationRequested || !Groups.Founded.IsCompletedSuccessfully)
                 throw new IOException("This instance is starting or stopping.");
-            prober = greeting.Length > _greeting.Length ? SiloAddress.FromParsableString(Encoding.UTF8.GetString(greeting[_greeting.Length..])) : null;
             StreamProtocol.WriteCopy(tls, _greeting.Span);
             return tls;
         }

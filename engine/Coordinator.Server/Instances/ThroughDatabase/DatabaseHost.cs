@@ -8,6 +8,7 @@ using Coordinator.Peers;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
 using Coordinator.Peers.Threads;
+using Coordinator.Server.Access;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Links;
 using Coordinator.Server.Sessions;
@@ -36,19 +37,6 @@ internal sealed class DatabaseHost : SiloHost
     private static readonly TimeSpan FaultPause = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How long the primary instance must be disconnected from the database before another instance takes over. If all
-    /// database connections are briefly interrupted, this delay gives the primary time to reconnect and keep its role.
-    /// </summary>
-    private static readonly TimeSpan MinGone = TimeSpan.FromSeconds(2);
-
-    /// <summary>
-    /// How long other instances wait for the primary instance to reconnect after a database failover. The other
-    /// instances might reach the new database server much sooner, but only the primary instance can verify that no data
-    /// was lost.
-    /// </summary>
-    private static readonly TimeSpan MinFailedOver = TimeSpan.FromSeconds(30);
-
-    /// <summary>
     /// The minimum time for which the Raft peers must run. If they stop sooner, the attempt counts as a failure.
     /// </summary>
     private static readonly TimeSpan MinRan = TimeSpan.FromSeconds(5);
@@ -66,6 +54,7 @@ internal sealed class DatabaseHost : SiloHost
     private readonly ILoggerFactory _loggers;
     private readonly Func<CancellationToken, Task<bool>> _isClusterLost;
     private readonly Action<InstanceFailure> _report;
+    private readonly PrimaryHeartbeats _heartbeats;
     private readonly LinkContext _context;
     private readonly OtherSilos[] _others;
     private readonly InstanceGateway[] _gateways;
@@ -92,9 +81,10 @@ internal sealed class DatabaseHost : SiloHost
     /// <param name="report">Receives the reason when this instance cannot run the peers.</param>
     /// <param name="loggers">The logger factory for the peers.</param>
     public DatabaseHost(
-        InstanceDatabase database, ServerOptions options, Func<CancellationToken, Task<bool>> isClusterLost, Action<InstanceFailure> report,
-        ILoggerFactory loggers)
+        InstanceDatabase database, ServerOptions options, TimeSpan heartbeatTimeout, Func<CancellationToken, Task<bool>> isClusterLost,
+        Action<InstanceFailure> report, ILoggerFactory loggers)
     {
+        _heartbeats = new PrimaryHeartbeats(heartbeatTimeout);
         _database = database;
         _options = options;
         _isClusterLost = isClusterLost;
@@ -118,6 +108,9 @@ internal sealed class DatabaseHost : SiloHost
         };
         _others = [.. Enumerable.Range(0, options.Groups).Select(group => new OtherSilos("", [], group, transport))];
         _gateways = [.. _others.Select((others, group) => new InstanceGateway(group, LeaderTimeout, others, () => _kept?.Groups.Gateways[group]))];
+        _gateways[0].SecretKeys = () => _kept is null
+            ? _others[0].SecretKeys()
+            : [.. AskerFacts.Where(facts => facts.SecretKey != 0).Select(facts => new SiloSecretKey(facts.Silo, facts.SecretKey))];
         _abandoned = new AbandonedSessions(_gateways, _bootstrapped.Task, loggers);
         _stopped = Task.Delay(Timeout.Infinite, _stopping.Token);
         _running = ThreadContext.RunAsync("Coordinator instance", RunAsync);
@@ -139,6 +132,12 @@ internal sealed class DatabaseHost : SiloHost
 
     protected override Welcome? Welcome => _bootstrapped.Task.IsCompletedSuccessfully
         ? new Welcome { ClusterId = _bootstrapped.Task.Result.ToString(), SiloId = _name } : null;
+
+    private uint SecretKeyId => SecretKey.IdOfFirst(_options.Interfaces.SecretKeys);
+
+    private uint AnnouncedKeyId => AskerFacts.Select(facts => facts.SecretKey).Prepend(SecretKeyId).FirstOrDefault(key => key != 0);
+
+    private IEnumerable<SiloFacts> AskerFacts => _askers.Values.Select(asker => asker.Facts).OfType<SiloFacts>();
 
     public override async ValueTask DisposeAsync()
     {
@@ -167,13 +166,14 @@ internal sealed class DatabaseHost : SiloHost
             {
                 try
                 {
-                    await using MessageTable table = await MessageTable.OpenAsync(_database, Accept, _stopping.Token);
+                    await using MessageTable table = await MessageTable.OpenAsync(_database, Accept, _heartbeats, _stopping.Token);
                     using LivenessFile? alive = LivenessFolder.Shared?.TryCreate(PrimaryInstance.LivenessFileOf(table.Address));
                     await TakePartAsync(table);
                     return;
                 }
                 catch (Exception e) when ((DatabaseConnections.IsFault(e) && !IsEmptied(e)) || e is OperationCanceledException or InvalidOperationException)
                 {
+                    _heartbeats.OnDisconnected();
                     // Wait and then reconnect. No request can be served without the database. Any Raft peers that run
                     // in this instance detect the outage independently.
                     await Task.Delay(Pause, ContextTime.Instance, _stopping.Token).WhenEnded();
@@ -203,29 +203,21 @@ internal sealed class DatabaseHost : SiloHost
     /// </summary>
     private async Task TakePartAsync(MessageTable table)
     {
-        Guid? unresponsive = null;
-        long? goneSince = null;
         while (!_stopping.IsCancellationRequested)
         {
-            Task changed = table.Changed, exited = ProcessExits.NextAsync();
+            Task changed = table.Changed;
             if (table.PrimaryInstance is not { } primary)
                 return;
             bool isOwn = primary.Address == table.Address;
-            bool hasFailedOver = primary.Timeline != table.Timeline;
-            bool hasExited = primary.HasExited();
-            bool lives = primary.Lives && !hasExited;
-            goneSince = lives && (primary.Address is null || primary.Address != unresponsive) ? null : goneSince ?? Stopwatch.GetTimestamp();
-            bool isGone = goneSince is { } since && Stopwatch.GetElapsedTime(since) > (hasFailedOver ? MinFailedOver : MinGone);
-            bool isFree = primary.Address is not { } address || isGone || ((hasExited || address == unresponsive) && !hasFailedOver)
-                || address == _formerAddress;
+            bool isFree = primary.Address is null || primary.HasFailed || primary.Address == _formerAddress;
             bool mayKeep = Stopwatch.GetElapsedTime(_rejected.Since) > _rejected.For;
             if (isOwn && mayKeep)
                 await KeepAsync(table);
-            else if (!isOwn && !isFree && lives)
-                unresponsive = await FollowAsync(table, primary) ? null : primary.Address;
-            else if (!isOwn && isFree && mayKeep && await table.TakeAsync(primary, _name, _stopping.Token))
+            else if (!isOwn && !isFree && primary.Lives)
+                await FollowAsync(table, primary);
+            else if (!isOwn && isFree && mayKeep && await table.TakeAsync(primary, AnnouncedTimeout.Append(_name, _heartbeats.Timeout), _stopping.Token))
                 _formerAddress = table.Address;
-            await WaitAsync(table, changed, exited, Task.Delay(Pause, ContextTime.Instance));
+            await WaitAsync(table, changed, Task.Delay(Pause, ContextTime.Instance));
         }
         // Stop the Raft peers before giving up the primary role. Pending requests then get an error response, and the
         // senders can retry on the next primary instance.
@@ -281,12 +273,11 @@ internal sealed class DatabaseHost : SiloHost
     }
 
     /// <summary>Forwards requests to the given primary for as long as it has that role.</summary>
-    /// <returns>False if the primary became unresponsive.</returns>
-    private async Task<bool> FollowAsync(MessageTable table, PrimaryInstance primary)
+    private async Task FollowAsync(MessageTable table, PrimaryInstance primary)
     {
         await StopKeepingAsync();
         InstanceLink link = new(table.Connect(primary.Address!.Value), primary.Name, begins: true, _context);
-        link.Report(new SiloFacts { Silo = _name, SupportedLevel = _options.Replica.SupportedLevel });
+        link.Report(new SiloFacts { Silo = _name, SupportedLevel = _options.Replica.SupportedLevel, SecretKey = SecretKeyId });
         // Record the new primary instance before starting the link. The primary sends a status update immediately, and
         // this instance accepts status updates only from the recorded primary.
         _link = link;
@@ -295,12 +286,13 @@ internal sealed class DatabaseHost : SiloHost
         while (!running.IsCompleted && !_stopping.IsCancellationRequested)
         {
             Task changed = table.Changed, exited = ProcessExits.NextAsync();
-            if (table.PrimaryInstance is not { Lives: true } now || now.Address != primary.Address || now.HasExited())
+            if (table.PrimaryInstance is not { Lives: true, HasFailed: false } now || now.Address != primary.Address || now.HasExited())
                 break;
             await CallerContext.WhenAny(running, changed, exited, _stopped);
         }
         // If the database stalled, the primary could not respond. A takeover would only prolong the outage.
-        bool isUnresponsive = running.IsCompleted && !link.WasClosed && !table.Ended.IsCompleted && !table.HasStalled;
+        if (running.IsCompleted && !link.WasClosed && !table.Ended.IsCompleted && !table.HasStalled)
+            _heartbeats.OnLinkTimedOut(primary);
         _link = null;
         Reach("");
         if (_stopping.IsCancellationRequested)
@@ -308,7 +300,13 @@ internal sealed class DatabaseHost : SiloHost
         else
             link.Abort();
         await running;
-        return !isUnresponsive;
+        // Let the policy judge the reason before the link is opened again.
+        if (!link.WasClosed && !_stopping.IsCancellationRequested && table.PrimaryInstance is { HasFailed: false } last && last.Address == primary.Address)
+        {
+            Task read = table.Changed;
+            await table.ReadSoonAsync(_stopping.Token);
+            await WaitAsync(table, read);
+        }
     }
 
     private async Task StopKeepingAsync()
@@ -362,7 +360,31 @@ internal sealed class DatabaseHost : SiloHost
         {
             await link.RunAsync();
             _askers.TryRemove(id, out _);
+            RelaySecretKey();
         });
+    }
+
+    /// <summary>
+    /// Announces the key of another instance if the primary has none. The other instances have no links to each other,
+    /// and one without a key would store secret values as plaintext.
+    /// </summary>
+    private void RelaySecretKey()
+    {
+        lock (_askers)
+        {
+            if (SecretKeyId != 0 || _kept is null || _reported is not { } reported || reported.SecretKey == AnnouncedKeyId)
+                return;
+            Broadcast(reported);
+        }
+    }
+
+    private void Broadcast(SiloFacts facts)
+    {
+        SiloFacts announced = facts.Clone();
+        announced.SecretKey = AnnouncedKeyId;
+        (_reported, _reportedAt) = (announced, Stopwatch.GetTimestamp());
+        foreach (Asker asker in _askers.Values)
+            asker.Link.Report(announced);
     }
 
     private void PublishPeerFacts(SiloFacts facts)
@@ -372,9 +394,7 @@ internal sealed class DatabaseHost : SiloHost
         {
             if (_reported is { } reported && Essence(reported).Equals(Essence(facts)) && Stopwatch.GetElapsedTime(_reportedAt) < NumbersInterval)
                 return;
-            (_reported, _reportedAt) = (facts, Stopwatch.GetTimestamp());
-            foreach (Asker asker in _askers.Values)
-                asker.Link.Report(facts);
+            Broadcast(facts);
         }
     }
 
@@ -385,6 +405,7 @@ internal sealed class DatabaseHost : SiloHost
     private static SiloFacts Essence(SiloFacts facts)
     {
         SiloFacts essence = facts.Clone();
+        essence.SecretKey = 0;
         foreach (GroupFact fact in essence.Groups)
             fact.AppliedIndex = fact.LastIndex = fact.CommitIndex = fact.SnapshotIndex = fact.StoredCommitIndex = 0;
         return essence;
@@ -394,7 +415,8 @@ internal sealed class DatabaseHost : SiloHost
     {
         if (_askers.TryGetValue(instance, out Asker? asker))
         {
-            asker.Level = new SiloLevel(facts.Silo, facts.SupportedLevel);
+            asker.Facts = facts;
+            RelaySecretKey();
             return;
         }
         if (instance != _primary)
@@ -422,7 +444,8 @@ internal sealed class DatabaseHost : SiloHost
         Peers = _options.Peers,
         Replica = _options.Replica,
         Witness = _options.DurabilityMarker,
-        OtherLevels = () => [.. _askers.Values.Select(asker => asker.Level).OfType<SiloLevel>()],
+        SecretKey = SecretKeyId,
+        OtherLevels = () => [.. AskerFacts.Select(facts => new SiloLevel(facts.Silo, facts.SupportedLevel))],
     };
 
     private sealed class Asker(InstanceLink link)
@@ -431,9 +454,7 @@ internal sealed class DatabaseHost : SiloHost
 
         public Task Running { get; set; } = Task.CompletedTask;
 
-        /// <summary>
-        /// The highest feature level that the other instance supports, or null if it has not reported one yet.
-        /// </summary>
-        public SiloLevel? Level { get; set; }
+        /// <summary>The other instance's report about itself, or null if it has sent none yet.</summary>
+        public SiloFacts? Facts { get; set; }
     }
 }

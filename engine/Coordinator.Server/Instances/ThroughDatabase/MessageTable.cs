@@ -53,6 +53,7 @@ internal sealed class MessageTable : IAsyncDisposable
     private volatile bool _hasWritten;
     private TaskCompletionSource _woken = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private bool _listens;
+    private PrimaryHeartbeats? _heartbeats;
 
     private MessageTable(InstanceDatabase database, NpgsqlDataSource source, NpgsqlConnection connection, Action<MessageSocket> accept)
     {
@@ -74,7 +75,7 @@ internal sealed class MessageTable : IAsyncDisposable
     /// <inheritdoc cref="MessageConnection.HasStalled"/>
     public bool HasStalled => _shared.HasStalled;
 
-    /// <summary>Completes at the next change of <see cref="PrimaryInstance"/>.</summary>
+    /// <summary>Completes at the next read of <see cref="PrimaryInstance"/>.</summary>
     public Task Changed => _changed.Task;
 
     /// <summary>
@@ -85,14 +86,19 @@ internal sealed class MessageTable : IAsyncDisposable
     /// <summary>Connects to the database.</summary>
     /// <param name="accept">Called for each conversation that another instance starts. It must not block.</param>
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>
-    public static async Task<MessageTable> OpenAsync(InstanceDatabase database, Action<MessageSocket> accept, CancellationToken cancellationToken)
+    public static Task<MessageTable> OpenAsync(InstanceDatabase database, Action<MessageSocket> accept, CancellationToken cancellationToken) =>
+        OpenAsync(database, accept, heartbeats: null, cancellationToken);
+
+    /// <summary>Connects to the database, and exchanges heartbeats if the caller can become the primary.</summary>
+    public static async Task<MessageTable> OpenAsync(
+        InstanceDatabase database, Action<MessageSocket> accept, PrimaryHeartbeats? heartbeats, CancellationToken cancellationToken)
     {
         NpgsqlDataSource source = database.OpenMessages();
         MessageTable? opened = null;
         try
         {
             database.Tables?.Clear();
-            opened = new MessageTable(database, source, source.CreateConnection(), accept);
+            opened = new MessageTable(database, source, source.CreateConnection(), accept) { _heartbeats = heartbeats };
             await opened.BeginAsync(cancellationToken);
             return opened;
         }
@@ -142,6 +148,9 @@ internal sealed class MessageTable : IAsyncDisposable
         },
         cancellationToken);
 
+    /// <summary>Makes the next read of the primary's row happen now, because there is new evidence.</summary>
+    public Task ReadSoonAsync(CancellationToken cancellationToken) => WriteAsync(() => Task.FromResult(_isPrimaryNotified = true), cancellationToken);
+
     /// <inheritdoc cref="PrimaryInstance.LeaveAsync"/>
     public Task LeaveAsync(CancellationToken cancellationToken) => WriteAsync(
         async () =>
@@ -190,7 +199,7 @@ internal sealed class MessageTable : IAsyncDisposable
     {
         await _shared.OpenAsync(cancellationToken);
         Timeline = await _shared.UseAsync(_ => SubscribeAsync(), cancellationToken).InCallerContext().WaitAsync(cancellationToken);
-        _primary = await _shared.UseAsync(connection => PrimaryInstance.ReadAsync(connection, CancellationToken.None), cancellationToken);
+        _primary = await ReadPrimaryAsync(cancellationToken);
         Ended = RunAsync();
         _database.Messages = _shared;
         _database.Tables?.Clear();
@@ -237,8 +246,7 @@ internal sealed class MessageTable : IAsyncDisposable
             TimeSpan messageInterval = missesNotifications
                 ? TimeSpan.FromTicks(Math.Clamp(Stopwatch.GetElapsedTime(takenAt).Ticks / 4, FallbackPollInterval.Ticks, LookInterval.Ticks))
                 : _hasBeenNotified ? RareLookInterval : LookInterval;
-            // No notification reports that the primary's connection has closed, so the other instances poll for that.
-            TimeSpan primaryInterval = _hasBeenNotified && _primary?.Address == Address ? RareLookInterval : LookInterval;
+            TimeSpan primaryInterval = _heartbeats?.NextExchange ?? LookInterval;
             TimeSpan untilMessages = messageInterval - Stopwatch.GetElapsedTime(polledAt);
             TimeSpan untilPrimary = primaryInterval - Stopwatch.GetElapsedTime(primaryReadAt);
             bool isMessageDue = _isNotified || untilMessages <= TimeSpan.Zero, isPrimaryDue = _isPrimaryNotified || untilPrimary <= TimeSpan.Zero;
@@ -256,7 +264,7 @@ internal sealed class MessageTable : IAsyncDisposable
             if (isPrimaryDue)
             {
                 _isPrimaryNotified = false;
-                Report(await _shared.UseAsync(connection => PrimaryInstance.ReadAsync(connection, CancellationToken.None), _ending.Token));
+                Report(await ReadPrimaryAsync(_ending.Token));
                 primaryReadAt = Stopwatch.GetTimestamp();
             }
             if (isMessageDue || isPrimaryDue)
@@ -275,6 +283,10 @@ internal sealed class MessageTable : IAsyncDisposable
         Interlocked.MemoryBarrier();
         _woken.TrySetResult();
     }
+
+    private Task<PrimaryInstance?> ReadPrimaryAsync(CancellationToken cancellationToken) =>
+        _heartbeats?.ExchangeAsync(_shared, Address, Timeline, cancellationToken)
+        ?? _shared.UseAsync(connection => PrimaryInstance.ReadAsync(connection, CancellationToken.None), cancellationToken);
 
     private Task<bool> PrepareAsync(NpgsqlBatch batch) => _shared.UseAsync(
         async _ =>
@@ -319,8 +331,6 @@ internal sealed class MessageTable : IAsyncDisposable
     {
         if (primary is { IsToolWaiting: true })
             _database.Invitations.Raise();
-        if (Equals(_primary, primary))
-            return;
         _primary = primary;
         Interlocked.Exchange(ref _changed, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
     }

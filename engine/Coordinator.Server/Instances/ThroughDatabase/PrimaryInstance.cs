@@ -1,4 +1,5 @@
 using Coordinator.Client.Liveness;
+using Coordinator.Grains;
 using Coordinator.Peers.Storage;
 using Npgsql;
 
@@ -29,6 +30,30 @@ internal sealed record PrimaryInstance(Guid? Address, string Name, bool Lives, l
 
     private const string Report = $"pg_notify('{Channel}', '')";
 
+    private const string HeartbeatSql = "coalesce((SELECT seen_at FROM coordinator_orleans.instance_key WHERE hash = 'primary'), 'epoch')";
+
+    private const string ReadSql =
+        $"""
+        SELECT address, name,
+            k.backend = 0 OR EXISTS (SELECT FROM pg_stat_get_activity(k.backend) a WHERE coalesce(a.backend_start = k.began, true)), timeline,
+            {ToolInvitations.IsWaitingSql}, heartbeat, now() - heartbeat, heartbeat < pg_postmaster_start_time()
+        FROM coordinator_orleans.instance_keeper k, (SELECT {HeartbeatSql}) AS beat (heartbeat)
+        """;
+
+    /// <summary>The primary's heartbeat timeout, or null if it runs an earlier version without heartbeats.</summary>
+    public TimeSpan? Timeout { get; init; }
+
+    /// <summary>The time of the last heartbeat on the database's clock.</summary>
+    public DateTime Heartbeat { get; init; }
+
+    public TimeSpan Age { get; init; }
+
+    /// <summary>Whether PostgreSQL has started since the last heartbeat.</summary>
+    public bool PredatesRestart { get; init; }
+
+    /// <summary>The verdict of <see cref="PrimaryHeartbeats"/> for this read.</summary>
+    public bool HasFailed { get; init; }
+
     /// <summary>Whether an invitation from <c>coordctl</c> was waiting when the row was read.</summary>
     public bool IsToolWaiting { get; init; }
 
@@ -42,20 +67,30 @@ internal sealed record PrimaryInstance(Guid? Address, string Name, bool Lives, l
     /// <returns>The primary, or null if there is no row and instances connect directly.</returns>
     public static async Task<PrimaryInstance?> ReadAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
-        await using NpgsqlCommand read = new(
+        await using NpgsqlCommand read = new(ReadSql, connection);
+        await using NpgsqlDataReader row = await read.ExecuteReaderAsync(cancellationToken);
+        return await row.ReadAsync(cancellationToken) ? Parse(row) : null;
+    }
+
+    /// <summary>Reads the row, and writes the heartbeat if the row names the caller.</summary>
+    /// <param name="isLate">
+    /// Whether the primary is late. A challenger then writes too, so that a database that only stalls commits does not
+    /// look like a failed primary.
+    /// </param>
+    public static async Task<PrimaryInstance?> ExchangeAsync(NpgsqlConnection connection, Guid own, bool isLate)
+    {
+        await using NpgsqlCommand exchange = new(
             $"""
-            SELECT address, name,
-                k.backend = 0 OR EXISTS (SELECT FROM pg_stat_get_activity(k.backend) a WHERE coalesce(a.backend_start = k.began, true)), timeline,
-                {ToolInvitations.IsWaitingSql}
-            FROM coordinator_orleans.instance_keeper k
+            WITH written AS (
+                INSERT INTO coordinator_orleans.instance_key (hash)
+                SELECT CASE WHEN address = $1 THEN 'primary' ELSE uuid_send($1) END FROM coordinator_orleans.instance_keeper WHERE address = $1 OR $2
+                ON CONFLICT (hash) DO UPDATE SET seen_at = now())
+            {ReadSql}
             """,
             connection);
-        await using NpgsqlDataReader row = await read.ExecuteReaderAsync(cancellationToken);
-        return await row.ReadAsync(cancellationToken)
-            ? new PrimaryInstance(
-                await row.IsDBNullAsync(0, cancellationToken) ? null : row.GetGuid(0), row.GetString(1), row.GetBoolean(2), row.GetInt64(3))
-            { IsToolWaiting = row.GetBoolean(4) }
-            : null;
+        exchange.Add(own).Add(isLate);
+        await using NpgsqlDataReader row = await exchange.ExecuteReaderAsync();
+        return await row.ReadAsync() ? Parse(row) : null;
     }
 
     /// <summary>Switches all instances to communication through the database.</summary>
@@ -85,7 +120,7 @@ internal sealed record PrimaryInstance(Guid? Address, string Name, bool Lives, l
         cancellationToken);
 
     /// <summary>
-    /// Makes an instance the primary, unless another instance has become the primary since the caller read the row.
+    /// Makes an instance the primary, unless the primary or its heartbeat has changed since the caller read the row.
     /// </summary>
     /// <param name="seen">The row as the caller last read it.</param>
     /// <param name="backend">
@@ -97,16 +132,29 @@ internal sealed record PrimaryInstance(Guid? Address, string Name, bool Lives, l
         NpgsqlConnection connection, PrimaryInstance seen,
         Guid address, string name, int backend, long timeline, CancellationToken cancellationToken) => ChangeAsync(
         connection,
-        """
+        $"""
         UPDATE coordinator_orleans.instance_keeper
         SET address = $1, name = $2, backend = $3, began = (SELECT a.backend_start FROM pg_stat_get_activity($3) a), timeline = $5
-        WHERE address IS NOT DISTINCT FROM $4
+        WHERE address IS NOT DISTINCT FROM $4 AND (address IS NULL OR {HeartbeatSql} = $6)
         """,
-        cancellationToken, address, name, backend, (object?)seen.Address ?? DBNull.Value, timeline);
+        cancellationToken, address, name, backend, (object?)seen.Address ?? DBNull.Value, timeline, seen.Heartbeat);
 
     /// <summary>Gives up the primary role, so that another instance can take it immediately.</summary>
     public static Task LeaveAsync(NpgsqlConnection connection, Guid address, CancellationToken cancellationToken) =>
         ChangeAsync(connection, "UPDATE coordinator_orleans.instance_keeper SET address = NULL WHERE address = $1", cancellationToken, address);
+
+    private static PrimaryInstance Parse(NpgsqlDataReader row)
+    {
+        (string name, TimeSpan? timeout) = AnnouncedTimeout.Split(row.GetString(1));
+        return new PrimaryInstance(row[0] as Guid?, name, row.GetBoolean(2), row.GetInt64(3))
+        {
+            IsToolWaiting = row.GetBoolean(4),
+            Timeout = timeout,
+            Heartbeat = row.GetDateTime(5),
+            Age = row.GetTimeSpan(6),
+            PredatesRestart = row.GetBoolean(7),
+        };
+    }
 
     /// <summary>Executes a change and notifies all instances if it had an effect.</summary>
     /// <returns>Whether a row changed.</returns>

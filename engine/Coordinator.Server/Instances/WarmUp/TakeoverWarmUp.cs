@@ -42,7 +42,7 @@ internal static class TakeoverWarmUp
     {
         ReplicaRehearsal.Run(new ServerOptions { DataFolder = "", DurabilityMarker = new(), Interfaces = new(), Peers = 1, IsCompact = true }.Replica);
         Precompiler compiler = new(IsFollowed);
-        compiler.Compile(typeof(SiloDeaths), nameof(SiloDeaths.DeclareAsync));
+        compiler.Compile(typeof(SiloPoller), nameof(SiloPoller.CheckExitAsync));
         compiler.Compile(typeof(PeerPlacementDirector), nameof(PeerPlacementDirector.OnAddActivation));
         compiler.Compile(typeof(RaftPeerGrain), nameof(RaftPeerGrain.OnActivateAsync));
         foreach (Type marker in (Type[])[

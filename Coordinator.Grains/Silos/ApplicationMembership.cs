@@ -1,0 +1,23 @@
+using Coordinator.Replica.Failover;
+using Orleans.Runtime;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// The membership of an application's own silos. Orleans' votes decide there, because not every silo runs Coordinator.
+/// Every heartbeat therefore counts as new, and only an exit causes a verdict.
+/// </summary>
+internal sealed class ApplicationMembership(PeerDirectory directory, IClusterMembershipService membership) : IHeartbeats
+{
+    private long _reads;
+
+    public TimeSpan Interval { get; } = TimeSpan.FromSeconds(1);
+
+    public Task<HeartbeatReading> ExchangeAsync(CancellationToken cancellationToken)
+    {
+        _reads++;
+        return Task.FromResult(new HeartbeatReading(
+            [.. directory.OtherPossibleSilos().Select(silo => new MemberEvidence<SiloAddress>(silo, _reads, Timeout: null))],
+            NeedsRefresh: false, (verdict, _) => membership.TryKill(verdict.Evidence.Member)));
+    }
+}

@@ -1,0 +1,141 @@
+using Coordinator.Contracts;
+using Coordinator.Grains.Orleans;
+using Coordinator.Replica.Failover;
+using Microsoft.Extensions.Logging;
+using Orleans;
+using Orleans.Runtime;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// Polls another silo for its peers. While a response is late, the poller probes the silo's port and reports the result
+/// to <see cref="SiloProbes"/>.
+/// </summary>
+/// <remarks>Invariant: probes are counted instead of timed, so a pause of this process counts only once.</remarks>
+internal sealed class SiloPoller(
+    OrleansGroups silo, PeerDirectory directory, PeersHereClient others, SiloProbes probes, SiloSigns signs, IServiceProvider services, ILogger log)
+{
+    /// <summary>The number of probes during one poll after which its connection counts as broken.</summary>
+    private const int ProbesOfLostPoll = 5;
+
+    /// <summary>The kernel closes a killed process's connections shortly before the process is gone.</summary>
+    private const int ExitChecks = 20;
+    private static readonly TimeSpan ExitCheckInterval = TimeSpan.FromMilliseconds(5);
+
+    /// <summary>The time after which a response is late, and the shortest interval between probes.</summary>
+    private static readonly TimeSpan MaxResponse = TimeSpan.FromMilliseconds(300);
+
+    /// <summary>Polls the silo once, and applies the result. Do not poll the same silo concurrently.</summary>
+    public async Task PollAsync(SiloAddress other, CancellationToken stopping)
+    {
+        try
+        {
+            SiloFacts facts = SiloFacts.Parser.ParseFrom(await AskAsync(other, stopping));
+            probes.Report(other, MemberContact.Responsive, PortState.Open);
+            silo.RemotePeers.Update(other, facts);
+        }
+        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+        {
+            // This silo is stopping.
+        }
+        catch (Exception e)
+        {
+            OrleansLog.SiloNotReached(log, other.ToString(), e.Message);
+            if (!MightServeStreams(other, probes.PortOf(other)))
+                silo.RemotePeers.Update(other, facts: null);
+        }
+    }
+
+    /// <summary>Checks whether the silo has exited. Call this method when a connection has closed.</summary>
+    public async Task CheckExitAsync(SiloAddress other, CancellationToken stopping)
+    {
+        if (await SiloEndpoint.ProbeAsync(other.Endpoint, stopping) == PortState.Closed)
+            await ReportAsync(other, PortState.Closed, stopping);
+    }
+
+    private async Task<byte[]> AskAsync(SiloAddress other, CancellationToken stopping)
+    {
+        Task<byte[]> response = others.AskAsync(other, silo.RemotePeers.VersionOf(other));
+        response.Ignore();
+        PortState port = PortState.Open;
+        for (int probe = 1; ; probe++)
+        {
+            if (port != PortState.Unreachable)
+                await ((Task)response).WaitAsync(MaxResponse, silo.Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!response.IsCompletedSuccessfully)
+                port = await SiloEndpoint.ProbeAsync(other.Endpoint, stopping);
+            if (response.IsCompletedSuccessfully)
+                return await response;
+            bool hasReturned = probes.PortOf(other) == PortState.Unreachable && !silo.RemotePeers.IsReached(other);
+            await ReportAsync(other, port, stopping);
+            // TCP would retransmit only after a delay as long as the outage, and never notices a dropped connection.
+            if (silo.Options.OwnsMembership && port == PortState.Open && !response.IsCompletedSuccessfully
+                && (hasReturned || (response.IsFaulted && probe >= ProbesOfLostPoll)))
+            {
+                SiloConnections.Close(services, other);
+                silo.Forwarded.Fail(other);
+                throw new TimeoutException("The silo accepts connections, but did not respond on the existing ones. They were closed.");
+            }
+            if (response.IsCompleted)
+                return await response;
+        }
+    }
+
+    private async Task ReportAsync(SiloAddress other, PortState port, CancellationToken stopping)
+    {
+        // Elections and retries need not wait for a verdict, which a cut link never causes.
+        if (port == PortState.Closed || (port == PortState.Unreachable && probes.PortOf(other) == port))
+        {
+            silo.RemotePeers.Update(other, facts: null);
+            if (port == PortState.Unreachable)
+                silo.Forwarded.Fail(other);
+        }
+        MemberContact contact = port == PortState.Closed && await HasExitedAsync(other, stopping) ? MemberContact.Exited
+            : await IsIsolatedAsync(other, port, stopping) ? MemberContact.Isolated
+            : MemberContact.Unresponsive;
+        probes.Report(other, contact, port);
+    }
+
+    /// <summary>A primary instance whose thread pool is starved misses its polls, but still serves streams.</summary>
+    private bool MightServeStreams(SiloAddress other, PortState port) =>
+        silo.Options.IsCompact && port == PortState.Open && other.Equals(silo.Groups[0].FindServingSilo());
+
+    /// <summary>A firewall also closes a port, so the process table or a second silo must confirm the exit.</summary>
+    private async Task<bool> HasExitedAsync(SiloAddress other, CancellationToken stopping)
+    {
+        for (int check = 0; check < ExitChecks && signs.HasEnded(other) == false; check++)
+            await Task.Delay(ExitCheckInterval, silo.Time, stopping);
+        return signs.HasEnded(other) ?? (await AskThirdSilosAsync(other, others.IsDesertedAsync, stopping)).Contains(true);
+    }
+
+    private async Task<bool> IsIsolatedAsync(SiloAddress other, PortState port, CancellationToken stopping)
+    {
+        if (!silo.Options.OwnsMembership)
+            return false;
+        // An instance that cannot use a stream would lose its sessions while a starved primary instance is kept.
+        if (silo.Options.IsCompact && port == PortState.Open)
+            return MightServeStreams(other, port) && silo.RemotePeers.FactsOf(other)?.StreamGreeting != silo.StreamGreeting;
+        bool?[] confirmations = await AskThirdSilosAsync(other, others.IsUnresponsiveAsync, stopping);
+        // Require a majority of all silos, so that the two sides of a partition do not remove each other.
+        return !confirmations.Contains(false) && 2 * (confirmations.Count(one => one == true) + 1) > confirmations.Length + 2;
+    }
+
+    /// <returns>The response of each third silo, or null for a silo that did not respond in time.</returns>
+    private Task<bool?[]> AskThirdSilosAsync(SiloAddress other, Func<SiloAddress, SiloAddress, Task<bool>> ask, CancellationToken stopping) =>
+        Task.WhenAll(directory.OtherPossibleSilos().Where(third => !third.Equals(other)).Select(async Task<bool?> (third) =>
+        {
+            if (probes.PortOf(third) != PortState.Open)
+                return null;
+            try
+            {
+                Task<bool> response = ask(third, other);
+                response.Ignore();
+                return await response.WaitAsync(MaxResponse, silo.Time, stopping);
+            }
+            catch (Exception e) when (!stopping.IsCancellationRequested)
+            {
+                OrleansLog.SiloNotReached(log, third.ToString(), e.Message);
+                return null;
+            }
+        }));
+}

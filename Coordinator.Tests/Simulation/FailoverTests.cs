@@ -1,0 +1,46 @@
+using Coordinator.Replica.Failover;
+using Coordinator.Simulation.Failover;
+using Coordinator.Simulation.Running;
+
+namespace Coordinator.Tests.Simulation;
+
+/// <summary>Runs the failover seeds, and tests the timeouts that the simulation does not reach.</summary>
+public sealed class FailoverTests
+{
+    private static readonly MemberEvidence<int> Stopped = new(1, Heartbeat: 0, TimeSpan.FromSeconds(3));
+
+    [Fact]
+    public void Service_resumes_while_a_failure_lasts_and_healthy_members_are_not_replaced()
+    {
+        using StringWriter output = new();
+        Assert.True(SeedRunner.RunMany(FailoverRun.FirstSeed, 60, twice: false, output) == 0, output.ToString());
+    }
+
+    [Fact]
+    public void An_earlier_version_is_judged_by_its_own_heartbeat_interval()
+    {
+        Assert.Equal(35, SecondsUntilVerdict(Stopped with { Timeout = null }));
+        Assert.Equal(6, SecondsUntilVerdict(Stopped with { Timeout = null, Contact = MemberContact.Unresponsive }));
+    }
+
+    [Fact]
+    public void A_joining_member_has_time_to_start_unless_it_has_exited()
+    {
+        Assert.Equal(30, SecondsUntilVerdict(Stopped with { Role = MemberRole.Joining }));
+        Assert.Equal(0, SecondsUntilVerdict(Stopped with { Role = MemberRole.Joining, Contact = MemberContact.Exited }));
+    }
+
+    [Fact]
+    public void The_grace_period_of_the_primary_ends()
+    {
+        Assert.Equal(6, SecondsUntilVerdict(Stopped with { Role = MemberRole.Primary, Database = DatabaseChange.Restart }));
+        Assert.Equal(30, SecondsUntilVerdict(Stopped with { Role = MemberRole.Primary, Database = DatabaseChange.Failover }));
+    }
+
+    private static int SecondsUntilVerdict(MemberEvidence<int> member)
+    {
+        FailoverPolicy<int> policy = new(TimeSpan.FromSeconds(1));
+        return Enumerable.Range(0, 60)
+            .First(second => policy.OnRead(TimeSpan.FromSeconds(second), TimeSpan.FromSeconds(second), [member], isPrimary: false).Verdicts.Count > 0);
+    }
+}

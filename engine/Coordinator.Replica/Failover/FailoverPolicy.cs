@@ -1,0 +1,103 @@
+namespace Coordinator.Replica.Failover;
+
+/// <summary>
+/// Decides which servers or instances have failed. Each member runs its own policy, and needs no second vote.
+/// </summary>
+/// <remarks>
+/// Invariant: time counts against a member only between two successful reads of the observer, and at most one interval
+/// for each read. A database outage, a slow database or a pause of the observer therefore causes no verdict.
+/// <para>A verdict is no proof. A wrong verdict restarts a silo, whose peers the epoch fences (safety rules 2 to 6),
+/// and ends no session.</para>
+/// </remarks>
+/// <param name="interval">The normal time between two reads.</param>
+internal sealed class FailoverPolicy<TMember>(TimeSpan interval)
+    where TMember : notnull
+{
+    private static readonly TimeSpan MinDelay = TimeSpan.FromMilliseconds(20);
+
+    private Dictionary<TMember, Observation> _members = [];
+    private MemberEvidence<TMember>? _primary;
+    private TimeSpan _takeoverEndsAt = TimeSpan.MinValue;
+    private TimeSpan? _readAt;
+    private bool _hadOutage;
+
+    /// <summary>Discards all suspicions, because the other members might be unable to write too.</summary>
+    public void OnReadFailed() => _hadOutage = true;
+
+    /// <summary>Processes a successful read. Both times come from the observer's monotonic clock.</summary>
+    /// <param name="others">All other members that are not dead.</param>
+    /// <param name="isPrimary">Whether the observer is the primary.</param>
+    public FailoverDecision<TMember> OnRead(TimeSpan startedAt, TimeSpan endedAt, IReadOnlyList<MemberEvidence<TMember>> others, bool isPrimary)
+    {
+        bool followsOutage = _hadOutage || endedAt - startedAt > FailoverTimeouts.Read;
+        TimeSpan counted = Min(startedAt - (_readAt ?? startedAt), interval);
+        bool isAnyLate = others.Any(other => _members.GetValueOrDefault(other.Member)?.Heartbeat == other.Heartbeat);
+        _members = others.ToDictionary(other => other.Member, other => Observe(other, counted, followsOutage));
+        (_readAt, _hadOutage) = (endedAt, false);
+
+        MemberEvidence<TMember>? primary = others.FirstOrDefault(other => other.Role == MemberRole.Primary);
+        if (primary is not null && _primary is not null && !primary.Member.Equals(_primary.Member))
+            _takeoverEndsAt = endedAt + FailoverTimeouts.Takeover;
+        _primary = primary ?? _primary;
+        bool needsPrimary = !isPrimary && (primary is null || CauseOf(primary, needsPrimary: false) is not null);
+
+        List<FailoverVerdict<TMember>> verdicts = [];
+        TimeSpan nextRead = interval;
+        foreach (MemberEvidence<TMember> other in others.OrderBy(other => other.Role == MemberRole.Primary))
+        {
+            if (CauseOf(other, needsPrimary) is { } cause)
+                verdicts.Add(new FailoverVerdict<TMember>(other, cause));
+            else
+                nextRead = Min(nextRead, TimeoutOf(other, needsPrimary) - _members[other.Member].Unchanged);
+        }
+        return new FailoverDecision<TMember>(verdicts, Max(nextRead, MinDelay), isAnyLate);
+    }
+
+    private Observation Observe(MemberEvidence<TMember> other, TimeSpan counted, bool followsOutage)
+    {
+        if (followsOutage)
+            return new Observation(other.Heartbeat, -FailoverTimeouts.Reconnect);
+        if (!_members.TryGetValue(other.Member, out Observation? before))
+            return new Observation(other.Heartbeat, TimeSpan.Zero);
+        return new Observation(
+            other.Heartbeat,
+            before.Heartbeat == other.Heartbeat ? before.Unchanged + counted : Min(Max(other.Age, TimeSpan.Zero), counted),
+            other.Contact is MemberContact.Unresponsive or MemberContact.Isolated ? (before.Unresponsive + counted) ?? TimeSpan.Zero : null,
+            other.Contact is MemberContact.Isolated ? (before.Isolated + counted) ?? TimeSpan.Zero : null);
+    }
+
+    private FailureCause? CauseOf(MemberEvidence<TMember> other, bool needsPrimary)
+    {
+        Observation seen = _members[other.Member];
+        if (other.Contact == MemberContact.Exited)
+            return FailureCause.Exited;
+        if (seen.Unchanged >= TimeoutOf(other, needsPrimary))
+            return FailureCause.MissedHeartbeats;
+        return seen.Isolated >= FailoverTimeouts.Probes && IsNeeded(other, needsPrimary) ? FailureCause.Isolated : null;
+    }
+
+    private TimeSpan TimeoutOf(MemberEvidence<TMember> other, bool needsPrimary)
+    {
+        bool missesProbes = _members[other.Member].Unresponsive >= FailoverTimeouts.Probes;
+        TimeSpan announced = other.Timeout ?? (missesProbes ? FailoverTimeouts.UnresponsiveEarlierVersion : FailoverTimeouts.EarlierVersion);
+        return Max(announced, other switch
+        {
+            _ when !IsNeeded(other, needsPrimary) => FailoverTimeouts.Unneeded,
+            { Role: MemberRole.Server, Contact: MemberContact.Responsive } => FailoverTimeouts.ResponsiveServer,
+            { Role: not MemberRole.Primary } => announced,
+            { Database: DatabaseChange.Restart, Contact: not MemberContact.Responsive } => FailoverTimeouts.DatabaseRestart,
+            { Database: not DatabaseChange.None } => FailoverTimeouts.DatabaseFailover,
+            _ => _readAt < _takeoverEndsAt ? 2 * announced : announced,
+        });
+    }
+
+    private static bool IsNeeded(MemberEvidence<TMember> other, bool needsPrimary) =>
+        other.Role is MemberRole.Server or MemberRole.Primary || (other.Role == MemberRole.Standby && needsPrimary);
+
+    private static TimeSpan Min(TimeSpan first, TimeSpan second) => first < second ? first : second;
+
+    private static TimeSpan Max(TimeSpan first, TimeSpan second) => first > second ? first : second;
+
+    /// <summary>A member's last heartbeat, and the counted duration of each symptom that it currently has.</summary>
+    private sealed record Observation(long Heartbeat, TimeSpan Unchanged, TimeSpan? Unresponsive = null, TimeSpan? Isolated = null);
+}
