@@ -1,6 +1,7 @@
 using Coordinator.Client;
 using Coordinator.Grains.Orleans;
 using Coordinator.InApplication;
+using Coordinator.Peers.Storage;
 using Coordinator.Server.Instances;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
@@ -130,13 +131,13 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         await StartAsync(null, InstanceConnections.ThroughDatabase);
         IHost other = await StartAsync(null, InstanceConnections.ThroughDatabase);
         await PutAsync(other, "1");
-        await ExecuteAsync("CREATE TABLE former AS SELECT address FROM coordinator_orleans.instance_keeper");
+        await ExecuteAsync("CREATE TABLE former AS SELECT name FROM coordinator_orleans.instance_keeper");
 
         // The stall outlasts the timeout of the link between the instances.
         await ExecuteAsync("BEGIN; LOCK coordinator_orleans.instance_message; SELECT pg_sleep(5.5); COMMIT");
 
         await PutAsync(other, "2");
-        Assert.True(await IsTrueAsync("SELECT EXISTS (SELECT FROM coordinator_orleans.instance_keeper JOIN former USING (address))"));
+        Assert.True(await IsTrueAsync("SELECT EXISTS (SELECT FROM coordinator_orleans.instance_keeper JOIN former USING (name))"));
     }
 
     [Fact]
@@ -185,6 +186,23 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
                 Assert.Equal(number, buffer[0]);
             }
         }
+    }
+
+    [Fact]
+    public async Task A_message_command_without_a_response_closes_the_connection_and_lengthens_the_timeout()
+    {
+        await using NpgsqlDataSource source = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString }).OpenMessages();
+        AdaptiveTimeout timeout = new(TimeSpan.FromMilliseconds(100), WaitTimeout, TimeProvider.System);
+        await using NpgsqlConnection connection = source.CreateConnection();
+        await using MessageConnection shared = new(connection, timeout);
+        await shared.OpenAsync(CancellationToken.None);
+        Task listening = shared.ListenAsync();
+        await using NpgsqlCommand sleep = new("SELECT pg_sleep(600)", connection);
+
+        await Assert.ThrowsAsync<TimeoutException>(() => shared.UseAsync(_ => sleep.ExecuteNonQueryAsync(), CancellationToken.None));
+
+        Assert.True(timeout.Current > timeout.Min);
+        Assert.IsNotType<TimeoutException>(await Assert.ThrowsAnyAsync<Exception>(() => listening.WaitAsync(WaitTimeout)));
     }
 
     [Fact]

@@ -11,10 +11,12 @@ namespace Coordinator.Server.Instances;
 /// is thread-safe.
 /// </summary>
 /// <remarks>Invariant: commands run on one thread in arrival order, and never wait for a notification.</remarks>
-internal sealed class MessageConnection(NpgsqlConnection connection) : IAsyncDisposable
+/// <param name="timeout">The timeout of the commands, or null for <see cref="MaxTimeout"/>.</param>
+internal sealed class MessageConnection(NpgsqlConnection connection, AdaptiveTimeout? timeout) : IAsyncDisposable
 {
     private const int NotificationTimeoutMs = 100;
-    private static readonly TimeSpan CommandTimeout = TimeSpan.FromSeconds(10);
+
+    public static readonly TimeSpan MaxTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Less than the shortest delay that can make an <see cref="InstanceLink"/> time out.</summary>
     private static readonly TimeSpan MinStall = TimeSpan.FromSeconds(1);
@@ -61,7 +63,7 @@ internal sealed class MessageConnection(NpgsqlConnection connection) : IAsyncDis
             bool Read() => socket.Poll(TimeSpan.Zero, SelectMode.SelectRead) && Run(() => connection.Wait(NotificationTimeoutMs));
             while (true)
             {
-                if (socket.Poll(CommandTimeout, SelectMode.SelectRead))
+                if (socket.Poll(MaxTimeout, SelectMode.SelectRead))
                     _thread.RunAsync(Read, CancellationToken.None).GetAwaiter().GetResult();
             }
         },
@@ -97,17 +99,19 @@ internal sealed class MessageConnection(NpgsqlConnection connection) : IAsyncDis
             return result;
         }
 
+        long startedAt = Stopwatch.GetTimestamp();
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_isClosed, this);
-            _runningSince = Stopwatch.GetTimestamp();
+            _runningSince = startedAt;
         }
         try
         {
-            return Watchdog.Run(connection, RunAndNotify, CommandTimeout, TimeProvider.System);
+            return Watchdog.Run(connection, RunAndNotify, timeout?.Current ?? MaxTimeout, TimeProvider.System);
         }
         finally
         {
+            timeout?.Record(startedAt);
             lock (_gate)
                 (_stallEndedAt, _runningSince) = (IsStalled ? Stopwatch.GetTimestamp() : _stallEndedAt, null);
         }

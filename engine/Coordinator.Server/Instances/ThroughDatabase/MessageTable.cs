@@ -53,14 +53,15 @@ internal sealed class MessageTable : IAsyncDisposable
     private volatile bool _hasWritten;
     private TaskCompletionSource _woken = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private bool _listens;
-    private PrimaryHeartbeats? _heartbeats;
+    private readonly PrimaryHeartbeats? _heartbeats;
 
-    private MessageTable(InstanceDatabase database, NpgsqlDataSource source, NpgsqlConnection connection, Action<MessageSocket> accept)
+    private MessageTable(InstanceDatabase database, NpgsqlDataSource source, Action<MessageSocket> accept, PrimaryHeartbeats? heartbeats)
     {
         _database = database;
         _source = source;
-        _connection = connection;
-        _shared = new MessageConnection(connection);
+        _heartbeats = heartbeats;
+        _connection = source.CreateConnection();
+        _shared = new MessageConnection(_connection, heartbeats?.Commands);
         _accept = accept;
     }
 
@@ -98,7 +99,7 @@ internal sealed class MessageTable : IAsyncDisposable
         try
         {
             database.Tables?.Clear();
-            opened = new MessageTable(database, source, source.CreateConnection(), accept) { _heartbeats = heartbeats };
+            opened = new MessageTable(database, source, accept, heartbeats);
             await opened.BeginAsync(cancellationToken);
             return opened;
         }

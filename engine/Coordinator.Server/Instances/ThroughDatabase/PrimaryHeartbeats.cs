@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica.Failover;
 
 namespace Coordinator.Server.Instances;
@@ -20,6 +21,9 @@ internal sealed class PrimaryHeartbeats(TimeSpan timeout)
 
     /// <summary>The timeout that this instance announces when it becomes the primary.</summary>
     public TimeSpan Timeout => timeout;
+
+    /// <summary>The command timeout, which replaces a dropped connection before sessions expire.</summary>
+    public AdaptiveTimeout Commands { get; } = new(TimeSpan.FromSeconds(2), MessageConnection.MaxTimeout, TimeProvider.System);
 
     /// <summary>The time from the last exchange to the next.</summary>
     public TimeSpan NextExchange { get; private set; }
