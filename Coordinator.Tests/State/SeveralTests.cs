@@ -97,7 +97,8 @@ public sealed class SeveralTests
     [Fact]
     public void A_multi_resource_request_is_never_overtaken_before_the_feature_level_upgrade_is_confirmed()
     {
-        Group group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.YieldingReservations - 1));
+        Group group = new(CoordinationState.Create(
+            StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.YieldingReservations - 1));
         (long holder, long waiter) = (group.Create(), group.Create());
         group.Acquire(holder, "y");
         group.Acquire(waiter, Several("x", Group.Unbounded, new AlsoAcquire { Name = "y" }));
@@ -122,7 +123,8 @@ public sealed class SeveralTests
     [InlineData(Group.Second)]
     public void Waiters_are_granted_in_the_order_of_older_versions_until_the_feature_level_upgrade_is_confirmed(long stampUs)
     {
-        Group group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.YieldingReservations - 1));
+        Group group = new(CoordinationState.Create(
+            StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.YieldingReservations - 1));
         (long holder, long several, long single) = (group.Create(), group.Create(), group.Create());
         group.Acquire(holder, Several("m", new AlsoAcquire { Name = "z" }));
         group.Acquire(several, Several("a", Group.Unbounded, new AlsoAcquire { Name = "z" }));
