@@ -1,3 +1,5 @@
+using System.Reflection;
+using System.Runtime.CompilerServices;
 using Coordinator.Client;
 using Coordinator.Hosting;
 using Coordinator.InApplication;
@@ -18,7 +20,18 @@ internal static class MatrixApplication
     public const string Command = "matrix-application";
 
     /// <param name="args">The URL to listen on, the connection string, and the connection mode.</param>
-    public static async Task<int> RunAsync(string[] args)
+    public static Task<int> RunAsync(string[] args)
+    {
+        // The runtime rejects libraries with a lower version than this program was compiled against.
+        AppDomain.CurrentDomain.AssemblyResolve += (_, wanted) =>
+            new AssemblyName(wanted.Name) is { Version: not null, Name: { } name } && File.Exists($"{AppContext.BaseDirectory}{name}.dll")
+                ? Assembly.Load(name)
+                : null;
+        return ServeAsync(args);
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static async Task<int> ServeAsync(string[] args)
     {
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
         builder.Logging.AddSimpleConsole(console => console.SingleLine = true).AddFilter("Microsoft.AspNetCore", LogLevel.Warning);

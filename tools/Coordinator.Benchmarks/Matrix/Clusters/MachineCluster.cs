@@ -7,6 +7,8 @@ namespace Coordinator.Benchmarks.Matrix.Clusters;
 /// <summary>A deployment that runs on test machines. Disposing it erases the machines.</summary>
 internal abstract class MachineCluster(Deployment deployment, MatrixOptions options, HttpMessageHandler handler) : IAsyncDisposable
 {
+    private const int MaxExits = 5;
+
     private readonly HttpClient _http = new(handler) { Timeout = TimeSpan.FromSeconds(5) };
     private readonly Lock _logging = new();
 
@@ -58,6 +60,8 @@ internal abstract class MachineCluster(Deployment deployment, MatrixOptions opti
 
         async Task<bool> IsHealthyAsync()
         {
+            if (Array.Find(Servers, server => server.Server!.Exits.Count >= MaxExits) is { } failing)
+                throw new TimeoutException($"{failing.Name} did not become healthy in {MaxExits} starts. See {deployment.Name}-{failing.Letter}.log.");
             statuses = await Task.WhenAll(Servers.Select(StatusAsync));
             leader = LeaderIfHealthy(statuses);
             return leader is not null;
