@@ -12,8 +12,12 @@ namespace Coordinator.Server.Instances;
 internal sealed class InstanceGateway(int group, TimeSpan leaderTimeout, OtherSilos others, Func<GroupGateway?> here)
     : GroupGateway(group, leaderTimeout, TimeProvider.System, others)
 {
-    public override GroupStatus GetStatus() => here()?.GetStatus() ?? base.GetStatus();
+    public override GroupStatus GetStatus() => here()?.GetStatus() ?? OnPrimary(base.GetStatus());
 
     public override Task<SavedGroup> SaveAsync(int group, CancellationToken abandoned) =>
         here()?.SaveAsync(group, abandoned) ?? base.SaveAsync(group, abandoned);
+
+    /// <summary>Names the current primary instance, because the membership names the one that created a peer.</summary>
+    private static GroupStatus OnPrimary(GroupStatus status) =>
+        status.Silos is [var primary] ? status with { Peers = [.. status.Peers.Select(peer => peer with { Silo = primary.SiloId })] } : status;
 }
