@@ -1,8 +1,6 @@
 using System.Diagnostics;
-using System.Net;
 using System.Text.Json;
 using Coordinator.Client;
-using Coordinator.Installation.Postgres;
 using Npgsql;
 
 namespace Coordinator.Tests.EndToEnd;
@@ -22,20 +20,8 @@ public sealed class RunningCluster : IAsyncLifetime
     private readonly List<int> _linkPorts = [.. Enumerable.Range(0, Count).Select(_ => FreePort.Find())];
     private readonly Dictionary<int, SiloProcess> _silos = [];
 
-    /// <summary>
-    /// A function that takes the indexes of a source server and a target server, and returns the address that the
-    /// source uses to reach the target. If <see langword="null"/>, servers connect directly to each other's listen
-    /// address.
-    /// </summary>
-    internal Func<int, int, Uri>? LinkOf { get; init; }
-
     /// <summary>Whether to use the Orleans host instead of the cluster host.</summary>
     internal bool IsOrleans { get; init; }
-
-    /// <summary>
-    /// The number of PostgreSQL servers. <see cref="FindPostmaster"/> takes an index below this number.
-    /// </summary>
-    internal int Databases => IsOrleans ? Count + 1 : Count;
 
     /// <summary>Returns the additional command-line arguments of each server.</summary>
     internal Func<int, string[]> Args { get; set; } = _ => [];
@@ -70,21 +56,11 @@ public sealed class RunningCluster : IAsyncLifetime
             home.Dispose();
     }
 
-    internal IPEndPoint LinkListener(int silo) => new(IPAddress.Loopback, _linkPorts[silo]);
-
     internal SiloProcess Silo(int silo) => _silos[silo];
 
     internal static string IdOf(int silo) => ((char)('a' + silo)).ToString();
 
     internal SiloHome Home(int silo) => _homes[silo];
-
-    /// <summary>
-    /// Returns the running postmaster of the database with the given index, or <see langword="null"/> if none is
-    /// running.
-    /// </summary>
-    internal Postmaster? FindPostmaster(int database) => !IsOrleans ? _homes[database].FindPostmaster()
-        : database == Count ? _homes[0].FindPostmaster()
-        : Postmaster.Find(Path.Combine(_homes[0].DataFolder, "databases", $"db{database + 1}", "postgres", "cluster"));
 
     internal SiloProcess Start(int silo)
     {
@@ -230,14 +206,10 @@ public sealed class RunningCluster : IAsyncLifetime
             ? name.GetString()![0] - 'a'
             : -1;
 
-    private Uri LinkBetween(int silo, int other) => other != silo && LinkOf is { } linkOf
-        ? linkOf(silo, other)
-        : new Uri($"ws://{LinkListener(other)}");
-
     private void WriteConfig(string file, int silo, int linkPort, string secret)
     {
         string silos = string.Join(", ", Everyone.Select(other => $$"""
-            { "Id": "{{IdOf(other)}}", "Link": "{{LinkBetween(silo, other)}}", "Url": "{{Urls[other]}}" }
+            { "Id": "{{IdOf(other)}}", "Link": "ws://127.0.0.1:{{_linkPorts[other]}}", "Url": "{{Urls[other]}}" }
             """));
         File.WriteAllText(file, $$"""
             {

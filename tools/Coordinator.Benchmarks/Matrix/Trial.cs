@@ -90,7 +90,8 @@ internal sealed class Trial(MachineCluster cluster, Scenario scenario, string vi
         if (scenario.Cause is { } cause && cluster.Deployment.IsCoordinator)
         {
             Machine machine = failure.Victim;
-            string pattern = cause.Replace("VICTIM", $@"({machine.Name}|{machine.Address}|\[{machine.Letter}\])", StringComparison.Ordinal);
+            string names = $@"({machine.Name}|{machine.Address}|{failure.Database.Address}|\[{machine.Letter}\])";
+            string pattern = cause.Replace("VICTIM", names, StringComparison.Ordinal);
             string[] problems = [.. (await ProblemsAsync(cluster.Servers.Where(server => server.Server!.IsRunning))).Except(knownProblems)];
             cluster.Log("status", $"New problems during {scenario.Name}:{machine.Letter}:\n{string.Join('\n', problems)}");
             _result.NamesCause = problems.Any(problem => Regex.IsMatch(problem, pattern, RegexOptions.IgnoreCase));

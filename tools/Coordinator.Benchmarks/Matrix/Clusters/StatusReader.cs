@@ -26,7 +26,7 @@ internal static class StatusReader
             .Select(peer => $"{peer["silo"]} [{peer["database"]}] {peer["state"]}: {peer["detail"]}"),
         .. Items(status, "silos").Where(silo => (string?)silo["link"] is not ("up" or "self")).Select(silo => $"{silo["silo"]} is {silo["link"]}"),
         .. Items(status, "silos").SelectMany(silo => Items(silo, "warnings").Select(warning => $"{silo["silo"]}: {warning["detail"]}")),
-        .. Items(status?["database"], "refusals").Select(refusal => $"{refusal}"),
+        .. Items(status?["database"], "refusals").Append(status?["database"]?["outage"]).OfType<JsonNode>().Select(problem => $"{problem}"),
     ];
 
     private static bool IsHealthy(JsonNode group)

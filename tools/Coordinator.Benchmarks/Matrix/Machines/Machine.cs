@@ -103,7 +103,7 @@ internal sealed class Machine(char letter)
         link set lo up
         link set {device} address 02:00:00:00:00:0{own} up
         address add {Subnet}.{own}/24 dev {device}
-        {string.Join('\n', Enumerable.Range(1, ClientHost).Select(host => $"neighbor add {Subnet}.{host} lladdr 02:00:00:00:00:0{host} dev {device}"))}
+        {string.Join('\n', Enumerable.Range(1, ClientHost).Select(host => $"neighbor replace {Subnet}.{host} lladdr 02:00:00:00:00:0{host} dev {device}"))}
         END
         """;
 
