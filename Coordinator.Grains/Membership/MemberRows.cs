@@ -17,6 +17,9 @@ internal static class MemberRows
     /// <summary>An SQL expression for the parsable address of a row's silo.</summary>
     public const string SiloSql = "address || ':' || port || '@' || generation";
 
+    /// <summary>Returns whether the cluster uses generated keys, or no row if that is undecided.</summary>
+    public const string KeyDecisionSql = "SELECT QueryText::boolean FROM coordinator_orleans.OrleansQuery WHERE QueryKey = 'CoordinatorAutomaticKeys'";
+
     private const string Constraint = "membership_has_moved_upgrade_this_server";
 
     public static async Task<bool> IsSealedAsync(NpgsqlDataSource tables, string cluster, CancellationToken cancellationToken)
@@ -51,9 +54,7 @@ internal static class MemberRows
         // Version -2 has no members. It means that a register has existed, and that the rows are only heartbeats.
         List<(int Version, bool UsesKeys, MemberRecord? Member)> rows = await database.QueryAsync(
             $"""
-            SELECT version / -2 - 1,
-                EXISTS (SELECT FROM coordinator_orleans.OrleansQuery WHERE QueryKey = 'CoordinatorAutomaticKeys' AND QueryText = 'true'),
-                {SiloSql}, name, host, status, proxy_port, started_at, alive_at
+            SELECT version / -2 - 1, coalesce(({KeyDecisionSql}), false), {SiloSql}, name, host, status, proxy_port, started_at, alive_at
             FROM coordinator_orleans.membership m LEFT JOIN coordinator_orleans.member s ON s.deployment = m.deployment AND version < -2
             WHERE m.deployment = $1 AND version < 0
             """,
@@ -67,25 +68,30 @@ internal static class MemberRows
     /// <param name="known">
     /// A recent membership. The row of an unlisted silo stays for an hour, because that silo may have just joined.
     /// </param>
-    public static async Task WriteHeartbeatAsync(MembershipDatabase database, string cluster, MemberRecord own, MembershipRecord known)
+    /// <param name="isVoter">
+    /// Whether the database is known to be this cluster's. Otherwise, an unsealed membership in it is left unchanged.
+    /// </param>
+    public static async Task WriteHeartbeatAsync(MembershipDatabase database, string cluster, MemberRecord own, MembershipRecord known, bool isVoter)
     {
         SiloAddress silo = SiloAddress.FromParsableString(own.Silo);
         await database.ExecuteAsync(
             $"""
-            WITH sealed AS (
-                INSERT INTO coordinator_orleans.membership SELECT $1, -2
+            WITH ours AS (
+                SELECT WHERE $13 OR NOT EXISTS (SELECT FROM coordinator_orleans.membership WHERE deployment = $1 AND version >= 0)),
+            sealed AS (
+                INSERT INTO coordinator_orleans.membership SELECT $1, -2 FROM ours
                 WHERE NOT EXISTS (SELECT FROM coordinator_orleans.membership WHERE deployment = $1 AND version = -2)
                 ON CONFLICT (deployment) DO UPDATE SET version = -2),
             gone AS (
-                DELETE FROM coordinator_orleans.member WHERE deployment = $1 AND (address, port, generation) <> ($2, $3, $4)
+                DELETE FROM coordinator_orleans.member USING ours WHERE deployment = $1 AND (address, port, generation) <> ($2, $3, $4)
                     AND ({SiloSql} = ANY ($11) OR ({SiloSql} <> ALL ($12) AND alive_at < $10 - interval '1 hour')))
             INSERT INTO coordinator_orleans.member AS s (deployment, address, port, generation, name, host, status, proxy_port, started_at, alive_at)
-            VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
+            SELECT $1, $2, $3, $4, $5, $6, $7, $8, $9, $10 FROM ours
             ON CONFLICT (deployment, address, port, generation) DO UPDATE SET status = greatest(s.status, $7), alive_at = greatest(s.alive_at, $10)
             RETURNING set_config('synchronous_commit', 'off', true)
             """,
             cluster, silo.Endpoint.Address.ToString(), silo.Endpoint.Port, silo.Generation, own.Name, own.Host, (int)own.Status, own.ProxyPort,
             own.StartedAt, own.AliveAt, known.Members.Where(one => one.Status == MemberStatus.Dead).Select(one => one.Silo).ToArray(),
-            known.Members.Select(one => one.Silo).ToArray());
+            known.Members.Select(one => one.Silo).ToArray(), isVoter);
     }
 }

@@ -39,7 +39,8 @@ internal sealed class MembershipMaintenance(MembershipStore store, GroupGateway 
 
     private async Task MaintainAsync(CancellationToken stopping)
     {
-        if (firstGroup.Leader()?.Status is not { FeatureLevel: >= FeatureLevels.QuorumMembership } leader)
+        if (firstGroup.Leader()?.Status is not { FeatureLevel: >= FeatureLevels.QuorumMembership } leader
+            || (!store.HasMoved && store.Peers.Any(one => databaseAt(one.Name) is null)))
         {
             await store.FollowMoveAsync(stopping);
         }

@@ -35,6 +35,13 @@ internal sealed class MembershipRegister(IReadOnlyList<MembershipDatabase> datab
     /// <summary>Describes the databases that do not respond.</summary>
     public string Problems => string.Concat(databases.Select(one => one.Problem is { } problem ? $" Database {one.Name}: {problem.TrimEnd('.')}." : ""));
 
+    /// <summary>Returns whether the database was last seen with a copy that counts toward the quorum.</summary>
+    public bool IsVoter(MembershipDatabase database) => _copyIds.TryGetValue(database.Name, out Guid id) && _recent?.Voters.Contains(id) == true;
+
+    /// <summary>Throws unless every database accepts a write, which the first value requires.</summary>
+    public Task VerifyWritableAsync() =>
+        Task.WhenAll(databases.Select(one => ApplyAsync(one, copy => copy.Promise(new Ballot(copy.Promised.Round + 1, Guid.NewGuid())))));
+
     /// <summary>Returns the silo's latest heartbeat that a read has found in any database.</summary>
     public DateTime HeartbeatOf(string silo) => _heartbeats.Values.Select(known => known.GetValueOrDefault(silo)).DefaultIfEmpty().Max();
 

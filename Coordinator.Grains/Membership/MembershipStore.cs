@@ -16,6 +16,7 @@ namespace Coordinator.Grains;
 internal sealed class MembershipStore : IAsyncDisposable
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan UnresponsiveTimeout = TimeSpan.FromMilliseconds(500);
 
     private readonly TaskCompletionSource _moved = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -24,7 +25,6 @@ internal sealed class MembershipStore : IAsyncDisposable
         Cluster = cluster;
         Peers = [.. peers.OrderBy(one => one.Key, StringComparer.Ordinal).Select(one => new MembershipDatabase(one.Key, one.Value))];
         Original = Peers.FirstOrDefault(one => AddressOf(peers[one.Name]) == AddressOf(original)) ?? new("ConnectionStrings:Coordinator", original);
-        All = [.. Peers.Union([Original])];
         Register = new MembershipRegister(Peers, cluster);
     }
 
@@ -36,16 +36,15 @@ internal sealed class MembershipStore : IAsyncDisposable
 
     public IReadOnlyList<MembershipDatabase> Peers { get; }
 
-    public IReadOnlyList<MembershipDatabase> All { get; }
+    /// <summary>
+    /// The databases for heartbeats and keys. A peer database that is not a voter might belong to another cluster.
+    /// </summary>
+    public IEnumerable<MembershipDatabase> InUse =>
+        Peers.Union([Original]).Where(one => Register.Recent is null || Register.IsVoter(one) || !Peers.Contains(one));
 
     public MembershipRegister Register { get; }
 
     public bool HasMoved => _moved.Task.IsCompleted;
-
-    /// <summary>
-    /// Whether the cluster uses generated keys, or <see langword="null"/> if the original database still decides.
-    /// </summary>
-    public bool? UsesAutomaticKeys => Register.Recent?.Content.UsesAutomaticKeys;
 
     public MembershipDatabase? Find(string? name) => Peers.FirstOrDefault(one => one.Name == name);
 
@@ -68,12 +67,26 @@ internal sealed class MembershipStore : IAsyncDisposable
     {
         await DatabaseOpener.WaitAsync(
             () => FollowMoveAsync(cancellationToken), PeerDatabaseOptions.DefaultOpenTimeout, RetryDelay, TimeProvider.System, log, cancellationToken);
-        if (HasMoved)
-        {
-            await DatabaseOpener.WaitAsync(
-                () => Register.ChangeAsync(known => known, voters: null, cancellationToken), TimeSpan.MaxValue, RetryDelay, TimeProvider.System, log,
-                cancellationToken);
-        }
+        await DatabaseOpener.WaitAsync(
+            () => RequireQuorumAsync(cancellationToken), TimeSpan.MaxValue, RetryDelay, TimeProvider.System, log, cancellationToken);
+    }
+
+    /// <summary>
+    /// Returns whether the cluster uses generated keys, or <see langword="null"/> before the move. Operators change the
+    /// decision in the original database, and the register remembers it for starts without that database.
+    /// </summary>
+    public async Task<bool?> ReadKeyDecisionAsync(CancellationToken cancellationToken)
+    {
+        if (!HasMoved)
+            return null;
+        TimeSpan timeout = Original.Problem is null ? Timeout.InfiniteTimeSpan : UnresponsiveTimeout;
+        (_, List<bool>? stored) = await MembershipDatabase.EachAsync(
+            [Original], one => one.QueryAsync(MemberRows.KeyDecisionSql, row => row.GetBoolean(0)).WaitAsync(timeout))
+            .SingleAsync(cancellationToken);
+        MembershipRecord membership = await Register.ChangeAsync(
+            known => stored is [bool wanted] && known?.UsesAutomaticKeys == !wanted ? known with { UsesAutomaticKeys = wanted } : known,
+            voters: null, cancellationToken);
+        return membership.UsesAutomaticKeys;
     }
 
     /// <summary>Detects and completes a move that another silo has started.</summary>
@@ -93,6 +106,12 @@ internal sealed class MembershipStore : IAsyncDisposable
             return;
         if (Register.Problems is { Length: > 0 } problems)
             throw new IOException($"The server membership moves to the peer databases when all of them are available.{problems}");
+        // Only Coordinator's own servers announce a heartbeat timeout, and only they can use the register.
+        List<(string Name, string Host)> active = await Original.QueryAsync(
+            "SELECT name, host FROM coordinator_orleans.member WHERE deployment = $1 AND status = 3", row => (row.GetString(0), row.GetString(1)), Cluster);
+        if (active.Find(silo => SiloSigns.ParseHost(silo.Host).Timeout is null).Name is { } other)
+            throw new IOException($"The server membership stays in one database while the application silo {other} is a member.");
+        await Register.VerifyWritableAsync();
         await MemberRows.SealAsync(Original, Cluster);
         await CompleteIfSealedAsync(cancellationToken);
     }
@@ -120,7 +139,7 @@ internal sealed class MembershipStore : IAsyncDisposable
     public async Task WriteAsync(Func<MembershipDatabase, Task> write)
     {
         HashSet<MembershipDatabase> written = [];
-        await foreach ((MembershipDatabase database, bool succeeded) in MembershipDatabase.EachAsync(All, WriteOneAsync))
+        await foreach ((MembershipDatabase database, bool succeeded) in MembershipDatabase.EachAsync(InUse, WriteOneAsync))
         {
             if (succeeded && written.Add(database) && IsEnough(written))
                 return;
@@ -136,8 +155,21 @@ internal sealed class MembershipStore : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        foreach (MembershipDatabase database in All)
+        foreach (MembershipDatabase database in Peers.Union([Original]))
             await database.DisposeAsync();
+    }
+
+    private async Task RequireQuorumAsync(CancellationToken cancellationToken)
+    {
+        if (!HasMoved && await Original.ExecuteAsync("SELECT FROM coordinator_orleans.membership WHERE deployment = $1 AND version > 0", Cluster) == 0)
+        {
+            // An empty original database can be a replacement. Only the other databases know whether a register exists.
+            await FollowMoveAsync(cancellationToken);
+            if (!HasMoved && Register.AvailableCopies.Count <= Peers.Count / 2)
+                throw new IOException($"A majority of the peer databases is unavailable.{Register.Problems}");
+        }
+        if (HasMoved)
+            await Register.ChangeAsync(known => known, voters: null, cancellationToken);
     }
 
     private bool IsEnough(HashSet<MembershipDatabase> written) => Register.Recent?.Voters.Current is { } voters

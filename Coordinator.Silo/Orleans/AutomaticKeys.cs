@@ -27,7 +27,8 @@ internal static class AutomaticKeys
         OrleansOptions orleans = options.Orleans!;
         if (orleans.Tls == OrleansTlsMode.Require)
             return (options, null);
-        if (!(orleans.Membership?.UsesAutomaticKeys ?? await DecideAsync(tables, wanted: options.OpenPortWarning is not null, cancellationToken)))
+        bool? decision = orleans.Membership is null ? null : await orleans.Membership.ReadKeyDecisionAsync(cancellationToken);
+        if (!(decision ?? await DecideAsync(tables, wanted: options.OpenPortWarning is not null, cancellationToken)))
         {
             if (options.OpenPortWarning is { } warning)
                 log.ToKnow(warning);

@@ -8,7 +8,6 @@ using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
-using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Peers;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Logging.Abstractions;

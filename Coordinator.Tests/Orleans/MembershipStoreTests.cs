@@ -102,13 +102,43 @@ public sealed class MembershipStoreTests(PostgresServer server) : IClassFixture<
         Assert.Single((await cut.Register.ChangeAsync(known => known, voters: null, default)).Members);
     }
 
+    [Fact]
+    public async Task A_mistyped_database_of_another_cluster_keeps_its_membership()
+    {
+        await (await JoinAsync(1)).Store.MoveAsync(default);
+        _databases["a"] = server.ConnectionString(await server.CreateDatabaseAsync());
+        await OrleansTables.InstallAsync(_databases["a"], default);
+        IMembershipTable foreign = OriginalTable();
+        await foreign.InitializeMembershipTableAsync(true, default);
+
+        (MembershipStore store, _) = await JoinAsync(2);
+        MembershipRecord known = store.Register.Recent!.Content;
+        await MemberRows.WriteHeartbeatAsync(store.Original, Cluster, known.Members[0], known, store.Register.IsVoter(store.Original));
+
+        Assert.Empty((await foreign.ReadAllAsync(default)).Members);
+        Assert.True(await TryInsertAsync(foreign, 3));
+    }
+
+    [Fact]
+    public async Task An_operator_can_enable_generated_keys_after_the_move()
+    {
+        (MembershipStore store, _) = await JoinAsync(1);
+        await store.MoveAsync(default);
+        Assert.False(await store.ReadKeyDecisionAsync(default));
+
+        await store.Original.ExecuteAsync("INSERT INTO coordinator_orleans.OrleansQuery VALUES ('CoordinatorAutomaticKeys', 'true')");
+
+        Assert.True(await store.ReadKeyDecisionAsync(default));
+        Assert.True(await (await JoinAsync(2, without: "a")).Store.ReadKeyDecisionAsync(default));
+    }
+
     private static SiloAddress Address(int silo) => SiloAddress.New(IPAddress.Loopback, silo, silo);
 
     private static MembershipEntry Entry(int silo) => new()
     {
         SiloAddress = Address(silo),
         SiloName = $"silo{silo}",
-        HostName = "host",
+        HostName = AnnouncedTimeout.Append("host", TimeSpan.FromSeconds(3)),
         Status = MemberStatus.Active,
         StartTime = DateTime.UtcNow,
         IAmAliveTime = DateTime.UtcNow,

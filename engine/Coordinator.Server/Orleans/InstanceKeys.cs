@@ -346,7 +346,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
     {
         HashSet<string> registered = new(StringComparer.Ordinal);
         await foreach ((_, List<string>? names) in MembershipDatabase.EachAsync(
-            copies.All, copy => copy.QueryAsync("SELECT upper(encode(hash, 'hex')) FROM coordinator_orleans.instance_key", row => row.GetString(0))))
+            copies.InUse, copy => copy.QueryAsync("SELECT upper(encode(hash, 'hex')) FROM coordinator_orleans.instance_key", row => row.GetString(0))))
         {
             registered.UnionWith(names ?? []);
             if (registered.Contains(wanted))

@@ -39,6 +39,12 @@ internal sealed class OutageLoggers : ILoggerFactory
         _outage = new(() => new DatabaseOutage(ConnectionStringReader.Read(connectionString).ConnectionString, TimeProvider.System));
     }
 
+    /// <summary>
+    /// Returns whether Orleans' tables are in the peer databases. Those databases log their own outages, and an error
+    /// of Orleans does not identify the database.
+    /// </summary>
+    public Func<bool> HasSeveralDatabases { get; init; } = () => false;
+
     public ILogger CreateLogger(string categoryName) => new Logger(_inner.CreateLogger(categoryName), categoryName, this);
 
     public void AddProvider(ILoggerProvider provider) => _inner.AddProvider(provider);
@@ -83,11 +89,12 @@ internal sealed class OutageLoggers : ILoggerFactory
             return true;
         if (UsesTables(category, eventId) && FindOutage(exception) is { } failure)
         {
-            _outage.Value.Begin(_log, failure);
+            if (!HasSeveralDatabases())
+                _outage.Value.Begin(_log, failure);
             return true;
         }
         // Orleans cannot serialize an Npgsql exception, so it also fails to send the rejection that contains one.
-        return category == "Orleans.Runtime.Messaging.Connection" && _outage is { IsValueCreated: true, Value.Description: not null }
+        return category == "Orleans.Runtime.Messaging.Connection" && (HasSeveralDatabases() || _outage is { IsValueCreated: true, Value.Description: not null })
             && formatter(state, exception).Contains("Npgsql.", StringComparison.Ordinal);
     }
 
