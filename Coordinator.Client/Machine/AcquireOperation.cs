@@ -25,6 +25,8 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     /// </summary>
     public Holding? Upgrades { get; }
 
+    public bool HasLostReadLock => Upgrades is { Node: null } or { Session.IsAlive: false };
+
     /// <summary>
     /// The maximum time to wait for the resource. Zero means a single attempt without waiting, and
     /// <see cref="Timeout.InfiniteTimeSpan"/> means no limit.

@@ -128,7 +128,7 @@ internal sealed partial class Holdings
         {
             // The lock was released in the meantime. That release was sent after the upgrade, so it also ends the
             // upgraded lock.
-            callers.Complete(acquire, new Completion.Rejected(ErrorCode.LockNotHeld, HoldingText.Of(ErrorCode.LockNotHeld, HoldingKind.Lock, isShared: true)));
+            callers.Complete(acquire, ReadLockNotHeld);
             Resolve(acquire);
             return;
         }

@@ -47,9 +47,9 @@ internal sealed partial class Holdings
 
     private void Requeue(AcquireOperation acquire)
     {
-        if (acquire.Upgrades is { Node: null } or { Session.IsAlive: false })
+        if (acquire.HasLostReadLock)
         {
-            callers.Complete(acquire, new Completion.Rejected(ErrorCode.LockNotHeld, HoldingText.Of(ErrorCode.LockNotHeld, HoldingKind.Lock, isShared: true)));
+            callers.Complete(acquire, ReadLockNotHeld);
             open.Disarm(acquire);
             return;
         }

@@ -15,6 +15,8 @@ internal sealed partial class Holdings
     private long _startedChecks;
     private long _passedCheck;
 
+    private static Completion.Rejected ReadLockNotHeld => new(ErrorCode.LockNotHeld, HoldingText.Of(ErrorCode.LockNotHeld, HoldingKind.Lock, isShared: true));
+
     private void BeginTry(AcquireOperation acquire)
     {
         acquire.QuorumCheck = _startedChecks + 1;
@@ -31,14 +33,14 @@ internal sealed partial class Holdings
     /// <returns>Whether the request was sent or failed.</returns>
     private bool Decide(AcquireOperation acquire)
     {
-        bool canGo = _queues.CanGo(acquire);
-        if (!canGo && IsUndecided(acquire))
+        bool canGo = !acquire.HasLostReadLock && _queues.CanGo(acquire);
+        if (!canGo && !acquire.HasLostReadLock && (IsUndecided(acquire) || AwaitsWithdrawals(acquire)))
             return false;
         _queues.Leave(acquire);
         if (canGo)
             PassOn(acquire);
         else
-            callers.Complete(acquire, FailureOfTry(acquire));
+            callers.Complete(acquire, acquire.HasLostReadLock ? ReadLockNotHeld : FailureOfTry(acquire));
         foreach (LocalQueue queue in acquire.Queues)
             _queues.RemoveIfIdle(queue);
         UpdateQuorumCheck();
@@ -48,6 +50,10 @@ internal sealed partial class Holdings
     private bool IsUndecided(AcquireOperation acquire) =>
         !link.IsClusterUnreachable && !acquire.Queues.Any(queue => queue.IsInUse) && acquire.Queues.Any(queue => queue.Acquires.Count > 0)
         && (acquire.QuorumCheck > _passedCheck || !acquire.Queues.Any(queue => queue.HasRivalOf(acquire)));
+
+    // An upgrade conflicts neither with its own read lock nor with requests whose callers have left.
+    private static bool AwaitsWithdrawals(AcquireOperation acquire) =>
+        acquire is { Upgrades: not null, Queues: [{ Holdings.Count: 1 } queue] } && queue.Acquires.TrueForAll(other => other.Caller is null);
 
     private Completion FailureOfTry(AcquireOperation acquire) => link.IsClusterUnreachable && !acquire.Queues.Any(queue => queue.IsInUse)
         ? new Completion.TimedOut($"The cluster is unreachable. {link.Problem}", link.Rejection)

@@ -305,6 +305,21 @@ public sealed class KindsTests
     }
 
     [Fact]
+    public void An_upgrade_does_not_conflict_with_a_request_that_is_being_withdrawn()
+    {
+        Holding read = GrantNow(Read("a"), 42);
+        AcquireOperation withdrawn = new(Read("a"), FiveSeconds);
+        _host.Submit(withdrawn);
+        _host.Cancel(withdrawn);
+        object upgrade = _host.Submit(new AcquireOperation(read, TimeSpan.Zero));
+
+        _host.Respond(_host.TakeNext(frame => frame.Command is { CancelWait: not null }), Outcome.Cancelled);
+        _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
+
+        Assert.IsType<Completion.Acquired>(_host.Completed[upgrade]);
+    }
+
+    [Fact]
     public void An_upgradeable_reader_waits_only_for_earlier_readers_of_its_session()
     {
         Holding read = GrantNow(Read("a"), 42);
