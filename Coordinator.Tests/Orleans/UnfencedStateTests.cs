@@ -63,13 +63,15 @@ public sealed class UnfencedStateTests
 
     private static IGrainStorageSerializer SerializerOf(string format)
     {
+        SystemTextJsonGrainStorageSerializerOptions text = new();
+        text.JsonSerializerOptions.Converters.Add(new FencedStateJsonConverter());
         OrleansJsonSerializerOptions json = new();
         if (format == "Newtonsoft without type names")
             json.JsonSerializerSettings.TypeNameHandling = Newtonsoft.Json.TypeNameHandling.None;
         return format switch
         {
             "binary" => new OrleansGrainStorageSerializer(Services.GetRequiredService<Serializer>()),
-            "System.Text.Json" => new TextJsonSerializer(),
+            "System.Text.Json" => new SystemTextJsonGrainStorageSerializer(Options.Create(text)),
             _ => new JsonGrainStorageSerializer(new OrleansJsonSerializer(Options.Create(json))),
         };
     }
@@ -93,11 +95,4 @@ public sealed class UnfencedStateTests
 
     [GenerateSerializer]
     internal sealed record Payment(decimal Amount, DateTimeOffset At, string Note);
-
-    private sealed class TextJsonSerializer : IGrainStorageSerializer
-    {
-        public BinaryData Serialize<T>(T? input) => BinaryData.FromObjectAsJson(input);
-
-        public T Deserialize<T>(BinaryData input) => input.ToObjectFromJson<T>()!;
-    }
 }

@@ -14,7 +14,6 @@ namespace Coordinator.Client.Orleans;
 [GenerateSerializer]
 [Alias("Coordinator.FencedState`1")]
 [Newtonsoft.Json.JsonConverter(typeof(FencedStateNewtonsoftConverter))]
-[System.Text.Json.Serialization.JsonConverter(typeof(FencedStateJsonConverter))]
 public sealed class FencedState<T> : IFencedState
 {
     [NonSerialized]

@@ -1,9 +1,11 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
 
 namespace Coordinator.Client.Orleans;
 
 /// <summary>Reads both fenced and unfenced state with System.Text.Json.</summary>
+/// <remarks>The silo registers this converter, because source-generated contexts cannot use internal types.</remarks>
 internal sealed class FencedStateJsonConverter : JsonConverterFactory
 {
     public override bool CanConvert(Type typeToConvert) => typeToConvert.IsAssignableTo(typeof(IFencedState));
@@ -20,28 +22,38 @@ internal sealed class FencedStateJsonConverter : JsonConverterFactory
             JsonElement stored = JsonElement.ParseValue(ref reader);
             if (!IsFenced(stored, options))
                 return new() { Value = stored.Deserialize<T>(options) };
-            Envelope<T> envelope = stored.Deserialize<Envelope<T>>(options)!;
-            return new() { Token = envelope.Token, Value = envelope.Value };
+            FencedState<T> state = new() { Value = default };
+            foreach (JsonProperty property in stored.EnumerateObject())
+            {
+                if (IsNamed(property.Name, "Token"))
+                    state.Token = property.Value.Deserialize<long>(options);
+                else if (IsNamed(property.Name, "Value"))
+                    state.Value = property.Value.Deserialize<T>(options);
+            }
+            return state;
         }
 
-        public override void Write(Utf8JsonWriter writer, FencedState<T> value, JsonSerializerOptions options) =>
-            JsonSerializer.Serialize(writer, new Envelope<T> { Token = value.Token, Value = value.Value }, options);
+        public override void Write(Utf8JsonWriter writer, FencedState<T> value, JsonSerializerOptions options)
+        {
+            writer.WriteStartObject();
+            writer.WriteNumber(options.PropertyNamingPolicy?.ConvertName("Token") ?? "Token", value.Token);
+            writer.WritePropertyName(options.PropertyNamingPolicy?.ConvertName("Value") ?? "Value");
+            JsonSerializer.Serialize(writer, value.Value, options);
+            writer.WriteEndObject();
+        }
 
-        // The serializer's options can omit a token of 0 and a null value.
         private static bool IsFenced(JsonElement stored, JsonSerializerOptions options)
         {
             string[] names = stored.ValueKind == JsonValueKind.Object ? [.. stored.EnumerateObject().Select(one => one.Name).Where(name => name != "$id")] : [];
-            return names.Length > 0 && names.All(name => IsNamed(name, "Token") || IsNamed(name, "Value"))
-                && (names.Length == 2 || !options.GetTypeInfo(typeof(T)).Properties.Any(own => IsNamed(own.Name, names[0])));
+            if (names.Length == 0 || !names.All(name => IsNamed(name, "Token") || IsNamed(name, "Value")))
+                return false;
+            // Earlier versions can omit a token of 0 or a null value, so a single property can belong to either kind.
+            JsonTypeInfo own = options.GetTypeInfo(typeof(T));
+            if (names is not [var only] || (own.Kind != JsonTypeInfoKind.Dictionary && !own.Properties.Any(property => IsNamed(property.Name, only))))
+                return true;
+            if (IsNamed(only, "Token") && stored.GetProperty(only).ValueKind == JsonValueKind.Number)
+                throw IFencedState.Unreadable(typeof(T), "its only property can be a fencing token or part of the value");
+            return false;
         }
-    }
-
-    private sealed class Envelope<T>
-    {
-        [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
-        public long Token { get; set; }
-
-        [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
-        public T? Value { get; set; }
     }
 }

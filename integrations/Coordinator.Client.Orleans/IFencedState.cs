@@ -12,5 +12,6 @@ internal interface IFencedState
     /// <summary>Creates the exception that fails an activation whose stored state cannot be read safely.</summary>
     static InvalidOperationException Unreadable(Type value, string reason) => new(
         $"The stored state cannot be read as FencedState<{value.Name}>, because {reason}. Nothing was written. To migrate, derive from FencedGrain, "
-        + "inject the old state with its old type and name (\"state\" for Grain<T>), and copy it with WriteAsync to a FencedState with a new name.");
+        + "inject the old state with its old type and name (\"state\" for Grain<T>), and copy it with WriteAsync to a FencedState with a new name. "
+        + "If a fenced grain stored null in this record, delete the record instead.");
 }

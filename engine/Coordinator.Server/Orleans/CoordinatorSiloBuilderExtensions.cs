@@ -33,6 +33,8 @@ public static class CoordinatorSiloBuilderExtensions
         builder.Services.AddInterfaces();
         builder.Services.AddSingleton<ITypeConverter, MovedTypes>();
         builder.Services.PostConfigureAll<OrleansJsonSerializerOptions>(FormerTypeNames.Write);
+        builder.Services.PostConfigureAll<SystemTextJsonGrainStorageSerializerOptions>(
+            json => json.JsonSerializerOptions.Converters.Add(new FencedStateJsonConverter()));
         builder.Services.AddSingleton<SiloEnding>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<SiloEnding>());
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, GrainsSessionCloser>();
