@@ -36,6 +36,7 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
         "the rollback check accepts any database timeline",
         "the durability markers of other peers are not loaded",
         "a stored log tail is treated as committed",
+        "lost leadership is reported as a definite failure",
     ];
 
     public static TheoryData<string> Few => [.. Everyday];
