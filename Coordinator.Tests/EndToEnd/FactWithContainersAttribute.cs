@@ -9,17 +9,18 @@ namespace Coordinator.Tests.EndToEnd;
 /// </summary>
 public sealed class FactWithContainersAttribute : FactAttribute
 {
-    private static readonly Lazy<string?> Problem = new(Try);
+    private static readonly Lazy<string?> Problem = new(() => Try("true"));
 
     public FactWithContainersAttribute() => Skip = Problem.Value;
 
-    private static string? Try()
+    /// <summary>Runs a script in new namespaces, and returns the reason if that fails.</summary>
+    internal static string? Try(string script)
     {
         try
         {
             using Process tried = Process.Start(new ProcessStartInfo("unshare")
             {
-                ArgumentList = { "--net", "--mount", "--pid", "--ipc", "--fork", "--mount-proc", "true" },
+                ArgumentList = { "--net", "--mount", "--pid", "--ipc", "--fork", "--mount-proc", "sh", "-ec", script },
                 RedirectStandardError = true,
             })!;
             string said = tried.StandardError.ReadToEnd();

@@ -1,0 +1,43 @@
+using System.Diagnostics;
+using Coordinator.Benchmarks.Matrix.Load;
+using Xunit.Abstractions;
+
+namespace Coordinator.Tests.EndToEnd;
+
+/// <summary>
+/// Runs a selection of the failure matrix. No guarantee may be violated, no server may exit, and every healthy client
+/// must be served while the failure lasts. Times and lost locks depend on the CPU, so only the benchmark judges them.
+/// </summary>
+[Collection(SiloProcesses.Name)]
+[Trait("Category", "Long")]
+[Trait("Category", "Processes")]
+public sealed class FailureMatrixTests(ITestOutputHelper output)
+{
+    private const int SafetyViolation = 3;
+
+    [FactWithMachines]
+    public Task The_Orleans_host_serves_with_a_cut_link_and_restarts_without_its_first_machine() => RunAsync("orleans", "link-cut", "power-loss:a");
+
+    [FactWithMachines]
+    public Task The_cluster_host_serves_while_its_leader_receives_nothing() => RunAsync("cluster", "inbound-cut");
+
+    [FactWithMachines]
+    public Task Another_instance_takes_over_while_the_primary_instance_is_cut_from_the_database() => RunAsync("direct", "database-cut");
+
+    private async Task RunAsync(params string[] selection)
+    {
+        string[] arguments =
+        [
+            Path.Combine(SiloProcess.FolderOf("Coordinator.Benchmarks"), "Coordinator.Benchmarks.dll"), "matrix", .. selection,
+            "--binaries", SiloProcess.ProgramFolder, "--hold", "5", "--limit", "120",
+        ];
+        using Process matrix = Process.Start(new ProcessStartInfo("dotnet", arguments) { RedirectStandardOutput = true, RedirectStandardError = true })!;
+        string report = string.Concat(await Task.WhenAll(matrix.StandardOutput.ReadToEndAsync(), matrix.StandardError.ReadToEndAsync()));
+        await matrix.WaitForExitAsync();
+
+        output.WriteLine(report);
+        if (matrix.ExitCode == SafetyViolation)
+            throw new SafetyViolationException(report);
+        Assert.True(matrix.ExitCode == 0, report);
+    }
+}
