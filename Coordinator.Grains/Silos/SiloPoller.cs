@@ -115,6 +115,9 @@ internal sealed class SiloPoller(
         // An instance that cannot use a stream would lose its sessions while a starved primary instance is kept.
         if (silo.Options.IsCompact && port == PortState.Open)
             return MightServeStreams(other, port) && silo.RemotePeers.FactsOf(other)?.StreamGreeting != silo.StreamGreeting;
+        // A silo that responds to every poll, however late, is only slow.
+        if (port == PortState.Open && silo.RemotePeers.IsReached(other))
+            return false;
         bool?[] confirmations = await AskThirdSilosAsync(other, others.IsUnresponsiveAsync, stopping);
         // Require a majority of all silos, so that the two sides of a partition do not remove each other.
         return !confirmations.Contains(false) && 2 * (confirmations.Count(one => one == true) + 1) > confirmations.Length + 2;

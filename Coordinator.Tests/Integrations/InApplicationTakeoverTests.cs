@@ -43,6 +43,24 @@ public sealed class InApplicationTakeoverTests(PostgresServer server) : InApplic
     [Theory]
     [InlineData(InstanceConnections.Direct)]
     [InlineData(InstanceConnections.ThroughDatabase)]
+    public async Task A_primary_that_can_write_everything_except_its_peer_is_replaced(InstanceConnections connections)
+    {
+        await StartReadyAsync(connections, $"{ConnectionString};Application Name=broken");
+        IHost survivor = await StartReadyAsync(connections);
+
+        await ExecuteAsync(
+            """
+            CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE io_error; END $$;
+            CREATE TRIGGER reject BEFORE UPDATE ON coordinator.peer
+            FOR EACH ROW WHEN (current_setting('application_name') = 'broken') EXECUTE FUNCTION reject()
+            """);
+
+        await PutAsync(survivor, "after");
+    }
+
+    [Theory]
+    [InlineData(InstanceConnections.Direct)]
+    [InlineData(InstanceConnections.ThroughDatabase)]
     public async Task Instances_without_the_secret_key_of_another_instance_store_no_plaintext(InstanceConnections connections)
     {
         IHost[] keyless = [await StartReadyAsync(connections), await StartReadyAsync(connections)];

@@ -71,6 +71,7 @@ internal sealed class SharedWriter : IAsyncDisposable
         lock (_turn)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
+            long startedAt = _connections.Time.GetTimestamp();
             try
             {
                 if (_statement is null)
@@ -81,6 +82,9 @@ internal sealed class SharedWriter : IAsyncDisposable
             catch (Exception e) when (!IsRolledBack(e) || _statement?.Connection.State != ConnectionState.Open)
             {
                 DropStatement();
+                if (e is TimeoutException)
+                    _connections.Writes.Record(startedAt);
+                _connections.CloseAfterTimeout(e);
                 foreach (PeerKey key in _activations.Keys.ToArray())
                     _activations[key] = (_activations[key].Epoch, Broken);
                 throw;

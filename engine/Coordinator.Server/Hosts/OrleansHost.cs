@@ -26,6 +26,8 @@ namespace Coordinator.Server.Hosts;
 /// </summary>
 internal sealed class OrleansHost : SiloHost
 {
+    private static readonly TimeSpan DeadStopTimeout = TimeSpan.FromMilliseconds(500);
+
     private readonly IHost _host;
     private readonly OrleansHostOptions _options;
     private readonly OrleansGroups _groups;
@@ -160,7 +162,7 @@ internal sealed class OrleansHost : SiloHost
         _loggers.OnStopping();
         try
         {
-            await (_hasStarted ? _host.StopAsync() : FailedSiloStart.StopAsync(_host.Services.GetRequiredService<global::Orleans.Runtime.Silo>()));
+            await (_hasStarted ? StopAsync() : FailedSiloStart.StopAsync(_host.Services.GetRequiredService<global::Orleans.Runtime.Silo>()));
         }
         finally
         {
@@ -176,6 +178,18 @@ internal sealed class OrleansHost : SiloHost
             if (Membership is not null)
                 await Membership.DisposeAsync();
         }
+    }
+
+    /// <summary>Stops a dead silo without waiting for the other silos, which no longer respond to it.</summary>
+    private async Task StopAsync()
+    {
+        if (Services.GetRequiredService<ISiloStatusOracle>().CurrentStatus != global::Orleans.Runtime.SiloStatus.Dead)
+        {
+            await _host.StopAsync();
+            return;
+        }
+        using CancellationTokenSource timeout = new(DeadStopTimeout);
+        await Services.GetRequiredService<global::Orleans.Runtime.Silo>().StopAsync(timeout.Token);
     }
 
     /// <summary>

@@ -75,6 +75,9 @@ internal sealed class DirectModeMonitor(NpgsqlDataSource tables, InstanceKeys ke
         List<ListedInstance> listed;
         await using (NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken))
             listed = await InstanceReach.ReadAsync(connection, cancellationToken);
+        // An instance needs only the primary, if there is one.
+        if (listed.Find(one => one.IsPrimary) is { } primary)
+            listed = [primary];
         if (await reach.CallAsync(listed, cancellationToken) is { } endpoint && !isReady())
             unreachable(endpoint);
     }

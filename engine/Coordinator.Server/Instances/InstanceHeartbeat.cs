@@ -36,7 +36,7 @@ internal sealed class InstanceHeartbeat(
     private const string ExchangeSql =
         $"""
         WITH alive AS (
-            UPDATE coordinator_orleans.member SET alive_at = now()
+            UPDATE coordinator_orleans.member SET alive_at = CASE WHEN $6 THEN alive_at ELSE now() END
             WHERE deployment = $1 AND (address, port, generation) = ($2, $3, $4) RETURNING status),
         deadline AS (
             INSERT INTO coordinator_orleans.instance_key (hash, seen_at) SELECT $5, now() + interval '6.5 seconds' FROM alive
@@ -97,7 +97,7 @@ internal sealed class InstanceHeartbeat(
     {
         ClusterMembershipSnapshot known = membership.CurrentSnapshot;
         _exchangedAt = Stopwatch.GetTimestamp();
-        await using NpgsqlCommand exchange = CreateCommand(ExchangeSql, own.SiloAddress, _deadlineKey);
+        await using NpgsqlCommand exchange = CreateCommand(ExchangeSql, own.SiloAddress, _deadlineKey, writer.IsSuspended);
         await using NpgsqlDataReader row = await exchange.ExecuteReaderAsync(cancellationToken);
         await row.ReadAsync(cancellationToken);
         int version = row[0] as int? ?? 0;

@@ -1,4 +1,5 @@
 using System.Net;
+using Coordinator.Grains;
 using Npgsql;
 
 namespace Coordinator.Server.Instances;
@@ -8,7 +9,7 @@ namespace Coordinator.Server.Instances;
 /// </summary>
 /// <param name="Generation">A number that changes each time the instance starts.</param>
 /// <param name="AliveAt">The time of the instance's last heartbeat, which it writes at least every 5 s.</param>
-internal sealed record ListedInstance(IPEndPoint Place, int Generation, DateTime AliveAt);
+internal sealed record ListedInstance(IPEndPoint Place, int Generation, DateTime AliveAt, bool IsPrimary = false);
 
 /// <summary>
 /// Detects another application instance that is running but unreachable, for example because of a firewall. Orleans
@@ -38,13 +39,21 @@ internal sealed class InstanceReach(Func<IPEndPoint, CancellationToken, Task<boo
     public static async Task<List<ListedInstance>> ReadAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
         await using NpgsqlCommand read = new(
-            "SELECT address, port, generation, alive_at FROM coordinator_orleans.member WHERE status = $1 AND alive_at > now() - interval '1 minute'",
+            $"""
+            SELECT address, port, generation, alive_at, EXISTS (
+                SELECT FROM coordinator_orleans.activation
+                WHERE grain LIKE '{PeerStorageLocations.GrainTypeName}/%' AND silo = concat(address, ':', port, '@', generation))
+            FROM coordinator_orleans.member WHERE status = $1 AND alive_at > now() - interval '1 minute'
+            """,
             connection);
         read.Parameters.Add(new NpgsqlParameter { Value = Active });
         await using NpgsqlDataReader rows = await read.ExecuteReaderAsync(cancellationToken);
         List<ListedInstance> listed = [];
         while (await rows.ReadAsync(cancellationToken))
-            listed.Add(new ListedInstance(new IPEndPoint(IPAddress.Parse(rows.GetString(0)), rows.GetInt32(1)), rows.GetInt32(2), rows.GetDateTime(3)));
+        {
+            IPEndPoint endpoint = new(IPAddress.Parse(rows.GetString(0)), rows.GetInt32(1));
+            listed.Add(new ListedInstance(endpoint, rows.GetInt32(2), rows.GetDateTime(3), rows.GetBoolean(4)));
+        }
         return listed;
     }
 

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Peers.Storage;
+using Coordinator.Replica;
 using Npgsql;
 using Orleans;
 using Orleans.Runtime;
@@ -21,13 +22,16 @@ internal sealed class WriterHeartbeat(TimeSpan interval, OrleansGroups groups, I
 
     /// <summary>Whether PostgreSQL was restarted or replaced since the last heartbeat of a primary.</summary>
     public const string IsOtherServerSql =
-        "EXISTS (SELECT FROM coordinator_orleans.instance_key WHERE hash = 'server' AND seen_at <> pg_postmaster_start_time())";
+        $"EXISTS (SELECT FROM coordinator_orleans.instance_key WHERE hash = 'server' AND seen_at <> {ServerSql})";
+
+    // The start time identifies the server. It is moved into the future, because old rows expire with the keys.
+    private const string ServerSql = "pg_postmaster_start_time() + interval '876000 hours'";
 
     // The commit does not wait for the disk, so that it does not delay the next write.
     private const string WriteSql =
-        """
+        $"""
         INSERT INTO coordinator_orleans.instance_key AS k (hash, seen_at)
-        SELECT beat.* FROM coordinator.peer, (VALUES (convert_to($1, 'UTF8'), now()), ('server', pg_postmaster_start_time())) AS beat
+        SELECT beat.* FROM coordinator.peer, (VALUES (convert_to($1, 'UTF8'), now()), ('server', {ServerSql})) AS beat
         WHERE group_id = 0 AND peer_id = $2 AND epoch = $3 AND set_config('synchronous_commit', 'off', true) = 'off'
         ON CONFLICT (hash) DO UPDATE SET seen_at = excluded.seen_at WHERE k.seen_at <> excluded.seen_at
         """;
@@ -40,6 +44,9 @@ internal sealed class WriterHeartbeat(TimeSpan interval, OrleansGroups groups, I
 
     /// <summary>Whether this instance is the primary, and its last heartbeat was written on time.</summary>
     public bool IsOnTime => Leader is not null && Stopwatch.GetElapsedTime(Volatile.Read(ref _writtenAt)) < 1.25 * interval;
+
+    /// <summary>Whether this instance's peer has lost its storage. No other heartbeat must hide that.</summary>
+    public bool IsSuspended => groups.Groups[0].Peers.Any(peer => peer.Status.Service == ServiceState.Suspended);
 
     private PeerLoop? Leader => groups.Gateways[0].Leader();
 
@@ -58,8 +65,11 @@ internal sealed class WriterHeartbeat(TimeSpan interval, OrleansGroups groups, I
 
     private void Run()
     {
-        while (!_stopping.Task.Wait(interval))
+        long startedAt = Stopwatch.GetTimestamp();
+        // A heartbeat that has timed out is repeated immediately.
+        while (!_stopping.Task.Wait(Math.Max(0, (int)(interval - Stopwatch.GetElapsedTime(startedAt)).TotalMilliseconds)))
         {
+            startedAt = Stopwatch.GetTimestamp();
             try
             {
                 if (Leader is { } leader && leader.Database.RunBetweenWrites(connection => Write(connection, leader)))

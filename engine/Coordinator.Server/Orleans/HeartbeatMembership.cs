@@ -14,7 +14,7 @@ namespace Coordinator.Server.Orleans;
 /// <param name="timeout">The time without a heartbeat after which other silos can mark this silo as dead.</param>
 internal sealed class HeartbeatMembership(
     TimeSpan timeout, IMembershipTable table, SiloProbes probes, IOptions<ClusterMembershipOptions> membership,
-    IOptionsMonitor<ClusterMembershipOptions> monitored, IOptions<ConnectionOptions> connections)
+    IOptionsMonitor<ClusterMembershipOptions> monitored, IOptions<ConnectionOptions> connections, ISiloStatusOracle silos)
     : ILifecycleParticipant<ISiloLifecycle>
 {
     private static readonly TimeSpan ConnectionRetryDelay = TimeSpan.FromMilliseconds(200);
@@ -38,6 +38,11 @@ internal sealed class HeartbeatMembership(
     {
         ((ObservedMembershipTable)table).HeartbeatTimeout = timeout;
         probes.Changed += LimitWaits;
+        lifecycle.Subscribe(nameof(LimitWaits), ServiceLifecycleStage.Active, _ => Task.CompletedTask, _ =>
+        {
+            LimitWaits();
+            return Task.CompletedTask;
+        });
         // Raise the limit only after the runtime services have started. They derive from it how long a failed lookup of
         // a silo's zone is cached.
         lifecycle.Subscribe(nameof(HeartbeatMembership), FailureDetector.Stage, _ =>
@@ -50,13 +55,14 @@ internal sealed class HeartbeatMembership(
     /// <summary>
     /// Orleans waits for all silos when it announces a status or loads their grain types. While a silo is unreachable,
     /// connection attempts are therefore short, and the other silos learn of a new status from their next read.
+    /// A dead silo announces nothing, because it gets no response.
     /// </summary>
     private void LimitWaits()
     {
         lock (_gate)
         {
             bool isAnyUnreachable = probes.IsAnyUnreachable;
-            membership.Value.UseLivenessGossip = !isAnyUnreachable;
+            membership.Value.UseLivenessGossip = !isAnyUnreachable && silos.CurrentStatus != global::Orleans.Runtime.SiloStatus.Dead;
             connections.Value.OpenConnectionTimeout = isAnyUnreachable ? ShortConnectTimeout : _connectTimeout;
         }
     }

@@ -84,7 +84,7 @@ internal sealed class DatabaseHost : SiloHost
         InstanceDatabase database, ServerOptions options, TimeSpan heartbeatTimeout, Func<CancellationToken, Task<bool>> isClusterLost,
         Action<InstanceFailure> report, ILoggerFactory loggers)
     {
-        _heartbeats = new PrimaryHeartbeats(heartbeatTimeout);
+        _heartbeats = new PrimaryHeartbeats(heartbeatTimeout, () => _kept is { IsSuspended: true });
         _database = database;
         _options = options;
         _isClusterLost = isClusterLost;

@@ -32,6 +32,9 @@ internal sealed class KeptPeers : IAsyncDisposable
 
     public SiloGroups Groups { get; }
 
+    /// <summary>Whether a peer has lost its storage and is trying to reactivate.</summary>
+    public bool IsSuspended => Groups.Groups.SelectMany(group => group.Peers).Any(peer => peer.Status.Service == ServiceState.Suspended);
+
     /// <summary>
     /// A task that completes with the reason when a peer cannot continue in this instance, for example because another
     /// process has taken the peer over.

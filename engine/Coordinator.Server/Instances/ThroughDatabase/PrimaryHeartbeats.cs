@@ -9,7 +9,8 @@ namespace Coordinator.Server.Instances;
 /// writes its heartbeat on the connection of the <see cref="MessageTable"/>, without which it serves no other instance.
 /// </summary>
 /// <remarks>Invariant: only the instance that the primary's row names can write the heartbeat.</remarks>
-internal sealed class PrimaryHeartbeats(TimeSpan timeout)
+/// <param name="isSuspended">Returns whether the local peer has lost its storage, which stops the heartbeats.</param>
+internal sealed class PrimaryHeartbeats(TimeSpan timeout, Func<bool> isSuspended)
 {
     /// <summary>The time that a primary of an earlier version gets to reconnect to the database.</summary>
     private static readonly TimeSpan EarlierVersionTimeout = TimeSpan.FromSeconds(2);
@@ -44,7 +45,13 @@ internal sealed class PrimaryHeartbeats(TimeSpan timeout)
     public async Task<PrimaryInstance?> ExchangeAsync(MessageConnection shared, Guid own, long timeline, CancellationToken cancellationToken)
     {
         TimeSpan startedAt = Now;
-        PrimaryInstance? primary = await shared.UseAsync(connection => PrimaryInstance.ExchangeAsync(connection, own, _isLate), cancellationToken);
+        PrimaryInstance? primary = await shared.UseAsync(
+            connection => isSuspended()
+                ? PrimaryInstance.ReadAsync(connection, CancellationToken.None)
+                : PrimaryInstance.ExchangeAsync(connection, own, _isLate),
+            cancellationToken);
+        if (shared.HasStalled)
+            _policy.OnReadFailed();
         FailoverDecision<Guid> decision = _policy.OnRead(
             startedAt, Now, primary?.Address is { } address && address != own ? [EvidenceOf(primary, address, timeline)] : [], primary?.Address == own);
         (NextExchange, _isLate) = (decision.NextRead, decision.IsAnyLate);
