@@ -84,12 +84,14 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         await first.ReadyAsync();
         SiloProcess b = Start(second, atPort(), "--join", home.DataFolder), c = Start(third, atPort(), "--join", home.DataFolder);
         await Task.WhenAll(b.ReadyAsync(), c.ReadyAsync());
+        // Pause all servers first, so that none can mark another as dead before it is killed too.
+        _silos.ForEach(silo => silo.Signal(UnixSignal.Stop));
         await Task.WhenAll(first.KillAsync(), b.KillAsync(), c.KillAsync());
         SiloProcess alone = Start(home, new SiloStart());
         await alone.ReadyAsync();
         // The server must detect that the killed processes have exited. Otherwise, Orleans would probe the dead silos
         // for a minute.
-        Assert.Equal(3, alone.Output.Split("has exited. It is now marked as dead").Length - 1);
+        Assert.True(alone.Output.Split("has exited. It is now marked as dead").Length - 1 == 3, string.Join('\n', _silos.Select(silo => silo.Output)));
         await alone.StopAsync();
     }
 
