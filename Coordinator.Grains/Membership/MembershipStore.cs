@@ -116,7 +116,9 @@ internal sealed class MembershipStore : IAsyncDisposable
         await CompleteIfSealedAsync(cancellationToken);
     }
 
-    /// <summary>Runs an operation where its data is now. An operation that overlaps the move runs in both places.</summary>
+    /// <summary>
+    /// Runs an operation where its data is now. An operation that overlaps the move runs in both places.
+    /// </summary>
     public async Task<T> RouteAsync<T>(Func<Task<T>> beforeMove, Func<Task<T>> afterMove, CancellationToken cancellationToken)
     {
         if (HasMoved)
@@ -134,7 +136,9 @@ internal sealed class MembershipStore : IAsyncDisposable
         return await afterMove();
     }
 
-    /// <summary>Writes to all databases, and returns as soon as every silo that can start would find the write.</summary>
+    /// <summary>
+    /// Writes to all databases, and returns as soon as every silo that can start would find the write.
+    /// </summary>
     /// <exception cref="IOException">Too few databases are available.</exception>
     public async Task WriteAsync(Func<MembershipDatabase, Task> write)
     {

@@ -68,7 +68,8 @@ internal sealed class PeerDatabaseDirectory(MembershipStore store, Lazy<OrleansG
     {
         if (LocationOf(grain) is null && KeyOf(grain) is { } key)
             await groups.Value.SearchDatabasesAsync(key);
-        // A late message can address a peer that has left. Any database can register it, and its grain then deactivates.
+        // A late message can address a peer that has left. Any database can register it, and its grain then
+        // deactivates.
         return store.Find(LocationOf(grain)) ?? store.Peers.MinBy(one => one.Problem is not null)!;
     }
 

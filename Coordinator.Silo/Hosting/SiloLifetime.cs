@@ -38,7 +38,7 @@ internal sealed class SiloLifetime : IDisposable
 
     private SiloLifetime(CoordinatorOptions options, ClusterRestore? restore, WebServer web)
     {
-        _options = options;
+        _options = options with { StorageMemory = new() };
         _restore = restore;
         _web = web;
         _logger = web.Loggers.CreateLogger("Coordinator");

@@ -40,7 +40,9 @@ internal static class OrleansStartup
         }
     }
 
-    /// <summary>Opens the tables in which silos find each other, and reads how silos secure their connections.</summary>
+    /// <summary>
+    /// Opens the tables in which silos find each other, and reads how silos secure their connections.
+    /// </summary>
     private static async Task<(CoordinatorOptions Options, InstanceKeys? Keys)> OpenTablesAsync(
         string connectionString, CoordinatorOptions options, ILogger log, CancellationToken cancellationToken)
     {

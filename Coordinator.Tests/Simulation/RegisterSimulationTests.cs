@@ -1,3 +1,4 @@
+using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Registers;
 
 namespace Coordinator.Tests.Simulation;
@@ -8,7 +9,7 @@ public sealed class RegisterSimulationTests
     public void The_quorum_register_is_linearizable_and_survives_an_emptied_database()
     {
         int writes = 0;
-        Assert.All(Enumerable.Range(1, 1_000), seed => writes += RegisterSimulation.Run((ulong)seed));
+        Assert.All(Enumerable.Range(0, 1_000), seed => writes += new RegisterSimulation(RegisterSimulation.FirstSeed + (ulong)seed, new EventQueue()).Run());
 
         // Each run makes five writes after its failures have ended.
         Assert.True(writes > 10_000, $"Only {writes} writes took effect.");

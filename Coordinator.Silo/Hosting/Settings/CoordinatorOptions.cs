@@ -125,7 +125,7 @@ internal sealed record CoordinatorOptions : StorageOptions
     public IReadOnlyList<string> Notes { get; init; } = [];
 
     /// <summary>The storage positions that this process has reached. Copies of the options share them.</summary>
-    public StorageMemory StorageMemory { get; } = new();
+    public StorageMemory? StorageMemory { get; init; }
 
     public ServerOptions ToServerOptions() => new()
     {

@@ -37,7 +37,12 @@ public sealed class PeerDatabase : IAsyncDisposable
 
     public DatabaseHealth Health => _connections.RecentRejection is null && Outage.Description is null
         ? _monitor.Health
-        : _monitor.Health with { RecentRejection = _connections.RecentRejection, Outage = Outage.Description, Available = Outage.Description is null };
+        : _monitor.Health with
+        {
+            RecentRejection = _connections.RecentRejection,
+            Outage = Outage.Description is null ? null : Outage.Problem,
+            Available = Outage.Description is null,
+        };
 
     /// <summary>Whether the database has no outage, and no requested health check is overdue.</summary>
     internal bool IsResponsive => Outage.Description is null && !_monitor.IsOverdue;

@@ -234,7 +234,8 @@ internal sealed class OrleansHost : SiloHost
         ClusterRestore? restore, ILoggerFactory loggers)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Services.AddSingleton(_ => new OutageLoggers(loggers, connectionString) { HasSeveralDatabases = () => orleans.Membership is { HasMoved: true } });
+        builder.Services.AddSingleton(
+            _ => new OutageLoggers(loggers, connectionString) { HasSeveralDatabases = () => orleans.Membership is { HasMoved: true } });
         builder.Services.AddSingleton<ILoggerFactory>(services => services.GetRequiredService<OutageLoggers>());
         // Replace the default host lifetime, because StopSignals handles Ctrl-C and the other stop signals.
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();

@@ -13,10 +13,12 @@ namespace Coordinator.Simulation.Registers;
 /// </remarks>
 internal sealed class RegisterSimulation
 {
+    public const ulong FirstSeed = 4_000_000_000;
+
     private const long DurationUs = 1_000_000;
     private const long MaxDelayUs = 60_000;
 
-    private readonly EventQueue _events = new();
+    private readonly EventQueue _events;
     private readonly Prng _random;
     private readonly RegisterCopy<string>[] _copies;
     private string _longest = "";
@@ -24,17 +26,18 @@ internal sealed class RegisterSimulation
     private int _down = -1;
     private bool _isHealed;
 
-    private RegisterSimulation(ulong seed)
+    public RegisterSimulation(ulong seed, EventQueue events)
     {
+        _events = events;
         _random = new Prng(seed);
         _copies = [.. Enumerable.Range(0, _random.Chance(0.5) ? 3 : 5).Select(_ => new RegisterCopy<string>(NewId()))];
     }
 
     /// <returns>The number of writes that took effect.</returns>
-    /// <exception cref="InvariantViolation">The register returned a wrong result or stopped making progress.</exception>
-    public static int Run(ulong seed) => new RegisterSimulation(seed).Run();
-
-    private int Run()
+    /// <exception cref="InvariantViolation">
+    /// The register returned a wrong result or stopped making progress.
+    /// </exception>
+    public int Run()
     {
         for (int attempt = 0; attempt < 100; attempt++)
             _events.At(_random.Below(DurationUs), () => Begin(writes: _random.Chance(0.5), _random.Chance(0.3) ? DrawVoters(count: 3) : null));

@@ -3,6 +3,7 @@ using Coordinator.Simulation.Cluster;
 using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Failover;
 using Coordinator.Simulation.Partitions;
+using Coordinator.Simulation.Registers;
 using Coordinator.Simulation.Releases;
 
 namespace Coordinator.Simulation.Running;
@@ -42,7 +43,8 @@ internal static class BugHunt
     public static (ulong? Seed, string Invariant) Hunt(PlantedBug bug, long limit)
     {
         var others = new SortedSet<string>(StringComparer.Ordinal);
-        ulong first = bug.Seed >= FailoverRun.FirstSeed ? FailoverRun.FirstSeed
+        ulong first = bug.Seed >= RegisterSimulation.FirstSeed ? RegisterSimulation.FirstSeed
+            : bug.Seed >= FailoverRun.FirstSeed ? FailoverRun.FirstSeed
             : bug.Seed >= PartitionWorkload.FirstSeed ? PartitionWorkload.FirstSeed
             : bug.Seed >= ReleaseWorkload.FirstSeed ? ReleaseWorkload.FirstSeed
             : bug.Seed >= Scenario.OrderedReleasesFrom ? Scenario.OrderedReleasesFrom : 1;

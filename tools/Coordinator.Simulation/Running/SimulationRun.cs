@@ -4,6 +4,7 @@ using Coordinator.Simulation.Cluster;
 using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Failover;
 using Coordinator.Simulation.Faults;
+using Coordinator.Simulation.Registers;
 
 namespace Coordinator.Simulation.Running;
 
@@ -35,7 +36,10 @@ internal static class SimulationRun
         {
             if (seed >= FailoverRun.FirstSeed)
             {
-                new FailoverRun(seed, events, trace).Run();
+                if (seed >= RegisterSimulation.FirstSeed)
+                    new RegisterSimulation(seed, events).Run();
+                else
+                    new FailoverRun(seed, events, trace).Run();
                 return new RunResult(new Happenings(), events.NowUs, Peers: 0, events.Executed, trace.Hash, trace.Lines);
             }
             World world = Run(seed, bug, reduction ?? Reduction.None, events, trace);
