@@ -124,7 +124,10 @@ internal sealed class EarlierProgram
         await File.WriteAllTextAsync(Path.Combine(project, $"{LoadProject}.csproj"), """
             <Project Sdk="Microsoft.NET.Sdk">
               <PropertyGroup><OutputType>Exe</OutputType></PropertyGroup>
-              <ItemGroup><ProjectReference Include="../integrations/Coordinator.InApplication/Coordinator.InApplication.csproj" /></ItemGroup>
+              <ItemGroup>
+                <ProjectReference Include="../integrations/Coordinator.InApplication/Coordinator.InApplication.csproj" />
+                <ProjectReference Include="../Coordinator.Silo/Coordinator.Silo.csproj" ReferenceOutputAssembly="false" Private="false" />
+              </ItemGroup>
             </Project>
             """);
         return [project];
