@@ -406,6 +406,9 @@ public sealed class ReplicaMachine
     /// <summary>Rejects the reads that wait for entries, so that the host can send them to another peer.</summary>
     public void RejectWaitingReads() => _reads.RejectAll(ErrorCode.NotLeader);
 
+    /// <summary>Rejects the watches that wait for a change, so that the host can send them to another peer.</summary>
+    public void RejectWaitingWatches() => _watches.RejectParked();
+
     /// <summary>Reports the result of the last <see cref="ReplicaEffects.ReadEpoch"/>.</summary>
     /// <param name="asked">The epoch of the activation that requested the read.</param>
     /// <param name="stored">The epoch in the peer's row, or <see langword="null"/> if the row is missing.</param>

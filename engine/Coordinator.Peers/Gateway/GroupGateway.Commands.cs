@@ -24,6 +24,11 @@ public partial class GroupGateway
     internal Task<CommandAnswer> ExecuteHereAsync(Command command, CancellationToken abandoned) =>
         ExecuteAsync(command, new RequestOrigin(_time.GetTimestamp(), IsForwarded: true), abandoned);
 
+    private Task<CommandAnswer> ExecuteInTurnAsync(Command command, CancellationToken abandoned) => _bursts.RunAsync(
+        command.SessionId,
+        hasLeader => hasLeader ? ExecuteAsync(command, NewOrigin(), abandoned) : Task.FromResult(Rejected(NoLeaderCode, NoLeaderText)),
+        abandoned);
+
     private async Task<CommandAnswer> ExecuteAsync(Command command, RequestOrigin origin, CancellationToken abandoned)
     {
         ServingPeer? leader;

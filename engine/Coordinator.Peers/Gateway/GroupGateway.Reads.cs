@@ -6,6 +6,28 @@ namespace Coordinator.Grains;
 
 public partial class GroupGateway
 {
+    private Task<QueryAnswer> QueryInTurnAsync(Query query, CancellationToken abandoned) => _bursts.RunAsync(
+        BurstQueue.Queries,
+        hasLeader => hasLeader
+            ? QueryAsync(query, NewOrigin(), abandoned)
+            : Task.FromResult(new QueryAnswer { Position = EmptyPosition(), Error = NoLeaderCode, Message = NoLeaderText }),
+        abandoned);
+
+    /// <summary>Makes the smallest read that needs the leader and a quorum, and returns whether they exist.</summary>
+    internal async Task<bool> ReachLeaderAsync()
+    {
+        Query query = new() { GetSession = new GetSession { SessionId = 1 }, Identity = new Identity { Operator = true } };
+        try
+        {
+            return (await QueryAsync(query, NewOrigin(), _stopping.Token)).Error is not (ErrorCode.NoQuorum or ErrorCode.Stopping);
+        }
+        catch (Exception) when (_stopping.IsCancellationRequested)
+        {
+            // A stopping silo fails its calls with various exceptions.
+            return false;
+        }
+    }
+
     private async Task<QueryAnswer> QueryAsync(Query query, RequestOrigin origin, CancellationToken abandoned)
     {
         ServingPeer? reader;

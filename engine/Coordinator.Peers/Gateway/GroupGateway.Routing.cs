@@ -12,6 +12,9 @@ public partial class GroupGateway
 {
     private static readonly TimeSpan RouteRetry = TimeSpan.FromMilliseconds(50);
 
+    /// <summary>Whether a local peer has no leader although the peer on another silo has one.</summary>
+    internal bool IsCutFromLeader => _others is not null && _peers.Any(peer => peer.Status.Leader.IsNone) && FindRelay() is not null;
+
     /// <summary>
     /// Returns the local leader, or <see langword="null"/>. If two peers both believe that they are the leader, returns
     /// the peer with the higher term.
@@ -95,7 +98,9 @@ public partial class GroupGateway
     }
 
     /// <summary>Returns the leader's silo or, if the link to it is cut, a silo that can relay requests to it.</summary>
-    private string? NextSilo() => _others?.LeadersSilo(LocalStatus()) ?? _others?.FindRelay(id => _peers.Any(peer => peer.Peer == id));
+    private string? NextSilo() => _others?.LeadersSilo(LocalStatus()) ?? FindRelay();
+
+    private string? FindRelay() => _others?.FindRelay(id => _peers.Any(peer => peer.Peer == id));
 
     /// <summary>Returns an up-to-date local peer to serve a read, or else the leader.</summary>
     private ServingPeer? LocateReader(bool isForwarded)

@@ -8,7 +8,12 @@ namespace Coordinator.Grains;
 public partial class GroupGateway
 {
     private const string NoReplicaText = "No replica on this server could serve the watch in time.";
+
+    /// <summary>How long a report from another silo can still name a leader that has failed.</summary>
+    private static readonly TimeSpan StaleReportTime = TimeSpan.FromMilliseconds(500);
+
     private int _watchesBegun;
+    private bool _isMovingWatches;
 
     /// <summary>
     /// Streams the events of <paramref name="watch"/> in batches, called pages. The pages come from a local replica, or
@@ -60,6 +65,17 @@ public partial class GroupGateway
             if (page.Error != ErrorCode.Ok)
                 yield break;
         }
+    }
+
+    /// <summary>Sends the watches that wait at a peer without a leader to a silo that still has one.</summary>
+    private async Task MoveWatchesAsync()
+    {
+        await Task.Delay(StaleReportTime, _time, _stopping.Token).WhenEnded();
+        Volatile.Write(ref _isMovingWatches, false);
+        if (!IsCutFromLeader)
+            return;
+        foreach (PeerLoop peer in _peers.Where(peer => peer.Status.Leader.IsNone))
+            peer.Post(replica => replica.RejectWaitingWatches());
     }
 
     /// <summary>

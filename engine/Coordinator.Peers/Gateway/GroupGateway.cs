@@ -20,6 +20,7 @@ public partial class GroupGateway : IAsyncDisposable
     private readonly TimeSpan _leaderTimeout;
     private readonly TimeProvider _time;
     private readonly SessionEndListeners _sessions;
+    private readonly BurstQueue _bursts;
     private readonly CancellationTokenSource _stopping = new();
     private readonly ConcurrentDictionary<Task, bool> _background = [];
     private volatile IReadOnlyList<PeerLoop> _peers = [];
@@ -77,6 +78,7 @@ public partial class GroupGateway : IAsyncDisposable
         _time = time;
         _others = others;
         _sessions = new SessionEndListeners(group);
+        _bursts = new BurstQueue(ReachLeaderAsync, RunInBackground);
         _forwarder = others is null ? null : new RequestForwarder(others, IsSuperseded, time);
         _grants = new GrantWaiter(
             group, (command, abandoned) => ExecuteAsync(command, NewOrigin(), abandoned), RunInBackground, leaderTimeout * 2, ContextTime.For(time),
@@ -96,6 +98,9 @@ public partial class GroupGateway : IAsyncDisposable
     public virtual bool IsReady =>
         Doubt() is null && (_peers.Any(peer => peer.Status.IsReady) || IsLeaderServing());
 
+    // A caller on a dedicated thread must not wait for requests that need the thread pool.
+    private bool QueuesBursts => _others is not null && !CallerContext.IsDedicated;
+
     /// <summary>
     /// Proposes <paramref name="command"/> and returns its result. The result is never <see cref="Outcome.Queued"/>,
     /// because the task of a queued acquire request completes only when the request stops waiting.
@@ -108,14 +113,16 @@ public partial class GroupGateway : IAsyncDisposable
     public virtual Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned)
     {
         ArgumentNullException.ThrowIfNull(command);
-        return ExecuteAsync(command, NewOrigin(), abandoned);
+        return QueuesBursts && BurstQueue.AppliesTo(command)
+            ? ExecuteInTurnAsync(command, abandoned)
+            : ExecuteAsync(command, NewOrigin(), abandoned);
     }
 
     /// <summary>Executes a query. The read is linearizable unless the query requests a serializable read.</summary>
     public virtual Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned)
     {
         ArgumentNullException.ThrowIfNull(query);
-        return QueryAsync(query, NewOrigin(), abandoned);
+        return QueuesBursts && BurstQueue.AppliesTo(query) ? QueryInTurnAsync(query, abandoned) : QueryAsync(query, NewOrigin(), abandoned);
     }
 
     /// <summary>
@@ -199,6 +206,8 @@ public partial class GroupGateway : IAsyncDisposable
         Interlocked.Exchange(
             ref _changed, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).TrySetResult();
         _forwarder?.LeadershipChanged();
+        if (IsCutFromLeader && !Interlocked.Exchange(ref _isMovingWatches, true))
+            RunInBackground(MoveWatchesAsync());
     }
 
     /// <summary>Notifies the listener if the session ended before the callback was registered.</summary>

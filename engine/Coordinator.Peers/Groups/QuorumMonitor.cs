@@ -1,4 +1,3 @@
-using Coordinator.Contracts;
 using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Peers;
@@ -32,8 +31,7 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
         if (IsQuiescedWithoutQuorum(group))
         {
             // A linearizable read forces the leader to contact its followers and detect the loss of quorum.
-            Query question = new() { GetSession = new GetSession { SessionId = 1 }, Identity = new Identity { Operator = true } };
-            _ = group.Gateway.QueryAsync(question, CancellationToken.None);
+            _ = group.Gateway.ReachLeaderAsync();
             return true;
         }
         _since.Remove(group);
@@ -48,9 +46,9 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
     /// <param name="groups">The total number of groups.</param>
     public void Report(int groups)
     {
-        // Skip groups that have not been bootstrapped yet, whose members are unknown.
+        // Skip groups that have not been bootstrapped yet, and groups whose leader only this silo cannot reach.
         HostedGroup[] lost = [.. _since.Where(one => !_reported.Contains(one.Key) && time.GetElapsedTime(one.Value) > 2 * one.Key.Host.LeaderTimeout
-            && one.Key.View().Members.Count > 0).Select(one => one.Key)];
+            && one.Key.View().Members.Count > 0 && !one.Key.Gateway.IsCutFromLeader).Select(one => one.Key)];
         if (lost.Length == 0 || (_reported.Count > 0 && time.GetElapsedTime(_reportedAt) < ReportInterval))
             return;
         _reportedAt = time.GetTimestamp();

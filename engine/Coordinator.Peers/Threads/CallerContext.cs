@@ -15,7 +15,7 @@ internal static class CallerContext
     /// <summary>The scheduler of the caller's context, or else that of the thread pool.</summary>
     public static TaskScheduler Scheduler => IsDedicated ? TaskScheduler.FromCurrentSynchronizationContext() : TaskScheduler.Default;
 
-    private static bool IsDedicated => SynchronizationContext.Current is ThreadContext;
+    public static bool IsDedicated => SynchronizationContext.Current is ThreadContext;
 
     /// <summary>Returns a task that completes in the caller's context. Use it for tasks that complete soon.</summary>
     public static Task<T> InCallerContext<T>(this Task<T> task) => !IsDedicated || task.IsCompleted ? task : AwaitAsync(task);

@@ -4,8 +4,8 @@ using Coordinator.Client;
 namespace Coordinator.Benchmarks.Matrix;
 
 /// <summary>
-/// Measures a cluster's write capacity, and then offers ten times that rate for longer than a session's TTL. It runs in
-/// its own process, so that it does not delay the thread pool of the clients that hold locks.
+/// Measures the capacity for puts and locks, and then offers ten times that rate for longer than a session's TTL. It
+/// runs in its own process, so that it does not delay the thread pool of the clients that hold locks.
 /// </summary>
 internal static class RequestBurst
 {
@@ -21,12 +21,17 @@ internal static class RequestBurst
             Endpoints = [args[1 + (number % (args.Length - 1))]],
             CertificateAuthority = args[0].Length > 0 ? args[0] : null,
         }))];
-        long succeeded = 0, failed = 0, offered = 0;
-        async Task PutAsync(long number)
+        int maxOpen = new CoordinatorClientOptions().OpenRequestsMax;
+        int[] open = new int[Clients];
+        long succeeded = 0, failed = 0, offered = 0, sent = 0;
+        async Task SendAsync(long client)
         {
-            Task put = clients[number % Clients].Configuration.PutAsync($"burst/{number % 1_000}", "");
-            await put.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            Interlocked.Increment(ref put.IsCompletedSuccessfully ? ref succeeded : ref failed);
+            long number = Interlocked.Increment(ref sent);
+            Interlocked.Increment(ref open[client]);
+            Task request = number % 4 == 0 ? LockAsync(clients[client], number) : clients[client].Configuration.PutAsync($"burst/{number % 1_000}", "");
+            await request.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Interlocked.Decrement(ref open[client]);
+            Interlocked.Increment(ref request.IsCompletedSuccessfully ? ref succeeded : ref failed);
         }
 
         Stopwatch clock = new();
@@ -38,7 +43,7 @@ internal static class RequestBurst
             await Task.WhenAll(Enumerable.Range(0, Workers).Select(async worker =>
             {
                 while (clock.Elapsed.TotalSeconds < CapacitySeconds)
-                    await PutAsync(worker);
+                    await SendAsync(worker % Clients);
             }));
         }
         double capacity = Interlocked.Exchange(ref succeeded, 0) / clock.Elapsed.TotalSeconds;
@@ -46,13 +51,21 @@ internal static class RequestBurst
         // The open requests are abandoned when the process exits, which ends the burst.
         for (clock.Restart(); clock.Elapsed.TotalSeconds < BurstSeconds;)
         {
-            if (offered < clock.Elapsed.TotalSeconds * capacity * Factor)
-                _ = PutAsync(offered++);
-            else
+            // A client rejects requests beyond its limit without sending them. Skip those, because their exceptions
+            // would take the CPU from the servers.
+            if (offered >= clock.Elapsed.TotalSeconds * capacity * Factor)
                 await Task.Delay(5);
+            else if (Volatile.Read(ref open[++offered % Clients]) < maxOpen)
+                _ = SendAsync(offered % Clients);
         }
         Console.WriteLine(
-            $"Writes per second: capacity {capacity:F0}, offered {offered / BurstSeconds}, served {succeeded / BurstSeconds}, failed {failed / BurstSeconds}.");
+            $"Operations per second: capacity {capacity:F0}, offered {offered / BurstSeconds}, served {succeeded / BurstSeconds}, "
+            + $"failed {failed / BurstSeconds}. {open.Sum()} were still open, and the rest exceeded the clients' limits.");
         return 0;
+    }
+
+    private static async Task LockAsync(CoordinatorClient client, long number)
+    {
+        await using LockHandle held = await client.Locks.AcquireAsync($"burst/{number}", TimeSpan.FromSeconds(30));
     }
 }
