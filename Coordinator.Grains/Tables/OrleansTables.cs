@@ -77,8 +77,7 @@ public static partial class OrleansTables
     /// <inheritdoc cref="Source" path="/param"/>
     internal static NpgsqlDataSource SingleSource(string connectionString, NpgsqlDataSource? application)
     {
-        // Limit each command, because a connection that hangs delays all later commands. Close that connection instead
-        // of sending a cancel request, which needs another connection.
+        // Limit each command, because a connection that hangs delays all later commands.
         NpgsqlConnectionStringBuilder builder = Settings(connectionString);
         (builder.Pooling, builder.MinPoolSize, builder.MaxPoolSize, builder.ConnectionLifetime) = (true, 0, 1, LifetimeSeconds);
         (builder.CommandTimeout, builder.CancellationTimeout, builder.KeepAlive) = (SingleCommandSeconds, -1, 0);
@@ -94,7 +93,7 @@ public static partial class OrleansTables
         NpgsqlConnectionStringBuilder builder = Settings(connectionString);
         (builder.Pooling, builder.MinPoolSize, builder.MaxPoolSize, builder.ConnectionLifetime) = (true, 0, MaxConnections, LifetimeSeconds);
         (builder.Timeout, builder.CommandTimeout, builder.CancellationTimeout, builder.KeepAlive) = (QuorumCommandSeconds, QuorumCommandSeconds, -1, 0);
-        return ConnectionSettings.Source(builder.ConnectionString, application: null);
+        return ConnectionSettings.Source(builder.ConnectionString, application: null, DatabaseSession.InitializeAsync);
     }
 
     /// <summary>Returns the silo's data source in the form that the Orleans ADO.NET providers need.</summary>

@@ -27,6 +27,9 @@ public sealed class PostgresProxy : IAsyncDisposable
 
     public int Port { get; }
 
+    /// <summary>The number of connections that clients have opened.</summary>
+    public int Connections => _links.Count;
+
     /// <summary>The number of bytes received from clients, whether or not they were forwarded.</summary>
     public long RequestedBytes => _links.Sum(link => link.RequestedBytes);
 

@@ -1,4 +1,5 @@
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 using Coordinator.Tests.Postgres;
 using Npgsql;
@@ -28,6 +29,22 @@ public sealed class DroppedConnectionTests(PostgresServer server) : StorageTest(
         await WriteUntilCommittedAsync(database, await ReactivatedAsync(database, peer));
         await UntilAsync(async () => await database.ReadEpochsAsync() is not null, "an epoch read");
         Assert.Null(database.Outage.Problem);
+    }
+
+    [Fact]
+    public async Task A_command_that_times_out_opens_no_connection_for_a_cancel_request()
+    {
+        PostgresProxy proxy = StartProxy();
+        await using NpgsqlDataSource source = ConnectionSettings.Source(
+            ConnectionSettings.Build(Options(proxy.Port)), application: null, DatabaseSession.InitializeAsync);
+        await using NpgsqlConnection connection = await source.OpenConnectionAsync();
+        await using NpgsqlCommand command = new("SELECT 1", connection) { CommandTimeout = 1 };
+        proxy.HoldRequests();
+
+        NpgsqlException error = await Assert.ThrowsAsync<NpgsqlException>(() => command.ExecuteScalarAsync());
+
+        Assert.IsType<TimeoutException>(error.InnerException);
+        Assert.Equal(1, proxy.Connections);
     }
 
     [Fact]

@@ -95,6 +95,9 @@ internal static class ConnectionSettings
         builder.ConfigureTypeLoading(types => types.EnableTypeLoading(false));
         if (!AppContext.TryGetSwitch(TracingSwitch, out bool isTraced) || !isTraced)
             builder.ConfigureTracing(tracing => tracing.ConfigureCommandFilter(_ => false).ConfigureBatchFilter(_ => false).EnablePhysicalOpenTracing(false));
+        // Only an initialized session ends its statement when the connection closes. Others need the cancel request.
+        if (initialize is not null)
+            builder.UseLoggerFactory(CancelRequestBlocker.Instance);
         if (application is not null)
             DataSourceLogin.Share(application, builder);
         builder.UsePhysicalConnectionInitializer(
