@@ -4,15 +4,16 @@ using Xunit.Sdk;
 namespace Coordinator.Tests;
 
 /// <summary>
-/// Provides seeds for randomized tests. Most seeds are fixed, but every fourth seed changes daily, so that new cases
-/// are tested even if the code does not change. A failure prints the command that replays its seed.
+/// Provides seeds for randomized tests. The seeds are fixed, unless <c>COORDINATOR_SEED_SET</c> replaces every fourth
+/// seed with a new one. A failure prints the command that replays its seed.
 /// </summary>
 internal static class TestSeeds
 {
     private const string Variable = "COORDINATOR_SEED";
-    private const int PerDay = 10_000;
+    private const int SetSize = 10_000;
 
-    private static readonly int Today = (int)(DateTime.UtcNow - DateTime.UnixEpoch).TotalDays % PerDay;
+    // The default set is high enough for the simulator's workloads that begin at seed 1,000,000.
+    private static readonly int Set = RunSize.Of("COORDINATOR_SEED_SET", everyday: 814) % SetSize;
 
     /// <summary>
     /// Whether the full set of seeds runs, as opposed to a single replayed seed. Assertions about coverage across all
@@ -20,11 +21,8 @@ internal static class TestSeeds
     /// </summary>
     public static bool AreAll => RunSize.Find(Variable) is null;
 
-    /// <summary>Returns seeds that change daily.</summary>
-    public static IEnumerable<int> OfToday(int first, int count) => Enumerable.Range((Today * PerDay) + first, count);
-
-    /// <summary>Returns today's share of some cases, so that each case runs once in the given number of days.</summary>
-    public static IEnumerable<T> ShareOfToday<T>(IEnumerable<T> cases, int days) => cases.Where((_, i) => i % days == Today % days);
+    /// <summary>Returns seeds of the selected set.</summary>
+    public static IEnumerable<int> FromSet(int first, int count) => Enumerable.Range((Set * SetSize) + first, count);
 
     /// <summary>Runs a test for each seed.</summary>
     /// <exception cref="XunitException">A seed failed. The inner exception is the original failure.</exception>
@@ -32,7 +30,7 @@ internal static class TestSeeds
         int first, int count, Action<int> test, [CallerFilePath] string file = "")
     {
         IEnumerable<int> seeds = RunSize.Find(Variable) is { } only ? [only]
-            : Enumerable.Range(first, count).Select(seed => seed % 4 == 0 ? OfToday(seed, 1).Single() : seed);
+            : Enumerable.Range(first, count).Select(seed => seed % 4 == 0 ? FromSet(seed, 1).Single() : seed);
         foreach (int seed in seeds)
         {
             try

@@ -15,11 +15,11 @@ public sealed class CategoriesTests
     private static readonly Type[] Classes = [.. typeof(CategoriesTests).Assembly.GetTypes().Where(type => type.IsClass)];
 
     [Fact]
-    public void The_only_test_categories_are_Long_Processes_and_Slow()
+    public void The_only_test_categories_are_Extended_Long_Processes_and_Slow()
     {
         IEnumerable<MemberInfo> marked = Classes.Concat<MemberInfo>(Classes.SelectMany(type => type.GetMethods()));
         Assert.Equal(
-            [("Category", "Long"), ("Category", "Processes"), ("Category", "Slow")], marked.SelectMany(TraitsOf).Distinct().Order());
+            [("Category", "Extended"), ("Category", "Long"), ("Category", "Processes"), ("Category", "Slow")], marked.SelectMany(TraitsOf).Distinct().Order());
     }
 
     [Fact]

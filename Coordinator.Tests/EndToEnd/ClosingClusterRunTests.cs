@@ -17,6 +17,7 @@ namespace Coordinator.Tests.EndToEnd;
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
+[Trait("Category", "Extended")]
 [Trait("Category", "Processes")]
 public sealed class ClosingClusterRunTests(ITestOutputHelper output)
 {

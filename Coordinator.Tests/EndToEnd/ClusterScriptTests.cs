@@ -6,6 +6,7 @@ namespace Coordinator.Tests.EndToEnd;
 /// <summary>Tests scripts/cluster. One server is enough, because the script is the subject of the test.</summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
+[Trait("Category", "Extended")]
 [Trait("Category", "Processes")]
 public sealed class ClusterScriptTests : IDisposable
 {

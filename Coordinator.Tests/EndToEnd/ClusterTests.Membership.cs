@@ -30,6 +30,7 @@ public sealed partial class ClusterTests
 
     [Fact]
     [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
     public async Task A_cluster_grows_from_three_servers_to_five_survives_two_failures_and_shrinks_again()
     {
         await using CoordinatorClient client = cluster.Client();

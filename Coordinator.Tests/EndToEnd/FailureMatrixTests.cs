@@ -19,6 +19,7 @@ public sealed class FailureMatrixTests(ITestOutputHelper output)
     public Task The_Orleans_host_serves_with_a_cut_link_and_restarts_without_its_first_machine() => RunAsync("orleans", "link-cut", "power-loss:a");
 
     [FactWithMachines]
+    [Trait("Category", "Extended")]
     public Task The_cluster_host_serves_while_its_leader_receives_nothing() => RunAsync("cluster", "inbound-cut");
 
     [FactWithMachines]

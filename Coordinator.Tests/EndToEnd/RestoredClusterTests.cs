@@ -9,6 +9,7 @@ namespace Coordinator.Tests.EndToEnd;
 /// <summary>Saves a two-group cluster and restores it onto three new servers, all as real processes.</summary>
 [Collection(SiloProcessesOfClusters.Name)]
 [Trait("Category", "Long")]
+[Trait("Category", "Extended")]
 [Trait("Category", "Processes")]
 public sealed class RestoredClusterTests : IDisposable
 {

@@ -19,6 +19,7 @@ public sealed class DamagedDatabaseTests(PostgresServer server) : SiloScenario(s
 
     [Fact]
     [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
     public async Task A_silo_starts_even_if_any_single_table_is_damaged()
     {
         const string Location = "north";

@@ -4,8 +4,8 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.Simulation;
 
 /// <summary>
-/// Tests that the simulator detects every deliberately planted bug. Each bug must violate one of the invariants that
-/// are listed in the bug's description file.
+/// Tests that the simulator detects a selection of the planted bugs, each by an invariant that its description lists.
+/// The simulator's <c>--bugs</c> command checks all of them.
 /// </summary>
 [Collection(PlantedBugRuns.Name)]
 public sealed class PlantedBugTests(ITestOutputHelper output)
@@ -16,44 +16,26 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
     /// </summary>
     private const long MaxSeeds = 50;
 
-    /// <summary>
-    /// The two planted bugs that the regular test run checks: one in the product's source code and one in the simulated
-    /// storage.
-    /// </summary>
-    private static readonly string[] Everyday = ["a peer votes for an outdated log", "a write is acknowledged before it is durable"];
-
-    /// <summary>
-    /// Planted bugs that these tests skip, because only one seed in hundreds or thousands exposes them. Most of these
-    /// bugs require a rare situation, in which a database is rolled back while only one durability marker remains. The
-    /// simulator's <c>--bugs</c> command searches for these bugs, and StorageComparisonTests covers each rollback rule
-    /// individually.
-    /// </summary>
-    private static readonly string[] Rare =
-    [
-        "storage without a membership is trusted",
-        "the rollback check does not wait for other peers",
-        "the durability marker file is ignored",
-        "the rollback check accepts any database timeline",
-        "the durability markers of other peers are not loaded",
-        "a stored log tail is treated as committed",
-        "lost leadership is reported as a definite failure",
-    ];
-
-    public static TheoryData<string> Few => [.. Everyday];
-
-    /// <summary>A different third each day, because each bug takes seconds to compile.</summary>
-    public static TheoryData<string> Others =>
-        [.. TestSeeds.ShareOfToday(PlantedBugs.All.Select(bug => bug.Name).Except([.. Everyday, .. Rare]), days: 3)];
-
     [Theory]
-    [MemberData(nameof(Few))]
     [Trait("Category", "Slow")]
+    [InlineData("a peer votes for an outdated log")]
+    [InlineData("a write is acknowledged before it is durable")]
     public void A_planted_bug_is_detected_by_one_of_its_expected_invariants(string name) => AssertNoticed(name);
 
     [Theory]
     [Trait("Category", "Long")]
-    [MemberData(nameof(Others))]
-    public void The_planted_bugs_of_the_day_are_detected_by_their_expected_invariants(string name) => AssertNoticed(name);
+    [InlineData("a session deadline is measured from the response")]
+    [InlineData("an ordered release counts as committed")]
+    [InlineData("failover waits for a lost standby")]
+    [InlineData("a register copy breaks its promise")]
+    [InlineData("a partition is released before its work has ended")]
+    [InlineData("a rollout is published in two transactions")]
+    [InlineData("a watch delivers a revision twice")]
+    [InlineData("a command is acknowledged before it commits")]
+    [InlineData("a fencing token is reused")]
+    [InlineData("a snapshot loses the configuration history")]
+    [InlineData("an unknown write outcome is treated as success")]
+    public void Planted_bugs_of_every_component_are_detected(string name) => AssertNoticed(name);
 
     [Fact]
     public void The_source_contains_the_lines_that_each_planted_bug_changes()

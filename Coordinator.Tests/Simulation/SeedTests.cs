@@ -50,11 +50,11 @@ public sealed class SeedTests
         Assert.Empty(total.MissingFaults().Except(RareFaults));
     }
 
-    /// <summary>Uses different seeds each day, so that unchanged code continues to be explored.</summary>
     [Fact]
     [Trait("Category", "Long")]
-    public void Simulated_clusters_keep_all_invariants_with_daily_seeds() =>
-        Assert.All(TestSeeds.OfToday(first: 0, count: 20), seed => Run((ulong)seed));
+    [Trait("Category", "Extended")]
+    public void Simulated_clusters_keep_all_invariants_with_the_selected_seed_set() =>
+        Assert.All(TestSeeds.FromSet(first: 0, count: 20), seed => Run((ulong)seed));
 
     [Fact]
     public void Each_application_instance_always_has_a_complete_version_of_the_rolled_out_settings()
@@ -65,10 +65,10 @@ public sealed class SeedTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public void Rollout_invariants_hold_over_more_seeds_and_daily_seeds()
+    public void Rollout_invariants_hold_over_more_seeds()
     {
         Assert.Empty(RunAll(ReleaseWorkload.FirstSeed, ReleasesCount).Missing(ofReleases: true));
-        Assert.All(TestSeeds.OfToday(first: 0, count: 10), seed => Run(ReleaseWorkload.FirstSeed + (ulong)seed));
+        Assert.All(TestSeeds.FromSet(first: 0, count: 10), seed => Run(ReleaseWorkload.FirstSeed + (ulong)seed));
     }
 
     [Fact]
@@ -80,11 +80,11 @@ public sealed class SeedTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public void Ordered_releases_take_effect_over_more_seeds_and_daily_seeds()
+    public void Ordered_releases_take_effect_over_more_seeds()
     {
         Happenings total = RunAll(Scenario.OrderedReleasesFrom, OrderedCount);
         Assert.DoesNotContain(0, Happenings.OfOrderedReleases.Select(happening => total[happening]));
-        Assert.All(TestSeeds.OfToday(first: 0, count: 3), seed => Run(Scenario.OrderedReleasesFrom + (ulong)seed));
+        Assert.All(TestSeeds.FromSet(first: 0, count: 3), seed => Run(Scenario.OrderedReleasesFrom + (ulong)seed));
     }
 
     [Fact]

@@ -18,6 +18,7 @@ public sealed class ShrinkerTests
 
     [Fact]
     [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
     public void Failing_seed_of_a_harder_bug_also_shrinks_to_a_smaller_replayable_run() => Shrinks("reactivation does not take over the row");
 
     private static void Shrinks(string name)
@@ -48,6 +49,7 @@ public sealed class ShrinkerTests
 
     [Fact]
     [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
     public void Replay_command_that_the_shrinker_prints_reproduces_the_violation()
     {
         PlantedProgram program = PlantedProgram.With(PlantedBugs.Named("a fencing token is reused"));

@@ -8,6 +8,7 @@ namespace Coordinator.Tests.State;
 /// they load the test assembly a second time. After that, an Orleans silo in this process would find each type twice.
 /// </summary>
 [Trait("Category", "Long")]
+[Trait("Category", "Extended")]
 [Collection(Name)]
 [CollectionDefinition(Name, DisableParallelization = true)]
 public sealed class PlantedStateBugTests

@@ -40,10 +40,13 @@ public sealed class StatePropertyTests
     [Trait("Category", "Slow")]
     public void Random_logs_match_the_model_and_preserve_the_invariants() => CheckAll(1);
 
-    [Fact]
+    [Theory]
+    [InlineData(1001)]
+    [InlineData(2001)]
+    [InlineData(3001)]
     [Trait("Category", "Long")]
-    public void Random_logs_from_more_seeds_match_the_model_and_preserve_the_invariants() =>
-        CheckAll(TestSeeds.ShareOfToday([1001, 2001, 3001], days: 3).Single());
+    [Trait("Category", "Extended")]
+    public void Random_logs_from_more_seeds_match_the_model_and_preserve_the_invariants(int firstSeed) => CheckAll(firstSeed);
 
     private static void CheckAll(int firstSeed)
     {

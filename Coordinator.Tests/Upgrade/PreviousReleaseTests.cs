@@ -20,6 +20,7 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     private static readonly bool[] PassGoesBack = [false, true, false];
 
     [UpgradeFact]
+    [Trait("Category", "Extended")]
     public async Task Cluster_servers_upgrade_and_roll_back_under_load_from_old_and_new_clients()
     {
         RunningCluster cluster = new() { ProgramFolder = await EarlierProgram.PreviousRelease.FolderAsync() };

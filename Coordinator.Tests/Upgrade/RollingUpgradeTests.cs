@@ -14,6 +14,7 @@ namespace Coordinator.Tests.Upgrade;
 /// </summary>
 [Collection(SiloProcessesOfTwoReleases.Name)]
 [Trait("Category", "Long")]
+[Trait("Category", "Extended")]
 [Trait("Category", "Processes")]
 public sealed class RollingUpgradeTests(ITestOutputHelper output)
 {
