@@ -83,6 +83,22 @@ public sealed class OverdueCommandTests
     }
 
     [Fact]
+    public void Only_retryable_commands_fail_as_soon_as_a_suspended_replica_misses_a_commit()
+    {
+        CommandTicket retryable = Submit(new Command { SessionId = _session, RequestId = 1, PutConfig = new PutConfig { Key = "a" } });
+        CommandTicket other = Submit(new Command { PutConfig = new PutConfig { Key = "b" } });
+        _peer.Turn(machine => machine.Halt(ServiceState.Suspended, "suspended by the test"));
+        long applied = _peer.Machine.GetStatus().AppliedIndex;
+
+        Wait(Options.CommandTimeoutUs / 10, applied);
+        Assert.Null(ResponseOf(retryable));
+        Wait(Options.CommandTimeoutUs / 10, applied + 1);
+
+        Assert.Equal(ErrorCode.OutcomeUnknown, ResponseOf(retryable)?.Error);
+        Assert.Null(ResponseOf(other));
+    }
+
+    [Fact]
     public async Task Late_grant_is_released_if_the_caller_received_OutcomeUnknown_and_cannot_retry()
     {
         var undone = new TaskCompletionSource<Command>(TaskCreationOptions.RunContinuationsAsynchronously);

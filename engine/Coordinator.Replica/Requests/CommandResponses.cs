@@ -49,7 +49,7 @@ internal sealed class CommandResponses(ReplicaContext replica, LogTime time)
     /// </summary>
     public bool MayHaveHappened(Command command)
     {
-        ByteString nonce = command.CreateSession?.Nonce ?? command.AcquireLease?.Nonce ?? ByteString.Empty;
+        ByteString nonce = NonceOf(command);
         return (command.RequestId != 0 || !nonce.IsEmpty)
             && (replica.State.AppliedTerm != replica.Raft.Term
                 || (nonce.IsEmpty
@@ -173,9 +173,19 @@ internal sealed class CommandResponses(ReplicaContext replica, LogTime time)
     /// </summary>
     public void HearCommitted(long index)
     {
-        if (replica.Service == ServiceState.Suspended && index > replica.State.AppliedIndex)
-            _missesSinceUs = Math.Min(_missesSinceUs, replica.NowUs);
+        if (replica.Service != ServiceState.Suspended || index <= replica.State.AppliedIndex || _missesSinceUs != long.MaxValue)
+            return;
+        _missesSinceUs = replica.NowUs;
+        // A caller that can retry gets its result sooner from the new leader. The others wait for a definite outcome.
+        CommandTicket[] retryable = [.. _open.Pending.Where(ticket => ticket is KeepAliveBatch || IsRetryable(ticket.Command))];
+        _taken.AddRange(retryable);
+        FailTaken(ErrorCode.OutcomeUnknown, "This replica's database is unavailable. The command may or may not have been executed. Retry it.");
+        Array.ForEach(retryable, _open.Forget);
     }
+
+    private static bool IsRetryable(Command command) => command.RequestId != 0 || command.RenewLease is not null || !NonceOf(command).IsEmpty;
+
+    private static ByteString NonceOf(Command command) => command.CreateSession?.Nonce ?? command.AcquireLease?.Nonce ?? ByteString.Empty;
 
     /// <summary>
     /// Fails the waiting acquire requests if this replica is suspended and has been unable to apply committed log

@@ -29,6 +29,10 @@ internal sealed class OpenCommands
 
     public bool IsEmpty => _appended.Count == 0 && _waits.Count == 0;
 
+    /// <summary>The waiting acquire requests and the commands that are not overdue, in log order.</summary>
+    public IEnumerable<CommandTicket> Pending =>
+        _waits.OrderBy(wait => wait.Key).SelectMany(wait => wait.Value).Concat(_appended).Where(ticket => !ticket.IsCompleted);
+
     public void Appended(CommandTicket ticket, long index, Term term)
     {
         ticket.EntryIndex = index;
