@@ -24,12 +24,13 @@ internal sealed class ServiceManager(ISystemdNotifier notifier, ILogger logger, 
     /// </summary>
     public async Task FollowAsync(Task starting)
     {
-        try
+        await starting.WaitAsync(MaxStart, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        if (starting.IsCompleted)
         {
-            await starting.WaitAsync(MaxStart, time);
+            await starting;
             Report(ServiceState.Ready);
         }
-        catch (TimeoutException) when (!starting.IsCompleted)
+        else
         {
             Report(new ServiceState("STATUS=Waiting for other servers or a database"));
             Report(ServiceState.Ready);
