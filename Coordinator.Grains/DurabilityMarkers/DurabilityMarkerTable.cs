@@ -142,8 +142,8 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     /// <summary>Closes the connections. Queued writes are discarded.</summary>
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
-        await _writing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _stopping.CancelInCallerContextAsync();
+        await _writing.WhenEnded();
         await _connections.DisposeAsync();
     }
 

@@ -186,7 +186,7 @@ public partial class GroupGateway : IAsyncDisposable
     /// <summary>Stops the background work. Later requests are rejected.</summary>
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
+        await _stopping.CancelInCallerContextAsync();
         LeadershipChanged();
         await Task.WhenAll(_background.Keys);
         GC.SuppressFinalize(this);

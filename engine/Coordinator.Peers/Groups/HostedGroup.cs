@@ -1,5 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Grains;
+using Coordinator.Peers.Threads;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
@@ -171,7 +172,7 @@ internal sealed class HostedGroup : IAsyncDisposable
     {
         var future = new CommandFuture(new Command { AdvanceTime = new AdvanceTime() });
         if (Gateway.Leader() is { Status.IsReady: true } leader && leader.TryPost(future))
-            await Task.WhenAny(future.Response, Task.Delay(limit, _time));
+            await CallerContext.WhenAny(future.Response, Task.Delay(limit, ContextTime.For(_time)));
     }
 
     /// <summary>

@@ -1,4 +1,5 @@
 using Coordinator.Grains;
+using Coordinator.Peers.Threads;
 using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Peers;
@@ -42,7 +43,7 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
     }
 
     /// <summary>Starts the loop that performs membership changes and logs quorum loss.</summary>
-    public void StartReconciling() => _reconciling = Task.Run(ReconcileAsync);
+    public void StartReconciling() => _reconciling = CallerContext.Run(ReconcileAsync);
 
     /// <summary>Starts balancing leaders across the silos if there is more than one group.</summary>
     public void StartBalancing(LeaderBalancerContext own)
@@ -71,7 +72,7 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
     public async ValueTask DisposeAsync()
     {
         _gauges?.Dispose();
-        await _stopping.CancelAsync();
+        await _stopping.CancelInCallerContextAsync();
         await _reconciling;
         if (_balancer is not null)
             await _balancer.DisposeAsync();
@@ -87,7 +88,7 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
         {
             while (true)
             {
-                await Polling.DelayAsync(ReconcileInterval, time, _stopping.Token);
+                await Polling.DelayAsync(ReconcileInterval, ContextTime.For(time), _stopping.Token);
                 if (busy.Count == 0)
                     await _changed.WaitAsync(_stopping.Token);
                 while (_changed.TryTake(out int group))

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Storage;
+using Coordinator.Peers.Threads;
 using Coordinator.Replica;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
@@ -65,7 +66,7 @@ internal static class PeerActivation
                     };
                 case ActivationResult.Unavailable unavailable when time.GetElapsedTime(startedAt) < limit:
                     HostLog.ReactivationWaits(log, key.ToString(), unavailable.Reason.Message);
-                    await Task.Delay(Retry, time, cancellationToken);
+                    await Task.Delay(Retry, ContextTime.For(time), cancellationToken);
                     break;
                 case ActivationResult.Corrupt corrupt:
                     // The peer runs only to report the corrupt row. It does not participate in the group and must be
@@ -101,7 +102,7 @@ internal static class PeerActivation
             {
                 HostLog.ReactivationWaits(log, key.ToString(), e.Message);
             }
-            await Task.Delay(Retry, time, cancellationToken);
+            await Task.Delay(Retry, ContextTime.For(time), cancellationToken);
         }
     }
 
@@ -133,7 +134,7 @@ internal static class PeerActivation
         catch (Exception e) when (DatabaseConnections.IsFault(e))
         {
             HostLog.ReactivationWaits(log, loaded.Key.ToString(), e.Message);
-            await Task.Delay(Retry, time, cancellationToken);
+            await Task.Delay(Retry, ContextTime.For(time), cancellationToken);
         }
         return true;
     }

@@ -56,8 +56,8 @@ internal sealed class PeerStorageWorker(
 
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
-        await Task.WhenAll(_write, _epochRead, _snapshot, _reactivation, _cleaning, _recording, _lateCopies ?? Task.CompletedTask);
+        await _stopping.CancelInCallerContextAsync();
+        await CallerContext.WhenAll(_write, _epochRead, _snapshot, _reactivation, _cleaning, _recording, _lateCopies ?? Task.CompletedTask);
         await _epochFailure;
         _stopping.Dispose();
     }

@@ -51,14 +51,14 @@ internal sealed class MembershipReconciler : IAsyncDisposable
         {
             if (_stopping.IsCancellationRequested || !(_changes.DetectChange() | _isUnfinished))
                 return false;
-            _pass = Task.Run(TryReconcileAsync);
+            _pass = CallerContext.Run(TryReconcileAsync);
         }
         return true;
     }
 
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
+        await _stopping.CancelInCallerContextAsync();
         await _pass;
         _stopping.Dispose();
     }

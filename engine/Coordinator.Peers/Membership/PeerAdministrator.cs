@@ -64,7 +64,7 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
     /// <summary>Waits for the change in progress and prevents new changes.</summary>
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
+        await _stopping.CancelInCallerContextAsync();
         await group.Changing.WaitAsync();
         group.Changing.Release();
     }

@@ -74,7 +74,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     /// </summary>
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
+        await _stopping.CancelInCallerContextAsync();
         await Hosted.DisposeAsync();
         await Task.WhenAll(_peers.Values.Select(peer => peer.DisposeAsync().AsTask()));
     }

@@ -150,7 +150,7 @@ public sealed partial class SiloGroups : IAsyncDisposable
 
     /// <summary>Returns options that limit how many groups are processed concurrently.</summary>
     internal static ParallelOptions Bounded(CancellationToken cancellationToken) =>
-        new() { MaxDegreeOfParallelism = MaxLoads, CancellationToken = cancellationToken };
+        new() { MaxDegreeOfParallelism = MaxLoads, CancellationToken = cancellationToken, TaskScheduler = CallerContext.Scheduler };
 
     private async Task RunStoredAsync(IReadOnlyList<StoredPeer> stored, CancellationToken cancellationToken)
     {

@@ -43,7 +43,7 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
 
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
+        await _stopping.CancelInCallerContextAsync();
         await _running;
         _stopping.Dispose();
     }

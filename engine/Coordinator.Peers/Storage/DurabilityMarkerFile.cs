@@ -65,7 +65,7 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
             verdict.Length > 0 ? verdict : null);
     }
 
-    public Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken) => Task.Run(Read, cancellationToken);
+    public Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken) => CallerContext.Run(() => Task.FromResult(Read()), cancellationToken);
 
     /// <summary>
     /// Creates the durability marker with the lowest possible storage position. If an activation has already recorded a
@@ -86,7 +86,9 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
 
     /// <summary>Deletes the marker file. The lock file is kept, because another process may have it open.</summary>
     public Task DeleteAsync(CancellationToken cancellationToken) =>
-        Directory.Exists(_folder) ? Task.Run(() => File.Delete(_path), cancellationToken) : Task.CompletedTask;
+        Directory.Exists(_folder)
+            ? Task.Factory.StartNew(() => File.Delete(_path), cancellationToken, TaskCreationOptions.None, CallerContext.Scheduler)
+            : Task.CompletedTask;
 
     /// <summary>Acquires the lock file.</summary>
     /// <exception cref="IOException">

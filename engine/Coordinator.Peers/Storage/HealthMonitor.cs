@@ -54,7 +54,7 @@ internal sealed class HealthMonitor : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
+        await _stopping.CancelInCallerContextAsync();
         await _loop;
         _stopping.Dispose();
     }

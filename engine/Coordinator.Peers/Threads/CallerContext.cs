@@ -27,6 +27,18 @@ internal static class CallerContext
     public static async Task WhenEnded(this Task task) =>
         await task.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | (IsDedicated ? ConfigureAwaitOptions.ContinueOnCapturedContext : 0));
 
+    /// <summary>Cancels a source. <c>CancelAsync</c> would wait for the thread pool to run the callbacks.</summary>
+    public static Task CancelInCallerContextAsync(this CancellationTokenSource source)
+    {
+        if (!IsDedicated)
+            return source.CancelAsync();
+        source.Cancel();
+        return Task.CompletedTask;
+    }
+
+    /// <summary>Waits for all tasks.</summary>
+    public static Task WhenAll(params IEnumerable<Task> tasks) => Task.WhenAll(tasks.Select(task => task.InCallerContext()));
+
     /// <summary>Queues work like <see cref="Task.Run(Func{Task})"/>.</summary>
     public static Task Run(Func<Task> work) => Task.Factory.StartNew(
         work, CancellationToken.None, TaskCreationOptions.DenyChildAttach | TaskCreationOptions.HideScheduler, Scheduler).Unwrap();
