@@ -1,11 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
-using System.Runtime.CompilerServices;
+using System.Reflection;
+using Coordinator.Grains.Storage;
 using Npgsql;
-using Npgsql.Internal;
-
-// The connector is internal to Npgsql and can change in any version. The type comment below explains why it is used.
-#pragma warning disable NPG9001
 
 namespace Coordinator.Peers.Storage;
 
@@ -13,8 +10,8 @@ namespace Coordinator.Peers.Storage;
 /// <remarks>
 /// The only public way to abort a command in Npgsql is a cancel request. That is unsafe, because PostgreSQL reports
 /// success when a wait for a synchronous standby is canceled (safety rule 7). This class therefore reads a private
-/// field of Npgsql's connector, and the package version is pinned. An incompatible version fails on the first
-/// connection instead of during the first outage.
+/// field of Npgsql's connector. It finds the field by type, so a renamed field still works. Without the field, the
+/// first connection is rejected before it writes anything.
 /// </remarks>
 internal static class ConnectionSocket
 {
@@ -23,11 +20,17 @@ internal static class ConnectionSocket
     /// <summary>Allows for three retransmissions on a local network.</summary>
     private const int MaxUnacknowledgedMs = 2_000;
 
-    private const string ReadBuffer = "Npgsql.Internal.NpgsqlReadBuffer, Npgsql";
+    private const BindingFlags Members = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
 
-    /// <summary>Returns the connection's socket, or throws if it is not accessible.</summary>
+    private static readonly FieldInfo? ConnectorField = OnlyField(typeof(NpgsqlConnection), type => SocketFieldOf(type) is not null);
+    private static readonly FieldInfo? SocketField = SocketFieldOf(ConnectorField?.FieldType);
+    private static readonly PropertyInfo? ReadBuffer = ConnectorField?.FieldType.GetProperty("ReadBuffer", Members);
+    private static readonly PropertyInfo? BytesLeft = ReadBuffer?.PropertyType.GetProperty("ReadBytesLeft", Members);
+
+    /// <summary>Returns the socket of an open connection.</summary>
+    /// <exception cref="DatabaseRefusedException">This version of Npgsql has no accessible socket.</exception>
     public static Socket Of(NpgsqlConnection connection) =>
-        ConnectorOf(connection) is { } connector && SocketOf(connector) is { } socket
+        ConnectorOf(connection) is { } connector && SocketField!.GetValue(connector) is Socket socket
             ? socket
             : throw new InvalidOperationException("The connection has no socket because it is not open.");
 
@@ -46,19 +49,21 @@ internal static class ConnectionSocket
             Of(connection).SetRawSocketOption((int)SocketOptionLevel.Tcp, TcpUserTimeout, BitConverter.GetBytes(MaxUnacknowledgedMs));
     }
 
-    /// <summary>Returns whether Npgsql has read bytes from the socket that it has not processed yet.</summary>
-    public static bool HasBufferedInput(NpgsqlConnection connection) => ConnectorOf(connection) is { } connector && BytesLeftOf(BufferOf(connector)) > 0;
+    /// <summary>
+    /// Returns whether Npgsql has read bytes from the socket that it has not processed yet. The result is false if the
+    /// buffer is not accessible, in which case a notification waits for the next command.
+    /// </summary>
+    public static bool HasBufferedInput(NpgsqlConnection connection) =>
+        ConnectorOf(connection) is { } connector && ReadBuffer?.GetValue(connector) is { } buffer && BytesLeft?.GetValue(buffer) is > 0;
 
-    [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_ReadBuffer")]
-    [return: UnsafeAccessorType(ReadBuffer)]
-    private static extern object BufferOf(NpgsqlConnector connector);
+    private static object? ConnectorOf(NpgsqlConnection connection) => ConnectorField is not null
+        ? ConnectorField.GetValue(connection)
+        : throw new DatabaseRefusedException(
+            $"Coordinator cannot enforce timeouts with Npgsql {typeof(NpgsqlConnection).Assembly.GetName().Version}. "
+            + "Update the Coordinator packages, or use an earlier version of Npgsql.");
 
-    [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_ReadBytesLeft")]
-    private static extern int BytesLeftOf([UnsafeAccessorType(ReadBuffer)] object buffer);
+    private static FieldInfo? SocketFieldOf(Type? owner) => OnlyField(owner, type => type == typeof(Socket));
 
-    [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_Connector")]
-    private static extern NpgsqlConnector? ConnectorOf(NpgsqlConnection connection);
-
-    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_socket")]
-    private static extern ref Socket? SocketOf(NpgsqlConnector connector);
+    private static FieldInfo? OnlyField(Type? owner, Func<Type, bool> isWanted) =>
+        owner?.GetFields(Members).Where(member => isWanted(member.FieldType)).ToArray() is [var only] ? only : null;
 }

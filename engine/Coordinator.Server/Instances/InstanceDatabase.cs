@@ -154,11 +154,11 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     {
         NpgsqlDataSourceBuilder builder = new(connectionString);
         if (builder.ConnectionStringBuilder.Password is not { Length: > 0 } first || options.ReadAgain is not { } read || read() != options.ConnectionString)
-            return ConnectionSettings.Source(connectionString, application: null);
+            return DataSourceLogin.Register(ConnectionSettings.Source(connectionString, application: null), () => builder.ConnectionStringBuilder.Password);
         string Password() => read() is { Length: > 0 } now ? ConnectionStringReader.Read(now).Password ?? first : first;
         builder.ConnectionStringBuilder.Password = null;
         builder.UsePasswordProvider(_ => Password(), (_, _) => ValueTask.FromResult(Password()));
-        return builder.Build();
+        return DataSourceLogin.Register(builder.Build(), Password);
     }
 
     /// <summary>Opens a data source with a single connection for the Orleans tables.</summary>
