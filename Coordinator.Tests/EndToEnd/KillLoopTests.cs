@@ -28,7 +28,7 @@ public sealed class KillLoopTests(ITestOutputHelper output)
         await server.InitializeAsync();
         try
         {
-            await using PgBouncer pooler = await PgBouncer.StartAsync(server, mode, $"{PgBouncer.Forgetful}\n{PgBouncer.PromptLogin}");
+            await using PgBouncer pooler = await PgBouncer.StartAsync(server, mode, PgBouncer.Forgetful);
             await KillRepeatedlyAsync("--ConnectionStrings:Coordinator", pooler.ConnectionString(await server.CreateDatabaseAsync()));
         }
         finally

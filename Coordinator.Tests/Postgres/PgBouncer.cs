@@ -13,9 +13,6 @@ public sealed class PgBouncer : IAsyncDisposable
     /// </summary>
     public const string Forgetful = "server_reset_query_always = 1\nserver_round_robin = 1";
 
-    /// <summary>The setting that the guide recommends, so that PgBouncer reconnects soon after a restart.</summary>
-    public const string PromptLogin = "server_login_retry = 1";
-
     private static readonly string? Program = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator).Append("/usr/sbin")
         .Select(folder => Path.Combine(folder, "pgbouncer")).FirstOrDefault(File.Exists);
 

@@ -171,9 +171,10 @@ public sealed class PoolerTests(PostgresServer server) : StorageTest(server)
     }
 
     [PgBouncerFact]
+    [Trait("Category", "Slow")]
     public async Task Opening_waits_while_the_pooler_has_no_server_but_not_for_a_wrong_password()
     {
-        PgBouncer pooler = await StartPoolerAsync(settings: $"client_login_timeout = 0.3\n{PgBouncer.PromptLogin}");
+        PgBouncer pooler = await StartPoolerAsync(settings: "client_login_timeout = 0.3");
         TaskCompletionSource waits = new(TaskCreationOptions.RunContinuationsAsynchronously);
         await using NpgsqlDataSource source = OrleansTables.Source(pooler.ConnectionString(Database), application: null);
         await Server.StopAsync();

@@ -42,7 +42,7 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
         Admin = await Server.ConnectAsync(Database);
         // By default, PgBouncer queues a statement for two minutes while a test has stopped the server.
         if (PgBouncer.ModeOfRun is { } mode)
-            _pooler = await StartPoolerAsync(mode, $"{PgBouncer.Forgetful}\n{PgBouncer.PromptLogin}\nquery_wait_timeout = 3");
+            _pooler = await StartPoolerAsync(mode, $"{PgBouncer.Forgetful}\nquery_wait_timeout = 3");
     }
 
     public async Task DisposeAsync()
