@@ -1,5 +1,6 @@
 using Coordinator.Grains.Orleans;
 using Coordinator.Raft;
+using Coordinator.Replica.Storage;
 using Orleans.Placement;
 using Orleans.Runtime;
 using Orleans.Runtime.Placement;
@@ -16,9 +17,10 @@ internal sealed class PeerPlacementAttribute() : PlacementAttribute(PeerPlacemen
 /// cache could still list a dead silo. Only the silos with the highest <see cref="PeerAbility"/> for the peer are
 /// candidates, even if other silos have fewer peers. Among them, silos next to the peer's database take precedence.
 /// </remarks>
-internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, OrleansGroups silo) : IPlacementDirector
+internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, OrleansGroups silo, SiloProbes probes) : IPlacementDirector
 {
-    private static readonly TimeSpan FirstReportTimeout = TimeSpan.FromSeconds(1);
+    /// <summary>Shorter than the response timeout of the call that causes the placement.</summary>
+    private static readonly TimeSpan FirstReportTimeout = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(20);
 
     public async Task<SiloAddress> OnAddActivation(
@@ -27,7 +29,7 @@ internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, OrleansGr
         if (PeerStorageLocations.ParseKey(target.GrainIdentity.Key.ToString()!) is not { } key)
             throw new ArgumentException($"Grain {target.GrainIdentity} is not a peer.");
         long startedAt = silo.Time.GetTimestamp();
-        while (AwaitsFirstReport(key.Group) && silo.Time.GetElapsedTime(startedAt) < FirstReportTimeout)
+        while (AwaitsFirstReport(key) && silo.Time.GetElapsedTime(startedAt) < FirstReportTimeout)
             await Task.Delay(CheckInterval, silo.Time);
         SiloAddress[] able = [.. context.GetCompatibleSilos(target).GroupBy(host => (silo.AbilityOf(host, key), silo.IsNextToDatabase(host, key)))
             .MaxBy(hosts => hosts.Key)!];
@@ -42,6 +44,12 @@ internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, OrleansGr
 
     // A silo that has just joined knows neither the other silos' abilities nor the group's feature level. It would
     // choose itself even if it cannot run the peer.
-    private bool AwaitsFirstReport(int group) =>
-        silo.Groups[group].FeatureLevel == 0 && whereabouts.OtherPossibleSilos() is { Count: > 0 } others && !others.Any(silo.IsOfCluster);
+    private bool AwaitsFirstReport(PeerKey key)
+    {
+        IReadOnlyList<SiloAddress> others = whereabouts.OtherPossibleSilos();
+        bool mightBeUnable = silo.Groups[key.Group].FeatureLevel == 0
+            ? !others.Any(silo.IsOfCluster)
+            : silo.AbilityOf(silo.Address, key) == PeerAbility.EarlierProgram;
+        return mightBeUnable && others.Any(other => !silo.IsOfCluster(other) && probes.PortOf(other) == PortState.Open);
+    }
 }
