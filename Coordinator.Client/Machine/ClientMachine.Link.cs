@@ -102,7 +102,7 @@ internal sealed partial class ClientMachine
         {
             _move.Decline();
         }
-        else if (_move.IsConnected && !_open.All.Any(MustDrain))
+        else if (_move.IsConnected && (_options.LocalServer is { IsForwardingStalled: true } || !_open.All.Any(MustDrain)))
         {
             LeaveLink();
             _move.Finish();

@@ -27,6 +27,9 @@ internal interface ILocalServer
     /// </summary>
     string? Route { get; }
 
+    /// <summary>Whether requests that the server forwards get no response, although the route works.</summary>
+    bool IsForwardingStalled { get; }
+
     /// <summary>The end of the grace period during which no locks are granted, or null if there is none.</summary>
     DateTimeOffset? GracePeriodEnd { get; }
 }

@@ -36,6 +36,8 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     // delayed during this time.
     private static readonly TimeSpan DrainTimeout = TimeSpan.FromMilliseconds(250);
 
+    private static readonly TimeSpan RouteCheckInterval = TimeSpan.FromMilliseconds(250);
+
     private string _leader = "";
     private int _forwarded;
     private TimeSpan _windowEnd;
@@ -45,13 +47,16 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     private TimeSpan _giveUpAt = TimeSpan.MaxValue;
     private TimeSpan _notBefore = TimeSpan.MinValue;
 
-    public TimeSpan NextDue => _giveUpAt;
+    public TimeSpan NextDue => AwaitsRoute ? Earlier(_giveUpAt, clock.Monotonic + RouteCheckInterval) : _giveUpAt;
 
     /// <summary>
     /// Whether the connection to the leader is open and the client is waiting for transactions on the old connection to
     /// complete.
     /// </summary>
     public bool IsConnected { get; private set; }
+
+    // A server with a starved thread pool sends no response that would make the client look at the route.
+    private bool AwaitsRoute => link.IsReady && options.LocalServer is { Route: not "" } && link.Endpoint == options.Endpoints[0];
 
     private bool IsRouted => options.LocalServer is not null && link.Endpoint == _leader;
 

@@ -67,7 +67,7 @@ public sealed class OrleansGroups : IAsyncDisposable
             _markerCopies = new DurabilityMarkerCopies(options, Time, _log);
         else
             _durabilityMarkers = new DurabilityMarkerTable(markers with { DataSource = options.DataSource }, isOnSameServer: true, Time, _log);
-        _databases = new PeerDatabases(options, Locations, Locations.IsShared ? _durabilityMarkers?.Connections : null, Time, logs, _log);
+        _databases = new PeerDatabases(options, Locations, SharedConnections, Time, logs, _log);
         DurabilityMarker = new WitnessOptions
         {
             TrustStorage = options.TrustStorage,
@@ -125,6 +125,9 @@ public sealed class OrleansGroups : IAsyncDisposable
 
     /// <summary>The host-independent part of the groups.</summary>
     internal HostedGroups Hosted { get; }
+
+    /// <summary>The connections to the shared database, or null if each peer has its own database.</summary>
+    internal DatabaseConnections? SharedConnections => _durabilityMarkers?.Connections;
 
     internal RemotePeerReports RemotePeers { get; }
 

@@ -114,6 +114,11 @@ internal static partial class OrleansLog
         + "Open that port, or start that server with a reachable address (Coordinator:Orleans:Endpoint)")]
     public static partial void JoinWaits(ILogger log, string endpoint);
 
+    [LoggerMessage(3149, LogLevel.Warning,
+        "This server is waiting to join, because a running server accepts its connections but does not respond. "
+        + "Check that all servers have compatible TLS settings (Coordinator:Orleans:Tls)")]
+    public static partial void JoinGetsNoResponse(ILogger log);
+
     [LoggerMessage(3143, LogLevel.Debug, "Failed to write or read the heartbeats: {Why}")]
     public static partial void HeartbeatFailed(ILogger log, string why);
 

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
+using Coordinator.Grains.Orleans;
 using Coordinator.Peers;
 using Coordinator.Replica.Failover;
 using Microsoft.Extensions.Logging;
@@ -14,7 +15,8 @@ namespace Coordinator.Grains;
 /// </summary>
 /// <remarks>Invariant: each read leads to at most one write of a verdict, which is never retried.</remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
-internal sealed class FailureDetector(IHeartbeats heartbeats, SiloProbes probes, IClusterMembershipService membership, ISiloStatusOracle silos, ILogger log)
+internal sealed class FailureDetector(
+    IHeartbeats heartbeats, SiloProbes probes, OrleansGroups groups, IClusterMembershipService membership, ISiloStatusOracle silos, ILogger log)
     : ILifecycleParticipant<ISiloLifecycle>
 {
     /// <summary>The stage in which the silo is listening, but Orleans has not read the membership table yet.</summary>
@@ -73,6 +75,8 @@ internal sealed class FailureDetector(IHeartbeats heartbeats, SiloProbes probes,
         TimeSpan startedAt = Now;
         HeartbeatReading reading = await heartbeats.ExchangeAsync(stopping);
         SiloAddress[] listed = [.. reading.Others.Select(other => other.Member)];
+        foreach (SiloAddress failed in probes.Unresponsive.Union(_marked).Except(listed))
+            groups.Names.RecordFailure(failed);
         probes.RetainOnly(listed);
         _marked.IntersectWith(listed);
         FailoverDecision<SiloAddress> decision = _policy.OnRead(startedAt, Now, [.. reading.Others.Select(WithProbes)], reading.IsPrimary);
@@ -95,10 +99,8 @@ internal sealed class FailureDetector(IHeartbeats heartbeats, SiloProbes probes,
     private MemberEvidence<SiloAddress> WithProbes(MemberEvidence<SiloAddress> other) => other with
     {
         Contact = probes.ContactOf(other.Member),
-        // A silo cannot join while a standby hangs, and a standby whose port is closed is not merely paused.
-        Role = other.Role == MemberRole.Standby && (silos.CurrentStatus < MemberStatus.Active || probes.PortOf(other.Member) == PortState.Closed)
-            ? MemberRole.Server
-            : other.Role,
+        // A standby whose port is closed is not merely paused.
+        Role = other.Role == MemberRole.Standby && probes.PortOf(other.Member) == PortState.Closed ? MemberRole.Server : other.Role,
     };
 
     private async Task RefreshAsync(CancellationToken stopping)

@@ -1,5 +1,4 @@
 using Microsoft.AspNetCore.Connections;
-using Microsoft.Extensions.DependencyInjection;
 using Orleans;
 using Orleans.Configuration;
 using Orleans.Runtime;
@@ -27,12 +26,17 @@ internal sealed class SiloConnections(TimeProvider time)
     /// Starts closing all connections to a silo, so that the next call opens a new one. This method uses reflection,
     /// because Orleans does not expose which silo an inbound connection belongs to.
     /// </summary>
-    public static void Close(IServiceProvider services, SiloAddress silo)
+    /// <returns>False if this version of Orleans lacks the method. TCP's retransmissions then end the outage.</returns>
+    public static bool TryClose(IServiceProvider services, SiloAddress silo)
     {
-        Type? manager = typeof(ConnectionOptions).Assembly.GetType("Orleans.Runtime.Messaging.ConnectionManager");
-        if (manager?.GetMethod("CloseAsync", [typeof(SiloAddress)])?.Invoke(services.GetRequiredService(manager), [silo]) is not Task closing)
-            throw new NotSupportedException("The connections cannot be closed: this version of Orleans has no ConnectionManager.CloseAsync.");
+        Type? type = typeof(ConnectionOptions).Assembly.GetType("Orleans.Runtime.Messaging.ConnectionManager");
+        if (type is null || services.GetService(type) is not { } manager
+            || type.GetMethod("CloseAsync", [typeof(SiloAddress)])?.Invoke(manager, [silo]) is not Task closing)
+        {
+            return false;
+        }
         closing.Ignore();
+        return true;
     }
 
     public void Follow(SiloConnectionOptions options)

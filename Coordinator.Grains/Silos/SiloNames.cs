@@ -9,9 +9,13 @@ namespace Coordinator.Grains;
 /// <summary>
 /// Adds silo names and addresses to the status that operators see, because a group's membership lists only databases.
 /// </summary>
-/// <remarks>Invariant: a silo is listed only while it is a cluster member.</remarks>
+/// <remarks>Invariant: a listed silo is a cluster member, or an application instance that failed recently.</remarks>
 internal sealed class SiloNames(OrleansGroups silo, string name)
 {
+    private static readonly TimeSpan FailureLifetime = TimeSpan.FromMinutes(5);
+
+    private volatile (string Address, long At)[] _failures = [];
+
     /// <summary>
     /// The information about this silo that is shown to operators. An instance is never modified after it is assigned.
     /// </summary>
@@ -24,6 +28,13 @@ internal sealed class SiloNames(OrleansGroups silo, string name)
         facts.Silo = name;
         facts.Machine = ProcessMark.MachineId;
         facts.Url = silo.Options.Url ?? "";
+    }
+
+    /// <summary>Keeps a failed instance listed, because no peer shows its loss. Do not call it concurrently.</summary>
+    public void RecordFailure(SiloAddress failed)
+    {
+        if (silo.Options.IsCompact)
+            _failures = [.. RecentFailures(), (AddressOf(failed), silo.Time.GetTimestamp())];
     }
 
     /// <summary>Returns the feature level that each other reachable silo supports.</summary>
@@ -43,6 +54,9 @@ internal sealed class SiloNames(OrleansGroups silo, string name)
     {
         IReadOnlyList<(SiloAddress Address, SiloFacts Facts, bool IsReached)> others = silo.RemotePeers.Silos();
         var own = new SiloStatus(name, silo.Options.Url ?? "", "self") { Address = AddressOf(silo.Address) };
+        IEnumerable<SiloStatus> failed = RecentFailures().Select(failure => failure.Address)
+            .Except(others.Select(other => other.Address).Append(silo.Address).Select(AddressOf))
+            .Select(address => new SiloStatus(address, "", "down") { Address = address });
         return status with
         {
             Silos = [.. others
@@ -51,7 +65,7 @@ internal sealed class SiloNames(OrleansGroups silo, string name)
                     Address = AddressOf(other.Address),
                     Report = other.IsReached ? other.Facts.Report : null,
                 })
-                .Append(own).OrderBy(one => one.SiloId, StringComparer.Ordinal)],
+                .Concat(failed).Append(own).OrderBy(one => one.SiloId, StringComparer.Ordinal)],
             Peers = [.. status.Peers.Select(peer => peer with { Silo = SiloOf(peer), Database = peer.Silo })],
         };
 
@@ -63,6 +77,8 @@ internal sealed class SiloNames(OrleansGroups silo, string name)
                 : NameOf(location, others.FirstOrDefault(other => other.Address.Equals(location)).Facts);
         }
     }
+
+    private IEnumerable<(string Address, long At)> RecentFailures() => _failures.Where(failure => silo.Time.GetElapsedTime(failure.At) < FailureLifetime);
 
     private static string NameOf(SiloAddress address, SiloFacts? facts) =>
         facts is { Silo.Length: > 0 } ? facts.Silo : AddressOf(address);

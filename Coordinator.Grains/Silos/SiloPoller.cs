@@ -70,9 +70,8 @@ internal sealed class SiloPoller(
             await ReportAsync(other, port, stopping);
             // TCP would retransmit only after a delay as long as the outage, and never notices a dropped connection.
             if (silo.Options.OwnsMembership && port == PortState.Open && !response.IsCompletedSuccessfully
-                && (hasReturned || (response.IsFaulted && probe >= ProbesOfLostPoll)))
+                && (hasReturned || (response.IsFaulted && probe >= ProbesOfLostPoll)) && SiloConnections.TryClose(services, other))
             {
-                SiloConnections.Close(services, other);
                 silo.Forwarded.Fail(other);
                 throw new TimeoutException("The silo accepts connections, but did not respond on the existing ones. They were closed.");
             }

@@ -21,6 +21,10 @@ internal sealed class SiloProbes(SiloSigns signs)
     /// <summary>Whether the last connection attempt to any silo has failed.</summary>
     public bool IsAnyUnreachable => _latest.Any(one => one.Value is { Port: not PortState.Open, Contact: not MemberContact.Exited });
 
+    /// <summary>The silos that did not respond to their latest probe.</summary>
+    public IEnumerable<SiloAddress> Unresponsive =>
+        _latest.Where(one => one.Value.Contact is not (MemberContact.Unknown or MemberContact.Responsive)).Select(one => one.Key);
+
     public MemberContact ContactOf(SiloAddress silo)
     {
         MemberContact contact = _latest.GetValueOrDefault(silo).Contact;

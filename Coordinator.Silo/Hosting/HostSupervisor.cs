@@ -31,7 +31,6 @@ internal sealed class HostSupervisor(
     private BackupSchedule? _backups;
     private SecretFileReloader? _secrets;
     private bool _wasDeclaredDead;
-    private bool _wasReady;
     private string? _loggedProblem;
 
     /// <summary>Starts a host and waits until it is ready.</summary>
@@ -122,7 +121,7 @@ internal sealed class HostSupervisor(
 
     private void StartServices(SiloHost host)
     {
-        (options, restore, _wasReady, _loggedProblem) = (options with { TrustStorage = false }, null, true, null);
+        (options, restore, _loggedProblem) = (options with { TrustStorage = false }, null, null);
         monitor.Serves();
         if (options.Backup is { } backup)
         {
@@ -152,7 +151,7 @@ internal sealed class HostSupervisor(
         _wasDeclaredDead = true;
         await web.SuspendAsync();
         if (failure.Message != _loggedProblem)
-            logger.Rejoining(Explain(failure));
+            logger.Rejoining(failure.Message);
         _loggedProblem = failure.Message;
         (monitor.Host, monitor.Backups) = (null, null);
         await StopServicesAsync();
@@ -173,13 +172,4 @@ internal sealed class HostSupervisor(
             logger.DeadSiloNotStopped(e);
         }
     }
-
-    // A silo without TLS cannot communicate with silos that require TLS, and neither side gets an error about the
-    // mismatch. Mention TLS as a likely cause.
-    private string Explain(StartupException failure) =>
-        !_wasReady && failure.ExitCode == ExitCode.DeclaredDead && options.Orleans is { Tls: OrleansTlsMode.None or OrleansTlsMode.Accept } orleans
-            ? "The other servers declared this server dead before it was ready. "
-                + $"They may require TLS, but this server connects without it (Coordinator:Orleans:Tls is {orleans.Tls}). "
-                + "In that case, use the command that the first server prints when it is ready."
-            : failure.Message;
 }

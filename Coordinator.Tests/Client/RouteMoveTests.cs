@@ -68,6 +68,21 @@ public sealed class RouteMoveTests
         Assert.Equal("http://primary-instance/2", _host.ConnectsBeside[1].Endpoint);
     }
 
+    [Fact]
+    public void The_client_leaves_a_stalled_server_without_waiting_for_a_response()
+    {
+        _host.Submit(new WriteOperation(new Command { PutConfig = new PutConfig { Key = "k" } }));
+        _host.Take();
+        Assert.InRange(_host.Machine.NextTick() - _host.Now.Monotonic, TimeSpan.Zero, TimeSpan.FromMilliseconds(250));
+
+        _server.IsForwardingStalled = true;
+        Route(Primary);
+        _host.Machine.Connected(_host.ConnectsBeside[0].Link, _host.Now);
+        _host.Pass(TimeSpan.Zero);
+
+        Assert.Equal((_host.Link, Primary), Assert.Single(_host.ConnectsBeside));
+    }
+
     private void Route(string? route)
     {
         _server.Route = route;
@@ -90,6 +105,8 @@ public sealed class RouteMoveTests
         public string? Problem => null;
 
         public bool IsProblemPermanent => false;
+
+        public bool IsForwardingStalled { get; set; }
 
         public string? Route { get; set; }
 

@@ -1,5 +1,6 @@
 using Coordinator.InApplication;
 using Coordinator.Tests.Client;
+using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.PackageRuns;
 using Coordinator.Tests.Postgres;
 
@@ -30,7 +31,7 @@ public sealed class InApplicationBlockingWorkTests(PostgresServer server) : InAp
     }
 
     [Fact]
-    public async Task Two_starved_instances_exchange_messages_through_the_database()
+    public async Task Two_starved_instances_exchange_messages_and_the_primary_role_through_the_database()
     {
         using UserProcess primary = BlockingApplication.Start(ConnectionString, Folder, InstanceConnections.ThroughDatabase);
         await primary.ReadAsync("ready");
@@ -42,8 +43,31 @@ public sealed class InApplicationBlockingWorkTests(PostgresServer server) : InAp
         await ExpectAsync(other, "use", "served");
         await ExpectAsync(primary, "use", "served");
 
+        UnixSignals.Send(primary.Pid, UnixSignal.Stop);
+        await ExpectAsync(other, "use", "served");
+        UnixSignals.Send(primary.Pid, UnixSignal.Continue);
+        await ExpectAsync(primary, "use", "served");
+
         await ExpectAsync(other, "", "held True");
         await ExpectAsync(primary, "", "held True");
+    }
+
+    [Fact]
+    public async Task Direct_instances_join_a_starved_primary_and_a_starved_standby_follows_a_takeover()
+    {
+        using UserProcess primary = BlockingApplication.Start(ConnectionString, Folder, InstanceConnections.Direct);
+        await primary.ReadAsync("ready");
+        await ExpectAsync(primary, "parallel", "starved");
+
+        using UserProcess standby = BlockingApplication.Start(ConnectionString, Folder, InstanceConnections.Direct);
+        await PutAsync(await StartAsync(), "joined");
+        await standby.ReadAsync("ready");
+        await ExpectAsync(primary, "use", "served");
+
+        await ExpectAsync(standby, "parallel", "starved");
+        UnixSignals.Send(primary.Pid, UnixSignal.Stop);
+        await ExpectAsync(standby, "use", "served");
+        await ExpectAsync(standby, "", "held True");
     }
 
     /// <summary>Makes the instance reconnect and reactivate its peer.</summary>

@@ -130,8 +130,6 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         await primary.ReadAsync("ready");
         IPEndPoint port = await FindOnlyPortAsync();
         await using InstanceKeys keys = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
-        // Orleans' connections normally make the instances look up each other's certificates.
-        await ConnectUntilAcceptedAsync(port, keys);
         primary.Write("");
         await primary.ReadAsync("starved");
         CoordinatorClientOptions options = new() { Endpoints = ["http://unused"], SessionTtl = WaitTimeout, RequestTimeout = WaitTimeout };

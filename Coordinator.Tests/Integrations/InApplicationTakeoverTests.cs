@@ -121,9 +121,11 @@ public sealed class InApplicationTakeoverTests(PostgresServer server) : InApplic
         IHost joined = await StartReadyAsync(InstanceConnections.Direct);
 
         Assert.True(await IsTrueAsync($"SELECT status = 3 AND suspicions IS NULL FROM coordinator_orleans.member WHERE port = {port}"));
-        SiloConnections.Close(((OrleansHost)HostOf(joined)!).Services, ((OrleansHost)HostOf(primary)!).Services.GetRequiredService<OrleansGroups>().Address);
+        Assert.True(SiloConnections.TryClose(
+            ((OrleansHost)HostOf(joined)!).Services, ((OrleansHost)HostOf(primary)!).Services.GetRequiredService<OrleansGroups>().Address));
         await PutAsync(joined, "1");
         await ExecuteAsync($"UPDATE coordinator_orleans.member SET status = 6 WHERE port = {port}");
+        await UntilAsync(() => Task.FromResult(HostOf(joined)!.Groups[0].GetStatus().Silos.Any(silo => silo.Link == "down")));
     }
 
     private static SiloHost? HostOf(IHost instance) => instance.Services.GetRequiredService<InstanceSilo>().Running;

@@ -54,6 +54,8 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
 
     public string? Route => _running is not { } running ? null : running.Route is { } route ? route.Endpoint : "";
 
+    public bool IsForwardingStalled => _running?.Route is { IsOverridden: true };
+
     /// <inheritdoc cref="Client.CoordinatorClientOptions.OpenRoute"/>
     public IMessageSocket? OpenRoute(Uri uri, TimeSpan maxStall, Action stalled, CancellationToken aborted) => uri.Host != PrimaryRoute.Host ? null
         : (_running?.Route ?? throw new IOException("This instance has no direct connections to other instances.")).Open(maxStall, stalled, aborted);

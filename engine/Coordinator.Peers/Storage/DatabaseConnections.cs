@@ -241,6 +241,11 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     public Task<T> UseAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken, long bytes = 0) =>
         TakeTurnAsync(_shared, () => UseInTurnAsync(command, CommandTimeout + TimeFor(bytes), cancellationToken), cancellationToken);
 
+    /// <summary>Runs a command of a compact pool, and waits for it without the thread pool.</summary>
+    public T UseBlocking<T>(Func<NpgsqlConnection, Task<T>> command) => _commands!
+        .RunAsync(() => UseInTurnAsync(command, Reads.Current, CancellationToken.None).GetAwaiter().GetResult(), CancellationToken.None)
+        .GetAwaiter().GetResult();
+
     private async Task<T> UseInTurnAsync<T>(Func<NpgsqlConnection, Task<T>> command, TimeSpan timeout, CancellationToken cancellationToken)
     {
         try

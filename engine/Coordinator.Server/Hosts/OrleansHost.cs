@@ -162,17 +162,15 @@ internal sealed class OrleansHost : SiloHost
         _loggers.OnStopping();
         try
         {
-            await (_hasStarted ? StopAsync() : FailedSiloStart.StopAsync(_host.Services.GetRequiredService<global::Orleans.Runtime.Silo>()));
+            await (_hasStarted ? StopAsync() : FailedSiloStart.StopAsync(Services));
         }
         finally
         {
             // Dispose of the groups even if the silo never started.
             await _groups.DisposeAsync();
             await _following;
-            if (_host is IAsyncDisposable host)
-                await host.DisposeAsync();
-            else
-                _host.Dispose();
+            if (_hasStarted || FailedSiloStart.AllowsDisposal)
+                await ((IAsyncDisposable)_host).DisposeAsync();
             if (Keys is not null)
                 await Keys.DisposeAsync();
             if (Membership is not null)

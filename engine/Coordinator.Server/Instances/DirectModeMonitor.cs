@@ -1,6 +1,8 @@
+using System.Diagnostics;
 using System.Net;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
+using Coordinator.Server.Instances.Streams;
 using Coordinator.Server.Orleans;
 using Npgsql;
 
@@ -14,12 +16,14 @@ namespace Coordinator.Server.Instances;
 /// The database is polled only while the silo is not ready. A ready silo learns of a switch from its
 /// <see cref="InstanceHeartbeat"/>, or stops being ready when the new primary instance takes over the peer.
 /// </remarks>
-/// <param name="unreachable">Receives an instance that is running but has stayed unreachable.</param>
-internal sealed class DirectModeMonitor(NpgsqlDataSource tables, InstanceKeys keys, Func<bool> isReady, Action<IPEndPoint> unreachable)
+/// <param name="report">Receives the failure if an instance is running but has stayed unreachable.</param>
+internal sealed class DirectModeMonitor(
+    NpgsqlDataSource tables, InstanceKeys keys, IPAddress own, Func<bool> isReady, Action<InstanceFailure> report, ILogger log)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
     private readonly TaskCompletionSource _switched = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile IPEndPoint? _logged;
 
     /// <summary>Completes when the instances have switched to communication through the database.</summary>
     public Task Switched => _switched.Task;
@@ -32,15 +36,20 @@ internal sealed class DirectModeMonitor(NpgsqlDataSource tables, InstanceKeys ke
     {
         Task probing = Task.CompletedTask;
         InstanceReach? reach = null;
+        long polledAt = Stopwatch.GetTimestamp();
         while (await Task.WhenAny(Switched, Polling.DelayAsync(PollInterval, TimeProvider.System, ending.Token)) != Switched
             && !ending.IsCancellationRequested)
         {
+            // A probe also times out if this process is paused or starved, which says nothing about the network.
+            if (Stopwatch.GetElapsedTime(polledAt) > 3 * PollInterval)
+                reach = null;
+            polledAt = Stopwatch.GetTimestamp();
             if (isReady())
             {
-                reach = null;
+                (reach, _logged) = (null, null);
                 continue;
             }
-            reach ??= new InstanceReach(keys.IsRespondingAsync, TimeProvider.System);
+            reach ??= new InstanceReach(IsRespondingAsync, TimeProvider.System);
             await IgnoreOutageAsync(ReadModeAsync(ending.Token));
             if (probing.IsCompleted)
                 probing = IgnoreOutageAsync(ProbeAsync(reach, ending.Token));
@@ -79,6 +88,21 @@ internal sealed class DirectModeMonitor(NpgsqlDataSource tables, InstanceKeys ke
         if (listed.Find(one => one.IsPrimary) is { } primary)
             listed = [primary];
         if (await reach.CallAsync(listed, cancellationToken) is { } endpoint && !isReady())
-            unreachable(endpoint);
+            ReportUnreachable(endpoint);
+    }
+
+    // A starved instance responds only to a stream, and an earlier version only to Orleans' handshake.
+    private async Task<bool> IsRespondingAsync(IPEndPoint endpoint, CancellationToken cancellationToken) => (await Task.WhenAll(
+        keys.IsRespondingAsync(endpoint, cancellationToken), keys.IsRespondingAsync(endpoint, cancellationToken, [StreamProtocol.Preamble]))).Contains(true);
+
+    private void ReportUnreachable(IPEndPoint unreachable)
+    {
+        if (!unreachable.Equals(_logged))
+            InstanceLog.DoesNotReach(log, own.ToString(), unreachable.Address.ToString(), unreachable.Port);
+        _logged = unreachable;
+        report(new InstanceFailure(
+            $"This instance cannot reach the running instance at {unreachable.Address}. Allow TCP connections from {own} to its port {unreachable.Port}, "
+            + "or set the Connections option to ThroughDatabase in all instances.",
+            InstanceFailureKind.Other));
     }
 }

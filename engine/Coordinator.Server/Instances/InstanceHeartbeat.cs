@@ -75,9 +75,13 @@ internal sealed class InstanceHeartbeat(
     private readonly byte[] _deadlineKey = SHA256.HashData(Encoding.UTF8.GetBytes($"heartbeat {own.SiloAddress.ToParsableString()}"));
     private long _refreshedAt = Stopwatch.GetTimestamp();
     private long _exchangedAt;
+    private long _completedAt;
     private bool _isAlone;
 
     public TimeSpan Interval => interval;
+
+    /// <summary>Whether no exchange has completed recently, as with a starved thread pool. Thread-safe.</summary>
+    public bool IsLate => Stopwatch.GetElapsedTime(Volatile.Read(ref _completedAt)) > 1.75 * interval;
 
     public bool CanSkip =>
         writer.IsOnTime && Stopwatch.GetElapsedTime(_exchangedAt) + (interval / 2) < (_isAlone ? AloneInterval : MembershipSettings.AliveInterval);
@@ -89,8 +93,8 @@ internal sealed class InstanceHeartbeat(
         silo.Configure<ClusterMembershipOptions>(options => options.TableRefreshTimeout = FallbackRefreshInterval);
         silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<WriterHeartbeat>(services, interval));
         silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<WriterHeartbeat>());
-        silo.Services.AddSingleton<IHeartbeats>(
-            services => ActivatorUtilities.CreateInstance<InstanceHeartbeat>(services, interval, tables, modeChanged, invitations));
+        silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<InstanceHeartbeat>(services, interval, tables, modeChanged, invitations));
+        silo.Services.AddSingleton<IHeartbeats>(services => services.GetRequiredService<InstanceHeartbeat>());
     }
 
     public async Task<HeartbeatReading> ExchangeAsync(CancellationToken cancellationToken)
@@ -115,6 +119,7 @@ internal sealed class InstanceHeartbeat(
         }
         while (await row.ReadAsync(cancellationToken));
 
+        Volatile.Write(ref _completedAt, Stopwatch.GetTimestamp());
         _isAlone = others.Count == 0;
         // Also compare the members, because a restored table can reach the known version again.
         bool isRemoved = status == SiloStatus.Dead || (status is null && known.GetSiloStatus(own.SiloAddress) >= SiloStatus.Joining);

@@ -42,6 +42,9 @@ internal static partial class InstanceLog
     [LoggerMessage(4541, LogLevel.Debug, "This instance rejected a client stream on its silo port: {Why}")]
     public static partial void StreamRejected(ILogger log, string why);
 
+    [LoggerMessage(4548, LogLevel.Debug, "This instance failed to look up or reach the primary instance: {Why}")]
+    public static partial void PrimaryNotFound(ILogger log, string why);
+
     [LoggerMessage(4504, LogLevel.Information, "Locks and settings are available in this instance again")]
     public static partial void ServesAgain(ILogger log);
 

@@ -40,10 +40,11 @@ internal sealed class InstanceReach(Func<IPEndPoint, CancellationToken, Task<boo
     {
         await using NpgsqlCommand read = new(
             $"""
-            SELECT address, port, generation, alive_at, EXISTS (
+            SELECT address, port, generation, heartbeat, EXISTS (
                 SELECT FROM coordinator_orleans.activation
                 WHERE grain LIKE '{PeerStorageLocations.GrainTypeName}/%' AND silo = concat(address, ':', port, '@', generation))
-            FROM coordinator_orleans.member WHERE status = $1 AND alive_at > now() - interval '1 minute'
+            FROM coordinator_orleans.member m, LATERAL (SELECT greatest(alive_at, {WriterHeartbeat.TimeSql})) AS latest (heartbeat)
+            WHERE status = $1 AND heartbeat > now() - interval '1 minute'
             """,
             connection);
         read.Parameters.Add(new NpgsqlParameter { Value = Active });

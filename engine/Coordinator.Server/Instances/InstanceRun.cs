@@ -23,7 +23,7 @@ internal sealed record RunningHost(SiloHost Host, Task<Guid> Bootstrapped, IPAdd
     /// <summary>The route to the primary instance, or null if the instances communicate through the database.</summary>
     public PrimaryRoute? Route { get; } = (Host as OrleansHost)?.Services.GetService<PrimaryRoute>();
 
-    public bool IsReady => Bootstrapped.IsCompletedSuccessfully && Host.IsReady;
+    public bool IsReady => Bootstrapped.IsCompletedSuccessfully && (Host.IsReady || Route is { IsOverridden: true });
 
     /// <summary>The reason why the database recently rejected a connection of the peer, or null.</summary>
     public string? RecentRejection => Host.DatabaseHealth?.RecentRejection;
@@ -54,7 +54,6 @@ internal sealed class InstanceRun(
     private readonly ConnectionMode _mode = new(options, loggers.CreateLogger(InstanceLog.Category));
     private ClusterGuard? _guard;
     private volatile RunningHost? _running;
-    private IPEndPoint? _unreachable;
 
     /// <summary>The session TTL of the application's client. A short TTL speeds up failure detection.</summary>
     public TimeSpan SessionTtl { get; init; } = TimeSpan.MaxValue;
@@ -176,7 +175,7 @@ internal sealed class InstanceRun(
         IPAddress address = options.Address ?? await InstanceAddress.TowardsAsync(database.ConnectionString, stopping);
         if (options.Port != 0 && !ListenAddress.IsFree(new IPEndPoint(IPAddress.Any, options.Port)))
             throw new InvalidOperationException($"Port {options.Port} is already in use on this machine. Each instance on a machine needs its own port.");
-        DirectModeMonitor monitor = new(tables, keys, () => _running is { IsReady: true }, unreachable => ReportUnreachable(address, unreachable));
+        DirectModeMonitor monitor = new(tables, keys, address, () => _running is { IsReady: true }, report, _log);
         OrleansHostOptions orleans = new()
         {
             Address = address,
@@ -222,16 +221,6 @@ internal sealed class InstanceRun(
         }
         await host.DisposeAsync();
         return Task.CompletedTask;
-    }
-
-    private void ReportUnreachable(IPAddress own, IPEndPoint unreachable)
-    {
-        if (!unreachable.Equals(Interlocked.Exchange(ref _unreachable, unreachable)))
-            InstanceLog.DoesNotReach(_log, own.ToString(), unreachable.Address.ToString(), unreachable.Port);
-        report(new InstanceFailure(
-            $"This instance cannot reach the running instance at {unreachable.Address}. Allow TCP connections from {own} to its port {unreachable.Port}, "
-            + "or set the Connections option to ThroughDatabase in all instances.",
-            InstanceFailureKind.Other));
     }
 
     private ServerOptions ServerOptionsFor(DataFolder folder, string shared) => new()

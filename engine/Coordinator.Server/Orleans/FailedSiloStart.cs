@@ -1,4 +1,5 @@
 using System.Reflection;
+using Orleans.Runtime;
 using OrleansSilo = Orleans.Runtime.Silo;
 
 namespace Coordinator.Server.Orleans;
@@ -12,13 +13,29 @@ internal static class FailedSiloStart
     /// <summary>How long the silo can take to record its shutdown in the membership table.</summary>
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
 
+    // Orleans has no public API for the silo's status.
+    private static readonly PropertyInfo? Status = typeof(OrleansSilo).GetProperty("SystemStatus", BindingFlags.Instance | BindingFlags.NonPublic);
+    private static readonly object? Running = Status?.PropertyType.GetField(nameof(Running))?.GetValue(null);
+    private static readonly object? Terminated = Status?.PropertyType.GetField(nameof(Terminated))?.GetValue(null);
+
+    /// <summary>
+    /// Whether the host can be disposed after <see cref="StopAsync"/>. If this version of Orleans has no accessible
+    /// status, the silo still stops, but disposing it would wait forever.
+    /// </summary>
+    public static bool AllowsDisposal => Status is { CanWrite: true } && Running is not null && Terminated is not null;
+
     /// <summary>Stops the silo. Call this method only after the failed start attempt has completed.</summary>
-    public static async Task StopAsync(OrleansSilo silo)
+    public static async Task StopAsync(IServiceProvider services)
     {
-        // Orleans stops a silo only if its status is Running, so set that status first. Stopping the lifecycle directly
-        // does not work, because disposing the silo would then wait forever.
-        SetStatus(silo, "Running");
         using CancellationTokenSource timeout = new(StopTimeout);
+        if (!AllowsDisposal)
+        {
+            await services.GetRequiredService<ISiloLifecycleSubject>().OnStop(timeout.Token);
+            return;
+        }
+        // Orleans stops a silo only if its status is Running.
+        OrleansSilo silo = services.GetRequiredService<OrleansSilo>();
+        Status!.SetValue(silo, Running);
         try
         {
             await silo.StopAsync(timeout.Token);
@@ -27,16 +44,7 @@ internal static class FailedSiloStart
         {
             // Disposing the silo waits for the Terminated status. Set it here, because Orleans never sets it if the
             // silo could not open its ports.
-            SetStatus(silo, "Terminated");
+            Status.SetValue(silo, Terminated);
         }
-    }
-
-    /// <summary>Sets the silo's internal status through reflection, because Orleans has no public API for it.</summary>
-    private static void SetStatus(OrleansSilo silo, string name)
-    {
-        PropertyInfo? status = typeof(OrleansSilo).GetProperty("SystemStatus", BindingFlags.Instance | BindingFlags.NonPublic);
-        FieldInfo value = status?.PropertyType.GetField(name)
-            ?? throw new NotSupportedException($"The silo cannot be stopped after its failed start: this version of Orleans has no SystemStatus.{name}.");
-        status.SetValue(silo, value.GetValue(null));
     }
 }

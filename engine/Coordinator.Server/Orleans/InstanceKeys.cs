@@ -149,22 +149,22 @@ internal sealed class InstanceKeys : IAsyncDisposable
 
     /// <summary>Performs the blocking handshake of an accepted connection that does not belong to Orleans.</summary>
     /// <exception cref="AuthenticationException">The client has no registered certificate.</exception>
-    public void AuthenticateAsServer(SslStream tls) => tls.AuthenticateAsServer(new SslServerAuthenticationOptions
+    public void AuthenticateAsServer(SslStream tls, DatabaseConnections? database) => tls.AuthenticateAsServer(new SslServerAuthenticationOptions
     {
         ServerCertificateContext = _context.Value,
         ClientCertificateRequired = true,
-        RemoteCertificateValidationCallback = Validate,
+        RemoteCertificateValidationCallback = Validation(database),
         CertificateChainPolicy = OfflinePolicy(),
         AllowTlsResume = false,
     });
 
     /// <summary>Performs the blocking handshake of an outgoing connection that does not belong to Orleans.</summary>
     /// <exception cref="AuthenticationException">The server has no registered certificate.</exception>
-    public void AuthenticateAsClient(SslStream tls) => tls.AuthenticateAsClient(new SslClientAuthenticationOptions
+    public void AuthenticateAsClient(SslStream tls, DatabaseConnections? database) => tls.AuthenticateAsClient(new SslClientAuthenticationOptions
     {
         TargetHost = HostName,
         ClientCertificateContext = _context.Value,
-        RemoteCertificateValidationCallback = Validate,
+        RemoteCertificateValidationCallback = Validation(database),
         CertificateChainPolicy = OfflinePolicy(),
         AllowTlsResume = false,
     });
@@ -176,7 +176,8 @@ internal sealed class InstanceKeys : IAsyncDisposable
     /// <exception cref="NpgsqlException">
     /// The endpoint presented a certificate, but the database is unavailable to verify it.
     /// </exception>
-    public async Task<bool> IsRespondingAsync(IPEndPoint place, CancellationToken stopping)
+    /// <param name="preamble">The bytes to send before the handshake, if any.</param>
+    public async Task<bool> IsRespondingAsync(IPEndPoint place, CancellationToken stopping, byte[]? preamble = null)
     {
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         limit.CancelAfter(MaxResponse);
@@ -185,6 +186,8 @@ internal sealed class InstanceKeys : IAsyncDisposable
         {
             using Socket socket = new(place.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
             await socket.ConnectAsync(place, limit.Token);
+            if (preamble is not null)
+                await socket.SendAsync(preamble, limit.Token);
             await using SslStream tls = new(new NetworkStream(socket));
             await tls.AuthenticateAsClientAsync(
                 new SslClientAuthenticationOptions
@@ -246,8 +249,8 @@ internal sealed class InstanceKeys : IAsyncDisposable
     private static X509ChainPolicy OfflinePolicy() =>
         new() { TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck, DisableCertificateDownloads = true };
 
-    private bool Validate(object sender, X509Certificate? remote, X509Chain? chain, SslPolicyErrors errors) =>
-        remote is X509Certificate2 certificate && IsListed(certificate);
+    private RemoteCertificateValidationCallback Validation(DatabaseConnections? database) =>
+        (_, remote, _, _) => remote is X509Certificate2 certificate && IsListed(certificate, database);
 
     private static void Accept(IConnectionBuilder inbound, TlsOptions tls)
     {
@@ -319,7 +322,10 @@ internal sealed class InstanceKeys : IAsyncDisposable
     /// Anyone who reaches the port can present certificates. Unknown certificates therefore cause at most one query per
     /// <see cref="RejectionPause"/>, and never open an additional connection.
     /// </remarks>
-    internal bool IsListed(X509Certificate2 remote)
+    /// <param name="database">
+    /// The compact pool to use instead of the tables' connection, which a command on a starved thread pool can hold.
+    /// </param>
+    internal bool IsListed(X509Certificate2 remote, DatabaseConnections? database = null)
     {
         string name = Convert.ToHexString(HashOf(remote));
         if (_listed.ContainsKey(name))
@@ -331,7 +337,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
                 _registered = [];
                 try
                 {
-                    _registered = _copies is null ? ReadRegistered() : Task.Run(() => ReadCopiesAsync(_copies, name)).GetAwaiter().GetResult();
+                    _registered = _copies is null ? ReadRegistered(database) : Task.Run(() => ReadCopiesAsync(_copies, name)).GetAwaiter().GetResult();
                 }
                 finally
                 {
@@ -355,9 +361,17 @@ internal sealed class InstanceKeys : IAsyncDisposable
         return registered;
     }
 
-    private HashSet<string> ReadRegistered()
+    private HashSet<string> ReadRegistered(DatabaseConnections? database)
     {
-        using NpgsqlCommand read = _database.CreateCommand("SELECT hash FROM coordinator_orleans.instance_key");
+        if (database is not null)
+            return database.UseBlocking(shared => Task.FromResult(ReadRegistered(shared)));
+        using NpgsqlConnection connection = _database.OpenConnection();
+        return ReadRegistered(connection);
+    }
+
+    private static HashSet<string> ReadRegistered(NpgsqlConnection connection)
+    {
+        using NpgsqlCommand read = new("SELECT hash FROM coordinator_orleans.instance_key", connection);
         using NpgsqlDataReader rows = read.ExecuteReader();
         HashSet<string> registered = new(StringComparer.Ordinal);
         while (rows.Read())

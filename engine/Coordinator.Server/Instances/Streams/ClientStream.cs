@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using Coordinator.Client.Connection;
+using Coordinator.Peers.Storage;
 using Coordinator.Server.Orleans;
 
 namespace Coordinator.Server.Instances.Streams;
@@ -35,13 +36,13 @@ internal sealed class ClientStream : IMessageSocket
     public TimeSpan Silence => Stopwatch.GetElapsedTime(Volatile.Read(ref _heardAt));
 
     /// <summary>Connects and performs the handshake.</summary>
-    public void Connect(IPEndPoint endpoint, InstanceKeys keys, ReadOnlySpan<byte> greeting, CancellationToken aborted)
+    public void Connect(IPEndPoint endpoint, InstanceKeys keys, ReadOnlySpan<byte> greeting, CancellationToken aborted, DatabaseConnections? database = null)
     {
         using CancellationTokenRegistration registration = aborted.Register(Abort);
         _socket.Connect(endpoint);
         _plain.LimitStalls();
         _plain.Write([StreamProtocol.Preamble]);
-        keys.AuthenticateAsClient(_tls);
+        keys.AuthenticateAsClient(_tls, database);
         StreamProtocol.WriteCopy(_tls, greeting);
         StreamProtocol.Read(_tls, stackalloc byte[greeting.Length]);
     }

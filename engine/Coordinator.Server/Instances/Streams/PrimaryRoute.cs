@@ -22,6 +22,7 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
     private readonly ISiloStatusOracle _silos;
     private volatile ConcurrentDictionary<ClientStream, SiloAddress> _open = [];
     private volatile Route _route = new(Changes: -1, Endpoint: null, Primary: null);
+    private volatile Route? _override;
     private volatile bool _isDisposed;
 
     public PrimaryRoute(InstanceKeys keys, OrleansGroups groups, ISiloStatusOracle silos)
@@ -38,6 +39,9 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
     /// <summary>The primary instance, if it is another instance and accepts a stream from this one.</summary>
     public SiloAddress? Primary => Find().Primary;
 
+    /// <summary>Whether the route comes from the <see cref="PrimaryLookup"/>, because grain calls stall.</summary>
+    public bool IsOverridden => _override is not null;
+
     /// <summary>Opens a stream to the current primary instance.</summary>
     /// <inheritdoc cref="ClientStream(TimeSpan, Action, Action{ClientStream})"/>
     public IMessageSocket Open(TimeSpan maxStall, Action stalled, CancellationToken aborted) =>
@@ -48,6 +52,18 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
     {
         _open = previous._open;
         Abort(primary => _silos.GetApproximateSiloStatus(primary) is SiloStatus.Dead or SiloStatus.None);
+    }
+
+    /// <summary>Routes to the given instance and closes all other streams. Null restores the reported route.</summary>
+    public void Override(SiloAddress? primary)
+    {
+        if (primary is null || _silos.GetApproximateSiloStatus(primary).IsTerminating())
+        {
+            _override = null;
+            return;
+        }
+        _override = RouteTo(primary, changes: -1);
+        Abort(other => !other.Equals(primary));
     }
 
     public void SiloStatusChangeNotification(SiloAddress updatedSilo, SiloStatus status)
@@ -62,7 +78,8 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
         _silos.UnSubscribeFromSiloStatusEvents(this);
     }
 
-    private ClientStream Open(SiloAddress primary, TimeSpan maxStall, Action stalled, CancellationToken aborted)
+    /// <summary>Opens a stream to the given instance.</summary>
+    public ClientStream Open(SiloAddress primary, TimeSpan maxStall, Action stalled, CancellationToken aborted)
     {
         ClientStream stream = new(maxStall, stalled, closed => _open.TryRemove(closed, out _));
         try
@@ -71,7 +88,7 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
             _open[stream] = primary;
             if (_isDisposed || _silos.IsDeadSilo(primary))
                 throw new IOException("This instance or the primary instance has left the cluster.");
-            stream.Connect(primary.Endpoint, _keys, _groups.StreamGreeting.Span, aborted);
+            stream.Connect(primary.Endpoint, _keys, _groups.StreamGreeting.Span, aborted, _groups.SharedConnections);
             return stream;
         }
         catch
@@ -94,6 +111,8 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
     private Route Find()
     {
         OrleansGroup group = _groups.Groups[0];
+        if (_override is { } found && group.Gateway.Leader() is null)
+            return _route = found;
         long changes = group.Gateway.Changes;
         if (_route is var known && known.Changes == changes)
             return known;
@@ -103,9 +122,11 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
         if (group.FindServingSilo() is not { } primary || _groups.RemotePeers.FactsOf(primary) is not { } facts)
             return _route = known.Primary is { } last && !_silos.IsDeadSilo(last) ? known with { Changes = changes } : new Route(changes, null, null);
         return _route = facts.StreamGreeting is { IsEmpty: false } greeting && greeting == _groups.StreamGreeting
-            ? new Route(changes, $"http://{Host}/{primary.ToParsableString()}", primary)
+            ? RouteTo(primary, changes)
             : new Route(changes, "", null);
     }
+
+    private static Route RouteTo(SiloAddress primary, long changes) => new(changes, $"http://{Host}/{primary.ToParsableString()}", primary);
 
     private sealed record Route(long Changes, string? Endpoint, SiloAddress? Primary);
 }

@@ -48,6 +48,7 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
     {
         silo.Services.AddSingleton(services => new StreamServer(keys, options, services, log));
         silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<PrimaryRoute>(services, keys));
+        silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, PrimaryLookup>();
         silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<StreamServer>());
         // Orleans registers the listeners of the silo port and the gateway port under internal keys. An instance has
         // no gateway port.
@@ -135,7 +136,7 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
             tls = new SslStream(plain);
             plain.LimitStalls();
             plain.ReadByte();
-            keys.AuthenticateAsServer(tls);
+            keys.AuthenticateAsServer(tls, Groups.SharedConnections);
             Span<byte> greeting = stackalloc byte[MaxGreetingBytes];
             greeting = greeting[..StreamProtocol.Read(tls, greeting)];
             if (!greeting.StartsWith(_greeting.Span))

@@ -1,0 +1,77 @@
+using System.Diagnostics;
+using Coordinator.Grains.Orleans;
+using Coordinator.Peers.Threads;
+using Coordinator.Replica;
+using Orleans;
+using Orleans.Runtime;
+
+namespace Coordinator.Server.Instances.Streams;
+
+/// <summary>
+/// Finds the primary instance in the database while a starved thread pool, here or in the primary instance, stops the
+/// silos' reports. It has a thread of its own, and only supplies the <see cref="PrimaryRoute"/>.
+/// </summary>
+/// <remarks>Invariant: it runs no statement while the silo is ready and its heartbeats are on time.</remarks>
+internal sealed class PrimaryLookup(PrimaryRoute route, InstanceHeartbeat heartbeat, OrleansGroups groups, ILoggerFactory loggers)
+    : ILifecycleParticipant<ISiloLifecycle>
+{
+    /// <summary>How long a silo waits for the first report of the primary instance.</summary>
+    private static readonly TimeSpan ReportTimeout = TimeSpan.FromSeconds(2);
+
+    private readonly ILogger _log = new GuardedLogger(loggers.CreateLogger<PrimaryLookup>());
+    private readonly TaskCompletionSource _stopping = new();
+
+    // A reactivation needs the same connection, and must not wait for a lookup.
+    private bool RunsPeer => groups.Groups[0].Peers.Any(peer => peer.Status.Service != ServiceState.Stopped);
+
+    public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
+        nameof(PrimaryLookup), ServiceLifecycleStage.Active,
+        _ =>
+        {
+            new Thread(Run) { IsBackground = true, Name = "Coordinator route" }.UnsafeStart();
+            return Task.CompletedTask;
+        },
+        _ =>
+        {
+            _stopping.TrySetResult();
+            return Task.CompletedTask;
+        });
+
+    private void Run()
+    {
+        long readyAt = Stopwatch.GetTimestamp();
+        while (!_stopping.Task.Wait(heartbeat.Interval / 2))
+        {
+            try
+            {
+                if (groups.IsReady)
+                    readyAt = Stopwatch.GetTimestamp();
+                route.Override(!RunsPeer && (heartbeat.IsLate || Stopwatch.GetElapsedTime(readyAt) > ReportTimeout) ? Find() : null);
+            }
+            catch (Exception e)
+            {
+                route.Override(null);
+                InstanceLog.PrimaryNotFound(_log, e.Message);
+            }
+        }
+    }
+
+    /// <summary>Returns the primary instance, or null if there is none or the silos' reports should decide.</summary>
+    private SiloAddress? Find()
+    {
+        List<ListedInstance> listed = groups.SharedConnections!.UseBlocking(connection => InstanceReach.ReadAsync(connection, CancellationToken.None));
+        if (listed.Find(one => one.IsPrimary) is not { } found)
+            return null;
+        SiloAddress primary = SiloAddress.New(found.Place, found.Generation);
+        if (primary.Equals(groups.Address))
+            return null;
+        if (groups.RemotePeers.FactsOf(primary) is { } facts)
+            return heartbeat.IsLate && facts.StreamGreeting == groups.StreamGreeting ? primary : null;
+        if (heartbeat.IsLate && primary.Equals(route.Primary))
+            return primary;
+        // Without a report, only a handshake shows that the instance is reachable and has the same options.
+        using CancellationTokenSource timeout = new(ReportTimeout, TimerThread.For(TimeProvider.System));
+        using ClientStream probe = route.Open(primary, ReportTimeout, stalled: () => { }, timeout.Token);
+        return primary;
+    }
+}
