@@ -12,9 +12,7 @@ namespace Coordinator.Grains;
 /// <remarks>Invariant: a listed silo is a cluster member, or an application instance that failed recently.</remarks>
 internal sealed class SiloNames(OrleansGroups silo, string name)
 {
-    private static readonly TimeSpan FailureLifetime = TimeSpan.FromMinutes(5);
-
-    private volatile (string Address, long At)[] _failures = [];
+    private readonly FailedInstances _failed = new(silo.Time);
 
     /// <summary>
     /// The information about this silo that is shown to operators. An instance is never modified after it is assigned.
@@ -30,11 +28,11 @@ internal sealed class SiloNames(OrleansGroups silo, string name)
         facts.Url = silo.Options.Url ?? "";
     }
 
-    /// <summary>Keeps a failed instance listed, because no peer shows its loss. Do not call it concurrently.</summary>
+    /// <summary>Keeps a failed application instance listed. Do not call this method concurrently.</summary>
     public void RecordFailure(SiloAddress failed)
     {
         if (silo.Options.IsCompact)
-            _failures = [.. RecentFailures(), (AddressOf(failed), silo.Time.GetTimestamp())];
+            _failed.Record(AddressOf(failed));
     }
 
     /// <summary>Returns the feature level that each other reachable silo supports.</summary>
@@ -54,9 +52,7 @@ internal sealed class SiloNames(OrleansGroups silo, string name)
     {
         IReadOnlyList<(SiloAddress Address, SiloFacts Facts, bool IsReached)> others = silo.RemotePeers.Silos();
         var own = new SiloStatus(name, silo.Options.Url ?? "", "self") { Address = AddressOf(silo.Address) };
-        IEnumerable<SiloStatus> failed = RecentFailures().Select(failure => failure.Address)
-            .Except(others.Select(other => other.Address).Append(silo.Address).Select(AddressOf))
-            .Select(address => new SiloStatus(address, "", "down") { Address = address });
+        IEnumerable<SiloStatus> failed = _failed.Except(others.Select(other => other.Address).Append(silo.Address).Select(AddressOf));
         return status with
         {
             Silos = [.. others
@@ -77,8 +73,6 @@ internal sealed class SiloNames(OrleansGroups silo, string name)
                 : NameOf(location, others.FirstOrDefault(other => other.Address.Equals(location)).Facts);
         }
     }
-
-    private IEnumerable<(string Address, long At)> RecentFailures() => _failures.Where(failure => silo.Time.GetElapsedTime(failure.At) < FailureLifetime);
 
     private static string NameOf(SiloAddress address, SiloFacts? facts) =>
         facts is { Silo.Length: > 0 } ? facts.Silo : AddressOf(address);

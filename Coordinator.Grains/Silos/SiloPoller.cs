@@ -50,7 +50,7 @@ internal sealed class SiloPoller(
     public async Task CheckExitAsync(SiloAddress other, CancellationToken stopping)
     {
         if (await SiloEndpoint.ProbeAsync(other.Endpoint, stopping) == PortState.Closed)
-            await ReportAsync(other, PortState.Closed, stopping);
+            await ReportAsync(other, PortState.Closed, isLost: true, stopping);
     }
 
     private async Task<byte[]> AskAsync(SiloAddress other, CancellationToken stopping)
@@ -67,7 +67,7 @@ internal sealed class SiloPoller(
             if (response.IsCompletedSuccessfully)
                 return await response;
             bool hasReturned = probes.PortOf(other) == PortState.Unreachable && !silo.RemotePeers.IsReached(other);
-            await ReportAsync(other, port, stopping);
+            await ReportAsync(other, port, isLost: probe >= ProbesOfLostPoll, stopping);
             // TCP would retransmit only after a delay as long as the outage, and never notices a dropped connection.
             if (silo.Options.OwnsMembership && port == PortState.Open && !response.IsCompletedSuccessfully
                 && (hasReturned || (response.IsFaulted && probe >= ProbesOfLostPoll)) && SiloConnections.TryClose(services, other))
@@ -80,7 +80,7 @@ internal sealed class SiloPoller(
         }
     }
 
-    private async Task ReportAsync(SiloAddress other, PortState port, CancellationToken stopping)
+    private async Task ReportAsync(SiloAddress other, PortState port, bool isLost, CancellationToken stopping)
     {
         // Elections and retries need not wait for a verdict, which a cut link never causes.
         if (port == PortState.Closed || (port == PortState.Unreachable && probes.PortOf(other) == port))
@@ -90,7 +90,7 @@ internal sealed class SiloPoller(
                 silo.Forwarded.Fail(other);
         }
         MemberContact contact = port == PortState.Closed && await HasExitedAsync(other, stopping) ? MemberContact.Exited
-            : await IsIsolatedAsync(other, port, stopping) ? MemberContact.Isolated
+            : await IsIsolatedAsync(other, port, isLost, stopping) ? MemberContact.Isolated
             : MemberContact.Unresponsive;
         probes.Report(other, contact, port);
     }
@@ -107,13 +107,16 @@ internal sealed class SiloPoller(
         return signs.HasEnded(other) ?? (await AskThirdSilosAsync(other, others.IsDesertedAsync, stopping)).Contains(true);
     }
 
-    private async Task<bool> IsIsolatedAsync(SiloAddress other, PortState port, CancellationToken stopping)
+    private async Task<bool> IsIsolatedAsync(SiloAddress other, PortState port, bool isLost, CancellationToken stopping)
     {
         if (!silo.Options.OwnsMembership)
             return false;
         // An instance that cannot use a stream would lose its sessions while a starved primary instance is kept.
         if (silo.Options.IsCompact && port == PortState.Open)
-            return MightServeStreams(other, port) && silo.RemotePeers.FactsOf(other)?.StreamGreeting != silo.StreamGreeting;
+        {
+            return (isLost || probes.ContactOf(other) == MemberContact.Isolated)
+                && MightServeStreams(other, port) && silo.RemotePeers.FactsOf(other)?.StreamGreeting != silo.StreamGreeting;
+        }
         // A silo that responds to every poll, however late, is only slow.
         if (port == PortState.Open && silo.RemotePeers.IsReached(other))
             return false;

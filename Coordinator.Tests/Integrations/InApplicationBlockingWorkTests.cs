@@ -53,6 +53,8 @@ public sealed class InApplicationBlockingWorkTests(PostgresServer server) : InAp
     }
 
     [Fact]
+    [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
     public async Task Direct_instances_join_a_starved_primary_and_a_starved_standby_follows_a_takeover()
     {
         using UserProcess primary = BlockingApplication.Start(ConnectionString, Folder, InstanceConnections.Direct);

@@ -32,6 +32,7 @@ public sealed class InApplicationTakeoverTests(PostgresServer server) : InApplic
         await database.DisposeAsync();
 
         await PutAsync(survivor, "alone");
+        await UntilAsync(() => Task.FromResult(ListsFailure(survivor)));
         await using PostgresProxy back = new(Server.SocketPath, database.Port);
         await Task.WhenAll(PutAsync(primary, "back"), PutAsync(standby, "back"));
         Assert.Null(await Of(primary).Locks.TryAcquireAsync("orders"));
@@ -125,10 +126,12 @@ public sealed class InApplicationTakeoverTests(PostgresServer server) : InApplic
             ((OrleansHost)HostOf(joined)!).Services, ((OrleansHost)HostOf(primary)!).Services.GetRequiredService<OrleansGroups>().Address));
         await PutAsync(joined, "1");
         await ExecuteAsync($"UPDATE coordinator_orleans.member SET status = 6 WHERE port = {port}");
-        await UntilAsync(() => Task.FromResult(HostOf(joined)!.Groups[0].GetStatus().Silos.Any(silo => silo.Link == "down")));
+        await UntilAsync(() => Task.FromResult(ListsFailure(joined)));
     }
 
     private static SiloHost? HostOf(IHost instance) => instance.Services.GetRequiredService<InstanceSilo>().Running;
+
+    private static bool ListsFailure(IHost instance) => HostOf(instance)!.Groups[0].GetStatus().Silos.Any(silo => silo.Link == "down");
 
     private static async Task UntilAsync(Func<Task<bool>> holds)
     {

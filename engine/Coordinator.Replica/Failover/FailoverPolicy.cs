@@ -73,7 +73,10 @@ internal sealed class FailoverPolicy<TMember>(TimeSpan interval)
             return FailureCause.Exited;
         if (seen.Unchanged >= TimeoutOf(other, needsPrimary))
             return FailureCause.MissedHeartbeats;
-        return seen.Isolated >= FailoverTimeouts.Probes && IsNeeded(other, needsPrimary) ? FailureCause.Isolated : null;
+        TimeSpan maxIsolation = other is { Role: MemberRole.Primary, Database: DatabaseChange.None }
+            ? FailoverTimeouts.IsolatedPrimary
+            : FailoverTimeouts.Probes;
+        return seen.Isolated >= maxIsolation && IsNeeded(other, needsPrimary) ? FailureCause.Isolated : null;
     }
 
     private TimeSpan TimeoutOf(MemberEvidence<TMember> other, bool needsPrimary)

@@ -16,6 +16,9 @@ internal static class FailoverTimeouts
     /// <summary>How long probes must keep failing before they count.</summary>
     public static readonly TimeSpan Probes = TimeSpan.FromSeconds(3);
 
+    /// <summary>How long an isolated primary is kept. The sessions of all other instances expire meanwhile.</summary>
+    public static readonly TimeSpan IsolatedPrimary = TimeSpan.FromMilliseconds(750);
+
     /// <summary>The timeout of an earlier version. The first version writes a heartbeat every 30 s.</summary>
     public static readonly TimeSpan EarlierVersion = TimeSpan.FromSeconds(35);
 

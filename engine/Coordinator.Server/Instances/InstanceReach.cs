@@ -9,7 +9,8 @@ namespace Coordinator.Server.Instances;
 /// </summary>
 /// <param name="Generation">A number that changes each time the instance starts.</param>
 /// <param name="AliveAt">The time of the instance's last heartbeat, which it writes at least every 5 s.</param>
-internal sealed record ListedInstance(IPEndPoint Place, int Generation, DateTime AliveAt, bool IsPrimary = false);
+/// <param name="HasServed">Whether the instance has written a heartbeat as the primary.</param>
+internal sealed record ListedInstance(IPEndPoint Place, int Generation, DateTime AliveAt, bool IsPrimary = false, bool HasServed = false);
 
 /// <summary>
 /// Detects another application instance that is running but unreachable, for example because of a firewall. Orleans
@@ -42,7 +43,8 @@ internal sealed class InstanceReach(Func<IPEndPoint, CancellationToken, Task<boo
             $"""
             SELECT address, port, generation, heartbeat, EXISTS (
                 SELECT FROM coordinator_orleans.activation
-                WHERE grain LIKE '{PeerStorageLocations.GrainTypeName}/%' AND silo = concat(address, ':', port, '@', generation))
+                WHERE grain LIKE '{PeerStorageLocations.GrainTypeName}/%' AND silo = concat(address, ':', port, '@', generation)),
+                {WriterHeartbeat.TimeSql} IS NOT NULL
             FROM coordinator_orleans.member m, LATERAL (SELECT greatest(alive_at, {WriterHeartbeat.TimeSql})) AS latest (heartbeat)
             WHERE status = $1 AND heartbeat > now() - interval '1 minute'
             """,
@@ -53,7 +55,7 @@ internal sealed class InstanceReach(Func<IPEndPoint, CancellationToken, Task<boo
         while (await rows.ReadAsync(cancellationToken))
         {
             IPEndPoint endpoint = new(IPAddress.Parse(rows.GetString(0)), rows.GetInt32(1));
-            listed.Add(new ListedInstance(endpoint, rows.GetInt32(2), rows.GetDateTime(3), rows.GetBoolean(4)));
+            listed.Add(new ListedInstance(endpoint, rows.GetInt32(2), rows.GetDateTime(3), rows.GetBoolean(4), rows.GetBoolean(5)));
         }
         return listed;
     }

@@ -18,8 +18,8 @@ namespace Coordinator.Server.Instances;
 /// </param>
 internal sealed class QuietLoggers(ILoggerFactory application, bool isResettable) : ILoggerFactory
 {
-    /// <summary>The event ids with which a peer reports that its rows are missing, among other failures.</summary>
-    private static readonly FrozenSet<int> PeerFailureEventIds = FrozenSet.Create(2004, 2006, 3001);
+    /// <summary>The event ids with which a peer reports missing rows or a takeover, among other failures.</summary>
+    private static readonly FrozenSet<int> PeerFailureEventIds = FrozenSet.Create(2004, 2006, 3001, 3104);
 
     /// <summary>
     /// The event ids of log messages that are repeated on every retry during a database outage. They are lowered to
@@ -48,12 +48,15 @@ internal sealed class QuietLoggers(ILoggerFactory application, bool isResettable
 
         public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
         {
-            bool isFromReset = isResettable && PeerFailureEventIds.Contains(eventId.Id)
-                && formatter(state, exception).Contains("missing", StringComparison.OrdinalIgnoreCase);
-            LogLevel level = isFromReset || OutageEventIds.Contains(eventId.Id) ? LogLevel.Debug : LevelOf(logLevel);
+            bool isExpected = PeerFailureEventIds.Contains(eventId.Id) && IsExpected(formatter(state, exception));
+            LogLevel level = isExpected || OutageEventIds.Contains(eventId.Id) ? LogLevel.Debug : LevelOf(logLevel);
             if (IsEnabled(logLevel))
                 log.Log(level, eventId, state, exception, formatter);
         }
+
+        // Instances share their database, so the advice to stop the other server does not apply after a takeover.
+        private bool IsExpected(string peerFailure) => peerFailure.Contains("has taken over", StringComparison.Ordinal)
+            || (isResettable && peerFailure.Contains("missing", StringComparison.OrdinalIgnoreCase));
 
         private LogLevel LevelOf(LogLevel logLevel) => isOfOrleans ? LogLevel.Debug : logLevel;
     }

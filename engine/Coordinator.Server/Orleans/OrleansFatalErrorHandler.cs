@@ -25,8 +25,8 @@ internal sealed class OrleansFatalErrorHandler(IServiceProvider services) : IFat
         _reported.TrySetException(isDead
             ? new StartupException(
                 ExitCode.DeclaredDead,
-                "The cluster has declared this server dead: the server did not respond for several seconds, or a database restore removed its "
-                + "membership (event 3128). Other servers take over its peers.")
+                "The cluster has declared this server dead, and other servers take over its peers. Unless the process was paused or logged event 3128, "
+                + $"check its database connection, and allow TCP connections to {services.GetRequiredService<ILocalSiloDetails>().SiloAddress.Endpoint}.")
             : new StartupException(ExitCode.Failed, $"Orleans reported a fatal error: {context} {exception}", exception));
     }
 }

@@ -54,9 +54,9 @@ internal static class Injections
 
     public static Task BlockPortAsync(Failure failure)
     {
-        // The primary instance keeps its role while it reaches the database, so only its side is served.
+        // The other instances replace a primary instance that none of them reaches.
         if (failure.Cluster.Deployment.Host == HostKind.Direct)
-            Array.ForEach(failure.IsVictimLeader ? failure.Survivors : [failure.Victim], machine => failure.Failing(machine));
+            failure.Failing(failure.Victim);
         string port = $"tcp dport {failure.Cluster.PeerPort}";
         return Task.WhenAll(failure.Survivors.Select(other => Task.WhenAll(DropAsync(other, failure.Victim, port), DropAsync(failure.Victim, other, port))));
     }

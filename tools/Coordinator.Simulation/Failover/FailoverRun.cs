@@ -70,7 +70,9 @@ internal sealed class FailoverRun
 
         Failure failure = _random.Pick(Enum.GetValues<Failure>());
         Fail(failure);
-        long boundUs = _areServers && failure == Failure.LostDatabaseConnection ? 11 * Second : 9 * Second / 2;
+        long boundUs = _areServers && failure == Failure.LostDatabaseConnection ? 11 * Second
+            : !_areServers && failure == Failure.Isolation ? 5 * Second / 2
+            : 9 * Second / 2;
         Pass(boundUs);
         if (_areServers ? _failed.Any(member => !member.IsDead) : Primary is null || _failed.Contains(Primary))
             throw new InvariantViolation("service resumes while a failure lasts", $"{failure} still stops the service after {boundUs / 1_000} ms");

@@ -63,7 +63,7 @@ internal sealed class PrimaryLookup(PrimaryRoute route, InstanceHeartbeat heartb
         if (listed.Find(one => one.IsPrimary) is not { } found)
             return null;
         SiloAddress primary = SiloAddress.New(found.Place, found.Generation);
-        if (primary.Equals(groups.Address))
+        if (primary.Equals(groups.Address) || !(found.HasServed || heartbeat.IsLate))
             return null;
         if (groups.RemotePeers.FactsOf(primary) is { } facts)
             return heartbeat.IsLate && facts.StreamGreeting == groups.StreamGreeting ? primary : null;

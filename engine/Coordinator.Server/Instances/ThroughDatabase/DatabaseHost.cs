@@ -62,6 +62,7 @@ internal sealed class DatabaseHost : SiloHost
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource<Guid> _bootstrapped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly FailedInstances _replaced = new(TimeProvider.System);
     private readonly AbandonedSessions _abandoned;
     private readonly Task _stopped;
     private readonly Task _running;
@@ -107,7 +108,8 @@ internal sealed class DatabaseHost : SiloHost
             ClusterKnown = _ => { },
         };
         _others = [.. Enumerable.Range(0, options.Groups).Select(group => new OtherSilos("", [], group, transport))];
-        _gateways = [.. _others.Select((others, group) => new InstanceGateway(group, LeaderTimeout, others, () => _kept?.Groups.Gateways[group]))];
+        _gateways = [.. _others.Select((others, group) => new InstanceGateway(
+            group, LeaderTimeout, others, () => _kept?.Groups.Gateways[group], () => _replaced.Except(AskerFacts.Select(facts => facts.Silo).Append(_name))))];
         _gateways[0].SecretKeys = () => _kept is null
             ? _others[0].SecretKeys()
             : [.. AskerFacts.Where(facts => facts.SecretKey != 0).Select(facts => new SiloSecretKey(facts.Silo, facts.SecretKey))];
@@ -215,8 +217,8 @@ internal sealed class DatabaseHost : SiloHost
                 await KeepAsync(table);
             else if (!isOwn && !isFree && primary.Lives)
                 await FollowAsync(table, primary);
-            else if (!isOwn && isFree && mayKeep && await table.TakeAsync(primary, AnnouncedTimeout.Append(_name, _heartbeats.Timeout), _stopping.Token))
-                _formerAddress = table.Address;
+            else if (!isOwn && isFree && mayKeep)
+                await TryTakeOverAsync(table, primary);
             await WaitAsync(table, changed, Task.Delay(Pause, ContextTime.Instance));
         }
         // Stop the Raft peers before giving up the primary role. Pending requests then get an error response, and the
@@ -225,6 +227,15 @@ internal sealed class DatabaseHost : SiloHost
         if (_formerAddress == table.Address)
             await table.LeaveAsync(CancellationToken.None);
         await StopKeepingAsync();
+    }
+
+    private async Task TryTakeOverAsync(MessageTable table, PrimaryInstance primary)
+    {
+        if (!await table.TakeAsync(primary, AnnouncedTimeout.Append(_name, _heartbeats.Timeout), _stopping.Token))
+            return;
+        _formerAddress = table.Address;
+        if (primary.HasFailed)
+            _replaced.Record(primary.Name);
     }
 
     /// <summary>Runs the peers while this instance is the primary.</summary>

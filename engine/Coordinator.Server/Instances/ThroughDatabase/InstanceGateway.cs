@@ -9,10 +9,12 @@ namespace Coordinator.Server.Instances;
 /// looks like a leader change. Operations that need a local peer are available only while this instance is the primary.
 /// </summary>
 /// <param name="here">Returns the group's own gateway while its peer runs in this instance, otherwise null.</param>
-internal sealed class InstanceGateway(int group, TimeSpan leaderTimeout, OtherSilos others, Func<GroupGateway?> here)
+/// <param name="failed">Returns the failed primary instances that this instance has replaced.</param>
+internal sealed class InstanceGateway(int group, TimeSpan leaderTimeout, OtherSilos others, Func<GroupGateway?> here, Func<IEnumerable<SiloStatus>> failed)
     : GroupGateway(group, leaderTimeout, TimeProvider.System, others)
 {
-    public override GroupStatus GetStatus() => here()?.GetStatus() ?? OnPrimary(base.GetStatus());
+    public override GroupStatus GetStatus() =>
+        here()?.GetStatus() is { } own ? own with { Silos = [.. own.Silos, .. failed()] } : OnPrimary(base.GetStatus());
 
     public override Task<SavedGroup> SaveAsync(int group, CancellationToken abandoned) =>
         here()?.SaveAsync(group, abandoned) ?? base.SaveAsync(group, abandoned);
