@@ -94,6 +94,31 @@ public sealed partial class ChartTests
         Assert.Matches(@"livenessProbe:\s+httpGet: \{path: /health/live,", silos);
     }
 
+    [HelmFact]
+    public async Task Numeric_tags_and_digests_give_a_valid_image_and_version_label()
+    {
+        string digest = "sha256:" + new string('a', 64);
+        (string Json, string Image)[] cases =
+            [("tag=20260101", ":20260101"), ($"tag=\"1.2@{digest}\"", $":1.2@{digest}"), ($"digest=\"{digest}\"", $"@{digest}")];
+        foreach ((string json, string image) in cases)
+        {
+            string silos = Find(await RenderAsync(OwnServers, "--set-json", $"image.{json}"), "StatefulSet", "coordinator");
+            Assert.Matches($@"image: coordinator\S*{image}\n", silos);
+            Assert.Matches("app.kubernetes.io/version: \"[0-9.]+\"", silos);
+        }
+    }
+
+    [HelmFact]
+    public async Task A_parent_chart_can_set_pod_labels_and_override_default_options()
+    {
+        string[] objects = await RenderAsync([.. OwnServers, "enabled=true", "podLabels.mesh=true", "options.Orleans:Zone=west"]);
+
+        string silos = Find(objects, "StatefulSet", "coordinator");
+        Assert.Contains("\"mesh\": \"true\"", silos, StringComparison.Ordinal);
+        Assert.Matches(@"^\s+value: ""west""\n", Assert.Single(silos.Split("Coordinator__Orleans__Zone").Skip(1)));
+        Assert.Contains("port: 11111", Find(objects, "Service", "coordinator-silos"), StringComparison.Ordinal);
+    }
+
     private static string PathOf(string file) => Path.Combine(RepositoryRoot.Path, Chart, file);
 
     private static string Find(string[] objects, string kind, string name) =>

@@ -7,15 +7,29 @@ app.kubernetes.io/name: {{ .Chart.Name }}
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
+{{/* A value as text. Helm reads numbers in a values file as floats, and would print 20260101 as 2.0260101e+07. */}}
+{{- define "coordinator.text" -}}
+{{- if kindIs "float64" . }}{{ int64 . }}{{ else }}{{ . }}{{ end }}
+{{- end }}
+
+{{- define "coordinator.tag" -}}
+{{- $tag := .Values.image.tag -}}
+{{- if and (kindIs "float64" $tag) (ne (floor $tag) (float64 $tag)) -}}
+{{- fail (printf "image.tag was read as the number %v, which drops trailing zeros. Put the tag in quotes." $tag) -}}
+{{- end -}}
+{{- if kindIs "invalid" $tag }}{{ .Chart.AppVersion }}{{ else }}{{ include "coordinator.text" $tag | default .Chart.AppVersion }}{{ end }}
+{{- end }}
+
 {{- define "coordinator.labels" -}}
 {{ include "coordinator.selector" . }}
-app.kubernetes.io/version: {{ .Values.image.tag | default .Chart.AppVersion | quote }}
+app.kubernetes.io/version: {{ include "coordinator.tag" . | splitList "@" | first | replace ":" "-" | trunc 63 | trimAll "-_." | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
 {{- define "coordinator.image" -}}
-{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- $tag := include "coordinator.tag" . -}}
+{{ .Values.image.repository }}{{ hasPrefix "sha256:" $tag | ternary "@" ":" }}{{ $tag }}{{ with .Values.image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
 {{/* The host names of the servers: the names of the service and a wildcard for the individual pods. */}}

@@ -27,6 +27,9 @@ spec:
   selector: {{- include "coordinator.selector" . | nindent 4 }}
   ports:
     - {name: clients, port: 7400, targetPort: clients}
+    # A strict service mesh allows only the ports that a service declares.
+    - {name: silos, port: 11111, targetPort: silos, appProtocol: tcp}
+    - {name: orleans, port: 30000, targetPort: orleans, appProtocol: tcp}
 ---
 # The account has no permissions, because the servers do not call the Kubernetes API.
 apiVersion: v1

@@ -1,3 +1,44 @@
+{{- define "coordinator.defaultOptions" }}
+{{- $name := include "coordinator.name" . }}
+- name: Coordinator__Host
+  value: Orleans
+- name: Coordinator__Listen
+  value: https://*:7400
+- name: Coordinator__DataFolder
+  value: /data
+- name: Coordinator__RequireAuthentication
+  value: "true"
+- name: Coordinator__OperatorTokenFile
+  value: /operator/token
+- name: Coordinator__AllowedHosts
+  value: {{ include "coordinator.hosts" . | quote }}
+- name: Coordinator__Certificate__File
+  value: /certificates/tls.crt
+- name: Coordinator__Certificate__Key
+  value: /certificates/tls.key
+- name: Coordinator__Orleans__CertificateAuthority
+  value: /certificates/ca.crt
+{{- if not .Values.tls.existingSecret }}
+# The issuer may also sign certificates for other workloads, so accept only this name.
+- name: Coordinator__Orleans__CertificateNames
+  value: {{ $name }}
+{{- end }}
+- name: Coordinator__Orleans__Tls
+  value: Require
+- name: Coordinator__Orleans__ClusterId
+  value: {{ $name }}
+- name: Coordinator__Orleans__SiloName
+  value: $(POD_NAME)
+- name: Coordinator__Orleans__Url
+  value: https://$(POD_NAME).{{ $name }}-silos.{{ .Release.Namespace }}.svc:7400
+- name: Coordinator__Orleans__Endpoint
+  valueFrom: {fieldRef: {fieldPath: status.podIP}}
+# Kubernetes 1.35 and later copy this label from the node. On earlier versions it is empty, and peers are
+# spread across servers without regard to zones.
+- name: Coordinator__Orleans__Zone
+  valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+{{- end }}
+
 {{- $name := include "coordinator.name" . }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -16,7 +57,11 @@ spec:
   minReadySeconds: 10
   template:
     metadata:
-      labels: {{- include "coordinator.selector" . | nindent 8 }}
+      labels:
+        {{- include "coordinator.selector" . | nindent 8 }}
+        {{- range $label, $value := omit (.Values.podLabels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/instance" }}
+        {{ $label | quote }}: {{ include "coordinator.text" $value | quote }}
+        {{- end }}
       {{- $annotations := .Values.podAnnotations | default dict }}
       {{- if and .Values.databases.existingSecret (not .Values.databases.cloudNativePg.enabled) }}
       {{- /* Connection strings are read only at startup. This annotation makes "helm upgrade" restart the servers one
@@ -79,43 +124,15 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: Coordinator__Host
-              value: Orleans
-            - name: Coordinator__Listen
-              value: https://*:7400
-            - name: Coordinator__DataFolder
-              value: /data
-            - name: Coordinator__RequireAuthentication
-              value: "true"
-            - name: Coordinator__OperatorTokenFile
-              value: /operator/token
-            - name: Coordinator__AllowedHosts
-              value: {{ include "coordinator.hosts" . | quote }}
-            - name: Coordinator__Certificate__File
-              value: /certificates/tls.crt
-            - name: Coordinator__Certificate__Key
-              value: /certificates/tls.key
-            - name: Coordinator__Orleans__CertificateAuthority
-              value: /certificates/ca.crt
-            {{- if not .Values.tls.existingSecret }}
-            # The issuer may also sign certificates for other workloads, so accept only this name.
-            - name: Coordinator__Orleans__CertificateNames
-              value: {{ $name }}
+            {{- /* Server-side apply rejects duplicate names, so omit the defaults that the user overrides. */}}
+            {{- $overridden := list }}
+            {{- range $option, $_ := .Values.options }}{{ $overridden = printf "coordinator:%s" $option | replace ":" "__" | lower | append $overridden }}{{ end }}
+            {{- range .Values.extraEnv }}{{ $overridden = lower .name | append $overridden }}{{ end }}
+            {{- range include "coordinator.defaultOptions" . | fromYamlArray }}
+            {{- if not (has (lower .name) $overridden) }}
+            {{- list . | toYaml | nindent 12 }}
             {{- end }}
-            - name: Coordinator__Orleans__Tls
-              value: Require
-            - name: Coordinator__Orleans__ClusterId
-              value: {{ $name }}
-            - name: Coordinator__Orleans__SiloName
-              value: $(POD_NAME)
-            - name: Coordinator__Orleans__Url
-              value: https://$(POD_NAME).{{ $name }}-silos.{{ .Release.Namespace }}.svc:7400
-            - name: Coordinator__Orleans__Endpoint
-              valueFrom: {fieldRef: {fieldPath: status.podIP}}
-            # Kubernetes 1.35 and later copy this label from the node. On earlier versions it is empty, and peers are
-            # spread across servers without regard to zones.
-            - name: Coordinator__Orleans__Zone
-              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            {{- end }}
             - name: ConnectionStrings__Coordinator
               {{- include "coordinator.connectionString" (list . (include "coordinator.databaseKeys" . | splitList "," | first)) | nindent 14 }}
             {{- range .Values.databases.peerKeys }}
@@ -124,7 +141,7 @@ spec:
             {{- end }}
             {{- range $option, $value := .Values.options }}
             - name: Coordinator__{{ $option | replace ":" "__" }}
-              value: {{ if kindIs "float64" $value }}{{ int64 $value | quote }}{{ else }}{{ $value | quote }}{{ end }}
+              value: {{ include "coordinator.text" $value | quote }}
             {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
