@@ -10,5 +10,7 @@
   href: events-and-metrics.md
 - name: Performance
   href: performance.md
+- name: Platforms
+  href: platforms.md
 - name: Packages
   href: packages.md

@@ -15,6 +15,20 @@ internal static class ChildProgram
     /// </summary>
     private static readonly TimeSpan OutputTimeout = TimeSpan.FromSeconds(3);
 
+    /// <summary>Returns the path of a program on <c>PATH</c>, or <see langword="null"/> if there is none.</summary>
+    public static string? FindOnPath(string program) => (Environment.GetEnvironmentVariable("PATH") ?? "")
+        .Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries)
+        .Select(folder => PostgresPrograms.PathOf(folder, program))
+        .FirstOrDefault(File.Exists);
+
+    /// <summary>Runs a process that must succeed, and returns its output.</summary>
+    /// <exception cref="IOException">The process failed.</exception>
+    public static async Task<string> ReadOutputAsync(ProcessStartInfo start, CancellationToken cancellationToken)
+    {
+        ProgramResult result = await RunAsync(start, cancellationToken);
+        return result.ExitCode == 0 ? result.Output : throw new IOException($"{start.FileName} exited with code {result.ExitCode}: {result.Output}");
+    }
+
     /// <summary>Runs the process.</summary>
     /// <param name="leavesServer">
     /// Whether a successful run leaves another process running. If so, this method does not wait for the output to end.

@@ -62,10 +62,13 @@ internal sealed class PostgresFolder
     /// Returns whether a PostgreSQL cluster exists for the data folder, either inside the data folder or at the
     /// recorded external location. This method creates no files or folders.
     /// </summary>
-    public static bool HasClusterFor(string dataFolder)
+    public static bool HasClusterFor(string dataFolder) => Of(dataFolder).HasCluster;
+
+    /// <summary>Returns the current location for a data folder, without creating or checking that location.</summary>
+    public static PostgresFolder Of(string dataFolder)
     {
         string note = Path.Combine(dataFolder, NoteName);
-        return new PostgresFolder(File.Exists(note) ? ReadNote(note, dataFolder) : dataFolder).HasCluster;
+        return new PostgresFolder(File.Exists(note) ? ReadNote(note, dataFolder) : dataFolder);
     }
 
     public static async Task<PostgresFolder> OpenAsync(

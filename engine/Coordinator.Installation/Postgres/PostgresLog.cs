@@ -1,6 +1,6 @@
 namespace Coordinator.Installation.Postgres;
 
-/// <summary>The log messages of the private PostgreSQL. Event IDs 1020 to 1031 are stable.</summary>
+/// <summary>The log messages of the private PostgreSQL. Event IDs 1020 to 1033 are stable.</summary>
 internal static partial class PostgresLog
 {
     [LoggerMessage(1020, LogLevel.Information, "Creating a private PostgreSQL {Version} cluster in {Folder}")]
@@ -39,4 +39,11 @@ internal static partial class PostgresLog
 
     [LoggerMessage(1031, LogLevel.Information, "Deleting the empty file {File}, which was left by a crash")]
     public static partial void BlankPidFile(this ILogger logger, string file);
+
+    [LoggerMessage(1032, LogLevel.Information,
+        "PostgreSQL was not found. Downloading it with {PackageManager} into {Folder}. To disable this, set Coordinator:Postgres:Download to false")]
+    public static partial void DownloadingPostgres(this ILogger logger, string packageManager, string folder);
+
+    [LoggerMessage(1033, LogLevel.Information, "PostgreSQL download: {Step}")]
+    public static partial void DownloadProgress(this ILogger logger, string step);
 }

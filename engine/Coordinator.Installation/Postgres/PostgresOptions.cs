@@ -7,4 +7,5 @@ namespace Coordinator.Installation.Postgres;
 /// </param>
 /// <param name="RunAs">The user that PostgreSQL runs as when the silo runs as root.</param>
 /// <param name="StartTimeout">The maximum startup time, including crash recovery.</param>
-internal sealed record PostgresOptions(string? BinFolder, string RunAs, TimeSpan StartTimeout);
+/// <param name="Download">Whether a missing PostgreSQL is obtained through a package manager.</param>
+internal sealed record PostgresOptions(string? BinFolder, string RunAs, TimeSpan StartTimeout, bool Download = true);

@@ -18,6 +18,9 @@ internal sealed record PostgresPrograms(string Folder, Version Version)
 
     public string PgCtl => PathOf(Folder, "pg_ctl");
 
+    /// <summary>Returns whether this version can open data of a major version, or create new data for null.</summary>
+    public bool Supports(int? dataMajor) => dataMajor is null ? Version.Major >= MinMajor : Version.Major == dataMajor;
+
     public static string PathOf(string folder, string program) => Path.Combine(folder, program + Suffix);
 
     public static bool AreIn(string folder) =>

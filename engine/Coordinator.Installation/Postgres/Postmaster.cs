@@ -150,9 +150,9 @@ internal sealed class Postmaster : IDisposable
     {
         try
         {
-            TimeSpan apart = process.StartTime.ToUniversalTime() - file.StartedAt.UtcDateTime;
+            // Check the name first. Unlike the start time, it is readable for the processes of other users.
             return process.ProcessName.StartsWith("postgres", StringComparison.Ordinal)
-                && apart.Duration() < TimeSpan.FromSeconds(10);
+                && (process.StartTime.ToUniversalTime() - file.StartedAt.UtcDateTime).Duration() < TimeSpan.FromSeconds(10);
         }
         catch (InvalidOperationException)
         {

@@ -55,11 +55,11 @@ internal sealed class PrivatePostgres : IDisposable
     public async Task<string> StartAsync(CancellationToken cancellationToken)
     {
         using IDisposable turn = await TakeTurnAsync(cancellationToken);
-        ServerAccount user = await ServerAccount.ChooseAsync(_options.RunAs, cancellationToken);
+        ServerAccount user = await ServerAccount.ChooseAsync(_options.RunAs, PostgresFolder.Of(_dataFolder).Folder, cancellationToken);
         PostgresFolder home = await PostgresFolder.OpenAsync(_dataFolder, user, _logger, cancellationToken);
         Elsewhere = home.Parent == _dataFolder ? null : home.Parent;
-        PostgresPrograms programs =
-            await ProgramSearch.OfThisMachine(_options.BinFolder).FindAsync(home.DataMajor, cancellationToken);
+        bool hasTerminal = Environment.UserInteractive && !Console.IsInputRedirected && !Console.IsOutputRedirected;
+        PostgresPrograms programs = await PostgresLocator.Create(_options, _logger, hasTerminal).LocateAsync(home.DataMajor, cancellationToken);
 
         // Register this silo as a user of PostgreSQL. From now on, other silos leave PostgreSQL running when they exit.
         // Create the launcher immediately, because this silo may have to stop PostgreSQL.

@@ -37,6 +37,10 @@ internal static class PrivateServerSettings
         "cluster_name=coordinator",
     ];
 
+    // Safety rule 7: on macOS and Windows, the default method leaves commits in the drive's volatile cache.
+    private static readonly string[] CacheFlush =
+        OperatingSystem.IsMacOS() ? ["wal_sync_method=fsync_writethrough"] : OperatingSystem.IsWindows() ? ["wal_sync_method=fsync"] : [];
+
     /// <summary>
     /// Builds the command line options for PostgreSQL. PostgreSQL listens only on a Unix domain socket. On systems
     /// without such sockets, PostgreSQL listens on the loopback address.
@@ -44,6 +48,7 @@ internal static class PrivateServerSettings
     public static string CommandLine(ServerAddress address) => string.Join(
         ' ',
         Always
+            .Concat(CacheFlush)
             .Concat(address.IsSocket
                 ? ["listen_addresses=", $"unix_socket_directories={address.Host}", "unix_socket_permissions=0700"]
                 : [$"listen_addresses={address.Host}"])

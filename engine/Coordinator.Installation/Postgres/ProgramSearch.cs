@@ -7,21 +7,34 @@ namespace Coordinator.Installation.Postgres;
 
 /// <summary>
 /// Finds the PostgreSQL binaries on this machine. If <c>Coordinator:Postgres:BinFolder</c> is set, only that folder is
-/// used. Otherwise, this class searches <c>PATH</c> and then the standard installation folders, newest version first.
-/// An existing data folder requires the PostgreSQL major version that created its data.
+/// used. Otherwise, this class searches <c>PATH</c>, the standard installation folders (newest version first) and the
+/// download cache. An existing data folder requires the PostgreSQL major version that created its data.
 /// </summary>
-internal sealed partial class ProgramSearch(string? binFolder, string? pathVariable, IReadOnlyList<string> usualFolders)
+internal sealed partial class ProgramSearch(string? binFolder, string? pathVariable, IReadOnlyList<string> usualFolders, PostgresCache? cache = null)
 {
     public const string OptionName = "Coordinator:Postgres:BinFolder";
 
     public static ProgramSearch OfThisMachine(string? binFolder) =>
-        new(binFolder, Environment.GetEnvironmentVariable("PATH"), UsualFolders());
+        new(binFolder, Environment.GetEnvironmentVariable("PATH"), UsualFolders(), PostgresCache.OfCurrentUser());
 
     /// <summary>Finds a suitable PostgreSQL installation.</summary>
     /// <param name="dataMajor">
     /// The major version of the existing PostgreSQL cluster, or <see langword="null"/> if there is none yet.
     /// </param>
-    public async Task<PostgresPrograms> FindAsync(int? dataMajor, CancellationToken cancellationToken)
+    /// <param name="failures">The failed attempts to obtain PostgreSQL, which the error message includes.</param>
+    /// <exception cref="StartupException">No installation is suitable.</exception>
+    public async Task<PostgresPrograms> FindAsync(int? dataMajor, IReadOnlyList<string> failures, CancellationToken cancellationToken)
+    {
+        List<PostgresPrograms> found = await ListAsync(cancellationToken);
+        return found.Find(programs => programs.Supports(dataMajor)) ?? throw new StartupException(ExitCode.NoPostgres, Explain(found, dataMajor, failures));
+    }
+
+    public Task<PostgresPrograms> FindAsync(int? dataMajor, CancellationToken cancellationToken) => FindAsync(dataMajor, [], cancellationToken);
+
+    public async Task<PostgresPrograms?> TryFindAsync(int? dataMajor, CancellationToken cancellationToken) =>
+        (await ListAsync(cancellationToken)).Find(programs => programs.Supports(dataMajor));
+
+    private async Task<List<PostgresPrograms>> ListAsync(CancellationToken cancellationToken)
     {
         List<PostgresPrograms> found = [];
         foreach (string folder in CandidateFolders().Distinct().Where(PostgresPrograms.AreIn))
@@ -32,9 +45,7 @@ internal sealed partial class ProgramSearch(string? binFolder, string? pathVaria
             }
         }
 
-        PostgresPrograms? suitable = found.Find(
-            p => dataMajor is null ? p.Version.Major >= PostgresPrograms.MinMajor : p.Version.Major == dataMajor);
-        return suitable ?? throw new StartupException(ExitCode.NoPostgres, Explain(found, dataMajor));
+        return found;
     }
 
     private IEnumerable<string> CandidateFolders()
@@ -49,7 +60,7 @@ internal sealed partial class ProgramSearch(string? binFolder, string? pathVaria
             .Select(folder => PostgresPrograms.PathOf(folder, "initdb"))
             .Where(File.Exists)
             .Select(ResolveProgramFolder);
-        return onPath.Concat(usualFolders.SelectMany(ExpandNewestFirst));
+        return onPath.Concat(usualFolders.SelectMany(ExpandNewestFirst)).Concat(cache?.BinFolders ?? []);
     }
 
     // Resolve a link such as /usr/local/bin/initdb, because the other binaries are next to its target.
@@ -125,7 +136,7 @@ internal sealed partial class ProgramSearch(string? binFolder, string? pathVaria
                 match.Groups[2].Success ? int.Parse(match.Groups[2].Value, CultureInfo.InvariantCulture) : 0)
             : null;
 
-    private string Explain(List<PostgresPrograms> found, int? dataMajor)
+    private string Explain(List<PostgresPrograms> found, int? dataMajor, IReadOnlyList<string> failures)
     {
         string wanted = dataMajor is null
             ? $"PostgreSQL (version {PostgresPrograms.MinMajor} or later)"
@@ -140,19 +151,14 @@ internal sealed partial class ProgramSearch(string? binFolder, string? pathVaria
             ? ""
             : "\n  - switch to another version: see \"Upgrade a private PostgreSQL\" in docs/operations/upgrades.md";
         return $"""
-            {wanted} was not found {where}.{others}
+            {wanted} was not found {where}.{others}{string.Concat(failures.Select(failure => "\n" + failure))}
             Do one of the following:
-              - install it: {HowToInstall(dataMajor)}
+              - install it: {SystemInstaller.Advice(dataMajor)}
               - set {OptionName} to the folder that contains initdb, pg_ctl and postgres
               - set ConnectionStrings__Coordinator to use an existing PostgreSQL server, for example
                 "Host=localhost;Username=coordinator;Password=…;Database=coordinator"{change}
             """;
     }
-
-    private static string HowToInstall(int? major) =>
-        OperatingSystem.IsWindows() ? $"winget install PostgreSQL.PostgreSQL.{major ?? 17}"
-        : OperatingSystem.IsMacOS() ? $"brew install postgresql@{major ?? 17}"
-        : $"apt install postgresql{(major is null ? "" : $"-{major}")}   (Debian, Ubuntu; elsewhere dnf install postgresql-server, apk add postgresql)";
 
     [GeneratedRegex(@"\d+(\.\d+)?")]
     private static partial Regex Number();

@@ -11,6 +11,11 @@ namespace Coordinator.Installation.Postgres;
 internal sealed class ServerAccount
 {
     public const string OptionName = "Coordinator:Postgres:RunAs";
+    public const string DefaultName = "postgres";
+
+    /// <summary>Replaces the default user, which only a system-wide installation of PostgreSQL creates.</summary>
+    private const string FallbackName = "nobody";
+
     private readonly string? _name;
     private readonly string _groupId;
 
@@ -23,7 +28,13 @@ internal sealed class ServerAccount
     /// <summary>The user name, or <see langword="null"/> for the silo's own user.</summary>
     public string? Name => _name;
 
-    public static async Task<ServerAccount> ChooseAsync(string runAs, CancellationToken cancellationToken)
+    public static Task<ServerAccount> ChooseAsync(string runAs, CancellationToken cancellationToken) => ChooseAsync(runAs, folder: null, cancellationToken);
+
+    /// <summary>Chooses the user.</summary>
+    /// <param name="folder">
+    /// The PostgreSQL folder. If the fallback user owns it, that user is kept even after PostgreSQL is installed.
+    /// </param>
+    public static async Task<ServerAccount> ChooseAsync(string runAs, string? folder, CancellationToken cancellationToken)
     {
         if (OperatingSystem.IsWindows() || !Environment.IsPrivilegedProcess)
         {
@@ -37,6 +48,11 @@ internal sealed class ServerAccount
         }
 
         ProgramResult group = await ChildProgram.RunAsync(new ProcessStartInfo("id", ["-g", runAs]), cancellationToken);
+        if (runAs == DefaultName && (group.ExitCode != 0 || await IsOwnedByFallbackAsync(folder, cancellationToken)))
+        {
+            return await ChooseAsync(FallbackName, cancellationToken);
+        }
+
         if (group.ExitCode != 0)
         {
             throw new StartupException(
@@ -120,6 +136,9 @@ internal sealed class ServerAccount
         ProcessStartInfo start = Command("test", ["-d", folder, "-a", "-O", folder, "-a", "!", "-L", folder], "/");
         return (await ChildProgram.RunAsync(start, cancellationToken)).ExitCode == 0;
     }
+
+    private static async Task<bool> IsOwnedByFallbackAsync(string? folder, CancellationToken cancellationToken) =>
+        Directory.Exists(folder) && (await ChildProgram.RunAsync(new("stat", ["-c", "%U", folder]), cancellationToken)).Output == FallbackName;
 
     private async Task CheckSwitchAsync(CancellationToken cancellationToken)
     {

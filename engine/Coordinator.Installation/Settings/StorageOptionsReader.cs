@@ -17,8 +17,9 @@ internal static class StorageOptionsReader
         Join = settings.Path("Join"),
         Postgres = new PostgresOptions(
             settings.Path("Postgres:BinFolder"),
-            settings.Text("Postgres:RunAs", "postgres"),
-            settings.Duration("Postgres:StartTimeout", TimeSpan.FromMinutes(2), TimeSpan.FromSeconds(1), TimeSpan.FromHours(1))),
+            settings.Text("Postgres:RunAs", ServerAccount.DefaultName),
+            settings.Duration("Postgres:StartTimeout", TimeSpan.FromMinutes(2), TimeSpan.FromSeconds(1), TimeSpan.FromHours(1)),
+            settings.Flag("Postgres:Download", true)),
     };
 
     public static HostKind ReadHost(SettingReader settings) => settings.Choice("Host", HostKind.Orleans, "Orleans, Embedded or Cluster");
