@@ -49,6 +49,7 @@ internal static class ClusterStore
         }
 
         await using NpgsqlTransaction transaction = await connection.BeginAsync();
+        await TableLocks.ShareAllAsync(connection);
         await RejectUnlessEmptyAsync(connection);
         await InsertAsync(connection, clusterId, groups);
         await PeerRows.InsertAsync(connection, peers);

@@ -16,6 +16,7 @@ internal static class PeerLoader
     {
         DatabaseMoment moment = await ServerHistory.ReadMomentAsync(connection);
         await using NpgsqlTransaction transaction = await connection.BeginAsync(IsolationLevel.RepeatableRead);
+        await TableLocks.ShareAllAsync(connection);
         try
         {
             long origin = await RowOrigin.ReadAsync(connection);

@@ -28,6 +28,7 @@ internal static class RenewedRows
         int chunks = SnapshotPointer.ChunksOf(renewed.SnapshotData.Length);
         SnapshotPointer pointer = new(epoch, FirstSnapshotId, renewed.SnapshotIndex, renewed.SnapshotTerm, chunks, renewed.SnapshotData.Length);
         await using NpgsqlTransaction transaction = await connection.BeginAsync();
+        await TableLocks.ShareAllAsync(connection);
         await using (NpgsqlCommand replace = new(
             """
             UPDATE coordinator.peer SET
