@@ -1,5 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Configuration;
+using Coordinator.Hosting;
 using Coordinator.Testing;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -45,5 +46,34 @@ public sealed class WebApplicationTests
         await using LockHandle held = await host.Services.GetRequiredService<CoordinatorClient>().Locks.AcquireAsync("orders/1");
 
         Assert.Null(await cluster.CreateClient().Locks.TryAcquireAsync("orders/1"));
+    }
+
+    [Fact]
+    public async Task UseTestCluster_runs_jobs_on_the_clock_of_the_cluster()
+    {
+        await using TestCluster cluster = new();
+        List<DateTimeOffset> runs = [];
+        WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
+        builder.Logging.ClearProviders();
+        builder.WebHost.UseUrls("http://127.0.0.1:0").UseTestCluster(cluster);
+        builder.AddCoordinator("shop");
+        // Many libraries register the system's clock.
+        builder.Services.AddSingleton(TimeProvider.System).AddSingleton(runs).AddScheduledJob<RecordedJob>("nightly", job => job.Schedule = "17 2 * * *");
+        await using WebApplication app = builder.Build();
+        await app.StartAsync();
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
+
+        await cluster.SkipAsync(TimeSpan.FromDays(3));
+
+        Assert.Equal(3, runs.Count);
+    }
+
+    private sealed class RecordedJob(List<DateTimeOffset> runs) : ScheduledJob
+    {
+        protected override Task RunAsync(JobRun run, CancellationToken stopping)
+        {
+            runs.Add(run.ScheduledFor);
+            return Task.CompletedTask;
+        }
     }
 }

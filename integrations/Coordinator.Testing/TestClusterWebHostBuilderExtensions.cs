@@ -14,6 +14,7 @@ public static class TestClusterWebHostBuilderExtensions
     /// </summary>
     /// <remarks>
     /// An application that calls <c>AddCoordinator</c> then needs no database or connection string for Coordinator.
+    /// Scheduled jobs follow the cluster's clock, unless the application registers a custom <see cref="TimeProvider"/>.
     /// </remarks>
     /// <param name="builder">The builder that <c>WebApplicationFactory</c> provides.</param>
     /// <param name="cluster">The cluster. Dispose it after the application.</param>
@@ -32,6 +33,9 @@ public static class TestClusterWebHostBuilderExtensions
         ArgumentNullException.ThrowIfNull(cluster);
         // Unlike services, a setting is already visible to the first line of Program.cs.
         return builder.UseSetting(ClientOverride.Setting, cluster.Register())
-            .ConfigureServices(services => services.PostConfigure<CoordinatorClientOptions>(cluster.Connect));
+            .ConfigureServices(services => services
+                .PostConfigure<CoordinatorClientOptions>(cluster.Connect)
+                .AddSingleton(provider => new TestClusterClock(
+                    provider.GetService<CoordinatorClient>() is { } client ? cluster.TimeOf(client) : TimeProvider.System)));
     }
 }

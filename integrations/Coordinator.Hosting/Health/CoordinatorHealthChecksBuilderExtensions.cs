@@ -1,3 +1,4 @@
+using Coordinator.Client.Connection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
@@ -77,7 +78,7 @@ public static class CoordinatorHealthChecksBuilderExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         return builder.Add(new HealthCheckRegistration(
-            name, services => new JobsCheck(services.GetService<JobStates>(), services.GetService<TimeProvider>() ?? TimeProvider.System),
+            name, services => new JobsCheck(services.GetService<JobStates>(), TestClusterClock.Resolve(services)),
             failureStatus, [JobsTag]));
     }
 

@@ -1,3 +1,4 @@
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -104,7 +105,7 @@ public static class ScheduledJobServiceCollectionExtensions
             provider.GetRequiredService<IServiceScopeFactory>(),
             provider.GetRequiredService<LeadersStopping>(),
             provider.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout,
-            provider.GetService<TimeProvider>() ?? TimeProvider.System,
+            TestClusterClock.Resolve(provider),
             provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderLog.Category))));
         return services;
     }
