@@ -12,6 +12,8 @@ internal static class SiloEndpoint
     public static async Task<PortState> ProbeAsync(IPEndPoint endpoint, CancellationToken cancellationToken)
     {
         using Socket socket = new(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        if (OperatingSystem.IsWindows())
+            DisableConnectRetries(socket);
         Task timeout = Task.Delay(WaitTimeout, cancellationToken);
         Task<SocketError> connecting = ConnectAsync(socket, endpoint);
         await Task.WhenAny(connecting, timeout);
@@ -28,6 +30,21 @@ internal static class SiloEndpoint
         }
         await timeout;
         return PortState.Unreachable;
+    }
+
+    // Windows retries a refused connection for 2 s, so a closed port would appear unreachable.
+    private static void DisableConnectRetries(Socket socket)
+    {
+        const int SioTcpInitialRto = unchecked((int)0x98000011);
+        try
+        {
+            // TCP_INITIAL_RTO_PARAMETERS: an unspecified round-trip time, and no SYN retransmissions.
+            socket.IOControl(SioTcpInitialRto, [0xFF, 0xFF, 0xFE, 0], null);
+        }
+        catch (SocketException)
+        {
+            // The option is unsupported. The failure detector then waits for its timeout, which is slower but safe.
+        }
     }
 
     private static async Task<SocketError> ConnectAsync(Socket socket, IPEndPoint endpoint)

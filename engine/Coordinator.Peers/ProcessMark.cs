@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Diagnostics;
 using System.Globalization;
 using System.Net.NetworkInformation;
@@ -44,7 +45,15 @@ internal static class ProcessMark
         // Linux can hide the processes of other users. A process that exists but cannot be read may still be running.
         if (OperatingSystem.IsLinux() && LinuxProcess.Stat(process) is null)
             return Exists(process) ? null : true;
-        return StartOf(process) != start;
+        try
+        {
+            return StartOf(process) != start;
+        }
+        catch (Win32Exception)
+        {
+            // Windows and macOS deny access to the start time of another user's process.
+            return null;
+        }
     }
 
     /// <summary>Returns the start time of the process, or <see langword="null"/> if it has exited.</summary>

@@ -288,7 +288,16 @@ internal sealed class InstanceKeys : IAsyncDisposable
         using X509Certificate2 made = request.CreateSelfSigned(now - Life, now + Life);
         // Windows cannot use an in-memory (ephemeral) private key for TLS, so export the certificate to PKCS #12 and
         // load it again.
-        return X509CertificateLoader.LoadPkcs12(made.Export(X509ContentType.Pkcs12), null);
+        byte[] exported = made.Export(X509ContentType.Pkcs12);
+        try
+        {
+            return X509CertificateLoader.LoadPkcs12(exported, null);
+        }
+        catch (CryptographicException) when (OperatingSystem.IsWindows())
+        {
+            // The user's key store requires a user profile, which IIS and App Service do not load by default.
+            return X509CertificateLoader.LoadPkcs12(exported, null, X509KeyStorageFlags.MachineKeySet);
+        }
     }
 
     private static byte[] HashOf(X509Certificate2 certificate) => SHA256.HashData(certificate.RawData);
