@@ -42,7 +42,8 @@ public static partial class OrleansTables
     {
         NpgsqlConnectionStringBuilder builder = ConnectionStringReader.Read(connectionString);
         // Keep no state in a session and reset none, because a connection pooler can share the session.
-        (builder.MaxAutoPrepare, builder.NoResetOnClose, builder.Multiplexing) = (0, true, false);
+        (builder.MaxAutoPrepare, builder.NoResetOnClose) = (0, true);
+        ConnectionSettings.RemoveMultiplexing(builder);
         // Limit the pool size, because the providers use one connection per query, and silos that take over many peers
         // would exhaust PostgreSQL's connections. ShouldSerialize detects an explicitly configured value, whereas
         // ContainsKey returns true for every known keyword.

@@ -21,10 +21,10 @@ public sealed class PackagesTests
         XDocument project = Packages[name];
         Assert.All(project.Descendants("ProjectReference").Where(reference => reference.Attribute("ReferenceOutputAssembly")?.Value != "false"), reference =>
             Assert.Contains(Path.GetFileNameWithoutExtension(reference.Attribute("Include")!.Value), Packages.Keys));
-        // Any constraint other than a minimum version would conflict with applications that use a newer version.
+        // Only Orleans has an upper bound, because a bound conflicts with applications that use a newer version.
         Assert.All(
             project.Descendants("PackageReference").Where(reference => reference.Attribute("PrivateAssets")?.Value != "all"),
-            reference => Assert.Matches("^([0-9.]+|[$][(]OrleansVersion[)])$", VersionOf(reference.Attribute("Include")!.Value)));
+            reference => Assert.Matches("^([0-9.]+|[$][(]OrleansRange[)])$", VersionOf(reference.Attribute("Include")!.Value)));
     }
 
     [Theory]

@@ -50,7 +50,7 @@ internal static class ConnectionSettings
                 $"The connection string specifies several hosts ({settings.Host}), but a peer's state must be stored on a single PostgreSQL server.");
         }
 
-        if (options.DataSource is null && settings.Multiplexing)
+        if (RemoveMultiplexing(settings) && options.DataSource is null)
         {
             throw new DatabaseRefusedException("Multiplexing is not supported. Remove it from the connection string.");
         }
@@ -67,7 +67,6 @@ internal static class ConnectionSettings
         settings.NoResetOnClose = true;
         settings.MaxAutoPrepare = 0;
         settings.Enlist = false;
-        settings.Multiplexing = false;
         if (!IsUnixSocket(settings.Host))
         {
             settings.TcpKeepAlive = true;
@@ -91,7 +90,9 @@ internal static class ConnectionSettings
     public static NpgsqlDataSource Source(
         string connectionString, NpgsqlDataSource? application, Func<NpgsqlConnection, Task>? initialize = null)
     {
+        using InvariantCultureScope invariant = new();
         NpgsqlDataSourceBuilder builder = new(connectionString);
+        RemoveMultiplexing(builder.ConnectionStringBuilder);
         builder.ConfigureTypeLoading(types => types.EnableTypeLoading(false));
         if (!AppContext.TryGetSwitch(TracingSwitch, out bool isTraced) || !isTraced)
             builder.ConfigureTracing(tracing => tracing.ConfigureCommandFilter(_ => false).ConfigureBatchFilter(_ => false).EnablePhysicalOpenTracing(false));
@@ -117,6 +118,23 @@ internal static class ConnectionSettings
         builder.ConnectionStringBuilder.TargetSessionAttributes = null;
         builder.ConnectionStringBuilder.HostRecheckSeconds = HostRecheckSeconds;
         return builder.BuildMultiHost().WithTargetSession(TargetSessionAttributes.ReadWrite);
+    }
+
+    /// <summary>Parses a connection string in Npgsql's format, regardless of the current culture.</summary>
+    public static NpgsqlConnectionStringBuilder Parse(string connectionString)
+    {
+        using InvariantCultureScope invariant = new();
+        return new(connectionString);
+    }
+
+    /// <summary>
+    /// Turns multiplexing off, and returns whether it was on. The method uses the keyword, because versions after
+    /// Npgsql 10 lack the property.
+    /// </summary>
+    public static bool RemoveMultiplexing(NpgsqlConnectionStringBuilder settings)
+    {
+        const string Keyword = "Multiplexing";
+        return settings.ShouldSerialize(Keyword) && settings[Keyword] is true && settings.Remove(Keyword);
     }
 
     private static bool IsUnixSocket(string host) => Path.IsPathRooted(host) || host.StartsWith('@');

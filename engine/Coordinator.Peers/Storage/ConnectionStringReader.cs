@@ -69,6 +69,7 @@ public static class ConnectionStringReader
     {
         try
         {
+            using InvariantCultureScope invariant = new();
             settings[key] = value;
         }
         catch (Exception e) when (e is ArgumentException or FormatException or InvalidCastException or OverflowException)

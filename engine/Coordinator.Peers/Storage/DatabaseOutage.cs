@@ -44,7 +44,7 @@ internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
     public string? Description => _description;
 
     /// <inheritdoc cref="Name"/>
-    public static string NameOf(string connectionString) => Format(new NpgsqlConnectionStringBuilder(connectionString));
+    public static string NameOf(string connectionString) => Format(ConnectionSettings.Parse(connectionString));
 
     /// <summary>Returns whether the exception shows an unavailable database rather than one failed statement.</summary>
     public static bool IsOutage(Exception e) => e is PostgresException reported

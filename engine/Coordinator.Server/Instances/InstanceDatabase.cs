@@ -103,7 +103,7 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     /// </exception>
     public async Task CreateAsync(CancellationToken cancellationToken)
     {
-        NpgsqlConnectionStringBuilder server = new(ConnectionString) { Pooling = false, Multiplexing = false };
+        NpgsqlConnectionStringBuilder server = new(ConnectionString) { Pooling = false };
         string name = new NpgsqlCommandBuilder().QuoteIdentifier(server.Database ?? server.Username ?? "");
         server.Database = "postgres";
         await using NpgsqlDataSource source = ConnectionSettings.Source(server.ConnectionString, DataSource);
@@ -171,7 +171,8 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     public NpgsqlDataSource OpenMessages()
     {
         PeerDatabaseOptions database = new() { ConnectionString = ConnectionString, DataSource = DataSource };
-        NpgsqlConnectionStringBuilder messages = new(ConnectionSettings.Build(database)) { Pooling = false };
+        NpgsqlConnectionStringBuilder messages = ConnectionSettings.Parse(ConnectionSettings.Build(database));
+        messages.Pooling = false;
         return ConnectionSettings.Source(messages.ConnectionString, DataSource, DatabaseSession.InitializeAsync);
     }
 }

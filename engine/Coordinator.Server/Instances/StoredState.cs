@@ -18,7 +18,7 @@ internal static class StoredState
     /// <exception cref="RecoveryException">The stored data is corrupt or was written by a later version.</exception>
     public static async Task<CoordinationState> ReadAsync(InstanceDatabase database, CancellationToken cancellationToken)
     {
-        NpgsqlConnectionStringBuilder once = new(database.ConnectionString) { Pooling = false, Multiplexing = false, MaxAutoPrepare = 0 };
+        NpgsqlConnectionStringBuilder once = new(database.ConnectionString) { Pooling = false, MaxAutoPrepare = 0 };
         await using NpgsqlDataSource source = ConnectionSettings.Source(once.ConnectionString, database.DataSource);
         try
         {
