@@ -48,6 +48,7 @@ public sealed class OrderedTestFramework : XunitTestFramework
         protected override async Task<RunSummary> RunTestCollectionsAsync(IMessageBus messageBus, CancellationTokenSource cancellationTokenSource)
         {
             RunSummary all = new();
+            TestCases = await TestPrerequisites.CheckAsync(TestCases, messageBus, all, cancellationTokenSource);
             foreach (var collections in OrderTestCollections().GroupBy(collection => RunsAlone(collection.Item1)).OrderBy(kind => kind.Key))
             {
                 bool isAlone = collections.Key || ExecutionOptions.DisableParallelizationOrDefault();

@@ -23,7 +23,8 @@ internal static class TestRun
     /// because other tests keep the disk busy.
     /// </summary>
     public static string DatabaseDirectory { get; } = Path.Combine(
-        Directory.Exists("/dev/shm") && new DriveInfo("/dev/shm").AvailableFreeSpace >= MinFreeMemoryBytes ? "/dev/shm" : "/tmp",
+        OperatingSystem.IsWindows() ? Path.GetTempPath()
+        : Directory.Exists("/dev/shm") && new DriveInfo("/dev/shm").AvailableFreeSpace >= MinFreeMemoryBytes ? "/dev/shm" : "/tmp",
         $"{Name}-postgres");
 
     /// <summary>

@@ -23,7 +23,8 @@ clean_up() {
   while read -r file; do
     pid=$(head -n 1 "$file")
     read -r key _ < <(sed -n 7p "$file")
-    if ps -ww -o args= -p "$pid" | grep -qF "${file%/*}"; then
+    # A minimal Linux system has no ps, and macOS has no /proc.
+    if { cat "/proc/$pid/cmdline" || ps -ww -o args= -p "$pid"; } | grep -qaF "${file%/*}"; then
       # An immediate shutdown, unlike SIGKILL, releases shared memory. A test may have paused the server.
       kill -QUIT "$pid"
       kill -CONT "$pid"

@@ -42,11 +42,10 @@ public sealed class SocketStreamTests
     }
 
     [Fact]
+    [LinuxOnly]
     public async Task Both_ends_limit_unsent_data_so_that_keep_alives_are_not_delayed()
     {
         // On other platforms, the operating system decides how much unsent data a socket buffers.
-        if (!OperatingSystem.IsLinux())
-            return;
         using Socket listener = ListeningSocket.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         listener.Listen();
         using Socket client = new(SocketType.Stream, ProtocolType.Tcp);

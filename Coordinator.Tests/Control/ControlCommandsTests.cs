@@ -20,6 +20,7 @@ namespace Coordinator.Tests.Control;
 
 /// <summary>Tests the coordctl commands for settings files, operator tasks and shell integration.</summary>
 [Trait("Category", "Slow")]
+[LinuxOnly]
 public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<ServedGroup>, IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("coordctl-").FullName;

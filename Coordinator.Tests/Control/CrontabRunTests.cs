@@ -12,6 +12,7 @@ namespace Coordinator.Tests.Control;
 /// </summary>
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
 [Trait("Category", "Slow")]
+[LinuxOnly]
 public sealed class CrontabRunTests : IAsyncLifetime
 {
     private const string Job = "reports/nightly";

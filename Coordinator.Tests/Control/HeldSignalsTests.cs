@@ -12,6 +12,7 @@ namespace Coordinator.Tests.Control;
 /// <summary>
 /// Tests that coordctl keeps holding the lock after it sends a stop signal, until all signaled processes have exited.
 /// </summary>
+[LinuxOnly]
 public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGroup>, IDisposable
 {
     /// <summary>
@@ -52,7 +53,7 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
             "lock", "signals/a", "--", "sh", "-c", $"sh -c 'trap \"\" TERM; echo $PPID $$ > {started}.new; mv {started}.new {started}; exec sleep 300' & wait");
         string[] ids = (await ReadAsync(started, holder)).Split(' ', StringSplitOptions.TrimEntries);
 
-        using (Process kill = Process.Start("kill", ["-TERM", ids[0], $"{holder.Id}"]))
+        using (Process kill = Process.Start("sh", ["-c", $"kill -TERM {ids[0]} {holder.Id}"]))
             await kill.WaitForExitAsync();
         Task<string?> reported = holder.StandardError.ReadLineAsync();
         while (!reported.IsCompleted)

@@ -33,6 +33,7 @@ public sealed class RollbackPreviewTests(ServedGroup group) : IClassFixture<Serv
     [InlineData("declined", "", false, 1)]
     [InlineData("changed", "y", true, 1)]
     [InlineData("confirmed", "y", false, 0)]
+    [LinuxOnly]
     public async Task On_a_terminal_rollback_applies_only_the_confirmed_changes(string folder, string response, bool isChanged, int code)
     {
         string then = $"{(await Stored.PutAsync($"{folder}/kept", "1")).Revision}";

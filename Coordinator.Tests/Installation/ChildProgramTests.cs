@@ -5,6 +5,7 @@ using Coordinator.Tests.EndToEnd;
 
 namespace Coordinator.Tests.Installation;
 
+[LinuxOnly]
 public sealed class ChildProgramTests
 {
     /// <summary>
@@ -16,8 +17,6 @@ public sealed class ChildProgramTests
     [Trait("Category", "Slow")]
     public async Task A_program_completes_even_if_its_child_process_keeps_the_output_open(bool leavesServer)
     {
-        if (OperatingSystem.IsWindows())
-            return;
         string pidFile = Path.GetTempFileName();
         try
         {

@@ -26,10 +26,9 @@ public sealed class FolderLockTests : IDisposable
     }
 
     [Fact]
+    [LinuxOnly]
     public void A_full_disk_is_not_reported_as_a_folder_in_use()
     {
-        if (!OperatingSystem.IsLinux())
-            return;
         string holder = Path.Combine(_folder, "silo.pid");
         File.CreateSymbolicLink(holder, "/dev/full");
         StartupException rejection = Assert.Throws<StartupException>(() => FolderLock.Take(_folder));

@@ -10,6 +10,7 @@ namespace Coordinator.Tests.Installation;
 /// <summary>
 /// Tests the detection of a data directory that was copied with its timestamps, as "cp -a" and backup tools do.
 /// </summary>
+[LinuxOnly]
 public sealed class FolderOriginTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("origin-test-").FullName;
@@ -23,8 +24,6 @@ public sealed class FolderOriginTests : IDisposable
     [Fact]
     public void Copying_a_data_directory_is_reported_once_but_moving_it_is_not_reported()
     {
-        if (!OperatingSystem.IsLinux())
-            return;
         Use(First);
         MakeCopy();
 
@@ -44,8 +43,6 @@ public sealed class FolderOriginTests : IDisposable
     [Fact]
     public void A_copy_is_rejected_while_the_original_server_is_running()
     {
-        if (!OperatingSystem.IsLinux())
-            return;
         Use(First);
         MakeCopy();
         using DataFolder running = DataFolder.Open(First), copy = DataFolder.Open(Copy);
@@ -59,8 +56,6 @@ public sealed class FolderOriginTests : IDisposable
     [Fact]
     public void A_silo_with_a_copied_data_directory_does_not_treat_itself_as_a_restart_of_the_original_silo()
     {
-        if (!OperatingSystem.IsLinux())
-            return;
         Use(First);
         SiloAddress first = SiloAddress.New(new IPEndPoint(IPAddress.Loopback, 11111), 1), next = SiloAddress.New(first.Endpoint, 2);
         new PreviousSilo(First).Replace(first);

@@ -6,6 +6,7 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Tests.Installation;
 
 /// <summary>Tests the search for PostgreSQL binaries, using stub programs that only print their version.</summary>
+[LinuxOnly]
 public sealed class ProgramSearchTests : IDisposable
 {
     private readonly string _root = Directory.CreateTempSubdirectory("search-test-").FullName;

@@ -7,6 +7,7 @@ namespace Coordinator.Tests.Installation;
 /// Tests the file that records the address of a data directory's private PostgreSQL. These tests do not start
 /// PostgreSQL.
 /// </summary>
+[LinuxOnly]
 public sealed class ServerAddressFileTests : IAsyncLifetime
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("address-").FullName;
@@ -32,8 +33,6 @@ public sealed class ServerAddressFileTests : IAsyncLifetime
     [Fact]
     public async Task A_PostgreSQL_server_that_is_in_use_in_another_container_is_not_taken_over()
     {
-        if (!OperatingSystem.IsLinux())
-            return;
         string[] note = await File.ReadAllLinesAsync(Note);
         await File.WriteAllLinesAsync(Note, [.. note[..3], $"{note[3]}0"]);
 

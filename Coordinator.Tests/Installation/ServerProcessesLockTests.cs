@@ -3,13 +3,12 @@ using Coordinator.Installation.Postgres;
 
 namespace Coordinator.Tests.Installation;
 
+[LinuxOnly]
 public sealed class ServerProcessesLockTests
 {
     [Fact]
     public async Task PostgreSQL_processes_in_another_container_are_detected_until_the_last_one_exits()
     {
-        if (!OperatingSystem.IsLinux())
-            return;
         string folder = Directory.CreateTempSubdirectory("server-lock-").FullName;
         var processes = new ServerProcessesLock(folder);
         // Simulate a hung process of an earlier PostgreSQL server that runs alongside a process of the next server.

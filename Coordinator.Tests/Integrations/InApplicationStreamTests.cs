@@ -106,6 +106,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
 
     [Fact]
     [Trait("Category", "Processes")]
+    [LinuxOnly]
     public async Task A_killed_primary_instance_is_replaced()
     {
         using UserProcess primary = StarvingInstance.Start(ConnectionString, Folder);

@@ -131,6 +131,7 @@ public sealed class SiloSignsTests
     }
 
     [Fact]
+    [LinuxOnly]
     public async Task The_exit_of_a_silo_process_on_the_same_machine_is_detected()
     {
         using Process process = Process.Start("sleep", "60");

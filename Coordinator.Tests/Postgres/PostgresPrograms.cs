@@ -1,74 +1,74 @@
 using System.Diagnostics;
+using Coordinator.Client.Settings;
+using Coordinator.Installation;
+using Coordinator.Installation.Postgres;
+using Coordinator.Peers.Startup;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Postgres;
 
 /// <summary>
-/// Locates and runs the PostgreSQL executables. PostgreSQL cannot run as root, so the executables run as another user
-/// if the current user is root.
+/// Runs the PostgreSQL executables with the server's own locator and account. The environment variables for the
+/// <c>Coordinator:Postgres</c> options therefore also apply to the tests.
 /// </summary>
 internal static class PostgresPrograms
 {
-    private const string User = "postgres";
+    private static readonly Lazy<Task<(string Folder, ServerAccount Account)>> Setup = new(() => Task.Run(LocateAsync));
 
-    private static readonly string[] UsualFolders =
-        ["/usr/lib/postgresql", "/usr/local", "/opt/homebrew/opt", "/usr/pgsql"];
+    public static string Folder => Setup.Value.GetAwaiter().GetResult().Folder;
 
-    public static string Folder { get; } = FindFolder();
+    private static ServerAccount Account => Setup.Value.GetAwaiter().GetResult().Account;
 
-    /// <summary>
-    /// The directory that contains all executables of the PostgreSQL installation. In contrast, <see cref="Folder"/>
-    /// might contain only links to some of the executables.
-    /// </summary>
-    public static string InstallationFolder { get; } =
-        Path.GetDirectoryName(File.ResolveLinkTarget(Path.Combine(Folder, "postgres"), returnFinalTarget: true)?.FullName) ?? Folder;
+    /// <summary>Finds or downloads PostgreSQL, so that the other members do not block.</summary>
+    public static Task PrepareAsync() => Setup.Value;
 
-    private static bool IsRoot => Environment.IsPrivilegedProcess;
-
+    /// <summary>Creates a command that runs as the PostgreSQL user.</summary>
+    /// <param name="program">The name of a PostgreSQL executable, or a full path.</param>
     public static ProcessStartInfo StartInfo(string program, params string[] arguments)
     {
-        // setpriv replaces itself with the program, so the process ID is that of the program.
-        string[] line = IsRoot
-            ? ["setpriv", $"--reuid={User}", $"--regid={User}", "--init-groups", "--", program, .. arguments]
-            : [program, .. arguments];
-        return new ProcessStartInfo(line[0], line[1..])
-        {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-            RedirectStandardInput = true,
-            WorkingDirectory = "/",
-        };
+        ProcessStartInfo start = Account.Command(Coordinator.Installation.Postgres.PostgresPrograms.PathOf(Folder, program), arguments, "/");
+        start.RedirectStandardInput = start.RedirectStandardOutput = start.RedirectStandardError = true;
+        return start;
     }
 
-    public static async Task RunAsync(string program, params string[] arguments)
-    {
-        using Process process = Process.Start(StartInfo(program, arguments))!;
-        Task<string> output = process.StandardOutput.ReadToEndAsync();
-        string error = await process.StandardError.ReadToEndAsync();
-        await process.WaitForExitAsync();
-        if (process.ExitCode != 0)
-        {
-            throw new InvalidOperationException($"{program} exited with code {process.ExitCode}: {await output}{error}");
-        }
-    }
+    public static Task RunAsync(string program, params string[] arguments) =>
+        ChildProgram.ReadOutputAsync(StartInfo(program, arguments), CancellationToken.None);
 
     /// <summary>Creates a folder that is owned by and accessible to the user that runs the programs.</summary>
     public static async Task<string> CreateFolderAsync(string parent, string name)
     {
-        string folder = Directory.CreateDirectory(Path.Combine(parent, name)).FullName;
-        if (IsRoot && !OperatingSystem.IsWindows())
-        {
+        // PostgreSQL treats a backslash in a setting as an escape character.
+        string folder = Path.Combine(parent, name).Replace('\\', '/');
+        await Account.MakeFolderAsync(folder, CancellationToken.None);
+        if (Account.Name is not null && !OperatingSystem.IsWindows())
             File.SetUnixFileMode(parent, (UnixFileMode)0b111_101_101);
-            using Process chown = Process.Start("chown", [$"{User}:", folder]);
-            await chown.WaitForExitAsync();
-        }
-
-        await RunAsync("test", "-w", folder);
         return folder;
     }
 
+    /// <summary>Copies the data directory of a stopped server.</summary>
+    public static async Task CopyAsync(string source, string target)
+    {
+        await Account.MakeFolderAsync(target, CancellationToken.None);
+        foreach (FileSystemInfo entry in new DirectoryInfo(source).EnumerateFileSystemInfos("*", SearchOption.AllDirectories))
+        {
+            string copy = Path.Combine(target, Path.GetRelativePath(source, entry.FullName));
+            if (entry is FileInfo file)
+                file.CopyTo(copy);
+            else
+                Directory.CreateDirectory(copy);
+        }
+
+        if (Account.Name is { } owner)
+            await ChildProgram.ReadOutputAsync(new("chown", ["-R", $"{owner}:", target]), CancellationToken.None);
+    }
+
+    /// <summary>Signals a PostgreSQL process if it still exists. On Windows, STOP and CONT have no effect.</summary>
     public static void Signal(int processId, string signal)
     {
-        using Process kill = Process.Start("kill", [$"-{signal}", $"{processId}"]);
+        // Use the shell's built-in command, because a minimal system has no kill program.
+        using Process kill = Process.Start(
+            OperatingSystem.IsWindows() ? StartInfo("pg_ctl", "kill", signal, $"{processId}") : new("sh", ["-c", $"kill -s {signal} {processId}"]))!;
         kill.WaitForExit();
     }
 
@@ -79,7 +79,9 @@ internal static class PostgresPrograms
     public static void RemoveSharedMemory(string dataFolder)
     {
         string pidFile = Path.Combine(dataFolder, "postmaster.pid");
-        if (!File.Exists(pidFile) || File.ReadLines(pidFile).ElementAtOrDefault(6)?.Split(' ', StringSplitOptions.RemoveEmptyEntries) is not [var key, _])
+        if (OperatingSystem.IsWindows() || !File.Exists(pidFile))
+            return;
+        if (File.ReadLines(pidFile).ElementAtOrDefault(6)?.Split(' ', StringSplitOptions.RemoveEmptyEntries) is not [var key, _])
             return;
         // Remove the shared memory segment by its key, which is the inode of the data directory. The segment ID is not
         // safe to use, because another program might have reused that ID.
@@ -87,18 +89,16 @@ internal static class PostgresPrograms
         remove.WaitForExit();
     }
 
-    private static string FindFolder()
+    private static async Task<(string Folder, ServerAccount Account)> LocateAsync()
     {
-        IEnumerable<string> path = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
-        IEnumerable<string> usual =
-            UsualFolders
-                .Where(Directory.Exists)
-                .SelectMany(root => Directory.GetDirectories(root).Append(root))
-                .OrderDescending(StringComparer.Ordinal)
-                .Select(folder => Path.Combine(folder, "bin"));
-        return path.Concat(usual).FirstOrDefault(folder =>
-                File.Exists(Path.Combine(folder, "initdb")) && File.Exists(Path.Combine(folder, "postgres")))
-            ?? throw new InvalidOperationException(
-                "These tests require the PostgreSQL programs initdb and postgres on the PATH or in a standard installation folder.");
+        IConfiguration environment = new ConfigurationBuilder().AddEnvironmentVariables().Build();
+        SettingReader settings = new(environment.GetSection(StorageOptions.SectionName));
+        PostgresOptions options = StorageOptionsReader.Read(environment, settings).Postgres;
+        if (settings.Problems.Count > 0)
+            throw new StartupException(ExitCode.BadOptions, string.Join('\n', settings.Problems));
+        using ILoggerFactory console = LoggerFactory.Create(logging => logging.AddSimpleConsole(format => format.SingleLine = true));
+        PostgresLocator locator = PostgresLocator.Create(options, console.CreateLogger("Tests"));
+        return ((await locator.LocateAsync(major: null, CancellationToken.None)).Folder,
+            await ServerAccount.ChooseAsync(options.RunAs, CancellationToken.None));
     }
 }

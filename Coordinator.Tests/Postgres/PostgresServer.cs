@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Security.Cryptography;
+using Coordinator.Installation.Postgres;
 using Npgsql;
 
 namespace Coordinator.Tests.Postgres;
@@ -56,7 +57,7 @@ public sealed class PostgresServer : IAsyncLifetime
         else if (_isApart)
             await MakeAsync(_folder);
         else
-            await PostgresPrograms.RunAsync("cp", "-Rp", Path.Combine(template, "data"), DataFolder);
+            await PostgresPrograms.CopyAsync(Path.Combine(template, "data"), DataFolder);
         await StartAsync();
     }
 
@@ -156,7 +157,7 @@ public sealed class PostgresServer : IAsyncLifetime
             // immediately as long as the old backend processes are still running.
             if (_process is null or { HasExited: true })
             {
-                Launch(settings);
+                await LaunchAsync(settings);
             }
 
             await Task.Delay(20);
@@ -201,25 +202,27 @@ public sealed class PostgresServer : IAsyncLifetime
     public async Task<string> DumpAsync(string database, params string[] options)
     {
         string archive = Path.Combine(_folder, $"{Guid.NewGuid():N}.dump");
-        await RunAsync("pg_dump", ["--format=custom", "--file", archive, "--dbname", ConnectionInfo(database), .. options]);
+        await PostgresPrograms.RunAsync("pg_dump", ["--format=custom", "--file", archive, "--dbname", ConnectionInfo(database), .. options]);
         return archive;
     }
 
     /// <summary>Runs <c>pg_restore</c>.</summary>
     public Task RestoreAsync(string database, string archive, params string[] options) =>
-        RunAsync("pg_restore", ["--exit-on-error", "--dbname", ConnectionInfo(database), .. options, archive]);
+        PostgresPrograms.RunAsync("pg_restore", ["--exit-on-error", "--dbname", ConnectionInfo(database), .. options, archive]);
 
     /// <summary>Moves all databases to a new cluster of the same version with <c>pg_upgrade</c>.</summary>
     public async Task UpgradeAsync()
     {
         await StopAsync();
-        string old = Path.Combine(_folder, "old"), programs = PostgresPrograms.InstallationFolder;
+        string old = Path.Combine(_folder, "old"), programs = PostgresPrograms.Folder;
         Directory.Move(DataFolder, old);
         await MakeAsync(_folder);
+        ProcessStartInfo upgrade = PostgresPrograms.StartInfo(
+            "pg_upgrade", "--link", "-U", UserName, "-b", programs, "-B", programs, "-d", old, "-D", DataFolder);
         // pg_upgrade creates its sockets and scripts in the working directory.
-        await PostgresPrograms.RunAsync(
-            "sh", "-c", "cd \"$0\" && exec env \"$@\"", _folder, $"PGPASSWORD={Password}",
-            Path.Combine(programs, "pg_upgrade"), "--link", "-U", UserName, "-b", programs, "-B", programs, "-d", old, "-D", DataFolder);
+        upgrade.WorkingDirectory = _folder;
+        upgrade.Environment["PGPASSWORD"] = Password;
+        await ChildProgram.ReadOutputAsync(upgrade, CancellationToken.None);
         Directory.Delete(old, recursive: true);
         await StartAsync();
     }
@@ -230,22 +233,19 @@ public sealed class PostgresServer : IAsyncLifetime
     /// </summary>
     public async Task WrapTransactionIdsAsync()
     {
-        await RunAsync("vacuumdb", "--all", "--freeze", "--maintenance-db", ConnectionInfo("postgres"));
+        await PostgresPrograms.RunAsync("vacuumdb", "--all", "--freeze", "--maintenance-db", ConnectionInfo("postgres"));
         await StopAsync();
-        await RunAsync("pg_resetwal", "-e", "1", "-x", "0xC0000000", "-u", "0xC0000000", DataFolder);
+        await PostgresPrograms.RunAsync("pg_resetwal", "-e", "1", "-x", "0xC0000000", "-u", "0xC0000000", DataFolder);
         await StartAsync();
     }
 
     public static void Signal(int processId, string signal) => PostgresPrograms.Signal(processId, signal);
 
-    private static Task RunAsync(string program, params string[] arguments) =>
-        PostgresPrograms.RunAsync(Path.Combine(PostgresPrograms.InstallationFolder, program), arguments);
-
     private async Task CopyAsync(PostgresServer primary)
     {
         // Copying the files is sufficient when the server is stopped.
         await primary.StopAsync();
-        await PostgresPrograms.RunAsync("cp", "-Rp", primary.DataFolder, DataFolder);
+        await PostgresPrograms.CopyAsync(primary.DataFolder, DataFolder);
         await File.AppendAllTextAsync(
             Path.Combine(DataFolder, "postgresql.auto.conf"), $"primary_conninfo = 'host={primary.SocketFolder} user={UserName} password={Password}'\n");
         await File.WriteAllTextAsync(Path.Combine(DataFolder, "standby.signal"), "");
@@ -260,19 +260,25 @@ public sealed class PostgresServer : IAsyncLifetime
         await command.ExecuteNonQueryAsync();
     }
 
-    private void Launch(string[] settings)
+    private async Task LaunchAsync(string[] settings)
     {
         string[] arguments =
-        [
-            "-D", DataFolder, "-k", _folder, "-c", "listen_addresses=", "-c", "logging_collector=on",
-            // Keep shared memory segments as files in the data directory, so that a killed server leaves nothing in
-            // /dev/shm.
-            "-c", "dynamic_shared_memory_type=mmap",
-            .. settings.SelectMany(setting => new[] { "-c", setting }),
-        ];
+            ["-k", _folder, "-c", "listen_addresses=", "-c", "logging_collector=on", .. settings.SelectMany(setting => new[] { "-c", setting })];
         _process?.Dispose();
-        _process = Process.Start(
-            PostgresPrograms.StartInfo(Path.Combine(PostgresPrograms.Folder, "postgres"), arguments))!;
+        if (OperatingSystem.IsWindows())
+        {
+            // PostgreSQL rejects administrator rights, and only pg_ctl drops them.
+            string options = string.Join(' ', arguments.Select(word => $"\"{word}\""));
+            await ChildProgram.RunAsync(
+                PostgresPrograms.StartInfo("pg_ctl", "start", "-D", DataFolder, "-o", options), CancellationToken.None, leavesServer: true);
+            using Postmaster? started = Postmaster.Find(DataFolder);
+            _process = started is null ? null : Process.GetProcessById(started.Pid);
+            return;
+        }
+
+        // Keep shared memory segments as files in the data directory, so that a killed server leaves nothing in
+        // /dev/shm.
+        _process = Process.Start(PostgresPrograms.StartInfo("postgres", ["-D", DataFolder, "-c", "dynamic_shared_memory_type=mmap", .. arguments]))!;
         _process.ErrorDataReceived += (_, _) => { };
         _process.OutputDataReceived += (_, _) => { };
         _process.BeginErrorReadLine();
@@ -326,7 +332,7 @@ public sealed class PostgresServer : IAsyncLifetime
         }
 
         await PostgresPrograms.RunAsync(
-            Path.Combine(PostgresPrograms.Folder, "initdb"),
+            "initdb",
             "-D", Path.Combine(folder, "data"), "-U", UserName, "-A", "scram-sha-256", $"--pwfile={passwordFile}", "-E", "UTF8",
             "--locale=C", "--no-sync", "--data-checksums");
         File.Delete(passwordFile);

@@ -106,6 +106,7 @@ public sealed class JobWatchTests
     }
 
     [Fact]
+    [LinuxOnly]
     public void Changed_jobs_are_found_without_scanning_all_jobs()
     {
         var group = new State.JobGroup();

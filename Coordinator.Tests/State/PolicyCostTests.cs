@@ -13,6 +13,7 @@ public sealed class PolicyCostTests
 
     [Fact]
     [Trait("Category", "Slow")]
+    [LinuxOnly]
     public void Policy_with_thousands_of_identities_is_applied_quickly_with_thousands_of_sessions()
     {
         var group = new Group();

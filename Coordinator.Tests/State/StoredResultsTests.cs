@@ -14,6 +14,7 @@ public sealed class StoredResultsTests
     private const int Sessions = 300;
 
     [Fact]
+    [LinuxOnly]
     public void Computing_the_state_hash_and_starting_a_snapshot_do_not_iterate_over_stored_request_results()
     {
         Group few = WithResults(1), many = WithResults(500);

@@ -82,6 +82,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
+    [LinuxOnly]
     public async Task Write_to_a_frozen_backend_times_out_and_is_rejected_when_the_backend_resumes()
     {
         PatientTime time = new();
@@ -112,6 +113,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
+    [LinuxOnly]
     public async Task Peer_is_unavailable_while_a_frozen_backend_locks_its_row_and_recovers_afterward()
     {
         PatientTime time = new();

@@ -57,6 +57,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
+    [LinuxOnly]
     public void A_certificate_renewed_by_Kubernetes_is_used_although_the_file_timestamps_do_not_change()
     {
         MountedSecret mounted = new(Path.Combine(_folder, "mounted"));

@@ -3,6 +3,7 @@ using Coordinator.Silo.Hosting;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>Tests the command that a silo prints for starting another silo on the same machine.</summary>
+[LinuxOnly]
 public sealed class JoinCommandTests
 {
     [Fact]

@@ -5,6 +5,7 @@ using Microsoft.Extensions.Configuration;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>Tests secrets in Kubernetes-mounted files that are rotated while a silo runs.</summary>
+[LinuxOnly]
 public sealed class RenewedSecretsTests : IDisposable
 {
     private const int Taken = 1060, Rejected = 1061;
