@@ -37,7 +37,10 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         string connectionString = ConnectionStringReader.Read(options.DataSource?.ConnectionString ?? options.ConnectionString).ConnectionString;
         if (string.IsNullOrWhiteSpace(new NpgsqlConnectionStringBuilder(connectionString).Host))
             throw new DatabaseRefusedException("The connection string names no host. Use the format Host=…;Username=…;Password=…;Database=….");
-        return new InstanceDatabase(connectionString, options.DataSource ?? Source(connectionString, options));
+        // This data source only provides credentials and never connects. Until it is disposed, Npgsql's metrics keep it
+        // alive, together with the application's configuration.
+        using NpgsqlDataSource? credentials = options.DataSource is null ? Source(connectionString, options) : null;
+        return new InstanceDatabase(connectionString, options.DataSource ?? credentials!);
     }
 
     /// <summary>

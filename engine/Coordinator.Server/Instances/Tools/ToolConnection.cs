@@ -76,7 +76,6 @@ internal sealed class ToolConnection : IAsyncDisposable
             await _offline.StopAsync();
         if (_table is not null)
             await _table.DisposeAsync();
-        await _database.DataSource.DisposeAsync();
     }
 
     private async Task FindServerAsync(Action<string> warn, CancellationToken cancellationToken)
