@@ -15,12 +15,6 @@ namespace Coordinator.Tests.Control;
 [LinuxOnly]
 public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGroup>, IDisposable
 {
-    /// <summary>
-    /// Whether to simulate macOS. The tests run twice on Linux. The first run uses the Linux code path. The second run
-    /// uses the parts of the macOS code path that also work on Linux.
-    /// </summary>
-    public static TheoryData<bool> Systems { get; } = [false, true];
-
     private readonly string _folder = Directory.CreateTempSubdirectory("coordctl-").FullName;
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
@@ -44,7 +38,8 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
     /// Simulates a terminal that signals all processes at once, and a user who presses Ctrl-C repeatedly.
     /// </summary>
     [Theory]
-    [MemberData(nameof(Systems))]
+    [InlineData(false)]
+    [SimulatedMacData]
     [Trait("Category", "Slow")]
     public async Task The_lock_is_held_until_a_slow_child_process_exits_despite_repeated_termination_signals(bool isMac)
     {
@@ -73,7 +68,8 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
     }
 
     [Theory]
-    [MemberData(nameof(Systems))]
+    [InlineData(false)]
+    [SimulatedMacData]
     [Trait("Category", "Slow")]
     public async Task A_command_that_exits_normally_releases_the_lock_even_if_it_leaves_a_background_process(bool isMac)
     {
@@ -88,7 +84,8 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
     }
 
     [Theory]
-    [MemberData(nameof(Systems))]
+    [InlineData(false)]
+    [SimulatedMacData]
     public async Task Orphaned_child_processes_are_also_killed_when_the_lock_is_lost(bool isMac)
     {
         string started = Path.Combine(_folder, "orphan");
@@ -105,7 +102,8 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
     }
 
     [Theory]
-    [MemberData(nameof(Systems))]
+    [InlineData(false)]
+    [SimulatedMacData]
     public async Task A_process_started_before_coordctl_is_neither_signaled_nor_awaited(bool isMac)
     {
         string started = Path.Combine(_folder, "beside");
