@@ -86,14 +86,23 @@ public class ConfigTransaction
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<TransactionResult> ExecuteAsync(CancellationToken cancellationToken = default)
     {
-        Command command = new() { Transaction = _transaction.Clone() };
+        Transaction transaction = _transaction.Clone();
+        return TransactionResult.Of(transaction, await SendAsync(transaction, basis: null, cancellationToken).ConfigureAwait(false));
+    }
+
+    /// <summary>Executes the transaction and returns the server's whole response.</summary>
+    /// <param name="basis">The basis of the caller's own validation, or null to leave validation to the server.</param>
+    internal Task<CommandAnswer> SendAsync(ValidationBasis? basis, CancellationToken cancellationToken) =>
+        SendAsync(_transaction.Clone(), basis, cancellationToken);
+
+    private Task<CommandAnswer> SendAsync(Transaction transaction, ValidationBasis? basis, CancellationToken cancellationToken)
+    {
+        Command command = new() { Transaction = transaction, ValidationBasis = basis };
         // The session ID is not known yet. Validation only checks that a session ID is set, so a placeholder is enough.
-        Command checkedCommand = new() { Transaction = command.Transaction, SessionId = 1 };
+        Command checkedCommand = new() { Transaction = transaction, ValidationBasis = basis, SessionId = 1 };
         if (CommandRules.Check(checkedCommand) is { } problem)
             throw new ArgumentException($"{problem.Code}. {problem.Message}");
-        Scope scope = ScopeOf(command.Transaction);
-        CommandAnswer response = await _configuration.WriteAsync(command, scope, cancellationToken).ConfigureAwait(false);
-        return TransactionResult.Of(command.Transaction, response);
+        return _configuration.WriteAsync(command, ScopeOf(transaction), cancellationToken);
     }
 
     private static Scope ScopeOf(Transaction transaction)

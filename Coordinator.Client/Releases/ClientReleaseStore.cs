@@ -21,11 +21,12 @@ internal sealed class ClientReleaseStore(CoordinatorConfiguration configuration)
     public async Task<IReadOnlyList<ConfigEntry>> ListAsync(string prefix, CancellationToken cancellationToken) =>
         (await configuration.SnapshotAsync(prefix, cancellationToken: cancellationToken).ConfigureAwait(false)).Entries;
 
-    public async Task<long?> ExecuteAsync(IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken)
+    public async Task<long?> ExecuteAsync(
+        IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ValidationBasis? basis = null)
     {
-        TransactionResult result = await configuration.Transaction().If([.. checks]).Then([.. steps])
-            .ExecuteAsync(cancellationToken).ConfigureAwait(false);
-        return result.Succeeded ? result.Revision : null;
+        CommandAnswer response = await configuration.Transaction().If([.. checks]).Then([.. steps])
+            .SendAsync(basis, cancellationToken).ConfigureAwait(false);
+        return response.Result.Outcome == Outcome.DoneElse ? null : response.Result.Revision;
     }
 
     public Task<InstanceReports> FindInstancesAsync(FindInstances find, CancellationToken cancellationToken) =>

@@ -86,7 +86,7 @@ internal sealed class DraftResponses(StoredRelease draft, TimeSpan timeout, Time
             return false;
         throw Rejection.Of(ErrorCode.ReleaseNotChecked,
             $"{unresponsive} of {_running.Sum(same => same.Count)} instances did not validate the change within {timeout.TotalSeconds:0.#} s. {Check} "
-            + "Nothing was rolled out. Try again, or skip validation with the --unchecked option of coordctl config release or publish.");
+            + "Nothing was rolled out. Try again, or skip validation with the --unchecked option of coordctl config rollout or publish.");
     }
 
     /// <summary>Returns the rollout with the result of its validation.</summary>
@@ -118,6 +118,8 @@ internal sealed class DraftResponses(StoredRelease draft, TimeSpan timeout, Time
     {
         _running = [.. reports.Summaries.Where(draft.Concerns)];
         _missing = [.. reports.Missing.Where(draft.Concerns)];
+        foreach (InstanceSummary same in _running.Where(same => same is { Checked.KeyUses.Length: > 0, Keys.Count: 0 }))
+            same.Keys.AddRange(draft.Keys.Where(key => key.StartsWith(same.Prefix, StringComparison.Ordinal)));
         // Incomplete lists of names do not show whether a forgotten instance has reported again.
         if (_running.Exists(same => same.Count > same.Names.Count))
             _forgotten.Clear();

@@ -1,4 +1,5 @@
 using Coordinator.Contracts;
+using Google.Protobuf;
 
 namespace Coordinator.Client.Releases;
 
@@ -132,13 +133,13 @@ internal sealed class FollowerMachine(string prefix, IReadOnlyList<string> label
         if (TakeRenewal())
             return new FollowerStep.Renew();
         if (Accepted.FirstOrDefault(taken => taken.NeedsValidation) is { } unvalidated)
-            return Validate(unvalidated.Live.Release, unvalidated.Live, needsHealth: false, revision);
+            return new FollowerStep.Validate(unvalidated.Live.Release, unvalidated.Live, NeedsHealth: false);
         if (_known.Drafts.FirstOrDefault(draft => !_verdicts.ContainsKey(draft.Id)) is { } draft)
-            return Validate(draft, live: null, needsHealth: draft.First is not null, revision);
+            return new FollowerStep.Validate(draft, Live: null, NeedsHealth: draft.First is not null);
         if (_known.LiveAt(long.MaxValue).FirstOrDefault(live => !_taken.ContainsKey(live.Id)) is not { } coming)
             return null;
         if (_renewedFor == coming.Id)
-            return Validate(coming.Release, coming, needsHealth: true, revision);
+            return new FollowerStep.Validate(coming.Release, coming, NeedsHealth: true);
         // Reload the settings first, because a rollout must be validated against the settings that it is based on.
         _renewedFor = coming.Id;
         return new FollowerStep.Renew();
@@ -150,12 +151,19 @@ internal sealed class FollowerMachine(string prefix, IReadOnlyList<string> label
         _events.Add(new FollowerEvent.ReportDue());
         if (step.Live is not { } live)
         {
+            // A draft for the prefix of an active rollout publishes that rollout, so only new failures matter.
+            TakenRelease? active = Accepted.FirstOrDefault(one => one.Live.Release.Prefix == step.Release.Prefix);
+            IEnumerable<string> unhealthy = result.Unhealthy is not { } failing ? [] : active?.NewFailures(failing) ?? failing;
             _verdicts[step.Release.Id] = new CheckedDraft
             {
                 Id = step.Release.Id,
                 Problem = Shorten(result.Problem),
                 Skipped = result.Problem is null ? Shorten(result.Skipped) : "",
-                Unhealthy = { (result.Unhealthy ?? []).Where(name => ResourceName.LabelProblem(name) is null).Take(ClusterRules.ReportedChecksMax) },
+                Unhealthy = { unhealthy.Where(name => ResourceName.LabelProblem(name) is null).Take(ClusterRules.ReportedChecksMax) },
+                Sources = { result.Sources },
+                KeyUses = result.Uses is { } uses
+                    ? ByteString.CopyFrom(step.Release.Changes.Select(change => (byte)uses.GetValueOrDefault(change.Key)).ToArray())
+                    : ByteString.Empty,
             };
             return;
         }
@@ -265,9 +273,6 @@ internal sealed class FollowerMachine(string prefix, IReadOnlyList<string> label
         }
         return wasUsed;
     }
-
-    private FollowerStep.Validate Validate(StoredRelease release, LiveRelease? live, bool needsHealth, long revision) =>
-        new(release, live, [.. AppliedAt(revision).Where(other => other.Id != release.Id).SelectMany(other => other.Release.Changes)], needsHealth);
 
     private bool RejectApplied(long revision, Func<TakenRelease, string?> findProblem)
     {

@@ -1,3 +1,5 @@
+using Coordinator.Contracts;
+
 namespace Coordinator.Client.Releases;
 
 /// <summary>Work that a <see cref="FollowerMachine"/> requires its caller to perform.</summary>
@@ -16,9 +18,8 @@ internal abstract record FollowerStep
     /// <summary>Validate changes and pass the result to <see cref="FollowerMachine.Complete"/>.</summary>
     /// <param name="Release">The draft or rollout with the changes.</param>
     /// <param name="Live">The active rollout, or <see langword="null"/> for a draft.</param>
-    /// <param name="Others">The changes of the other rollouts that the application uses.</param>
     /// <param name="NeedsHealth">Whether the result must list the health checks that already fail.</param>
-    public sealed record Validate(StoredRelease Release, LiveRelease? Live, IReadOnlyList<StoredChange> Others, bool NeedsHealth) : FollowerStep;
+    public sealed record Validate(StoredRelease Release, LiveRelease? Live, bool NeedsHealth) : FollowerStep;
 }
 
 /// <summary>The result of a <see cref="FollowerStep.Validate"/> step.</summary>
@@ -27,7 +28,22 @@ internal abstract record FollowerStep
 /// <param name="Unhealthy">
 /// The health checks that fail without the changes, or <see langword="null"/> if they were not run.
 /// </param>
-internal sealed record ValidationResult(string? Problem = null, string? Skipped = null, IReadOnlyCollection<string>? Unhealthy = null);
+internal sealed record ValidationResult(string? Problem = null, string? Skipped = null, IReadOnlyCollection<string>? Unhealthy = null)
+{
+    /// <summary>The stored settings that the validation read.</summary>
+    public IReadOnlyList<SettingsVersion> Sources { get; init; } = [];
+
+    /// <summary>How the application uses each changed key, or <see langword="null"/> if that is unknown.</summary>
+    public IReadOnlyDictionary<string, KeyUse>? Uses { get; init; }
+}
+
+/// <summary>How an application uses a key, ordered by strength of evidence. Reports carry the numbers.</summary>
+internal enum KeyUse : byte
+{
+    NotRead = 0,
+    NotValidated = 1,
+    Validated = 2,
+}
 
 /// <summary>Something that a <see cref="FollowerMachine"/> has decided, for the caller to log or report.</summary>
 internal abstract record FollowerEvent

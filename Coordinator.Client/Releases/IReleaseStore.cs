@@ -25,8 +25,10 @@ internal interface IReleaseStore
     Task<IReadOnlyList<ConfigEntry>> ListAsync(string prefix, CancellationToken cancellationToken);
 
     /// <summary>Executes a transaction.</summary>
+    /// <param name="basis">The settings that must be unchanged, or the call throws <c>ReleaseNotChecked</c>.</param>
     /// <returns>The resulting revision, or <see langword="null"/> if a check failed and nothing was changed.</returns>
-    Task<long?> ExecuteAsync(IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken);
+    Task<long?> ExecuteAsync(
+        IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ValidationBasis? basis = null);
 
     Task<InstanceReports> FindInstancesAsync(FindInstances find, CancellationToken cancellationToken);
 }

@@ -115,7 +115,7 @@ internal sealed class KnownReleases(string prefix, IReadOnlyList<string> labels)
         IReadOnlyList<StoredChange> changes = release is { State: ReleaseState.Published, Secrets: not null } && earlier.Release?.Id == release.Id
             ? earlier.Release.Changes
             : [.. release.Changes.Where(change => IsHere(change.Key))];
-        _releases[entry.Key] = (entry, release with { Changes = changes });
+        _releases[entry.Key] = (entry, release with { Changes = changes, WholeChanges = release.IsPartAt(entry.Key) ? null : release.Changes });
     }
 
     private bool IsHere(string key) => key.StartsWith(prefix, StringComparison.Ordinal) && ResourceName.Problem(key) is null;

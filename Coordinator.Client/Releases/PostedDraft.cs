@@ -21,7 +21,7 @@ internal sealed class PostedDraft(IReleaseStore store, TimeProvider time, string
 
     public async Task PostAsync(CancellationToken cancellationToken)
     {
-        await PostAsync(draft.CheckKey(folder), draft, cancellationToken).ConfigureAwait(false);
+        await store.ExecuteAsync([], [Add(draft.CheckKey(folder), draft)], cancellationToken).ConfigureAwait(false);
         _postedAt = time.GetTimestamp();
     }
 
@@ -31,6 +31,8 @@ internal sealed class PostedDraft(IReleaseStore store, TimeProvider time, string
     {
         if (time.GetElapsedTime(_postedAt) < PartsAfter)
             return;
+        // Post the parts together if they fit, because a host with several sources combines their parts.
+        List<Step> parts = [];
         foreach (string prefix in unresponsive.Select(instances => instances.Prefix).Where(prefix => prefix.Length > draft.Prefix.Length))
         {
             StoredRelease part = draft with { Prefix = prefix };
@@ -38,8 +40,16 @@ internal sealed class PostedDraft(IReleaseStore store, TimeProvider time, string
             if (_keys.Contains(key) || ResourceName.Problem(key) is not null)
                 continue;
             part.Changes = [.. draft.Changes.Where(change => change.Key.StartsWith(prefix, StringComparison.Ordinal))];
-            await PostAsync(key, part, cancellationToken).ConfigureAwait(false);
+            Step step = Add(key, part);
+            if (parts.Count == Limits.TransactionOperationsMax || parts.Append(step).Sum(one => one.Operation.Put.Value.Length) > Limits.ValueBytesMax)
+            {
+                await store.ExecuteAsync([], parts, cancellationToken).ConfigureAwait(false);
+                parts = [];
+            }
+            parts.Add(step);
         }
+        if (parts.Count > 0)
+            await store.ExecuteAsync([], parts, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -59,9 +69,9 @@ internal sealed class PostedDraft(IReleaseStore store, TimeProvider time, string
         }
     }
 
-    private Task<long?> PostAsync(string key, StoredRelease posted, CancellationToken cancellationToken)
+    private Step Add(string key, StoredRelease posted)
     {
         _keys.Add(key);
-        return store.ExecuteAsync([], [Step.Put(key, posted.ToBytes(), "application/json")], cancellationToken);
+        return Step.Put(key, posted.ToBytes(), "application/json");
     }
 }

@@ -7,7 +7,8 @@ namespace Coordinator.Client.Releases;
 /// Invariants: no change becomes active until all instances that watch the settings have accepted it, unless the caller
 /// skips validation. One transaction publishes the change to all instances, exactly once. Concurrent changes by other
 /// writers are never overwritten or reverted. Each step can be retried, and any caller that is allowed to write the
-/// settings can perform the next step.
+/// settings can perform the next step. A change is validated again if the settings that its validation read have
+/// changed.
 /// </remarks>
 /// <param name="newId">Generates rollout IDs. If <see langword="null"/>, the IDs are random.</param>
 internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<string>? newId = null)
@@ -18,11 +19,6 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     /// </summary>
     private const int MaxChangesBefore = (Limits.TransactionOperationsMax / 2) - 1;
 
-    /// <summary>
-    /// The maximum size of a stored rollout. It is 1,024 bytes below the size limit of a value, to allow for names and
-    /// for data that the server adds.
-    /// </summary>
-    private const int MaxStoredBytes = Limits.ValueBytesMax - 1024;
     private const int MaxRequestBytes = Limits.RequestBytesMax - (128 * 1024);
 
     private const int MaxDropTries = 100;
@@ -35,13 +31,16 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     /// <summary>The minimum wait for instances that have just started and have not reported yet.</summary>
     private static readonly TimeSpan NewOnesWithin = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(100);
+    /// <summary>The time that instances have to warn of the settings that a drop restores.</summary>
+    private static readonly TimeSpan ReversalTimeout = TimeSpan.FromSeconds(3);
 
     /// <summary>The age after which a stored draft of a rollout is considered abandoned and is deleted.</summary>
     private static readonly TimeSpan MaxCheckKept = TimeSpan.FromMinutes(10);
 
     /// <summary>Whether <see cref="BeginAsync"/> stops after the validation, without changing any setting.</summary>
     public bool IsDryRun { get; init; }
+
+    private DraftValidation Validation => new(store, time, NewId);
 
     /// <summary>Validates changes and then starts or publishes their rollout.</summary>
     /// <param name="first">
@@ -71,21 +70,36 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         string key = StoredRelease.KeyOf(folder, prefix);
         await CheckSizeAsync(key, release, cancellationToken).ConfigureAwait(false);
         long revision = await CheckOthersAsync(folder, release, cancellationToken).ConfigureAwait(false);
-        if (timeout is { } limit)
+        long began = time.GetTimestamp();
+        for (bool isFirst = true; ; isFirst = false)
         {
-            long began = time.GetTimestamp();
-            DraftResponses responses = await CheckAsync(folder, release, limit, NewOnesWithin, cancellationToken).ConfigureAwait(false);
-            release = responses.RequireAny(release) with { Canaries = new ValidatedCanaries(responses.Canaries, began) };
-            // Check for conflicting rollouts again, because validation takes seconds and another rollout might have
-            // started in that time.
-            await CheckOthersAsync(folder, release, cancellationToken).ConfigureAwait(false);
+            if (timeout is { } limit)
+            {
+                DraftResponses responses = await Validation.CheckAsync(
+                    folder, isFirst ? release : release with { Id = NewId() }, limit, isFirst ? NewOnesWithin : TimeSpan.Zero, cancellationToken)
+                    .ConfigureAwait(false);
+                release = responses.RequireAny(release) with { Canaries = new ValidatedCanaries(responses.Canaries, began) };
+                // Check for conflicting rollouts again, because validation takes seconds and another rollout might have
+                // started in that time.
+                await CheckOthersAsync(folder, release, cancellationToken).ConfigureAwait(false);
+            }
+            if (IsDryRun)
+                return release;
+            try
+            {
+                return first is null
+                    ? await PublishAsync(key, release, revision, cancellationToken).ConfigureAwait(false)
+                    : await ActivateForLabelAsync(folder, release with { State = ReleaseState.Out }, revision, cancellationToken).ConfigureAwait(false);
+            }
+            catch (CoordinatorException e) when (e.Code == ErrorCode.ReleaseNotChecked && time.GetElapsedTime(began) < timeout)
+            {
+                continue;
+            }
         }
-        if (IsDryRun)
-            return release;
-        return first is null
-            ? await PublishAsync(key, release, revision, cancellationToken).ConfigureAwait(false)
-            : await ActivateForLabelAsync(folder, release with { State = ReleaseState.Out }, revision, cancellationToken).ConfigureAwait(false);
     }
+
+    /// <summary>Returns whether the changes are small enough for <see cref="TryAsync"/>.</summary>
+    public bool FitsInDraft(string prefix, IReadOnlyList<StoredChange> changes) => DraftOf(prefix, changes).ToBytes().Length < DraftValidation.MaxStoredBytes;
 
     /// <summary>
     /// Requests that the affected application instances validate the changes, without applying the changes.
@@ -95,9 +109,9 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     public async Task<IReadOnlyList<InstanceSummary>> TryAsync(
         string prefix, IReadOnlyList<StoredChange> changes, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        StoredRelease draft = new() { Id = NewId(), Prefix = prefix, By = store.Name, At = time.GetUtcNow(), Changes = changes };
+        StoredRelease draft = DraftOf(prefix, changes);
         string folder = await FolderAsync(prefix, cancellationToken).ConfigureAwait(false);
-        return (await CheckAsync(folder, draft, timeout, atLeast: TimeSpan.Zero, cancellationToken).ConfigureAwait(false)).Instances;
+        return (await Validation.CheckAsync(folder, draft, timeout, atLeast: TimeSpan.Zero, cancellationToken).ConfigureAwait(false)).Instances;
     }
 
     /// <summary>Finds the rollout of a prefix.</summary>
@@ -151,22 +165,62 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     /// <param name="timeout">
     /// The time that instances have to validate the changes again, or <see langword="null"/> to skip validation.
     /// </param>
-    public async Task<StoredRelease> PublishAsync(string prefix, string? id, TimeSpan? timeout, CancellationToken cancellationToken)
+    /// <param name="ignoresCanaries">Whether a crashed or unhealthy canary causes only a warning.</param>
+    public async Task<StoredRelease> PublishAsync(
+        string prefix, string? id, TimeSpan? timeout, CancellationToken cancellationToken, bool ignoresCanaries = false)
     {
         string folder = await FolderAsync(prefix, cancellationToken).ConfigureAwait(false);
         (StoredRelease release, long revision) = await GetAsync(prefix, id, cancellationToken).ConfigureAwait(false);
-        // Instances might have started since the first validation, and other settings might have changed.
-        if (release.State == ReleaseState.Out && timeout is { } limit)
+        if (release.State is ReleaseState.Published or ReleaseState.Dropped)
+            return release.State == ReleaseState.Published ? release : throw WasDropped(release);
+        long began = time.GetTimestamp();
+        for (TimeSpan atLeast = NewOnesWithin; ; atLeast = TimeSpan.Zero)
         {
-            StoredRelease draft = new() { Id = NewId(), Prefix = prefix, By = store.Name, At = time.GetUtcNow(), Changes = release.Changes };
-            release = release with { Check = (await CheckAsync(folder, draft, limit, NewOnesWithin, cancellationToken).ConfigureAwait(false)).Check };
+            // Instances might have started since the first validation, and other settings might have changed.
+            if (timeout is { } limit)
+            {
+                StoredRelease draft = DraftOf(prefix, release.Changes) with { First = release.First };
+                DraftResponses responses = await Validation.CheckAsync(folder, draft, limit, atLeast, cancellationToken).ConfigureAwait(false);
+                InstanceReports known = await store
+                    .FindInstancesAsync(new() { Prefix = prefix, Rollout = release.Id }, cancellationToken).ConfigureAwait(false);
+                string? warning = CanaryVerdict.Judge(release, responses.Instances, known.Missing, ignoresCanaries);
+                release = release with { Check = new ReleaseCheck(responses.Instances, warning) };
+            }
+            try
+            {
+                return await PublishAsync(StoredRelease.KeyOf(folder, prefix), release, revision, cancellationToken).ConfigureAwait(false);
+            }
+            catch (CoordinatorException e) when (e.Code == ErrorCode.ReleaseNotChecked && time.GetElapsedTime(began) < timeout)
+            {
+                continue;
+            }
         }
-        return release.State switch
+    }
+
+    /// <summary>
+    /// Has the running instances validate the settings that dropping a published rollout would restore. A failure is
+    /// only a warning, because nothing must block an undo.
+    /// </summary>
+    /// <returns>A result with the warning, or <see langword="null"/> if there is none.</returns>
+    public async Task<ReleaseCheck?> CheckDropAsync(string prefix, string? id, CancellationToken cancellationToken)
+    {
+        (StoredRelease release, long revision) = await GetAsync(prefix, id, cancellationToken).ConfigureAwait(false);
+        try
         {
-            ReleaseState.Published => release,
-            ReleaseState.Dropped => throw WasDropped(release),
-            _ => await PublishAsync(StoredRelease.KeyOf(folder, prefix), release, revision, cancellationToken).ConfigureAwait(false),
-        };
+            if (release.State == ReleaseState.Published
+                && (await store.FindInstancesAsync(new() { Prefix = prefix }, cancellationToken).ConfigureAwait(false)).Summaries.Any(release.Concerns)
+                && await ReleasedSettings.FindReversalAsync(store, release, revision, cancellationToken).ConfigureAwait(false) is { Count: > 0 } reversal)
+            {
+                await TryAsync(prefix, reversal, ReversalTimeout, cancellationToken).ConfigureAwait(false);
+            }
+            return null;
+        }
+        catch (Exception e) when (e is CoordinatorException or TimeoutException)
+        {
+            return new ReleaseCheck([], e is ReleaseRefusedException rejected
+                ? $"The restored settings are invalid. {string.Join(' ', rejected.Refusals)}"
+                : $"The restored settings could not be validated ({(e as CoordinatorException)?.Code.ToString() ?? "timeout"}).");
+        }
     }
 
     /// <summary>
@@ -229,7 +283,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
                 // While the cluster is unavailable, it is unknown whether the instances have applied the rollout, so
                 // keep waiting.
             }
-            await PauseAsync(looked, cancellationToken).ConfigureAwait(false);
+            await Validation.PauseAsync(looked, cancellationToken).ConfigureAwait(false);
         }
 
         async Task<bool> IsAdoptedAsync()
@@ -251,13 +305,8 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         }
     }
 
-    /// <summary>
-    /// Waits before the next poll for instance reports. The delay is proportional to the duration of the last poll,
-    /// because summarizing thousands of instances is expensive for a server.
-    /// </summary>
-    /// <param name="looked">The timestamp at which the last poll started.</param>
-    private Task PauseAsync(long looked, CancellationToken cancellationToken) =>
-        Task.Delay(time.GetElapsedTime(looked) * 4 is var pause && pause > LookInterval ? pause : LookInterval, time, cancellationToken);
+    private StoredRelease DraftOf(string prefix, IReadOnlyList<StoredChange> changes) =>
+        new() { Id = NewId(), Prefix = prefix, By = store.Name, At = time.GetUtcNow(), Changes = changes };
 
     private string NewId() => newId?.Invoke() ?? Guid.NewGuid().ToString("N")[..12];
 
@@ -276,7 +325,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
                 $"The rollout changes {release.Changes.Count} settings, but the maximum is {ReleaseRules.ChangesMax}. {Advice}");
         }
         int stored = release.ToBytes().Length;
-        if (stored > MaxStoredBytes || stored + release.Changes.Sum(change => change.RequestBytes()) > MaxRequestBytes)
+        if (stored > DraftValidation.MaxStoredBytes || stored + release.Changes.Sum(change => change.RequestBytes()) > MaxRequestBytes)
         {
             throw Rejection.Of(ErrorCode.RequestTooLarge,
                 $"The rollout is too large ({stored} bytes, including the name and the old and new value of each setting). {Advice}");
@@ -308,7 +357,8 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     private async Task<StoredRelease> ActivateForLabelAsync(string folder, StoredRelease release, long revision, CancellationToken cancellationToken)
     {
         string key = StoredRelease.KeyOf(folder, release.Prefix);
-        if (await store.ExecuteAsync(ChecksOf(key, release, revision), [ToStep(key, release)], cancellationToken).ConfigureAwait(false) is null)
+        if (await store.ExecuteAsync(ChecksOf(key, release, revision), [ToStep(key, release)], cancellationToken, release.Check?.Basis)
+            .ConfigureAwait(false) is null)
         {
             throw await FindChangedAsync(release, cancellationToken).ConfigureAwait(false) is { Count: > 0 } changed
                 ? Rejection.Of(ErrorCode.ConditionFailed, $"Another writer changed {string.Join(", ", changed)} in the meantime. Nothing was rolled out.")
@@ -385,7 +435,8 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     {
         StoredRelease published = release with { State = ReleaseState.Published };
         if (await store.ExecuteAsync(ChecksOf(key, release, revision),
-            [ToStep(key, published), .. release.Changes.Select(change => change.ToStep())], cancellationToken).ConfigureAwait(false) is not null)
+            [ToStep(key, published), .. release.Changes.Select(change => change.ToStep())], cancellationToken, release.Check?.Basis)
+            .ConfigureAwait(false) is not null)
         {
             return published;
         }
@@ -399,66 +450,5 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             ? $"Another caller has just rolled out settings under \"{release.Prefix}\"."
             : $"Another writer changed {string.Join(", ", changed)} after the rollout was created, and publishing would overwrite that change. "
                 + $"Drop the rollout and create a new one.");
-    }
-
-    /// <summary>Sends a draft of a rollout to the affected application instances for validation.</summary>
-    /// <exception cref="CoordinatorException">An instance rejected the draft or did not respond in time.</exception>
-    private async Task<DraftResponses> CheckAsync(string folder, StoredRelease draft, TimeSpan timeout, TimeSpan atLeast, CancellationToken cancellationToken)
-    {
-        DraftResponses responses = new(draft, timeout, atLeast);
-        // Do not write a draft if no instance can respond to it.
-        InstanceReports known = await store.FindInstancesAsync(new FindInstances { Prefix = draft.Prefix }, cancellationToken).ConfigureAwait(false);
-        if (responses.IsCompleteWithoutDraft(known))
-            return responses;
-        // Instances validate only the new values.
-        draft = draft with { Changes = [.. draft.Changes.Select(change => new StoredChange(change.Key, 0, null, change.After))] };
-        if (draft.ToBytes().Length > MaxStoredBytes)
-        {
-            throw Rejection.Of(ErrorCode.ReleaseNotChecked,
-                "The change is too large to send to the affected instances for validation. Nothing was rolled out. Split it into smaller changes.");
-        }
-        long began = time.GetTimestamp();
-        while (true)
-        {
-            PostedDraft posted = new(store, time, folder, draft);
-            await posted.PostAsync(cancellationToken).ConfigureAwait(false);
-            try
-            {
-                if (await WaitForResponsesAsync(posted, responses, began, cancellationToken).ConfigureAwait(false))
-                    return responses;
-            }
-            finally
-            {
-                await posted.RemoveAsync().ConfigureAwait(false);
-            }
-            draft = draft with { Id = NewId() };
-        }
-    }
-
-    /// <summary>Waits for the affected instances to validate a draft.</summary>
-    /// <returns>
-    /// <see langword="false"/> if the leader changed. The new leader does not have the responses, so the draft must be
-    /// sent again.
-    /// </returns>
-    private async Task<bool> WaitForResponsesAsync(PostedDraft posted, DraftResponses responses, long began, CancellationToken cancellationToken)
-    {
-        StoredRelease draft = posted.Draft;
-        long asked = time.GetTimestamp();
-        while (true)
-        {
-            long looked = time.GetTimestamp();
-            TimeSpan passed = time.GetElapsedTime(asked);
-            InstanceReports reports = await store
-                .FindInstancesAsync(DraftResponses.Query(draft, time.GetElapsedTime(began)), cancellationToken).ConfigureAwait(false);
-            if (reports.GatheredMs + LookInterval.TotalMilliseconds < passed.TotalMilliseconds)
-            {
-                responses.LeaderChanged();
-                return false;
-            }
-            if (responses.IsComplete(reports, passed, time.GetElapsedTime(began)))
-                return true;
-            await posted.PostPartsAsync(responses.Instances.Where(same => same.Checked is null), cancellationToken).ConfigureAwait(false);
-            await PauseAsync(looked, cancellationToken).ConfigureAwait(false);
-        }
     }
 }

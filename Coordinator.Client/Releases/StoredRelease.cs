@@ -72,6 +72,13 @@ internal sealed record StoredRelease
     [JsonIgnore]
     public ReleaseCheck? Check { get; init; }
 
+    /// <summary>
+    /// On an instance, the changes including those outside its prefix, which other sources of its host can use. Null if
+    /// the instance has received only a part of a draft. They are not stored.
+    /// </summary>
+    [JsonIgnore]
+    public IReadOnlyList<StoredChange>? WholeChanges { get; init; }
+
     /// <summary>The canaries that took part in that validation, if any. They are not stored.</summary>
     [JsonIgnore]
     public ValidatedCanaries? Canaries { get; init; }

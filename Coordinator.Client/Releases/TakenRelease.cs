@@ -72,10 +72,13 @@ internal sealed class TakenRelease(LiveRelease live, IReadOnlyCollection<string>
         return null;
     }
 
+    /// <summary>Returns the names of the failing checks that did not fail before the rollout.</summary>
+    public IEnumerable<string> NewFailures(IEnumerable<string> failing) => failing.Except(_ignored);
+
     /// <summary>Describes a check that did not fail before the rollout.</summary>
     /// <returns><see langword="null"/> if there is none.</returns>
     public string? FindNewFailure(IReadOnlyDictionary<string, string> failing) =>
-        failing.Keys.Except(_ignored).FirstOrDefault() is { } check ? $"{check}: {failing[check]}" : null;
+        NewFailures(failing.Keys).FirstOrDefault() is { } check ? $"{check}: {failing[check]}" : null;
 }
 
 /// <summary>The lifetime stage of the application's .NET host.</summary>

@@ -249,15 +249,15 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     {
         string secret = FileOf("k8s.json", """{ "apiVersion": "v1", "kind": "Secret", "data": { "url": "bmV3" } }""", Encoding.Unicode);
         string later = FileOf("later.json", """{ "kind": "other" }""", Encoding.UTF8);
-        await group.Client.Configuration.PutAsync("k8s/data/url", "b2xk");
+        await group.Client.Configuration.PutAsync("k8s/url", "b2xk");
 
         string import = (await Program.AskAsync("config", "import", secret, later, "--prefix", "k8s/", "--dry-run")).Output;
         string release = (await Program.AskAsync("config", "release", "k8s/", "--file", secret, "--dry-run", "--unchecked")).Output;
 
         Assert.All([import, release], shown =>
         {
-            Assert.Contains("- k8s/data/url = (hidden)\n", shown, StringComparison.Ordinal);
-            Assert.DoesNotMatch("bmV3|b2xk", shown);
+            Assert.Contains("- k8s/url = (hidden)\n", shown, StringComparison.Ordinal);
+            Assert.DoesNotMatch("bmV3|b2xk|new", shown);
         });
     }
 

@@ -23,7 +23,7 @@ public sealed class ReleaseCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal((1, ""), (rejected.Code, rejected.Output));
         Assert.Contains($"{canary.Name}: ShopOptions: At most 10 items.", rejected.Error, StringComparison.Ordinal);
 
-        ControlResult released = await RunAsync("config", "release", "shell/", "--file", FileOf("6"), "--first", "canary");
+        ControlResult released = await RunAsync("config", "rollout", "shell/", "--file", FileOf("6"), "--canary", "canary");
         Assert.StartsWith("1 setting was changed for instances with the label canary (release ", released.Output, StringComparison.Ordinal);
         Assert.EndsWith($"Checked by 1 instance ({canary.Name}).\n", released.Output, StringComparison.Ordinal);
         Assert.Equal("5", (await group.Client.Configuration.GetAsync("shell/Shop/Items"))!.GetString());

@@ -1,4 +1,4 @@
-using Coordinator.Control;
+using Coordinator.Client.Settings;
 
 namespace Coordinator.Tests.Control;
 

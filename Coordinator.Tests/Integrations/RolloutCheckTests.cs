@@ -147,7 +147,7 @@ public sealed class RolloutCheckTests(ServedGroup group) : IClassFixture<ServedG
         HostApplicationBuilder plain = Host.CreateEmptyApplicationBuilder(null);
         IServiceCollection services = web?.Services ?? plain.Services;
         SettingsView view = new(() => new MergedSettings());
-        HostHook.AddTo(services.AddHealthChecks().Services, view, canary: null);
+        HostHook.AddTo(services.AddHealthChecks().Services, view, canary: null, source: null!);
         if (kind == "worker")
             services.AddHostedService<FailingWorker>();
         using IHost host = web?.Build() ?? plain.Build();

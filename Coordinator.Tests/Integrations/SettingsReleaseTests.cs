@@ -369,7 +369,8 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         Assert.Contains("ShopOptions", rejected.Text, StringComparison.Ordinal);
         HttpReply released = await ReleaseAsync("6");
         Assert.Equal("out", released.Json.GetProperty("state").GetString());
-        Assert.Equal($$"""{"checked":[{"count":1,"names":["{{canary.Name}}"]}],"notChecked":[],"unresponsive":[]}""",
+        Assert.Equal($$"""{"checked":[{"count":1,"names":["{{canary.Name}}"]}],"notChecked":[],"unresponsive":[],"""
+            + """ "validatedKeys":["http/Shop/Items"],"unvalidatedKeys":[],"unreadKeys":[]}""".TrimStart(),
             released.Json.GetProperty("check").GetRawText());
         await UntilAsync(() => canary.Shop.Items == 6);
         await UntilAsync(async () => (await silo.SendAsync("GET", "/v1/instances?prefix=http/"))
@@ -452,14 +453,15 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         public Task<IReadOnlyList<Coordinator.Client.ConfigEntry>> ListAsync(string prefix, CancellationToken cancellationToken) =>
             store.ListAsync(prefix, cancellationToken);
 
-        public async Task<long?> ExecuteAsync(IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken)
+        public async Task<long?> ExecuteAsync(
+            IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ValidationBasis? basis = null)
         {
             if (!_isDone)
             {
                 _isDone = true;
                 await meanwhile();
             }
-            return await store.ExecuteAsync(checks, steps, cancellationToken);
+            return await store.ExecuteAsync(checks, steps, cancellationToken, basis);
         }
 
         public Task<InstanceReports> FindInstancesAsync(FindInstances find, CancellationToken cancellationToken) =>

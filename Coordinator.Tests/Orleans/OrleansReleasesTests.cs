@@ -36,7 +36,7 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
             await Assert.ThrowsAsync<CoordinatorException>(() => ill.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout));
             await UntilTheyHaveAsync(5, 5, 5);
 
-            await AdoptByCanariesAsync("6");
+            await (await ReleaseToCanariesAsync(_releasers[0], "6")).WaitUntilAdoptedAsync().WaitAsync(WaitTimeout);
             await UntilTheyHaveAsync(6, 6, 5);
             await UntilListedAsync(withRelease: 2);
             Assert.Empty(_applications[2].Seen);
@@ -101,27 +101,6 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
                 && all.SelectMany(rejection => rejection.Instances).Order().SequenceEqual(_applications.Select(application => application.Name).Order());
         },
         "the instances on all silos have rejected the rollout");
-
-    /// <summary>
-    /// Rolls out a value to the canary instances and waits until they adopt it. Retries if the rollout is dropped,
-    /// which happens when a canary is unresponsive for too long on a busy machine.
-    /// </summary>
-    private async Task AdoptByCanariesAsync(string items)
-    {
-        for (int tries = 1; ; tries++)
-        {
-            SettingsRelease release = await ReleaseToCanariesAsync(_releasers[0], items);
-            try
-            {
-                await release.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout);
-                return;
-            }
-            catch (CoordinatorException e) when (tries < MaxTries && e.Message.Contains("has not reported since", StringComparison.Ordinal))
-            {
-                continue;
-            }
-        }
-    }
 
     /// <summary>
     /// Starts a canary rollout, with retries. Immediately after a leader change, the leader might not know any instance

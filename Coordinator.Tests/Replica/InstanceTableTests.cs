@@ -43,10 +43,12 @@ public sealed class InstanceTableTests
         ReportInstance trying = Report("gone", new InstanceRelease { Id = "b", Key = "k", OnTrial = true });
         trying.NextMs = 1000;
         _table.Take(trying, term: 1, nowMs: 100);
-        Assert.DoesNotContain(At(3000).Failed, failed => failed.Id == "b");
+        // A report can be delayed for seconds on a busy machine.
+        for (int nowMs = 1000; nowMs <= 15_000; nowMs += 1000)
+            Assert.DoesNotContain(At(nowMs).Failed, failed => failed.Id == "b");
         // After the silo itself was paused, the instance gets extra time to report.
-        Assert.DoesNotContain(At(5000).Failed, failed => failed.Id == "b");
-        Assert.Contains(At(7000).Failed, failed => failed.Id == "b");
+        Assert.DoesNotContain(At(50_000).Failed, failed => failed.Id == "b");
+        Assert.Contains(At(55_000).Failed, failed => failed.Id == "b");
     }
 
     [Fact]

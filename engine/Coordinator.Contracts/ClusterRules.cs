@@ -17,6 +17,9 @@ public static class ClusterRules
     /// <summary>The maximum length of a problem description that an instance reports.</summary>
     public const int ProblemCharactersMax = 2000;
 
+    // A draft is one value, and each of its changes needs more than 16 bytes.
+    private const int MaxKeyUses = Limits.ValueBytesMax / 16;
+
     /// <summary>Validates a cluster request.</summary>
     /// <returns>The validation error, or <see langword="null"/> if <paramref name="request"/> is valid.</returns>
     public static (ErrorCode Code, string Message)? Check(ClusterRequest request) => request.Group < 0
@@ -54,12 +57,14 @@ public static class ClusterRules
         if (ResourceName.PrefixProblem(report.Prefix) is { } problem)
             return Invalid(problem);
         if (report.Instance.Length is 0 or > Limits.LabelBytesMax || report.Labels.Count > ReportedLabelsMax || report.Checked.Count > ReportedChecksMax
-            || report.Releases.Count > ReportedChecksMax || report.Checked.Any(one => one.Unhealthy.Count > ReportedChecksMax))
+            || report.Releases.Count > ReportedChecksMax || report.Checked.Any(one => one.Unhealthy.Count > ReportedChecksMax)
+            || report.InvalidOptions.Count > ReportedChecksMax
+            || report.Checked.Any(one => one.KeyUses.Length > MaxKeyUses || !ValidationRules.AreValid(one.Sources)))
         {
             return Invalid("The report has a missing or overlong instance ID, or too many labels, checks or rollouts.");
         }
         IEnumerable<string> texts =
-            [report.Instance, report.Name, .. report.Labels,
+            [report.Instance, report.Name, .. report.Labels, .. report.InvalidOptions,
                 .. report.Checked.SelectMany(one => one.Unhealthy.Prepend(one.Id)), .. report.Releases.SelectMany(one => new[] { one.Id, one.Key })];
         return texts.Select(ResourceName.LabelProblem).FirstOrDefault(found => found is not null) is { } label
             ? Invalid(label)

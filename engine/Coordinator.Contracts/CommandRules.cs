@@ -44,6 +44,8 @@ public static partial class CommandRules
             return Invalid($"Invalid caller: {callerProblem}");
         if (AccessRules.Check(command.Identity) is { } identityProblem)
             return identityProblem;
+        if (command.ValidationBasis is { } basis && !ValidationRules.AreValid(basis.Sources))
+            return Invalid("The validation basis has an invalid prefix, or too many sources or sections.");
         return command.OperationCase switch
         {
             Command.OperationOneofCase.CreateSession => OutsideSession(command) ?? CheckCreate(command.CreateSession),

@@ -8,10 +8,11 @@ public static class ReleaseRules
 
     /// <summary>
     /// Returns the maximum total number of comparisons and operations in a transaction. A step of a rollout compares
-    /// and writes the rollout's record and each of its settings.
+    /// and writes the rollout's record and each of its settings. A validated import has the same limit.
     /// </summary>
-    internal static int MaxOperationsOf(Transaction transaction) =>
-        transaction is { Else.Count: 0, Then: [{ Put: { } record }, ..] } && ReleaseNames.IsRelease(record.Key)
+    internal static int MaxOperationsOf(Command command) =>
+        command.Transaction is { Else.Count: 0, Then: [var first, ..] } transaction
+        && (command.ValidationBasis is not null || (first.Put is { } record && ReleaseNames.IsRelease(record.Key)))
         && transaction.Then.All(operation => operation.Put is not null || operation.Delete is not null)
             ? 2 * (ChangesMax + 1)
             : Limits.TransactionOperationsMax;

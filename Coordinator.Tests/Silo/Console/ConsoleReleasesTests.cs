@@ -13,11 +13,40 @@ namespace Coordinator.Tests.Silo;
 public sealed class ConsoleReleasesTests(ChromiumFixture chromium, ServedGroup group) : IClassFixture<ChromiumFixture>, IClassFixture<ServedGroup>
 {
     [ChromiumFact]
+    public async Task A_password_is_listed_only_after_a_click_and_the_editor_validates()
+    {
+        await group.Client.Configuration.PutAsync("edit/Shop/Items", "5");
+        await group.Client.Configuration.PutAsync("edit/Shop/Db", "Host=db;Password=hunter2");
+        await using ShopApplication application = await ShopApplication.StartAsync("edit", group.Address);
+
+        IPage page = await chromium.OpenAsync(new Uri($"{group.Address}/#/config/edit%2FShop%2F"));
+        await Expect(page.GetByText("Reveal")).ToBeVisibleAsync();
+        Assert.DoesNotContain("hunter2", await page.ContentAsync(), StringComparison.Ordinal);
+        await page.GetByText("Reveal").ClickAsync();
+        await Expect(page.GetByText("hunter2")).ToBeVisibleAsync();
+
+        await page.GetByRole(AriaRole.Link, new() { Name = "Items" }).ClickAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Edit" }).ClickAsync();
+        await page.Locator("textarea").FillAsync("2O");
+        await page.GetByRole(AriaRole.Button, new() { Name = "Save over" }).ClickAsync();
+        ILocator skip = page.GetByRole(AriaRole.Button, new() { Name = "Save without validation" });
+        await Expect(skip).ToBeVisibleAsync();
+        Assert.Equal(5, application.Shop.Items);
+        await skip.ClickAsync();
+        await Expect(page.Locator("pre.value")).ToHaveTextAsync("2O");
+
+        await page.GotoAsync($"{group.Address}/#/releases");
+        await Expect(page.GetByText("invalid options: ShopOptions")).ToBeVisibleAsync();
+        await page.CloseAsync();
+    }
+
+    [ChromiumFact]
     public async Task An_active_rollout_is_shown_with_its_status_and_can_be_dropped_or_published()
     {
         await group.Client.Configuration.PutAsync("shop/Shop/Items", "5");
         await using ShopApplication canary = await ShopApplication.StartAsync("shop", group.Address, "canary");
         await using ShopApplication other = await ShopApplication.StartAsync("shop", group.Address);
+        await using ShopApplication unrelated = await ShopApplication.StartAsync("stock", group.Address, "canary");
         await group.Client.Configuration.ReleaseAsync("stock", [new("Limit", "100")], options: new ReleaseOptions { WithoutCheck = true });
         await group.Client.Configuration.ReleaseAsync("shop", [new("Shop:Items", "6"), new("Shop:Name", "new")], first: "canary");
 

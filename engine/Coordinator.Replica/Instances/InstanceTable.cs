@@ -39,6 +39,15 @@ public sealed class InstanceTable
     /// </summary>
     private const int MissingKeptMs = 600_000;
 
+    /// <summary>How long a missing canary is kept, so that it prevents its rollout from being published.</summary>
+    private const int MissingCanaryKeptMs = 7 * 24 * 3_600_000;
+
+    /// <summary>
+    /// How long a canary on trial must be missing before its rollout is dropped. A report of a healthy canary can be
+    /// delayed by a busy server, or while the canary switches to another server.
+    /// </summary>
+    private const int DropAfterMs = 15_000;
+
     private const int SweepMs = 500;
 
     private readonly Dictionary<string, Instance> _instances = new(StringComparer.Ordinal);
@@ -88,6 +97,7 @@ public sealed class InstanceTable
         ILookup<bool, ReportInstance> byIsRunning = _instances.Values
             .Where(instance => instance.Report.Prefix.StartsWith(find.Prefix, StringComparison.Ordinal)
                 || find.Prefix.StartsWith(instance.Report.Prefix, StringComparison.Ordinal))
+            .Where(instance => nowMs - instance.DueMs < MissingKeptMs || instance.Report.Releases.Any(release => release.Id == find.Rollout))
             .ToLookup(instance => !instance.IsMissing || nowMs - instance.DueMs < find.WaitedMs, instance => instance.Report);
         response.Summaries.AddRange(Summarize(byIsRunning[true], find));
         response.Missing.AddRange(Summarize(byIsRunning[false], find));
@@ -114,6 +124,7 @@ public sealed class InstanceTable
         // Validation results omit the revision, which could split the instances into more than `MaxSummaries` sets.
         Revision = check.Length > 0 ? 0 : report.Revision,
         Releases = { report.Releases },
+        InvalidOptions = { report.InvalidOptions },
         Checked = check.Length > 0 ? report.Checked.FirstOrDefault(one => one.Id == check) : null,
     };
 
@@ -128,13 +139,21 @@ public sealed class InstanceTable
         }
         if (nowMs - _sweptMs < SweepMs)
             return;
+        // A long time without any report or query indicates a stall of the cluster, and is not counted in full.
+        long observedMs = Math.Min(nowMs - _sweptMs, MinNextMs);
         _sweptMs = nowMs;
         foreach (Instance late in _instances.Values.Where(instance => instance.DueMs <= nowMs).ToList())
         {
             if (late.IsMissing)
             {
+                if (late.MissingForMs < DropAfterMs && (late.MissingForMs += observedMs) >= DropAfterMs)
+                {
+                    foreach (InstanceRelease begun in late.Report.Releases.Where(release => release.OnTrial))
+                        Fail(late.Report, begun, "The instance has not reported since it started to use these settings.", nowMs);
+                }
+                int keptMs = late.Report.Releases.Count > 0 ? MissingCanaryKeptMs : MissingKeptMs;
                 // In a full table, missing instances make room for running ones.
-                if (nowMs - late.DueMs >= MissingKeptMs || _instances.Count >= InstancesMax || _full.Contains(late.Report.Identity))
+                if (nowMs - late.DueMs >= keptMs || _instances.Count >= InstancesMax || _full.Contains(late.Report.Identity))
                     Remove(late.Report.Instance);
             }
             else if (late.MissedSinceMs is not { } since)
@@ -144,8 +163,6 @@ public sealed class InstanceTable
             else if (nowMs - since >= MissedMs)
             {
                 late.IsMissing = true;
-                foreach (InstanceRelease begun in late.Report.Releases.Where(release => release.OnTrial))
-                    Fail(late.Report, begun, "The instance has not reported since it started to use these settings.", nowMs);
             }
         }
         _full.Clear();
@@ -180,6 +197,8 @@ public sealed class InstanceTable
         public long DueMs => dueMs;
 
         public long? MissedSinceMs { get; set; }
+
+        public long MissingForMs { get; set; }
 
         /// <summary>Whether the instance no longer counts as running.</summary>
         public bool IsMissing { get; set; }

@@ -187,6 +187,13 @@ public sealed partial class CoordinationState
             return Reject(rejection.Code, rejection.Message);
         if (context.Level < FeatureLevels.GuardedReleases && FeatureLevels.IsLargeTransaction(command))
             return Reject(ErrorCode.TooManyOperations);
+        // This rejection is not stored, so that the silo can validate and propose the same request again. A retry of an
+        // applied request gets its stored result (safety rule 14).
+        if (command.ValidationBasis is { } basis && ConfigCommands.Knows(command.OperationCase) && !KnowsRequestOf(command)
+            && !ValidationGuard.IsCurrent(basis, Config))
+        {
+            return Reject(ErrorCode.ReleaseNotChecked, ValidationGuard.Outdated);
+        }
         if (command.SessionId != 0)
             return ExecuteInSession(command, context);
         if (FindForbidden(command) is not ErrorCode.Ok and var forbidden)

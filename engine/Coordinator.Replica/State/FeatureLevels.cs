@@ -98,6 +98,9 @@ public static class FeatureLevels
     /// <summary>The level that adds scheduled jobs and the locks for their runs.</summary>
     public const int Jobs = 10;
 
+    /// <summary>The level from which a validated change is applied only if its validation is still current.</summary>
+    internal const int ValidationGuards = 12;
+
     /// <summary>The level from which a session can end its registration for a job.</summary>
     internal const int JobUnregistration = 11;
 
@@ -212,6 +215,8 @@ public static class FeatureLevels
             command = command.Clone();
             command.PutJob.Unregister = false;
         }
+        if (command.ValidationBasis is not null && level < ValidationGuards)
+            command = new Command(command) { ValidationBasis = null };
         if (level < GuardedReleases && RestrictsReports(command))
             command = WithoutReportGrants(command);
         bool isKnown = Required(command.OperationCase) <= level;

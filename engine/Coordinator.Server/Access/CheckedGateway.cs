@@ -93,19 +93,19 @@ internal sealed class CheckedGateway(
                 : GroupRules.Route(command, requestedGroup, Groups),
             async group =>
             {
-                IReadOnlyList<InstanceSummary> checks = options.CheckedPrefixes.Count > 0
-                    ? await CheckedSettings.ValidateAsync(this, group, options.CheckedPrefixes, command, caller, abandoned)
-                    : [];
                 Command proposed = ReleaseRecords.AreIn(command)
                     ? await new ReleaseRecords(this, caller, abandoned).CorrectAsync(command, group.Group)
                     : command;
-                CommandAnswer response = await group.ExecuteAsync(_secrets.Protect(proposed), abandoned);
+                proposed = _secrets.Protect(proposed);
+                CommandAnswer response = options.CheckedPrefixes.Count > 0 || command.Validate || command.ValidationBasis is not null
+                    ? await CheckedSettings.ExecuteAsync(this, group, options.CheckedPrefixes, command, proposed, caller, abandoned)
+                    : await group.ExecuteAsync(proposed, abandoned);
                 rejections?.Note(caller, command.OperationCase, response.Result.Error);
                 if (response.Result.Quota is { } quota)
                     RequestMetrics.RejectedByQuota(QuotaJson.NameOf(quota.Kind));
                 if (response.Result.Error == ErrorCode.PermissionDenied)
                     return new CommandAnswer(response) { Message = DenialText.Of(caller, command) };
-                return _secrets.Reveal(checks.Count > 0 ? new CommandAnswer(response) { Checks = { checks } } : response);
+                return _secrets.Reveal(response);
             },
             (code, message) => new CommandAnswer { Result = new CommandResult { Error = code }, Message = message },
             e =>

@@ -6,6 +6,7 @@ using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Replica.State;
 using Coordinator.Server.Access;
+using Google.Protobuf;
 
 namespace Coordinator.Server.Releases;
 
@@ -33,29 +34,85 @@ internal static class CheckedSettings
     /// </summary>
     private static readonly SemaphoreSlim Turns = new(ClusterRules.ReportedChecksMax / 4);
 
+    /// <summary>A validation is not repeated with less time than this.</summary>
+    private static readonly TimeSpan MinRetryTime = TimeSpan.FromMilliseconds(300);
+
+    /// <summary>
+    /// Validates a command if necessary, and executes it on the condition that the validation is still current.
+    /// </summary>
+    /// <param name="proposed">The form of the command that is written to the log.</param>
+    /// <exception cref="CoordinatorException">An instance rejected the changes, or the validation failed.</exception>
+    public static async Task<CommandAnswer> ExecuteAsync(
+        CheckedGateway gateway, GroupGateway group, IReadOnlyList<string> prefixes, Command command, Command proposed, Caller caller,
+        CancellationToken abandoned)
+    {
+        // The caller has validated the change. That grants nothing new, because any writer can roll out unchecked.
+        if (command.ValidationBasis is { } claimed)
+        {
+            // The outcome would otherwise reveal which keys exist under a prefix that the caller cannot read.
+            HashSet<string> readable = [];
+            foreach (string prefix in claimed.Sources.Select(source => source.Prefix).Distinct())
+            {
+                if (await IsAllowedAsync(group, Permission.Read, [prefix], caller, abandoned))
+                    readable.Add(prefix);
+            }
+            return new CommandAnswer(await ProposeAsync(claimed.Sources.Where(source => readable.Contains(source.Prefix))))
+            {
+                RequiresValidation = BranchesOf(command).Any(branch => branch.Any(operation => IsChecked(operation, prefixes))),
+                Encrypted = SecretValues.PutsOf(command).All(put => gateway.IsSecret(put.Key)),
+            };
+        }
+        long began = Stopwatch.GetTimestamp();
+        while (true)
+        {
+            IReadOnlyList<InstanceSummary> checks = await ValidateAsync(gateway, group, prefixes, command, caller, began, abandoned);
+            if (checks.Count == 0)
+                return await group.ExecuteAsync(proposed, abandoned);
+            CommandAnswer response = await ProposeAsync(new ReleaseCheck(checks).Basis.Sources);
+            if (response.Result.Error != ErrorCode.ReleaseNotChecked || Stopwatch.GetElapsedTime(began) > WaitTimeout - MinRetryTime)
+                return new CommandAnswer(response) { Checks = { checks } };
+        }
+
+        // A group can compare only its own keys.
+        Task<CommandAnswer> ProposeAsync(IEnumerable<SettingsVersion> sources) => group.ExecuteAsync(
+            new Command(proposed)
+            {
+                ValidationBasis = new() { Sources = { sources.Where(source => GroupOfName.OfPrefix(source.Prefix, gateway.Groups) == group.Group) } },
+            },
+            abandoned);
+    }
+
     /// <summary>Asks the application instances to validate the configuration changes in the command.</summary>
     /// <returns>The instances that were asked, and their responses.</returns>
     /// <exception cref="CoordinatorException">An instance rejected the changes, or the validation failed.</exception>
-    public static async Task<IReadOnlyList<InstanceSummary>> ValidateAsync(
-        CheckedGateway gateway, GroupGateway group, IReadOnlyList<string> prefixes, Command command, Caller caller, CancellationToken abandoned)
+    private static async Task<IReadOnlyList<InstanceSummary>> ValidateAsync(
+        CheckedGateway gateway, GroupGateway group, IReadOnlyList<string> prefixes, Command command, Caller caller, long began, CancellationToken abandoned)
     {
         try
         {
+            if (command.Validate && (command.PutConfig?.Key ?? command.DeleteConfig?.Key) is { } key)
+            {
+                InstanceReports known = await new GatewayReleaseStore(gateway, FailedReleases.Cluster).FindInstancesAsync(new() { Prefix = key }, abandoned);
+                prefixes = [.. prefixes, .. known.Summaries.Select(same => same.Prefix)];
+            }
             List<(string Prefix, StoredChange[] Changes)> drafts = [];
             // Validate both branches of a transaction, because its comparisons are evaluated only when it is applied.
             foreach (IReadOnlyList<ConfigOperation> branch in BranchesOf(command))
             {
-                List<ConfigOperation> operations = [.. WithoutRollouts(branch).Where(operation => IsChecked(operation, prefixes))];
+                List<ConfigOperation> operations = [.. WithoutRollouts(branch).Where(operation => IsChecked(operation, [""]))];
+                if (!operations.Exists(operation => IsChecked(operation, prefixes)))
+                    continue;
                 // Skip the validation if the caller has no write permission, so that its values never reach the
                 // application instances. The command is rejected later by the regular permission check.
-                if (!await MayWriteAsync(group, operations, caller, abandoned))
+                if (!await IsAllowedAsync(group, Permission.Write, operations.Select(TargetOf), caller, abandoned))
                     return [];
                 drafts.AddRange(DraftsOf(await ChangesOfAsync(group, operations, abandoned), prefixes, gateway.Groups));
             }
             // Validate concurrently, so that the time limit applies to the whole command.
-            IReadOnlyList<InstanceSummary>[] results = await Task.WhenAll(drafts.Select(draft => CheckAsync(gateway, draft.Prefix, draft.Changes, abandoned)));
-            // List an instance once if it has validated both branches.
-            return [.. results.SelectMany(result => result).DistinctBy(same => (same.Prefix, same.Checked?.Skipped, string.Join('\n', same.Names)))];
+            IReadOnlyList<InstanceSummary>[] results =
+                await Task.WhenAll(drafts.Select(draft => CheckAsync(gateway, draft.Prefix, draft.Changes, began, abandoned)));
+            return [.. results.SelectMany(result => result)
+                .GroupBy(same => (same.Prefix, same.Checked?.Skipped, string.Join('\n', same.Names))).Select(same => same.Aggregate(Combine))];
         }
         // A cluster without rollouts has no instances to ask. A full cluster cannot store a draft, but must still
         // accept the deletions that free space.
@@ -65,11 +122,22 @@ internal static class CheckedSettings
         }
     }
 
-    private static async Task<IReadOnlyList<InstanceSummary>> CheckAsync(
-        CheckedGateway gateway, string prefix, IReadOnlyList<StoredChange> changes, CancellationToken abandoned)
+    /// <summary>Combines the responses of the same instances to both branches of a transaction.</summary>
+    private static InstanceSummary Combine(InstanceSummary first, InstanceSummary second) => first.Checked is null ? first : new InstanceSummary(first)
     {
-        long began = Stopwatch.GetTimestamp();
-        if (!await Turns.WaitAsync(WaitTimeout, abandoned))
+        Keys = { second.Keys },
+        Checked = new CheckedDraft(first.Checked)
+        {
+            Sources = { second.Checked.Sources },
+            KeyUses = ByteString.CopyFrom(first.Checked.KeyUses.Concat(second.Checked.KeyUses).ToArray()),
+        },
+    };
+
+    private static async Task<IReadOnlyList<InstanceSummary>> CheckAsync(
+        CheckedGateway gateway, string prefix, IReadOnlyList<StoredChange> changes, long began, CancellationToken abandoned)
+    {
+        TimeSpan left = WaitTimeout - Stopwatch.GetElapsedTime(began);
+        if (!await Turns.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, abandoned))
             throw Rejection.Of(ErrorCode.ReleaseNotChecked, "Too many changes are being validated at the same time. Nothing was changed.");
         try
         {
@@ -82,13 +150,14 @@ internal static class CheckedSettings
         }
     }
 
-    private static async Task<bool> MayWriteAsync(GroupGateway group, List<ConfigOperation> operations, Caller caller, CancellationToken abandoned)
+    private static async Task<bool> IsAllowedAsync(
+        GroupGateway group, Permission permission, IEnumerable<string> targets, Caller caller, CancellationToken abandoned)
     {
         if (caller.Identity.Operator)
             return true;
-        foreach (ConfigOperation operation in operations)
+        foreach (string target in targets)
         {
-            CheckAccess right = new() { Permission = Permission.Write, Kind = AccessKind.Config, Prefix = TargetOf(operation) };
+            CheckAccess right = new() { Permission = permission, Kind = AccessKind.Config, Prefix = target };
             QueryAnswer response = await group.QueryAsync(new Query { Serializable = true, Identity = caller.Identity, CheckAccess = right }, abandoned);
             if (response.Error is ErrorCode.PermissionDenied or ErrorCode.Unauthenticated)
                 return false;
@@ -159,18 +228,20 @@ internal static class CheckedSettings
     }
 
     /// <summary>
-    /// Groups changes into drafts. Each draft has the narrowest prefix that covers its changes, so that an instance
-    /// that is allowed to read only its own settings can see the draft.
+    /// Groups changes into drafts. A host can use several prefixes, so a draft also has the unchecked changes in the
+    /// namespaces of its checked changes. Each draft has the narrowest prefix that covers its changes, so that an
+    /// instance that is allowed to read only its own settings can see the draft.
     /// </summary>
     private static IEnumerable<(string Prefix, StoredChange[] Changes)> DraftsOf(List<StoredChange> changes, IReadOnlyList<string> prefixes, int groups) =>
-        from change in changes
-        let prefix = prefixes.Where(one => change.Key.StartsWith(one, StringComparison.Ordinal)).MinBy(one => one.Length)
-        where prefix is not null && !ReleaseNames.IsRelease(change.Key)
+        from space in changes.Where(change => !ReleaseNames.IsRelease(change.Key)).GroupBy(change => change.Key[..(change.Key.IndexOf('/') + 1)])
+        where space.Any(change => prefixes.Any(prefix => change.Key.StartsWith(prefix, StringComparison.Ordinal)))
         // With several groups, a draft must stay within one namespace. No instance follows a key outside a namespace.
-        let space = groups == 1 ? "" : change.Key[..(change.Key.IndexOf('/') + 1)]
-        where groups == 1 || space.Length > 0
-        group change by space.Length > prefix.Length ? space : prefix into draft
-        select (Narrow(draft.Key, [.. draft.Select(one => one.Key)]), draft.ToArray());
+        where groups == 1 || space.Key.Length > 0
+        from change in space
+        group change by groups == 1 ? "" : space.Key into draft
+        let keys = draft.Select(change => change.Key).ToArray()
+        let common = prefixes.Append(draft.Key).Where(prefix => keys.All(key => key.StartsWith(prefix, StringComparison.Ordinal)))
+        select (Narrow(common.MaxBy(prefix => prefix.Length)!, keys), draft.ToArray());
 
     private static string Narrow(string prefix, string[] keys)
     {

@@ -42,10 +42,12 @@ internal sealed class GatewayReleaseStore(CheckedGateway gateway, Caller caller)
         return entries;
     }
 
-    public async Task<long?> ExecuteAsync(IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken)
+    public async Task<long?> ExecuteAsync(
+        IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ValidationBasis? basis = null)
     {
         Transaction transaction = new() { Compares = { checks.Select(check => check.Compare) }, Then = { steps.Select(step => step.Operation) } };
-        CommandAnswer response = await gateway.ExecuteAsync(null, new Command { Transaction = transaction }, caller, cancellationToken);
+        CommandAnswer response = await gateway.ExecuteAsync(
+            null, new Command { Transaction = transaction, ValidationBasis = basis }, caller, cancellationToken);
         return response.Result.Error != ErrorCode.Ok ? throw Rejection.Of(response.Result.Error, response.Message, quota: response.Result.Quota)
             : response.Result.Outcome == Outcome.DoneElse ? null
             : response.Result.Revision;

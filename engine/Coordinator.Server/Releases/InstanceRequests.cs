@@ -66,6 +66,15 @@ internal sealed class InstanceRequests(GroupGateway group, Caller caller, Access
                     report.Labels.Add(label);
             }
         }
+        // A version of unreadable settings would let the instance test which keys exist there.
+        foreach (IGrouping<string, (CheckedDraft Draft, SettingsVersion Source)> other in report.Checked
+            .SelectMany(draft => draft.Sources.Select(source => (Draft: draft, Source: source))).ToLookup(one => one.Source.Prefix))
+        {
+            if (other.Key == claimed.Prefix || await IsAllowedAsync(ReadOf(other.Key)))
+                continue;
+            foreach ((CheckedDraft draft, SettingsVersion source) in other)
+                draft.Sources.Remove(source);
+        }
         report.Releases.Clear();
         foreach (InstanceRelease release in claimed.Releases)
         {

@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.RegularExpressions;
 using Coordinator.Configuration.Provider;
 
 namespace Coordinator.Configuration;
@@ -11,7 +12,7 @@ namespace Coordinator.Configuration;
 /// Single-quoted text is literal. Double-quoted text supports \n, \r and \t, and escapes for the backslash, double
 /// quote, dollar sign and backtick. Both can span lines. Variables are not expanded.
 /// </remarks>
-internal static class EnvText
+internal static partial class EnvText
 {
     private const string Separator = "__";
 
@@ -63,7 +64,7 @@ internal static class EnvText
             if (line.StartsWith("set \"", StringComparison.OrdinalIgnoreCase) && line[^1] == '"' && line.Contains('='))
             {
                 string[] pair = line[5..^1].ToString().Split('=', 2);
-                Add(pair[0], pair[1]);
+                Add(pair[0], pair[1], hasReference: false);
                 at = end + 1;
                 continue;
             }
@@ -76,14 +77,22 @@ internal static class EnvText
                     : "Expected NAME=VALUE";
                 throw new FormatException($"{what} ({PlaceOf(text, at)}).");
             }
-            Add(name, ReadValue(text, equals + 1, AssignerOf(line), out at));
+            string read = ReadValue(text, equals + 1, AssignerOf(line), out at);
+            // Single quotes and escapes show that the text is meant literally.
+            ReadOnlySpan<char> written = text.AsSpan()[(equals + 1)..(at - 1)].TrimStart();
+            Add(name, read, written is not ['\'', ..] && Reference().IsMatch(written) && Reference().IsMatch(read));
         }
         return new EnvSettings([.. settings.Values]);
 
-        void Add(string name, string value)
+        void Add(string name, string value, bool hasReference)
         {
             string path = name.Trim().Replace(Separator, ":", StringComparison.Ordinal);
-            settings[path] = new Setting(path, value);
+            settings[path] = new Setting(path, value)
+            {
+                Warning = hasReference
+                    ? $"{name} refers to a variable, which is not expanded. Expand it first, for example with envsubst, or put the value in single quotes."
+                    : null,
+            };
         }
     }
 
@@ -226,6 +235,9 @@ internal static class EnvText
         }
         return quoted.Append('"').ToString();
     }
+
+    [GeneratedRegex(@"(?<![\\`])\$(\{[A-Za-z_]|[A-Z_][A-Z0-9_]+\b)")]
+    private static partial Regex Reference();
 
     private static int EndOfLine(string text, int from) =>
         text.IndexOf('\n', from) is var end and >= 0 ? end : text.Length;

@@ -15,6 +15,11 @@ public sealed record ImportResult(IReadOnlyList<string> Written, IReadOnlyList<s
     /// Gets the number of transactions that the changes require. With a single transaction, the import is atomic.
     /// </summary>
     public int Transactions { get; init; }
+
+    /// <summary>
+    /// Gets the result of the validation by the application's instances, or <see langword="null"/> if none was asked.
+    /// </summary>
+    public ReleaseCheck? Check { get; internal init; }
 }
 
 /// <summary>The change that an import makes to one key.</summary>

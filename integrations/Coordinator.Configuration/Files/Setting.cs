@@ -22,6 +22,12 @@ public sealed record Setting(string Path, string Value, bool IsJson = false)
         init;
     }
 
+    /// <summary>Whether the setting was read from a Kubernetes Secret.</summary>
+    internal bool IsSecret { get; init; }
+
+    /// <summary>Why the setting is probably not stored as the file's author intended, or null.</summary>
+    internal string? Warning { get; init; }
+
     /// <summary>Returns whether another setting has the same name, value and kind of value.</summary>
     /// <param name="other">The setting to compare with.</param>
     /// <returns><see langword="true"/> if the settings are equal.</returns>

@@ -19,11 +19,12 @@ public static class SettingsFile
     /// <paramref name="file"/> is <see langword="null"/>, empty or white space.
     /// </exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
-    /// <exception cref="FormatException">The content is not a valid settings file.</exception>
+    /// <exception cref="FormatException">The content is too large or is not a valid settings file.</exception>
     public static IReadOnlyList<Setting> Read(string file)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(file);
-        return Parse(File.ReadAllBytes(file), Path.GetFileName(file));
+        using FileStream input = File.OpenRead(file);
+        return Parse(SettingsInput.Read(input, file), Path.GetFileName(file));
     }
 
     /// <summary>Parses the content of a settings file in the same way as <see cref="Read"/>.</summary>

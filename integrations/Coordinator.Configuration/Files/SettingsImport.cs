@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Client.Releases;
 using Coordinator.Contracts;
 
 namespace Coordinator.Configuration;
@@ -15,6 +16,13 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
 {
     private const int MaxTries = 100;
 
+    // Leaves room for the framing of each step and for encryption.
+    private const int MaxAtomicBytes = Limits.RequestBytesMax - (256 * 1024);
+
+    private static readonly TimeSpan ValidationTimeout = new ReleaseOptions().CheckTimeout;
+
+    private readonly long _began = configuration.Time.GetTimestamp();
+
     public async Task<ImportResult> RunAsync(CancellationToken cancellationToken)
     {
         ImportResult? done = null;
@@ -28,9 +36,9 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
                 return Join(done, result);
             // Build all batches first, so that an invalid setting is not discovered halfway through the import.
             IReadOnlyList<Step[]> batches = plan.Batches();
-            if (await ExecuteAsync(batches, plan.Checks, cancellationToken).ConfigureAwait(false) is not { } last)
+            if (await ExecuteAsync(batches, plan.Checks, result, cancellationToken).ConfigureAwait(false) is not var (last, written))
                 continue;
-            done = Join(done, result);
+            done = Join(done, written);
             if (await IsWholeAsync(last, cancellationToken).ConfigureAwait(false))
                 return done;
         }
@@ -38,48 +46,100 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
             $"The import did not complete because other clients keep changing the settings under \"{prefix}\". Try again when they have stopped.");
     }
 
-    /// <summary>Executes each batch of changes as a transaction.</summary>
+    /// <summary>
+    /// Sends steps in a transaction whose condition is never true. The response shows how the server would treat them.
+    /// </summary>
+    public static Task<CommandAnswer> ProbeAsync(CoordinatorConfiguration configuration, Step[] steps, CancellationToken cancellationToken) =>
+        configuration.Transaction().If(Check.Version(KeyOf(steps[0])).IsLessThan(0)).Then(steps).SendAsync(new ValidationBasis(), cancellationToken);
+
+    /// <summary>Validates the changes as a whole if the server requires validation, and writes them.</summary>
     /// <returns>
-    /// The revision of the last transaction, or null if nothing was written because another client changed one of the
-    /// imported settings.
+    /// The revision of the last transaction and the result, or null if nothing was written because another client
+    /// changed the settings.
     /// </returns>
-    private async Task<long?> ExecuteAsync(IReadOnlyList<Step[]> batches, IReadOnlyList<Check> checks, CancellationToken cancellationToken)
+    private async Task<(long Revision, ImportResult Result)?> ExecuteAsync(
+        IReadOnlyList<Step[]> batches, IReadOnlyList<Check> checks, ImportResult result, CancellationToken cancellationToken)
     {
+        bool requiresValidation = false;
         foreach (Step[] steps in batches.Count > 1 ? batches : [])
         {
-            if (await RejectionOfAsync(steps, cancellationToken).ConfigureAwait(false) is { } rejection)
-                throw await NameAsync(rejection, steps, cancellationToken).ConfigureAwait(false);
+            try
+            {
+                requiresValidation |= (await ProbeAsync(configuration, steps, cancellationToken).ConfigureAwait(false)).RequiresValidation;
+            }
+            catch (CoordinatorException e) when (e is not CoordinatorOutcomeUnknownException)
+            {
+                throw await NameAsync(e, steps, cancellationToken).ConfigureAwait(false);
+            }
         }
+        if (!requiresValidation)
+            return await WriteAsync(batches, checks, basis: null, result, cancellationToken).ConfigureAwait(false);
+        ReleaseFlow flow = new(new ClientReleaseStore(configuration), configuration.Time);
+        StoredChange[] changes = [.. result.Changes.Select(change => SettingsReleaseExtensions.ToStored(change with { Before = null }))];
+        // The server then validates each batch on top of the previous batches.
+        if (!flow.FitsInDraft(prefix, changes))
+            return await WriteAsync(batches, checks, basis: null, result, cancellationToken).ConfigureAwait(false);
+        IReadOnlyList<InstanceSummary> instances = await flow.TryAsync(prefix, changes, ValidationTimeout, cancellationToken).ConfigureAwait(false);
+        result = result with { Check = instances.Count > 0 ? new ReleaseCheck(instances) : null };
+        ValidationBasis basis = result.Check?.Basis ?? new ValidationBasis();
+        Step[] all = [.. batches.SelectMany(steps => steps)];
+        bool isAtomic = all.Length <= ReleaseRules.ChangesMax && all.Sum(step => step.Operation.CalculateSize()) <= MaxAtomicBytes;
+        try
+        {
+            return await WriteAsync(isAtomic ? [all] : batches, checks, basis, result, cancellationToken).ConfigureAwait(false);
+        }
+        // A cluster whose upgrade is not confirmed accepts only ordinary transactions.
+        catch (CoordinatorException e) when (isAtomic && e.Code is ErrorCode.TooManyOperations or ErrorCode.MemberNotUpgraded)
+        {
+            return await WriteAsync(batches, checks, basis, result, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Executes each batch as a transaction.</summary>
+    /// <inheritdoc cref="ExecuteAsync" path="/returns"/>
+    private async Task<(long Revision, ImportResult Result)?> WriteAsync(
+        IReadOnlyList<Step[]> batches, IReadOnlyList<Check> checks, ValidationBasis? basis, ImportResult result, CancellationToken cancellationToken)
+    {
         bool isChecked = batches.Count == 1 && batches[0].Length + checks.Count <= Limits.TransactionOperationsMax;
         long revision = 0;
+        int written = 0;
         foreach (Step[] steps in batches)
         {
             try
             {
-                TransactionResult result = await configuration.Transaction().If(isChecked ? [.. checks] : []).Then(steps)
-                    .ExecuteAsync(cancellationToken).ConfigureAwait(false);
-                if (!result.Succeeded)
+                // The first batch itself outdates the basis.
+                CommandAnswer response = await configuration.Transaction().If(isChecked ? [.. checks] : []).Then(steps)
+                    .SendAsync(written > 0 && basis is not null ? new ValidationBasis() : basis, cancellationToken).ConfigureAwait(false);
+                if (response.Result.Outcome == Outcome.DoneElse)
                     return null;
-                revision = result.Revision;
+                (revision, written) = (response.Result.Revision, written + steps.Length);
+                if (batches.Count == 1 && basis is null)
+                    result = result with { Check = ReleaseCheck.Of(response) };
+            }
+            catch (CoordinatorException e) when (written > 0 && e.GetType() == typeof(CoordinatorException))
+            {
+                string cause = e.Message.Replace("Nothing was rolled out. ", "", StringComparison.Ordinal)
+                    .Replace(" Nothing was changed.", "", StringComparison.Ordinal);
+                throw new CoordinatorException(e.Code, $"The import stopped after {written} of {result.Changes.Count} changes were written. {cause}", e);
+            }
+            catch (CoordinatorException e) when (e.Code == ErrorCode.ReleaseNotChecked && configuration.Time.GetElapsedTime(_began) < ValidationTimeout
+                && basis is not null)
+            {
+                return null;
             }
             catch (CoordinatorException e) when (e.Code is ErrorCode.PermissionDenied or ErrorCode.Unauthenticated)
             {
                 throw await NameAsync(e, steps, cancellationToken).ConfigureAwait(false);
             }
         }
-        return revision;
+        return (revision, result with { Transactions = batches.Count });
     }
 
-    /// <summary>
-    /// Tests whether the cluster would reject the steps, without applying them. It sends them in a transaction whose
-    /// condition is never true.
-    /// </summary>
     private async Task<CoordinatorException?> RejectionOfAsync(Step[] steps, CancellationToken cancellationToken)
     {
         try
         {
-            await configuration.Transaction().If(Check.Version(KeyOf(steps[0])).IsLessThan(0)).Then(steps)
-                .ExecuteAsync(cancellationToken).ConfigureAwait(false);
+            await ProbeAsync(configuration, steps, cancellationToken).ConfigureAwait(false);
             return null;
         }
         catch (CoordinatorException e) when (e is not CoordinatorOutcomeUnknownException)
@@ -125,6 +185,7 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
         Changes = [.. former.Changes.Concat(latest.Changes).GroupBy(change => change.Key)
             .Select(same => same.Last() with { Before = same.First().Before }).OrderBy(change => change.Key, StringComparer.Ordinal)],
         Transactions = former.Transactions + latest.Transactions,
+        Check = latest.Check ?? former.Check,
     };
 
     private static IReadOnlyList<string> Union(IReadOnlyList<string> former, IReadOnlyList<string> latest) =>

@@ -19,7 +19,8 @@ internal static class ToolExport
             OfStore(keys, isKeyEncoded: true),
         JsonValueKind.Object when Has(root, "apiVersion") && TextOf(root, "kind") == "ConfigMap"
             && root.TryGetProperty("data", out JsonElement data) && data.ValueKind == JsonValueKind.Object =>
-            [.. data.EnumerateObject().Select(pair => new Setting(SettingPath.Of(pair.Name), pair.Value.ToString()))],
+            [.. data.EnumerateObject().Select(pair => OfKubernetes(pair.Name, pair.Value.ToString(), isSecret: false))],
+        JsonValueKind.Object when Has(root, "apiVersion") && TextOf(root, "kind") == "Secret" => OfSecret(root),
         _ => null,
     };
 
@@ -45,6 +46,26 @@ internal static class ToolExport
         && items.EnumerateArray().All(item => TextOf(item, "key") is not null && item.EnumerateObject().All(member =>
             member.Name is "key" or "label" or "content_type" or "tags" or "description" or "etag" or "locked" or "last_modified"
             || (member.Name == "value" && member.Value.ValueKind is JsonValueKind.String or JsonValueKind.Null)));
+
+    /// <summary>Reads a Secret. As in Kubernetes, the text in "stringData" overrides the Base64 in "data".</summary>
+    private static Setting[] OfSecret(JsonElement secret)
+    {
+        return [.. Members("stringData").Select(pair => (pair.Name, Value: pair.Value.ToString()))
+            .UnionBy(Members("data").Select(pair => (pair.Name, Value: Decode(pair.Value.ToString(), pair.Name))), pair => pair.Name)
+            .Select(pair => OfKubernetes(pair.Name, pair.Value, isSecret: true))];
+
+        JsonProperty[] Members(string name) =>
+            secret.TryGetProperty(name, out JsonElement data) && data.ValueKind == JsonValueKind.Object ? [.. data.EnumerateObject()] : [];
+    }
+
+    private static Setting OfKubernetes(string name, string value, bool isSecret) => new(SettingPath.Of(name), value)
+    {
+        IsSecret = isSecret,
+        Warning = name.EndsWith(".json", StringComparison.OrdinalIgnoreCase) || name.EndsWith(".env", StringComparison.OrdinalIgnoreCase)
+            ? $"the embedded file {name} is stored as one text value. To import its settings, run kubectl get {(isSecret ? "secret" : "configmap")} NAME "
+                + $"-o go-template='{{{{index .data \"{name}\"{(isSecret ? " | base64decode" : "")}}}}}' | coordctl config import - --prefix PREFIX"
+            : null,
+    };
 
     /// <summary>Reads the keys of Consul or etcd, whose values are Base64.</summary>
     private static List<Setting> OfStore(JsonElement pairs, bool isKeyEncoded)

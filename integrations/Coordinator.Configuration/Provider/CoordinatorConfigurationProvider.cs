@@ -5,6 +5,7 @@ using Coordinator.Client.Partitions;
 using Coordinator.Client.Releases;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using ExponentialBackoff = Coordinator.Contracts.ExponentialBackoff;
 
 namespace Coordinator.Configuration.Provider;
@@ -64,13 +65,13 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         _client = new CoordinatorClient(client);
         _table = new SettingsTable(prefix, _log);
         _copy = options.CopyFile is null ? null : new SettingsCopy(options.CopyFile, prefix);
-        _application = new ChangeNotifier(OnReload, _log);
+        _application = new ChangeNotifier(Notify, _log);
         _releases = new ReleaseFollower(_client.Configuration, prefix, client.Labels, this, _log);
         _exit = new InstanceExit(_releases, own, () => new CoordinatorClient(client));
         Data = new MergedSettings();
         _view = new SettingsView(() => (MergedSettings)Data);
         _host = new HostObserver(
-            this, services => HostHook.AddTo(services, _view, _releases.HasLabels ? _releases : null), Use,
+            this, services => HostHook.AddTo(services, _view, _releases.HasLabels ? _releases : null, this), Use,
             e => SettingsLog.ReleasesNotRead(_log, prefix, e.Message));
     }
 
@@ -106,11 +107,9 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     /// Looks up a setting. If this provider replaces a whole value, such as a list, it also hides any child settings
     /// that earlier configuration sources define for that value.
     /// </summary>
-    public override bool TryGet(string key, out string? value)
-    {
-        MergedSettings settings = _view.Settings;
-        return settings.TryGetValue(key, out value) || settings.IsWhole(SettingPath.ParentOf(key));
-    }
+    public override bool TryGet(string key, out string? value) => _view.TryGet(key, out value);
+
+    public override void Set(string key, string? value) => ((MergedSettings)Data).Set(key, value);
 
     /// <inheritdoc cref="TryGet"/>
     public override IEnumerable<string> GetChildKeys(IEnumerable<string> earlierKeys, string? parentPath) => _view.ChildKeys(earlierKeys, parentPath);
@@ -138,8 +137,9 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         // Use a separate client with a short request timeout, so that one unavailable server does not use up the whole
         // startup timeout.
         _clientOptions.RequestTimeout = SettingsReader.RequestTimeout(timeout);
-        if (_own is not null)
-            OwnService.Connect(_clientOptions, _own.OpenStored);
+        using ResumableOpen? stored = _own is null ? null : new ResumableOpen(_own.OpenStored);
+        if (stored is not null)
+            OwnService.Connect(_clientOptions, stored.OpenAsync);
         using CoordinatorClient starting = new(_clientOptions);
         try
         {
@@ -217,6 +217,13 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
                 reason);
         }
         SettingsLog.StartedWithout(_log, _prefix, reason.Message + noCopy);
+    }
+
+    private void Notify()
+    {
+        foreach (ApplicationHost host in _releases.Hosts.All)
+            host.Hook?.ForgetInvalidOptions();
+        OnReload();
     }
 
     private void Use(IHost host)
@@ -461,12 +468,25 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     bool ISettingsOnTrial.IsFromOtherCluster(ConfigSnapshot snapshot) =>
         _clusterId.Length > 0 && snapshot.ClusterId.Length > 0 && snapshot.ClusterId != _clusterId;
 
-    async Task<(MergedSettings Settings, string? Unreadable)> ISettingsOnTrial.PreviewAsync(IReadOnlyList<StoredChange> changes, CancellationToken stopping)
+    string ISettingsOnTrial.ClusterId => _clusterId;
+
+    Task<IEnumerable<StoredChange>> ISettingsOnTrial.ReadDraftAsync(string id, CancellationToken stopping) => _releases.ReadDraftAsync(id, stopping);
+
+    async Task<SourcePreview> ISettingsOnTrial.PreviewAsync(IReadOnlyList<StoredChange> changes, bool reload, CancellationToken stopping)
     {
+        ConfigSnapshot? latest = reload ? await _client.Configuration.SnapshotAsync(_prefix, cancellationToken: stopping).ConfigureAwait(false) : null;
         await _turn.WaitAsync(stopping).ConfigureAwait(false);
         try
         {
-            return (_table.MergeWith(changes, out string? unreadable), unreadable);
+            SettingsTable table = _table;
+            if (latest is not null)
+            {
+                // Start with the current entries, which replace unreadable values.
+                table = new SettingsTable(_prefix, NullLogger.Instance);
+                table.Replace([.. _table.Entries]);
+                table.Replace(latest.Entries);
+            }
+            return new SourcePreview(_prefix, _view, table, _releases.ChangesAt(_revision), changes);
         }
         finally
         {

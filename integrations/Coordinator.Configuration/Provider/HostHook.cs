@@ -13,24 +13,33 @@ internal sealed class HostHook
     private const int MaxNames = 1_000;
 
     private readonly ConcurrentDictionary<(Type Type, string Name), bool> _names = new();
+    private readonly ConcurrentDictionary<(Type Type, string Name), bool> _invalid = new();
     private int _nameCount;
     private volatile bool _hasBegun;
 
-    private HostHook(IServiceCollection services, SettingsView view) => (Services, View) = (services, view);
+    private HostHook(IServiceCollection services, SettingsView view, ISettingsOnTrial source) => (Services, View, Source) = (services, view, source);
 
     /// <summary>All service registrations of the host.</summary>
     public IServiceCollection Services { get; }
 
     public SettingsView View { get; }
 
+    public ISettingsOnTrial Source { get; }
+
+    /// <summary>
+    /// The types of the options that the application has failed to create since the settings last changed. The errors
+    /// are not kept, because they can quote secrets.
+    /// </summary>
+    public IEnumerable<string> InvalidOptions => _invalid.Keys.Select(key => key.Type.Name).Distinct().Order(StringComparer.Ordinal);
+
     /// <summary>Whether the host has begun to start. It stays false if the instance has no labels.</summary>
     public bool HasBegun => _hasBegun;
 
     /// <summary>Adds a hook to a host's services.</summary>
     /// <param name="canary">The follower to notify of the host's start, or null if the instance has no labels.</param>
-    public static void AddTo(IServiceCollection services, SettingsView view, ReleaseFollower? canary)
+    public static void AddTo(IServiceCollection services, SettingsView view, ReleaseFollower? canary, ISettingsOnTrial source)
     {
-        HostHook hook = new(services, view);
+        HostHook hook = new(services, view, source);
         services.AddSingleton(hook);
         for (int i = 0; i < services.Count; i++)
         {
@@ -49,6 +58,8 @@ internal sealed class HostHook
 
     /// <summary>Returns the names under which the application has created options of a type.</summary>
     public IEnumerable<string> NamesOf(Type options) => _names.Keys.Where(key => key.Type == options).Select(key => key.Name);
+
+    public void ForgetInvalidOptions() => _invalid.Clear();
 
     private Announcement Begin(ReleaseFollower canary)
     {
@@ -79,8 +90,19 @@ internal sealed class HostHook
             HostHook hook = _hooks[next];
             if (!string.IsNullOrEmpty(name) && hook._nameCount < MaxNames && hook._names.TryAdd((typeof(T), name), true))
                 Interlocked.Increment(ref hook._nameCount);
-            using (hook.View.ShowLatest())
-                return Create(name, next + 1);
+            using IDisposable shown = hook.View.ShowLatest();
+            try
+            {
+                T created = Create(name, next + 1);
+                if (hook._invalid.ContainsKey((typeof(T), name)))
+                    hook._invalid.TryRemove((typeof(T), name), out _);
+                return created;
+            }
+            catch when (hook._invalid.Count < MaxNames)
+            {
+                hook._invalid[(typeof(T), name)] = true;
+                throw;
+            }
         }
     }
 

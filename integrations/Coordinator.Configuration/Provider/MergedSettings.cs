@@ -12,6 +12,9 @@ internal sealed class MergedSettings() : Dictionary<string, string?>(StringCompa
     // The direct children of each section, so that visiting one section does not scan all settings.
     private readonly Dictionary<string, HashSet<string>> _children = new(StringComparer.OrdinalIgnoreCase);
 
+    // The sections and settings at the top level.
+    private readonly HashSet<string> _roots = new(StringComparer.OrdinalIgnoreCase);
+
     public void Take(StoredSetting setting)
     {
         foreach (string path in setting.Replaced)
@@ -22,17 +25,30 @@ internal sealed class MergedSettings() : Dictionary<string, string?>(StringCompa
             RemoveBelow(path);
         }
         foreach ((string path, string? value) in setting.Settings)
-        {
-            this[path] = value;
-            for (string child = path; SettingPath.ParentOf(child) is { } section; child = section)
-            {
-                if (!_children.TryGetValue(section, out HashSet<string>? children))
-                    _children.Add(section, children = new HashSet<string>(StringComparer.OrdinalIgnoreCase));
-                if (!children.Add(child))
-                    break;
-            }
-        }
+            Set(path, value);
     }
+
+    public void Set(string path, string? value)
+    {
+        this[path] = value;
+        for (; SettingPath.ParentOf(path) is { } section; path = section)
+        {
+            if (!_children.TryGetValue(section, out HashSet<string>? children))
+                _children.Add(section, children = new HashSet<string>(StringComparer.OrdinalIgnoreCase));
+            if (!children.Add(path))
+                return;
+        }
+        _roots.Add(path);
+    }
+
+    /// <summary>Returns the names of the direct children of a section, or of the top level for null.</summary>
+    public IEnumerable<string> ChildNames(string? section) => (section is null ? _roots : _children.GetValueOrDefault(section) ?? [])
+        .Where(Exists).Select(child => section is null ? child : child[(section.Length + 1)..]);
+
+    /// <summary>Returns the paths of the settings at or below a path. An empty path selects all settings.</summary>
+    public IEnumerable<string> PathsFrom(string path) => path.Length == 0
+        ? Keys
+        : (_children.GetValueOrDefault(path) ?? []).SelectMany(PathsFrom).Concat(ContainsKey(path) ? [path] : []);
 
     /// <summary>Returns the number of settings at or below a path.</summary>
     public int CountFrom(string path) => (ContainsKey(path) ? 1 : 0) + (_children.GetValueOrDefault(path)?.Sum(CountFrom) ?? 0);
@@ -54,6 +70,8 @@ internal sealed class MergedSettings() : Dictionary<string, string?>(StringCompa
         }
         return false;
     }
+
+    private bool Exists(string path) => ContainsKey(path) || _children.GetValueOrDefault(path)?.Any(Exists) == true;
 
     private void RemoveBelow(string path)
     {

@@ -33,6 +33,9 @@ internal sealed class SettingsTable(string prefix, ILogger log)
     /// </summary>
     public IReadOnlyList<ConfigEntry> Broken => [.. _entries.Values.Where(IsBroken)];
 
+    /// <summary>The modify revision of each stored key, even if its value is invalid.</summary>
+    public IReadOnlyList<(string Key, long Revision)> Revisions => [.. _entries.Values.Select(entry => (entry.Key, entry.ModifyRevision))];
+
     /// <summary>Whether any entry has changed since the last merge.</summary>
     public bool IsChanged { get; private set; }
 

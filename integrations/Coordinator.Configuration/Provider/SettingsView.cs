@@ -1,3 +1,5 @@
+using System.Collections.Concurrent;
+
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
@@ -7,39 +9,58 @@ namespace Coordinator.Configuration.Provider;
 /// <param name="latest">Returns the application's latest settings.</param>
 internal sealed class SettingsView(Func<MergedSettings> latest)
 {
-    private readonly AsyncLocal<Scope?> _scope = new();
+    /// <summary>Limits the memory for applications that derive setting names from requests.</summary>
+    private const int MaxMissingPaths = 10_000;
 
-    public MergedSettings Settings => _scope.Value?.Settings ?? latest();
+    private readonly AsyncLocal<Scope?> _scope = new();
+    private readonly ConcurrentDictionary<string, bool> _read = new(StringComparer.OrdinalIgnoreCase);
+    private int _missingCount;
 
     /// <summary>Shows the given settings to the current caller until the result is disposed.</summary>
-    public IDisposable Show(MergedSettings settings) => _scope.Value = new Scope(this, _scope.Value, settings);
+    /// <param name="reads">Records the reads of a validation. If null, the reads count as the application's.</param>
+    public IDisposable Show(MergedSettings settings, SettingReads? reads = null) => _scope.Value = new Scope(this, _scope.Value, settings, reads);
+
+    /// <summary>Returns whether the application has looked up a setting since it started.</summary>
+    public bool WasRead(string path) => _read.ContainsKey(path);
 
     /// <summary>Shows the application's own settings, even within the scope of a draft.</summary>
     public IDisposable ShowLatest() => Show(latest());
 
-    public IEnumerable<string> ChildKeys(IEnumerable<string> earlierKeys, string? parentPath)
+    public bool TryGet(string path, out string? value)
     {
-        MergedSettings settings = Settings;
-        return new Keys(settings).GetChildKeys(settings.IsWhole(parentPath) ? [] : earlierKeys, parentPath);
+        (MergedSettings settings, SettingReads? reads) = Select();
+        bool exists = settings.TryGetValue(path, out value);
+        if (reads is not null)
+            reads.AddValue(path);
+        else if (!_read.ContainsKey(path) && (exists || _missingCount < MaxMissingPaths) && _read.TryAdd(path, true) && !exists)
+            Interlocked.Increment(ref _missingCount);
+        return exists || settings.IsWhole(SettingPath.ParentOf(path));
     }
 
-    private sealed class Scope(SettingsView view, Scope? outer, MergedSettings settings) : IDisposable
+    public IEnumerable<string> ChildKeys(IEnumerable<string> earlierKeys, string? parentPath)
+    {
+        (MergedSettings settings, SettingReads? reads) = Select();
+        reads?.AddSection(parentPath ?? "");
+        List<string> keys = [.. settings.ChildNames(parentPath), .. settings.IsWhole(parentPath) ? [] : earlierKeys];
+        keys.Sort(ConfigurationKeyComparer.Instance);
+        return keys;
+    }
+
+    private (MergedSettings Settings, SettingReads? Reads) Select() => _scope.Value is { Settings: { } shown } scope ? (shown, scope.Reads) : (latest(), null);
+
+    private sealed class Scope(SettingsView view, Scope? outer, MergedSettings settings, SettingReads? reads) : IDisposable
     {
         private volatile MergedSettings? _settings = settings;
 
         /// <summary>The settings, or null after the scope has ended. Work that it started can outlive it.</summary>
         public MergedSettings? Settings => _settings;
 
+        public SettingReads? Reads => reads;
+
         public void Dispose()
         {
             _settings = null;
             view._scope.Value = outer;
         }
-    }
-
-    /// <summary>Reuses .NET's implementation for listing and sorting child keys.</summary>
-    private sealed class Keys : ConfigurationProvider
-    {
-        public Keys(MergedSettings settings) => Data = settings;
     }
 }

@@ -21,6 +21,13 @@ public sealed record ReleaseOptions
     /// <value>The default is <see langword="false"/>.</value>
     public bool WithoutCheck { get; init; }
 
+    /// <summary>
+    /// Gets a value indicating whether a rollout is published even if a canary crashed or is unhealthy. The instances
+    /// still validate the rollout.
+    /// </summary>
+    /// <value>The default is <see langword="false"/>.</value>
+    public bool IgnoreCanaries { get; init; }
+
     /// <summary>Gets the maximum time to wait for all instances to validate the settings.</summary>
     /// <value>The default is 20 seconds.</value>
     public TimeSpan CheckTimeout { get; init; } = TimeSpan.FromSeconds(20);

@@ -20,4 +20,7 @@ public sealed record SettingsInstances(int Count, IReadOnlyList<string> Names, s
     /// rejected none.
     /// </summary>
     public string? Problem { get; init; }
+
+    /// <summary>Gets the options types that the instances have failed to create from their current settings.</summary>
+    public IReadOnlyList<string> InvalidOptions { get; init; } = [];
 }

@@ -57,6 +57,7 @@ public sealed class SettingsRelease
     /// <value>
     /// The result of the validation that started or published the rollout through this object, or
     /// <see langword="null"/> if that step skipped validation. The result is not stored with the rollout.
+    /// After a drop, it is set only if there is a <see cref="ReleaseCheck.Warning"/> about the restored settings.
     /// </value>
     public ReleaseCheck? Check => _release.Check;
 
@@ -90,7 +91,8 @@ public sealed class SettingsRelease
     /// One of the settings has changed since the rollout started and would be overwritten. Nothing was changed.
     /// </exception>
     /// <exception cref="CoordinatorException">
-    /// The rollout was dropped, a later rollout has replaced it, or an instance did not respond.
+    /// The rollout was dropped, a later rollout has replaced it, an instance did not respond, or a canary
+    /// crashed or is unhealthy.
     /// </exception>
     public Task PublishAsync(CancellationToken cancellationToken = default) => PublishAsync(new ReleaseOptions(), cancellationToken);
 
@@ -102,7 +104,7 @@ public sealed class SettingsRelease
         ArgumentNullException.ThrowIfNull(options);
         TimeSpan? timeout = options.WithoutCheck ? null : options.CheckTimeout;
         if (!IsEmpty)
-            _release = await _flow.PublishAsync(_release.Prefix, _release.Id, timeout, cancellationToken).ConfigureAwait(false);
+            _release = await _flow.PublishAsync(_release.Prefix, _release.Id, timeout, cancellationToken, options.IgnoreCanaries).ConfigureAwait(false);
     }
 
     /// <summary>Drops the rollout and reverts its changes.</summary>
@@ -119,9 +121,10 @@ public sealed class SettingsRelease
     {
         if (IsEmpty)
             return [];
+        ReleaseCheck? check = await _flow.CheckDropAsync(_release.Prefix, _release.Id, cancellationToken).ConfigureAwait(false);
         (StoredRelease release, IReadOnlyList<string> kept) = await _flow
             .DropAsync(_release.Prefix, _release.Id, reason: null, isPublishedToo: true, cancellationToken).ConfigureAwait(false);
-        _release = release;
+        _release = release with { Check = check };
         return kept;
     }
 }

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Client;
 using Coordinator.Client.Releases;
 using Coordinator.Contracts;
@@ -24,7 +25,7 @@ public static class SettingsReleaseExtensions
     /// The key prefix, as in <see cref="CoordinatorConfigurationBuilderExtensions.AddCoordinator"/>.
     /// </param>
     /// <param name="changes">The settings to change.</param>
-    /// <param name="first">
+    /// <param name="canary">
     /// The label of the instances that receive the changes first (see <see cref="CoordinatorClientOptions.Labels"/>),
     /// or <see langword="null"/> to publish immediately. Only instances with this label use the changes until the
     /// rollout is published or dropped. The rollout is dropped automatically if any of these instances cannot run with
@@ -41,27 +42,40 @@ public static class SettingsReleaseExtensions
     /// <c>ReleaseInProgress</c> if another rollout is active for some instances. Nothing was changed.
     /// </exception>
     /// <exception cref="ArgumentException">A setting cannot be stored.</exception>
-    public static async Task<SettingsRelease> ReleaseAsync(
-        this CoordinatorConfiguration configuration, string prefix, IEnumerable<Setting> changes, string? first = null, ReleaseOptions? options = null,
+    public static async Task<SettingsRelease> RollOutAsync(
+        this CoordinatorConfiguration configuration, string prefix, IEnumerable<Setting> changes, string? canary = null, ReleaseOptions? options = null,
         CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(configuration);
         ArgumentNullException.ThrowIfNull(changes);
-        if (first is not null)
-            ArgumentException.ThrowIfNullOrWhiteSpace(first);
+        if (canary is not null)
+            ArgumentException.ThrowIfNullOrWhiteSpace(canary);
         options ??= new ReleaseOptions();
         prefix = SettingPath.ToPrefix(prefix);
         ReleaseFlow flow = FlowOf(configuration);
         ImportResult plan = await ReleasePlan.MakeAsync(configuration, flow, prefix, changes, options, cancellationToken).ConfigureAwait(false);
         StoredRelease release = await flow.BeginAsync(
-            prefix, [.. plan.Changes.Select(ToStored)], first, options.WithoutCheck
+            prefix, [.. plan.Changes.Select(ToStored)], canary, options.WithoutCheck
                 ? null
                 : options.CheckTimeout, cancellationToken).ConfigureAwait(false);
         return new SettingsRelease(flow, release);
     }
 
+    /// <summary>The earlier name of <see cref="RollOutAsync"/>.</summary>
+    /// <param name="configuration">The client's configuration API.</param>
+    /// <param name="prefix">The key prefix of the settings.</param>
+    /// <param name="changes">The settings to change.</param>
+    /// <param name="first">The label of the canaries, or <see langword="null"/> to publish immediately.</param>
+    /// <param name="options">The rollout options, or <see langword="null"/> to use the defaults.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The rollout.</returns>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public static Task<SettingsRelease> ReleaseAsync(
+        this CoordinatorConfiguration configuration, string prefix, IEnumerable<Setting> changes, string? first = null, ReleaseOptions? options = null,
+        CancellationToken cancellationToken = default) => configuration.RollOutAsync(prefix, changes, first, options, cancellationToken);
+
     /// <summary>
-    /// Determines the changes that <see cref="ReleaseAsync"/> would make and has the instances validate them, without
+    /// Determines the changes that <see cref="RollOutAsync"/> would make and has the instances validate them, without
     /// changing any setting.
     /// </summary>
     /// <param name="configuration">The client's configuration API.</param>
@@ -138,13 +152,14 @@ public static class SettingsReleaseExtensions
                 Labels = [.. same.Labels],
                 Releases = [.. same.Releases.Where(release => release.Problem.Length == 0).Select(release => release.Id)],
                 Problem = same.Releases.FirstOrDefault(release => release.Problem.Length > 0)?.Problem,
+                InvalidOptions = [.. same.InvalidOptions],
             }),
         ];
     }
 
     private static ReleaseFlow FlowOf(CoordinatorConfiguration configuration) => new(new ClientReleaseStore(configuration), configuration.Time);
 
-    private static StoredChange ToStored(SettingChange change)
+    internal static StoredChange ToStored(SettingChange change)
     {
         PutConfig? put = change.After is { } after ? SettingsTransferExtensions.ToStep(change.Key, after).Operation.Put : null;
         return StoredChange.Of(change.Key, change.Before, put is null ? null : StoredValue.Of(put.ContentType, put.Value.Span));

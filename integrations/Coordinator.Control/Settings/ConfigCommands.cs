@@ -36,8 +36,9 @@ internal static class ConfigCommands
     {
         Get(), Put(), Remove(), List(), HistoryCommands.Watch(), HistoryCommands.History(), HistoryCommands.Diff(), HistoryCommands.RollBack(),
         TransferCommands.Import(), TransferCommands.Export(),
-        ReleaseCommands.Release(), ReleaseCommands.Publish(), ReleaseCommands.Drop(), ReleaseCommands.List(),
-        ReleaseCommands.Instances(), Connection.Database,
+        ReleaseCommands.RollOut("rollout"), ReleaseCommands.Publish(), ReleaseCommands.Drop(), ReleaseCommands.List("rollouts"),
+        ReleaseCommands.Instances(), ReleaseCommands.RollOut("release", isHidden: true), ReleaseCommands.List("releases", isHidden: true),
+        Connection.Database,
     };
 
     /// <summary>

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text;
 using System.Text.Unicode;
-using Coordinator.Installation.Operator;
+using Coordinator.Configuration;
 
 namespace Coordinator.Control;
 
@@ -21,8 +21,14 @@ internal static class InputText
         HelpName = "name",
     };
 
-    public static async Task<byte[]> ReadAsync(string file, CancellationToken cancelled) =>
-        file == StandardInputName ? await StandardInput.ReadAsync(cancelled) : await File.ReadAllBytesAsync(file, cancelled);
+    // A read from the console or a pipe cannot be interrupted, so cancellation only ends the wait.
+    public static Task<byte[]> ReadAsync(string file, CancellationToken cancelled) => Task.Run(
+        () =>
+        {
+            using Stream input = file == StandardInputName ? Console.OpenStandardInput() : File.OpenRead(file);
+            return SettingsInput.Read(input, file == StandardInputName ? "The input" : file);
+        },
+        cancelled).WaitAsync(cancelled);
 
     /// <summary>
     /// Converts the content to UTF-8 if an encoding is specified, and otherwise returns it unchanged.

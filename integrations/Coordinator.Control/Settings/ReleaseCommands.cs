@@ -5,12 +5,12 @@ using Coordinator.Configuration;
 namespace Coordinator.Control;
 
 /// <summary>
-/// The commands for rolling out settings changes: "config release", "publish", "drop", "releases" and "instances".
+/// The commands for rolling out settings changes: "config rollout", "publish", "drop", "rollouts" and "instances".
 /// Application instances validate a rollout before it takes effect.
 /// </summary>
 internal static class ReleaseCommands
 {
-    public static Command Release()
+    public static Command RollOut(string name, bool isHidden = false)
     {
         Argument<string> prefix = Prefix("The key prefix of the settings. With app/, the setting Shop:Currency is stored as app/Shop/Currency.");
         Option<string[]> files = new("--file")
@@ -21,19 +21,21 @@ internal static class ReleaseCommands
         Option<bool> deletes = new("--delete") { Description = "Also deletes keys under the prefix that are not in any file." };
         Option<string[]> unset = new("--unset") { Description = "Deletes a setting or section, such as Shop:Currency. Can be repeated.", HelpName = "setting" };
         Option<bool> isDryRun = new("--dry-run") { Description = "Shows the changes and has the instances validate them, without applying them." };
-        Option<string?> first = new("--first")
+        Option<string?> first = new("--first") { Hidden = true };
+        Option<string?> canary = new("--canary")
         {
             Description = "Applies the rollout only to instances with this label until it is published or dropped.",
             HelpName = "label",
         };
-        Option<bool> isWaiting = new("--wait") { Description = "Waits until all targeted instances use the settings and, with --first, are healthy." };
+        Option<bool> isWaiting = new("--wait") { Description = "Waits until all targeted instances use the settings and, with --canary, are healthy." };
         Option<TimeSpan?> waitTimeout = Durations.Option("--wait-timeout", "Like --wait, but exits with code 124 after this time. The rollout is not dropped.");
         Option<bool> isUnchecked = new("--unchecked") { Description = "Skips validation by the instances. Use it for an application that is not running yet." };
         Option<string?> encoding = InputText.EncodingOption();
-        Command release = new("release", "Rolls out a settings change after all instances have validated it.")
+        Command release = new(name, "Rolls out a settings change after all instances have validated it.")
         {
-            prefix, files, deletes, unset, isDryRun, first, isWaiting, waitTimeout, isUnchecked, encoding,
+            prefix, files, deletes, unset, isDryRun, canary, first, isWaiting, waitTimeout, isUnchecked, encoding,
         };
+        release.Hidden = isHidden;
         release.SetAction(async (parsed, cancelled) =>
         {
             ReleaseOptions options = new()
@@ -42,12 +44,14 @@ internal static class ReleaseCommands
                 DeletesOthers = parsed.GetValue(deletes),
                 Deletions = parsed.GetValue(unset) ?? [],
             };
-            (IReadOnlyList<Setting> settings, bool hasSecret) = await ReadAsync(parsed.GetValue(files) ?? [], parsed.GetValue(encoding), options, cancelled);
+            (IReadOnlyList<Setting> settings, IReadOnlyList<Setting>? secrets) =
+                await ReadAsync(parsed.GetValue(files) ?? [], parsed.GetValue(encoding), options, cancelled);
             await using CoordinatorClient client = Connection.Open(parsed);
+            await PlaintextWarning.WriteAsync(client, parsed.GetRequiredValue(prefix), secrets, cancelled);
             if (parsed.GetValue(isDryRun))
-                return await PreviewAsync(parsed, client, parsed.GetRequiredValue(prefix), settings, hasSecret, options, cancelled);
-            SettingsRelease made = await client.Configuration.ReleaseAsync(
-                parsed.GetRequiredValue(prefix), settings, parsed.GetValue(first), options, cancelled);
+                return await PreviewAsync(parsed, client, parsed.GetRequiredValue(prefix), settings, secrets is not null, options, cancelled);
+            SettingsRelease made = await client.Configuration.RollOutAsync(
+                parsed.GetRequiredValue(prefix), settings, parsed.GetValue(canary) ?? parsed.GetValue(first), options, cancelled);
             await CheckOutput.WarnAsync(made.Check);
             if (made is { First: { } label, IsPublished: false })
                 await WarnOfUnusedLabelAsync(client, made.Prefix, label, cancelled);
@@ -81,13 +85,18 @@ internal static class ReleaseCommands
     {
         Argument<string> prefix = Prefix("The prefix of the rollout.");
         Option<string?> id = IdOption();
-        Option<bool> isUnchecked = new("--unchecked") { Description = "Skips validation by the instances." };
-        Command publish = new("publish", "Applies a prefix's rollout to all instances after they have validated it again.") { prefix, id, isUnchecked };
+        Option<bool> isUnchecked = new("--unchecked") { Description = "Skips validation by the instances, and the check of the canaries." };
+        Option<bool> ignoresCanaries = new("--ignore-canaries") { Description = "Publishes even if a canary crashed or is unhealthy. Validation still runs." };
+        Command publish = new("publish", "Applies a prefix's rollout to all instances after they have validated it again.")
+        {
+            prefix, id, ignoresCanaries, isUnchecked,
+        };
         publish.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
             SettingsRelease release = await FindAsync(client, parsed.GetRequiredValue(prefix), parsed.GetValue(id), cancelled);
-            await release.PublishAsync(new ReleaseOptions { WithoutCheck = parsed.GetValue(isUnchecked) }, cancelled);
+            await release.PublishAsync(
+                new ReleaseOptions { WithoutCheck = parsed.GetValue(isUnchecked), IgnoreCanaries = parsed.GetValue(ignoresCanaries) }, cancelled);
             await CheckOutput.WarnAsync(release.Check);
             if (Output.IsJson(parsed))
                 Output.WriteJson(Shown(release));
@@ -110,6 +119,7 @@ internal static class ReleaseCommands
             SettingsRelease release = await FindAsync(client, parsed.GetRequiredValue(prefix), parsed.GetValue(id), cancelled);
             (bool wasDropped, bool wasPublished) = (release.IsDropped, release.IsPublished);
             IReadOnlyList<string> kept = await release.DropAsync(cancelled);
+            await CheckOutput.WarnAsync(release.Check);
             foreach (string key in kept)
                 await Console.Error.WriteLineAsync($"coordctl: {Output.Printable(key)} was not reverted because it has changed since the rollout.");
             if (Output.IsJson(parsed))
@@ -138,11 +148,12 @@ internal static class ReleaseCommands
         return drop;
     }
 
-    public static Command List()
+    public static Command List(string name, bool isHidden = false)
     {
         Argument<string> prefix = Prefix("Lists only prefixes that begin with this text.");
         prefix.DefaultValueFactory = _ => "";
-        Command list = new("releases", "Lists the latest rollout of each prefix.") { prefix };
+        Command list = new(name, "Lists the latest rollout of each prefix.") { prefix };
+        list.Hidden = isHidden;
         list.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -181,6 +192,11 @@ internal static class ReleaseCommands
             }
             if (found.Count == 0)
                 await Console.Error.WriteLineAsync($"coordctl: no running instance uses settings under {parsed.GetValue(prefix)}.");
+            foreach (SettingsInstances same in found.Where(same => same.InvalidOptions.Count > 0))
+            {
+                await Console.Error.WriteLineAsync(Output.Printable(
+                    $"coordctl: invalid options on {new ReleaseInstances(same.Count, same.Names, "")}: {string.Join(", ", same.InvalidOptions)}."));
+            }
             Output.WriteTable(["instances", "follow", "labels", "revision", "release", "examples"], found.Select(same => (IReadOnlyList<string>)
             [
                 $"{same.Count}", same.Prefix, string.Join(", ", same.Labels), $"{same.Revision}",
@@ -191,16 +207,16 @@ internal static class ReleaseCommands
         return instances;
     }
 
-    private static async Task<(IReadOnlyList<Setting> Settings, bool HasSecret)> ReadAsync(
+    private static async Task<(IReadOnlyList<Setting> Settings, IReadOnlyList<Setting>? Secrets)> ReadAsync(
         string[] files, string? encoding, ReleaseOptions options, CancellationToken cancelled)
     {
         if (files.Length == 0 && options.Deletions.Count == 0)
             throw new ArgumentException("Specify the changes with --file or --unset.");
-        (IReadOnlyList<Setting> settings, bool hasSecret) = await TransferCommands.ReadAsync(files, encoding, cancelled);
+        (IReadOnlyList<Setting> settings, IReadOnlyList<Setting>? secrets) = await TransferCommands.ReadAsync(files, encoding, cancelled);
         // Empty input usually means that an earlier command in the pipeline failed.
         return options.DeletesOthers && settings.Count == 0
             ? throw new ArgumentException("No file contains a setting, so --delete would delete every key under the prefix. Use --unset instead.")
-            : (settings, hasSecret);
+            : (settings, secrets);
     }
 
     private static async Task<int> PreviewAsync(

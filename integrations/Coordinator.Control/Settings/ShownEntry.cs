@@ -1,6 +1,7 @@
 using System.Text.Json.Serialization;
 using System.Text.Unicode;
 using Coordinator.Client;
+using Coordinator.Client.Settings;
 
 namespace Coordinator.Control;
 

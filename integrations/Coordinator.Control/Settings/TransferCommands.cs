@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text;
 using Coordinator.Client;
+using Coordinator.Client.Settings;
 using Coordinator.Configuration;
 
 namespace Coordinator.Control;
@@ -33,7 +34,8 @@ internal static class TransferCommands
         import.SetAction(async (parsed, cancelled) =>
         {
             // Read all files before changing anything.
-            (IReadOnlyList<Setting> settings, bool hasSecret) = await ReadAsync(parsed.GetRequiredValue(files), parsed.GetValue(encoding), cancelled);
+            (IReadOnlyList<Setting> settings, IReadOnlyList<Setting>? secrets) =
+                await ReadAsync(parsed.GetRequiredValue(files), parsed.GetValue(encoding), cancelled);
             // Empty input usually means that an earlier command in the pipeline failed.
             if (parsed.GetValue(deletes) && settings.Count == 0)
             {
@@ -44,17 +46,20 @@ internal static class TransferCommands
             await using CoordinatorClient client = Connection.Open(parsed);
             string prefix = parsed.GetRequiredValue(Prefix);
             ImportResult result = await client.Configuration.ImportAsync(prefix, settings, options, cancelled);
+            await PlaintextWarning.WriteAsync(client, prefix, secrets, cancelled);
             bool isTrial = parsed.GetValue(trial);
             if (result.Transactions > 1)
             {
                 await Console.Error.WriteLineAsync(
-                    $"coordctl: {result.Changes.Count} changes do not fit in one transaction, so {(isTrial ? "they would be" : "they are")} "
-                    + $"applied in {result.Transactions} consecutive transactions. If the import is interrupted, run it again.");
+                    $"coordctl: {result.Changes.Count} changes exceed an ordinary transaction, so {(isTrial ? "they would be" : "they are")} "
+                    + $"applied in up to {result.Transactions} consecutive transactions. If the import is interrupted, run it again.");
             }
             if (!isTrial)
                 result = await client.Configuration.ImportAsync(prefix, settings, options with { IsTrial = false }, cancelled);
             await ActiveRollouts.WarnOfFolderAsync(client, prefix, cancelled);
-            Write(parsed, result, isTrial, hasSecret);
+            await CheckOutput.WarnAsync(result.Check);
+            Write(parsed, result, isTrial, hidesValues: secrets is not null);
+            CheckOutput.Summarize(parsed, result.Check);
             return ExitCode.Done;
         });
         return import;
@@ -103,10 +108,12 @@ internal static class TransferCommands
         return export;
     }
 
-    /// <summary>Reads and merges the files, and reports whether any of them contains a Kubernetes Secret.</summary>
-    public static async Task<(IReadOnlyList<Setting> Settings, bool HasSecret)> ReadAsync(string[] files, string? encoding, CancellationToken cancelled)
+    /// <summary>Reads and merges the files, and prints their warnings.</summary>
+    /// <returns>All settings, and those from Kubernetes Secrets, or null if no file contains a Secret.</returns>
+    public static async Task<(IReadOnlyList<Setting> Settings, IReadOnlyList<Setting>? Secrets)> ReadAsync(
+        string[] files, string? encoding, CancellationToken cancelled)
     {
-        bool hasSecret = false;
+        List<Setting>? secrets = null;
         List<Setting> settings = [];
         foreach (string file in files)
         {
@@ -118,17 +125,20 @@ internal static class TransferCommands
                     + $"Save it in one of these encodings, or specify its encoding, for example --encoding windows-1252.");
             }
             byte[] text = InputText.Decode(content, encoding);
-            hasSecret |= SecretNames.HasKubernetesSecret(TextDecoder.Decode(text) ?? "");
             IReadOnlyList<Setting> read = SettingsFile.Parse(text, file == InputText.StandardInputName ? "standard input" : Path.GetFileName(file));
             // Reject setting names that have an empty segment before the files are merged. Merging would hide the empty
             // segment and collapse the sibling settings into one setting.
             if (read.FirstOrDefault(HasEmptySegment) is { } nameless)
                 throw new ArgumentException($"{file}: the setting \"{nameless.Path}\" cannot be stored because a segment of its name is empty.");
+            if (SecretNames.HasKubernetesSecret(TextDecoder.Decode(text) ?? ""))
+                (secrets ??= []).AddRange(read.Where(setting => setting.IsSecret));
+            foreach (string warning in read.Select(setting => setting.Warning).OfType<string>())
+                await Console.Error.WriteLineAsync(Output.Printable($"coordctl: {warning}"));
             if (files.Length == 1)
-                return (read, hasSecret);
+                return (read, secrets);
             settings.AddRange(read);
         }
-        return (SettingsOverrides.Merge(settings), hasSecret);
+        return (SettingsOverrides.Merge(settings), secrets);
     }
 
     // A JSON object with an empty path holds top-level members such as "//".

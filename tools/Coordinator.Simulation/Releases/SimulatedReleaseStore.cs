@@ -25,10 +25,11 @@ internal sealed class SimulatedReleaseStore(World world, AsyncClient client) : I
     public async Task<IReadOnlyList<ConfigEntry>> ListAsync(string prefix, CancellationToken cancellationToken) =>
         (await client.SnapshotAsync(prefix)).Entries;
 
-    public async Task<long?> ExecuteAsync(IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken)
+    public async Task<long?> ExecuteAsync(
+        IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ValidationBasis? basis = null)
     {
         var transaction = new Transaction { Compares = { checks.Select(check => check.Compare) }, Then = { steps.Select(step => step.Operation) } };
-        CommandResult result = await client.WriteAsync(new Command { Transaction = transaction });
+        CommandResult result = await client.WriteAsync(new Command { Transaction = transaction, ValidationBasis = basis });
         return result.Outcome == Outcome.DoneElse ? null : result.Revision;
     }
 

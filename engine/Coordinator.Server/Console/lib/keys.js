@@ -51,10 +51,13 @@ export async function loadHistory(entry, count, known, signal) {
 /** Version numbers restart when a key is recreated, so the create revision must match too. */
 const isBefore = next => state => state.createRevision === next.createRevision && state.version === next.version - 1;
 
-/** @param revision the expected revision of the last change, or 0 if the key must not exist */
-export async function saveKey(key, text, contentType, revision) {
+/**
+ * @param revision the expected revision of the last change, or 0 if the key must not exist
+ * @param validate whether the running instances must accept the value
+ */
+export async function saveKey(key, text, contentType, revision, validate) {
   const response = await call('PUT', pathOf('config', key), {
-    query: { expectedRevision: revision },
+    query: { expectedRevision: revision, validate },
     body: text,
     headers: { 'Content-Type': contentType },
   });

@@ -27,7 +27,7 @@ export function frame({ live, section }, ...contents) {
       h('a', { class: 'brand', href: '#/' }, 'Coordinator'),
       h(
         'form',
-        { class: 'search', role: 'search', onSubmit: search },
+        { class: 'search', role: 'search', 'aria-label': 'Site', onSubmit: search },
         h('input', {
           id: 'search',
           name: 'text',

@@ -24,6 +24,7 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
     over: entry,
     theirs: undefined,
     error: null,
+    canSkipValidation: false,
     isBusy: false,
     /** The JSON error that prevented the save, as { at, problem }. */
     mistake: null,
@@ -48,18 +49,22 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
     onEnd();
   };
 
-  /** @param asIs whether to save text that starts like JSON but is not valid JSON */
-  async function save(asIs = false) {
+  /**
+   * @param asIs whether to save text that starts like JSON but is not valid JSON
+   * @param validate whether the running instances must accept the value
+   */
+  async function save(asIs = false, validate = true) {
     if (state.isBusy) return;
     const mistake = asIs ? null : mistakeIn(state);
-    set({ mistake, error: null });
+    set({ mistake, error: null, canSkipValidation: false });
     if (mistake) return showPlace(mistake.at);
     set({ isBusy: true });
     try {
-      await saveKey(key, state.text, state.contentType, state.over?.modifyRevision ?? 0);
+      await saveKey(key, state.text, state.contentType, state.over?.modifyRevision ?? 0, validate);
       end();
     } catch (error) {
-      if (error.code !== 'ConditionFailed') return set({ isBusy: false, error: error.message });
+      const canSkipValidation = validate && ['ReleaseRefused', 'ReleaseNotChecked'].includes(error.code);
+      if (error.code !== 'ConditionFailed') return set({ isBusy: false, error: error.message, canSkipValidation });
       const theirs = await loadKey(key).catch(() => undefined);
       set({ isBusy: false, theirs, error: theirs === undefined ? 'The key has changed, and its new value could not be read.' : null });
     }
@@ -99,7 +104,7 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
             rows: Math.min(30, Math.max(6, state.text.split('\n').length + 1)),
             spellcheck: 'false',
             ref: node => node.focus(),
-            onInput: event => type({ text: event.target.value.replaceAll('\n', state.lineEnd), mistake: null }),
+            onInput: event => type({ text: event.target.value.replaceAll('\n', state.lineEnd), mistake: null, canSkipValidation: false }),
             onKeyDown: event => {
               if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) save();
             },
@@ -122,7 +127,7 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
               ? ' Applications could not parse this value.'
               : [' The value starts like JSON, so applications would parse it as JSON. ', button('Save anyway', () => save(true))],
           ),
-        state.error && note('bad', state.error),
+        state.error && note('bad', state.error, state.canSkipValidation && [' ', button('Save without validation', () => save(true, false))]),
         state.theirs !== undefined &&
           h(
             'section',

@@ -20,7 +20,7 @@ export function table(caption, columns, rows, empty) {
       h(
         'tr',
         null,
-        titles.map((title, i) => h('th', { scope: 'col', class: isNumber[i] ? 'number' : null }, title)),
+        titles.map((title, i) => h('th', { scope: 'col', class: isNumber[i] ? 'number' : null }, title || h('span', { class: 'unseen' }, 'Actions'))),
       ),
     ),
     h(

@@ -1,6 +1,7 @@
 // Renders the values of settings in lists. The server omits secret values, so the page never receives them.
+// It marks values that look like passwords as sensitive, by the same rule as coordctl.
 
-import { h } from '../lib/dom.js';
+import { h, render } from '../lib/dom.js';
 import { plural, sizeOf } from '../lib/format.js';
 import { diff } from './diff.js';
 import { wrapped } from './words.js';
@@ -14,6 +15,17 @@ const quiet = text => h('span', { class: 'quiet' }, text);
 
 const secret = () => h('span', { class: 'tag' }, 'secret');
 
+/** Adds a sensitive value to the page only after a click. A change of `item` hides the value again. */
+const masked = (item, content) =>
+  item.sensitive
+    ? h(
+        'details',
+        { key: JSON.stringify(item), onToggle: ({ target }) => render(target.lastChild, target.open && content()) },
+        h('summary', { class: 'quiet' }, 'Reveal'),
+        h('div'),
+      )
+    : content();
+
 /** Renders the beginning of a value on one line. */
 function preview(text, tag = 'span', tone = '') {
   const line = [...text.slice(0, 20 * PREVIEW_MAX).replace(/\s*\n\s*/g, ' ')];
@@ -26,7 +38,7 @@ function preview(text, tag = 'span', tone = '') {
 /** Renders the value of an entry from /v1/keys. */
 export function valueOf(entry) {
   if (entry.secret) return secret();
-  if (entry.value !== undefined) return preview(entry.value);
+  if (entry.value !== undefined) return masked(entry, () => preview(entry.value));
   if (entry.valueBase64 !== undefined) return quiet('binary');
   return entry.valueBytes !== undefined && quiet(sizeOf(entry.valueBytes));
 }
@@ -36,7 +48,7 @@ export const someChanges = ({ prefix, changes }) =>
   h(
     'ul',
     { class: 'changes' },
-    changes.slice(0, CHANGES_SHOWN).map(change => item(change, prefix, beforeAndAfter(change))),
+    changes.slice(0, CHANGES_SHOWN).map(change => item(change, prefix, () => beforeAndAfter(change))),
     changes.length > CHANGES_SHOWN && h('li', null, h('small', null, `and ${plural(changes.length - CHANGES_SHOWN, 'other setting')}`)),
   );
 
@@ -45,7 +57,7 @@ export const allChanges = ({ prefix, changes }) =>
   h(
     'ul',
     { class: 'changes' },
-    changes.map(change => item(change, prefix, isLong(change) ? diff(change.before ?? '', change.after ?? '') : beforeAndAfter(change))),
+    changes.map(change => item(change, prefix, () => (isLong(change) ? diff(change.before ?? '', change.after ?? '') : beforeAndAfter(change)))),
   );
 
 /** Whether `someChanges` omits a change or a part of a value. */
@@ -53,7 +65,8 @@ export const isAbridged = ({ changes }) => changes.length > CHANGES_SHOWN || cha
 
 const isLong = ({ before = '', after = '' }) => [before, after].some(text => text.length > PREVIEW_MAX || text.includes('\n'));
 
-const item = ({ key }, prefix, values) => h('li', { key }, h('span', { class: 'name' }, wrapped(key.slice(prefix.length) || key)), ' ', values);
+const item = (change, prefix, values) =>
+  h('li', { key: change.key }, h('span', { class: 'name' }, wrapped(change.key.slice(prefix.length) || change.key)), ' ', masked(change, values));
 
 function beforeAndAfter({ kind, before, after, secret: isSecret }) {
   if (isSecret) return [secret(), ' ', quiet({ add: 'added', update: 'changed', delete: 'deleted' }[kind])];

@@ -63,7 +63,10 @@ export function releasesView({ redraw, refresh }) {
         instances.map((same, i) => ({
           key: `${same.prefix} ${same.revision} ${i}`,
           cells: [
-            h('a', { class: 'name', href: link('config', same.prefix) }, wrapped(same.prefix || 'all settings')),
+            [
+              h('a', { class: 'name', href: link('config', same.prefix) }, wrapped(same.prefix || 'all settings')),
+              same.invalidOptions && below(h('span', { class: 'state bad' }, `invalid options: ${same.invalidOptions.join(', ')}`)),
+            ],
             number(same.count),
             same.labels.join(', '),
             index(same.revision),
@@ -120,10 +123,10 @@ const liveFor = ({ state, first }) =>
     ? [h('span', { class: 'state lead' }, first), below('first stage')]
     : h('span', { class: 'state' }, state === 'published' ? 'all instances' : 'no instances');
 
-function progress({ id, state, first, reason }, instances) {
+function progress({ id, state, first, reason, keys }, instances) {
   if (state === 'dropped') return [h('span', { class: 'state warn' }, 'dropped'), below(reason)];
   if (state === 'published') return null;
-  const labelled = instances.filter(same => same.labels.includes(first));
+  const labelled = instances.filter(same => same.labels.includes(first) && keys.some(key => key.startsWith(same.prefix)));
   const count = test =>
     labelled.filter(same => same.releases.some(release => release.id === id && test(release))).reduce((sum, same) => sum + same.count, 0);
   const all = labelled.reduce((sum, same) => sum + same.count, 0);
@@ -145,7 +148,7 @@ const publish = release =>
         null,
         'All instances that use ',
         h('b', { class: 'name' }, release.prefix || 'these settings'),
-        ' validate the changes again, which can take 20 s. If every instance accepts the changes, all instances apply them.',
+        ' validate the changes again, which can take 20 s. If every instance accepts them and no canary has failed, all instances apply them.',
       ),
       allChanges(release),
     ],

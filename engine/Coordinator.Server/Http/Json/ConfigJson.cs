@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Unicode;
+using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 
 namespace Coordinator.Server.Http;
@@ -35,6 +36,8 @@ internal sealed class ConfigJson : JsonConverter<ConfigEntryJson>
             writer.WriteBoolean("secret", true);
         else if (entry.HasValueBytes && !value.WithValue)
             writer.WriteNumber("valueBytes", entry.ValueBytes);
+        else if (entry.HasValueBytes && SecretNames.Holds(entry.Key, entry.Value.ToStringUtf8()))
+            writer.WriteBoolean("sensitive", true);
         writer.WriteEndObject();
     }
 

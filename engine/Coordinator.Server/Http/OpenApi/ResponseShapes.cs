@@ -34,7 +34,7 @@ internal static class ResponseShapes
     /// <summary>The output of <see cref="ConfigJson"/>: a key, a folder, or the previous state of a key.</summary>
     internal sealed record ConfigEntry(
         string? Key, string? Folder, string? ContentType, long? Version, long? CreateRevision, long? ModifyRevision, DateTimeOffset? ModifiedAt,
-        string? SessionId, string? Value, string? ValueBase64, long? ValueBytes, bool? Secret);
+        string? SessionId, string? Value, string? ValueBase64, long? ValueBytes, bool? Secret, bool? Sensitive);
 
     /// <summary>The "change" event of <see cref="ConfigEventFormatter"/>.</summary>
     internal sealed record ConfigChange(long Revision, DateTimeOffset? At, IEnumerable<ConfigKeyChange> Events);

@@ -64,6 +64,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         RequestFields fields = QueryString.Read(target.Query);
         Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
         Preconditions expected = Preconditions.Read(context.Request, fields);
+        command.Validate = fields.Flag("validate") ?? false;
         bool bindSession = fields.Flag("bindSession") ?? false;
         if ((fields.Validate() ?? ContentTypeProblem(context.Request)) is { } rejection)
         {
@@ -95,6 +96,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
     {
         RequestFields fields = QueryString.Read(target.Query);
         Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
+        command.Validate = fields.Flag("validate") ?? false;
         command.DeleteConfig = new DeleteConfig { Key = key };
         Preconditions expected = Preconditions.Read(context.Request, fields);
         if (expected.Version is { } version)

@@ -3,6 +3,7 @@ using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using Coordinator.Client;
 using Coordinator.Client.Releases;
+using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Coordinator.Server.Access;
 using Coordinator.Server.Releases;
@@ -78,7 +79,9 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
         string prefix = PrefixIn(fields);
         string? id = fields.Text("id");
         TimeSpan? timeout = CheckTimeoutIn(fields);
-        await RespondAsync(context, target, fields, async () => ToJson(await FlowFor(context).PublishAsync(prefix, id, timeout, context.RequestAborted)));
+        bool ignoresCanaries = fields.Flag("ignoreCanaries") ?? false;
+        await RespondAsync(context, target, fields, async () =>
+            ToJson(await FlowFor(context).PublishAsync(prefix, id, timeout, context.RequestAborted, ignoresCanaries)));
     }
 
     private async Task DropAsync(HttpContext context, RequestTarget target)
@@ -88,9 +91,10 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
         string? id = fields.Text("id");
         await RespondAsync(context, target, fields, async () =>
         {
+            ReleaseCheck? check = await FlowFor(context).CheckDropAsync(prefix, id, context.RequestAborted);
             (StoredRelease release, IReadOnlyList<string> kept) =
                 await FlowFor(context).DropAsync(prefix, id, reason: null, isPublishedToo: true, context.RequestAborted);
-            return ToJson(release, kept);
+            return ToJson(release with { Check = check }, kept);
         });
     }
 
@@ -161,7 +165,8 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
                 ? ToJson(new SecretChange(change.Key, IsNew: change.Revision == 0, IsDeletion: change.After is null))
                 : new ReleaseChangeJson(
                     change.Key, KindOf(change.Before is null, change.After is null), change.Before?.Text, Base64Of(change.Before),
-                    change.After?.Text, Base64Of(change.After)))
+                    change.After?.Text, Base64Of(change.After),
+                    Sensitive: SecretNames.Holds(change.Key, change.Before?.Text) || SecretNames.Holds(change.Key, change.After?.Text) ? true : null))
             .Concat(release.Secrets?.Select(ToJson) ?? []);
 
     private static ReleaseChangeJson ToJson(SecretChange secret) => new(secret.Key, KindOf(secret.IsNew, secret.IsDeletion), Secret: true);
@@ -172,7 +177,8 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
 
     private static InstanceJson ToJson(InstanceSummary same) => new(
         same.Count, same.Names, same.Prefix, same.Labels, same.Revision,
-        same.Releases.Select(release => new InstanceReleaseJson(release.Id, release.OnTrial, JsonFormat.OmitEmpty(release.Problem))));
+        same.Releases.Select(release => new InstanceReleaseJson(release.Id, release.OnTrial, JsonFormat.OmitEmpty(release.Problem))),
+        same.InvalidOptions.Count > 0 ? same.InvalidOptions : null);
 }
 
 internal sealed record ReleaseListJson(IEnumerable<ReleaseJson> Releases);
@@ -182,11 +188,13 @@ internal sealed record ReleaseJson(
     string? Reason, IEnumerable<string> Keys, IEnumerable<string>? Kept, ReleaseCheck? Check, IEnumerable<ReleaseChangeJson>? Changes = null);
 
 internal sealed record ReleaseChangeJson(
-    string Key, string Kind, string? Before = null, string? BeforeBase64 = null, string? After = null, string? AfterBase64 = null, bool? Secret = null);
+    string Key, string Kind, string? Before = null, string? BeforeBase64 = null, string? After = null, string? AfterBase64 = null, bool? Secret = null,
+    bool? Sensitive = null);
 
 internal sealed record InstanceListJson(IEnumerable<InstanceJson> Instances);
 
 internal sealed record InstanceJson(
-    int Count, IEnumerable<string> Names, string Prefix, IEnumerable<string> Labels, long Revision, IEnumerable<InstanceReleaseJson> Releases);
+    int Count, IEnumerable<string> Names, string Prefix, IEnumerable<string> Labels, long Revision, IEnumerable<InstanceReleaseJson> Releases,
+    IEnumerable<string>? InvalidOptions);
 
 internal sealed record InstanceReleaseJson(string Id, bool OnTrial, string? Problem);

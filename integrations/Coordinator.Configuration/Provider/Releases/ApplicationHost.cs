@@ -2,6 +2,7 @@ using Coordinator.Client.Releases;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
 
 namespace Coordinator.Configuration.Provider;
 
@@ -33,7 +34,9 @@ internal sealed class ApplicationHost(IHost host, HostHook? hook)
         new(() => Resolve(() => host.Services.GetServices<IHostedService>().OfType<BackgroundService>().ToArray()));
 
     /// <summary>Validates the host's options. Null if the host's service registrations are unknown.</summary>
-    public OptionsCheck? Options { get; } = hook is null ? null : new OptionsCheck(host.Services, hook);
+    public HostValidator? Validator { get; } = hook is null ? null : HostValidator.Of(host, hook);
+
+    public HostHook? Hook => hook;
 
     public HostPhase Phase => _lifetime?.ApplicationStopping.IsCancellationRequested == true ? HostPhase.Stopping
         : _lifetime?.ApplicationStarted.IsCancellationRequested != false ? HostPhase.Running
@@ -82,31 +85,43 @@ internal sealed class ApplicationHost(IHost host, HostHook? hook)
         if (Phase is var phase and not HostPhase.Running)
             return new HostSample(phase == HostPhase.Built && _mustStart ? HostPhase.Starting : phase, new Dictionary<string, string>());
         Dictionary<string, string> failing = FindFailedServices();
+        if (_checks.Value is { } checks && Resolve(() => host.Services.GetService<IOptions<HealthCheckServiceOptions>>()?.Value) is { } registered)
+        {
+            // Run each check separately, so that a slow check does not hide the results of the other checks.
+            string[] names = [.. registered.Registrations.Select(check => check.Name).Where(name => !name.StartsWith(ClusterChecks, StringComparison.Ordinal))];
+            string?[] failures = await Task.WhenAll(names.Select(name => RunCheckAsync(checks, name, stopping))).ConfigureAwait(false);
+            foreach ((string name, string? failure) in names.Zip(failures))
+            {
+                if (failure is not null)
+                    failing[name] = failure;
+            }
+        }
+        return new HostSample(IsGone ? HostPhase.Stopping : Phase, failing);
+    }
+
+    /// <summary>Returns why a health check fails, or null if it passes.</summary>
+    private static async Task<string?> RunCheckAsync(HealthCheckService checks, string name, CancellationToken stopping)
+    {
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         limit.CancelAfter(WaitTimeout);
+        CancellationToken token = limit.Token;
         try
         {
-            if (_checks.Value is { } checks)
-            {
-                // Also stop waiting for a check that ignores the token or blocks its thread.
-                CancellationToken token = limit.Token;
-                HealthReport report = await Task
-                    .Run(() => checks.CheckHealthAsync(check => !check.Name.StartsWith(ClusterChecks, StringComparison.Ordinal), token), token)
-                    .WaitAsync(token).ConfigureAwait(false);
-                foreach ((string name, HealthReportEntry entry) in report.Entries.Where(entry => entry.Value.Status == HealthStatus.Unhealthy))
-                    failing[name] = entry.Description ?? entry.Exception?.Message ?? "unhealthy";
-            }
+            // Also stop waiting for a check that ignores the token or blocks its thread.
+            HealthReport report = await Task.Run(() => checks.CheckHealthAsync(check => check.Name == name, token), token)
+                .WaitAsync(token).ConfigureAwait(false);
+            return report.Entries.Values.Where(entry => entry.Status == HealthStatus.Unhealthy)
+                .Select(entry => entry.Description ?? entry.Exception?.Message ?? "unhealthy").FirstOrDefault();
         }
         catch (OperationCanceledException) when (!stopping.IsCancellationRequested)
         {
-            failing["health checks"] = $"The health checks did not complete within {WaitTimeout.TotalSeconds} s.";
+            return $"The health check did not complete within {WaitTimeout.TotalSeconds} s.";
         }
         // The health check service does not catch an exception from the constructor of a check.
         catch (Exception e) when (e is not OperationCanceledException)
         {
-            failing["health checks"] = e.Message;
+            return e.Message;
         }
-        return new HostSample(IsGone ? HostPhase.Stopping : Phase, failing);
     }
 
     private static T? Resolve<T>(Func<T?> resolve)

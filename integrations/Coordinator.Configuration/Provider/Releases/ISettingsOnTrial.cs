@@ -15,11 +15,15 @@ internal interface ISettingsOnTrial
     /// <summary>Returns whether the snapshot is from a different cluster than the application's settings.</summary>
     bool IsFromOtherCluster(ConfigSnapshot snapshot);
 
-    /// <summary>
-    /// Returns the settings as they would be with the changes, and a description of any unreadable value (null if all
-    /// are readable).
-    /// </summary>
-    Task<(MergedSettings Settings, string? Unreadable)> PreviewAsync(IReadOnlyList<StoredChange> changes, CancellationToken stopping);
+    /// <summary>The ID of the cluster that the settings came from, or an empty string if it is unknown.</summary>
+    string ClusterId { get; }
+
+    /// <summary>Returns the settings without and with the changes.</summary>
+    /// <param name="reload">Whether to read the stored keys from the cluster, in case the watch is behind.</param>
+    Task<SourcePreview> PreviewAsync(IReadOnlyList<StoredChange> changes, bool reload, CancellationToken stopping);
+
+    /// <summary>Reads the changes of a draft that this source is allowed to see.</summary>
+    Task<IEnumerable<StoredChange>> ReadDraftAsync(string id, CancellationToken stopping);
 
     /// <summary>
     /// Recomputes the application's settings and rewrites the local cache file after the active rollouts have changed.

@@ -18,7 +18,11 @@ internal sealed class InstanceExit(ReleaseFollower follower, OwnService? own, Fu
 {
     private static readonly TimeSpan ReportTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan JoinTimeout = TimeSpan.FromSeconds(30);
+
+    /// <summary>A canary waits longer, because it counts as crashed if its final report is lost.</summary>
+    private static readonly TimeSpan CanaryReportTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>How long after the provider's disposal a failure of the process still rejects its rollouts.</summary>
     private static readonly TimeSpan WatchedAfterDisposal = TimeSpan.FromSeconds(10);
@@ -98,8 +102,9 @@ internal sealed class InstanceExit(ReleaseFollower follower, OwnService? own, Fu
         _hasSignedOff = true;
         if (!isConnected || !(follower.Reporter.IsHeard || follower.HasRejected))
             return;
-        Task<bool> sending = Task.Run(() => follower.Reporter.SignOffAsync(ReportTimeout));
-        if (sending.Wait(ReportTimeout) && sending.Result)
+        TimeSpan timeout = follower.HasAccepted || follower.HasRejected ? CanaryReportTimeout : ReportTimeout;
+        Task<bool> sending = Task.Run(() => follower.Reporter.SignOffAsync(timeout));
+        if (sending.Wait(timeout) && sending.Result)
             _isFailureUnreported = false;
     }
 
@@ -107,11 +112,17 @@ internal sealed class InstanceExit(ReleaseFollower follower, OwnService? own, Fu
     private async Task ReportAgainAsync(TimeSpan timeout)
     {
         using CancellationTokenSource limit = new(timeout);
+        bool isDropped = false;
         try
         {
             if (own is not null)
             {
-                await own.JoinBriefly(SendAsync, limit.Token).ConfigureAwait(false);
+                // Joining ends without a report if the instances switch their connection mode in the meantime.
+                while (!isDropped)
+                {
+                    limit.Token.ThrowIfCancellationRequested();
+                    await own.JoinBriefly(SendAsync, limit.Token).ConfigureAwait(false);
+                }
                 return;
             }
             using CoordinatorClient client = connect();
@@ -123,11 +134,36 @@ internal sealed class InstanceExit(ReleaseFollower follower, OwnService? own, Fu
             await Console.Error.WriteLineAsync($"Coordinator could not report that this instance failed with a rollout. {e.Message}").ConfigureAwait(false);
         }
 
-        Task SendAsync(CoordinatorClient client)
+        // The server acknowledges a report even if its attempt to drop the rollout has timed out. It tries again only
+        // with a later report, and this instance might be the only one that reports.
+        async Task SendAsync(CoordinatorClient client)
         {
-            ReportInstance report = follower.Describe();
-            report.Ended = true;
-            return client.Configuration.AskAboutInstancesAsync(report.Prefix, new ClusterRequest { ReportInstance = report }, limit.Token);
+            while (!(isDropped = await TryDropAsync(client.Configuration, limit.Token).ConfigureAwait(false)))
+                await Task.Delay(RetryDelay, limit.Token).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Sends the final report and returns whether the rejected rollouts have ended.</summary>
+    private async Task<bool> TryDropAsync(CoordinatorConfiguration configuration, CancellationToken cancellationToken)
+    {
+        ReportInstance report = follower.Describe();
+        report.Ended = true;
+        try
+        {
+            await configuration.AskAboutInstancesAsync(report.Prefix, new ClusterRequest { ReportInstance = report }, cancellationToken).ConfigureAwait(false);
+            foreach (InstanceRelease rejected in report.Releases.Where(release => release.Problem.Length > 0))
+            {
+                if (await configuration.GetAsync(rejected.Key, cancellationToken: cancellationToken).ConfigureAwait(false) is { } entry
+                    && StoredRelease.Read(entry) is { State: ReleaseState.Out } active && active.Id == rejected.Id)
+                {
+                    return false;
+                }
+            }
+            return true;
+        }
+        catch (Exception e) when (e is TimeoutException or CoordinatorException { Code: ErrorCode.OutcomeUnknown or ErrorCode.NoQuorum })
+        {
+            return false;
         }
     }
 }

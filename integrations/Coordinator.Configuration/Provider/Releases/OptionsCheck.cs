@@ -1,4 +1,5 @@
 using System.Reflection;
+using System.Runtime.ExceptionServices;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 
@@ -16,18 +17,33 @@ internal sealed class OptionsCheck(IServiceProvider services, HostHook hook)
     private readonly Type[] _types = [.. hook.Services.Select(service => OptionsOf(service.ServiceType)).OfType<Type>().Distinct()];
 
     /// <summary>Returns the validation problems, each with the name of its options.</summary>
-    public async Task<IReadOnlyList<(string Option, string Problem)>> FindProblemsAsync(MergedSettings settings)
+    public async Task<IReadOnlyList<(string Option, string Problem)>> FindProblemsAsync(
+        IReadOnlyList<SourcePreview> sources, Func<SourcePreview, MergedSettings> version)
     {
         List<(string, string)> problems = [];
         AsyncServiceScope scope = services.CreateAsyncScope();
         await using (scope.ConfigureAwait(false))
         {
-            using IDisposable shown = hook.View.Show(settings);
-            using OptionsSandbox sandbox = new(scope.ServiceProvider, _registered, hook.View);
             foreach (Type type in _types)
-                ((Probe)Activator.CreateInstance(typeof(Probe<>).MakeGenericType(type))!).Check(sandbox, hook.NamesOf(type), problems);
+            {
+                // Each type has its own sandbox, so that its reads include the options that its validators inject.
+                using OptionsSandbox sandbox = new(scope.ServiceProvider, _registered, [.. sources.Select(source => source.View)]);
+                var probe = (Probe)Activator.CreateInstance(typeof(Probe<>).MakeGenericType(type))!;
+                Show(next: 0, () => probe.Check(sandbox, hook.NamesOf(type), problems));
+            }
         }
         return problems;
+
+        bool Show(int next, Func<bool> check)
+        {
+            if (next == sources.Count)
+                return check();
+            SettingReads reads = new();
+            using IDisposable shown = sources[next].View.Show(version(sources[next]), reads);
+            bool hasValidator = Show(next + 1, check);
+            sources[next].Reads.Add(reads, hasValidator);
+            return hasValidator;
+        }
     }
 
     /// <summary>
@@ -48,25 +64,34 @@ internal sealed class OptionsCheck(IServiceProvider services, HostHook hook)
     {
         /// <summary>Creates the options under each name and adds the problems to a list.</summary>
         /// <param name="used">The names that the application has used, even if no registration has them.</param>
-        public abstract void Check(IServiceProvider sandbox, IEnumerable<string> used, List<(string, string)> problems);
+        /// <returns>Whether the options have a validator.</returns>
+        public abstract bool Check(IServiceProvider sandbox, IEnumerable<string> used, List<(string, string)> problems);
     }
 
     private sealed class Probe<T> : Probe
         where T : class
     {
-        public override void Check(IServiceProvider sandbox, IEnumerable<string> used, List<(string, string)> problems)
+        public override bool Check(IServiceProvider sandbox, IEnumerable<string> used, List<(string, string)> problems)
         {
             SortedSet<string> names = new(used, StringComparer.Ordinal) { Options.DefaultName };
-            Record(typeof(T).Name, problems, () => names.UnionWith(RegisteredNames(sandbox)));
+            bool hasValidator = false;
+            Record(typeof(T).Name, problems, () =>
+            {
+                names.UnionWith(RegisteredNames(sandbox));
+                hasValidator = sandbox.GetServices<IValidateOptions<T>>().Any();
+            });
             foreach (string name in names)
             {
                 Record(name.Length == 0 ? typeof(T).Name : $"{typeof(T).Name} \"{name}\"", problems,
                     () => sandbox.GetRequiredService<IOptionsFactory<T>>().Create(name));
             }
+            return hasValidator;
         }
 
         private static void Record(string option, List<(string, string)> problems, Action create)
         {
+            int thread = Environment.CurrentManagedThreadId;
+            AppDomain.CurrentDomain.FirstChanceException += OnException;
             try
             {
                 create();
@@ -79,6 +104,20 @@ internal sealed class OptionsCheck(IServiceProvider services, HostHook hook)
             catch (Exception e)
             {
                 problems.Add((option, (e is TargetInvocationException { InnerException: { } inner } ? inner : e).Message));
+            }
+            finally
+            {
+                AppDomain.CurrentDomain.FirstChanceException -= OnException;
+            }
+
+            // The binder catches the conversion error of a list or dictionary item, and silently drops the item.
+            void OnException(object? sender, FirstChanceExceptionEventArgs thrown)
+            {
+                if (Environment.CurrentManagedThreadId == thread && thrown.Exception is InvalidOperationException error
+                    && error.Message.StartsWith("Failed to convert configuration value", StringComparison.Ordinal))
+                {
+                    problems.Add((option, error.Message));
+                }
             }
         }
 

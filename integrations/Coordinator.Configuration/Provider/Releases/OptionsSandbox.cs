@@ -10,7 +10,7 @@ namespace Coordinator.Configuration.Provider;
 /// </summary>
 /// <param name="application">A scope of the application's services.</param>
 /// <param name="registered">The application's registrations of the options services, in order.</param>
-internal sealed class OptionsSandbox(IServiceProvider application, IReadOnlyList<ServiceDescriptor> registered, SettingsView view)
+internal sealed class OptionsSandbox(IServiceProvider application, IReadOnlyList<ServiceDescriptor> registered, IReadOnlyList<SettingsView> views)
     : IKeyedServiceProvider, IDisposable
 {
     private static readonly Type[] Accessors = [typeof(IOptions<>), typeof(IOptionsSnapshot<>), typeof(IOptionsMonitor<>)];
@@ -55,10 +55,12 @@ internal sealed class OptionsSandbox(IServiceProvider application, IReadOnlyList
     private static bool Is(Type type, params Type[] definitions) => type.IsGenericType && definitions.Contains(type.GetGenericTypeDefinition());
 
     /// <summary>Resolves a service of the application. A new singleton must not capture the draft.</summary>
-    private T FromApplication<T>(Func<IServiceProvider, T> resolve)
+    private T FromApplication<T>(Func<IServiceProvider, T> resolve, int next = 0)
     {
-        using (view.ShowLatest())
+        if (next == views.Count)
             return resolve(application);
+        using (views[next].ShowLatest())
+            return FromApplication(resolve, next + 1);
     }
 
     private Array AllOf(Type type)

@@ -195,8 +195,15 @@ internal sealed class ReleaseFollower
         HostPhase phase = Hosts.Current?.Phase ?? HostPhase.None;
         ReportInstance report = Ask(machine => machine.Describe(phase, _settings.Revision));
         (report.Instance, report.Name) = (_instance, _name);
+        report.InvalidOptions.AddRange(
+            (Hosts.Current?.Hook?.InvalidOptions ?? []).Where(name => ResourceName.LabelProblem(name) is null).Take(ClusterRules.ReportedChecksMax));
         return report;
     }
+
+    /// <inheritdoc cref="ISettingsOnTrial.ReadDraftAsync"/>
+    public async Task<IEnumerable<StoredChange>> ReadDraftAsync(string id, CancellationToken stopping) =>
+        (await ReadAsync(_configuration, ReadConsistency.Linearizable, stopping).ConfigureAwait(false)).Snapshot.Entries.Select(StoredRelease.Read)
+            .SelectMany(draft => draft is { State: ReleaseState.Checking } && draft.Id == id ? draft.Changes : []);
 
     private void Tell(Action<FollowerMachine> input) => Ask(machine =>
     {

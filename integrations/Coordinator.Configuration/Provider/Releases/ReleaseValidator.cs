@@ -7,9 +7,6 @@ internal sealed class ReleaseValidator(ISettingsOnTrial settings, ApplicationHos
 {
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>More problems would not fit in a report.</summary>
-    private const int MaxProblems = 50;
-
     private const string NoHost = "No .NET host uses the configuration source. The host is not built yet, or another provider wraps the source.";
     private const string NoRegistrations = "HostBuilder and Host.CreateDefaultBuilder do not expose their options. Use Host.CreateApplicationBuilder.";
     private const string Disposed = "The host has been disposed.";
@@ -24,24 +21,17 @@ internal sealed class ReleaseValidator(ISettingsOnTrial settings, ApplicationHos
 
     private async Task<ValidationResult> ValidateOptionsAsync(FollowerStep.Validate step, CancellationToken stopping)
     {
-        (MergedSettings changed, string? unreadable) = await settings.PreviewAsync([.. step.Others, .. step.Release.Changes], stopping).ConfigureAwait(false);
-        if (unreadable is not null)
-            return new ValidationResult(ProblemText.RedactQuotes(unreadable));
         ApplicationHost? host = hosts.Current;
-        if (host?.Options is not { } options)
-            return new ValidationResult(Skipped: host is null ? NoHost : NoRegistrations);
-        (MergedSettings unchanged, _) = await settings.PreviewAsync(step.Others, stopping).ConfigureAwait(false);
+        if (host?.Validator is not { } validator)
+        {
+            return await settings.PreviewAsync(step.Release.Changes, reload: false, stopping).ConfigureAwait(false) is { Unreadable: { } unreadable }
+                ? new ValidationResult(ProblemText.RedactQuotes(unreadable))
+                : new ValidationResult(Skipped: host is null ? NoHost : NoRegistrations);
+        }
         try
         {
-            string problem = await Task.Run(async () =>
-            {
-                // Ignore problems that also exist without the changes.
-                IReadOnlyList<(string Option, string Problem)> before = await options.FindProblemsAsync(unchanged).ConfigureAwait(false);
-                IReadOnlyList<(string Option, string Problem)> after = await options.FindProblemsAsync(changed).ConfigureAwait(false);
-                return string.Join(' ', after.Except(before).Take(MaxProblems)
-                    .Select(one => $"{one.Option}: {ProblemText.Redact(one.Problem, step.Release.Changes)}"));
-            }, stopping).WaitAsync(Timeout, stopping).ConfigureAwait(false);
-            return host.IsGone ? new ValidationResult(Skipped: Disposed) : new ValidationResult(problem.Length > 0 ? problem : null);
+            ValidationResult result = await validator.ValidateAsync(step, settings.ClusterId, stopping).WaitAsync(Timeout, stopping).ConfigureAwait(false);
+            return host.IsGone ? new ValidationResult(Skipped: Disposed) : result;
         }
         catch (TimeoutException)
         {

@@ -26,7 +26,7 @@ internal static class ConfigOperations
     [
         Number("expectedVersion", "The required version. 0 means a missing key.", min: 0) with { Errors = [ConditionFailed] },
         Number("expectedRevision", "The required modify revision. 0 means a missing key.", min: 0), Text("If-Match", "The required ETag.").InHeader(),
-        IfNoneMatch,
+        IfNoneMatch, Flag("validate", "Has the running instances validate the change first."),
     ];
 
     private static readonly ApiField[] Change =
@@ -112,7 +112,8 @@ internal static class ConfigOperations
         [ReleaseInProgress, ConditionFailed, TooManyOperations, DuplicateKey, NestedTransaction, .. WriteErrors]);
 
     public static readonly ApiOperation PublishRollout = new(
-        "publishRollout", "Publishes a canary rollout to all instances.", Json<ReleaseJson>(), [Prefix, RolloutId, .. Validation],
+        "publishRollout", "Publishes a canary rollout to all instances.", Json<ReleaseJson>(),
+        [Prefix, RolloutId, .. Validation, Flag("ignoreCanaries", "Publishes even if a canary crashed or is unhealthy.")],
         [ReleaseNotFound, ConditionFailed, .. WriteErrors]);
 
     public static readonly ApiOperation DropRollout = new(

@@ -1,11 +1,10 @@
 using System.Text.RegularExpressions;
 
-namespace Coordinator.Control;
+namespace Coordinator.Client.Settings;
 
 /// <summary>
 /// Recognizes settings that probably hold a secret, by the name of the key or by the names inside the value. Their
-/// values are hidden in listings, because listings can end up in build logs or screenshots. "config get" and --json
-/// still print the values.
+/// values are hidden in the listings of coordctl and the console, which can end up in build logs or screenshots.
 /// </summary>
 internal static partial class SecretNames
 {

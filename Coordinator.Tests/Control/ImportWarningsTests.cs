@@ -1,0 +1,52 @@
+using Coordinator.Configuration;
+using Coordinator.Tests.Silo;
+
+namespace Coordinator.Tests.Control;
+
+/// <summary>Tests files that an import rejects, or does not store as their author might expect.</summary>
+public sealed class ImportWarningsTests : IDisposable
+{
+    private const string Secret = """{"apiVersion":"v1","kind":"Secret","data":{"Db__Url":"bmV3","A":"b2xk"},"stringData":{"A":"text"}}""";
+
+    private readonly string _file = Path.GetTempFileName();
+
+    public void Dispose() => File.Delete(_file);
+
+    [Theory]
+    [InlineData("vault/", false)]
+    [InlineData("app/", true)]
+    public async Task A_Secret_is_decoded_with_a_warning_if_it_is_stored_unencrypted(string prefix, bool warns)
+    {
+        await using RolloutServer server = await RolloutServer.StartAsync(
+            options => (options.SecretPrefixes, options.SecretKeys) = (["vault/"], [new byte[32]]));
+        await File.WriteAllTextAsync(_file, Secret);
+
+        ControlResult result = await new ControlProgram(server.Address).AskAsync("config", "import", _file, "--prefix", prefix, "--timeout", "60s");
+
+        Assert.Equal((0, warns), (result.Code, result.Error.Contains("unencrypted", StringComparison.Ordinal)));
+        Assert.Equal([new Setting("A", "text"), new Setting("Db:Url", "new")], await server.Operator.ExportAsync(prefix));
+    }
+
+    [Theory]
+    [InlineData("URL=postgres://${DB_USER}@db", true)]
+    [InlineData("URL=\"$DB_USER\"\r\n", true)]
+    [InlineData("URL='${DB_USER}'", false)]
+    [InlineData("URL=\"\\${DB_USER}\"", false)]
+    [InlineData("PRICE=$5 # ${NOTE}", false)]
+    [InlineData("""{"apiVersion":"v1","kind":"ConfigMap","data":{"appsettings.json":"{}"}}""", true)]
+    public void A_variable_reference_or_embedded_file_causes_a_warning(string text, bool warns)
+    {
+        File.WriteAllText(_file, text);
+
+        Assert.Equal(warns, Assert.Single(SettingsFile.Read(_file)).Warning is not null);
+    }
+
+    [Fact]
+    public void A_file_that_is_too_large_for_the_memory_is_rejected()
+    {
+        using (FileStream sparse = File.OpenWrite(_file))
+            sparse.SetLength(SettingsInput.MaxBytes + 1);
+
+        Assert.Contains("Split the file", Assert.Throws<FormatException>(() => SettingsFile.Read(_file)).Message, StringComparison.Ordinal);
+    }
+}

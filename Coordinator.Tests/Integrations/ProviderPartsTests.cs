@@ -1,0 +1,78 @@
+using System.Diagnostics;
+using Coordinator.Client.Connection;
+using Coordinator.Configuration.Provider;
+using Microsoft.Extensions.Configuration.Memory;
+
+namespace Coordinator.Tests.Integrations;
+
+/// <summary>Tests the parts of the configuration provider that need no cluster.</summary>
+public sealed class ProviderPartsTests
+{
+    // DiagnosticListener announces a listener under the lock that unsubscribing takes. The test makes unsubscribing
+    // wait for an announcement instead, because a deadlock on the real lock would block all other tests.
+    [Fact]
+    public void Disposing_a_provider_does_not_deadlock_with_building_a_host()
+    {
+        using HostingListener first = new(), second = new();
+        using HostObserver observer = new(new MemoryConfigurationProvider(new()), _ => { }, _ => { }, _ => { });
+        bool isAnnounced = false;
+        first.OnUnsubscribe = (observer, WaitForAnnouncement);
+        observer.OnNext(first);
+
+        observer.Dispose();
+
+        Assert.True(isAnnounced);
+
+        void WaitForAnnouncement()
+        {
+            Thread building = new(() => observer.OnNext(second));
+            building.Start();
+            isAnnounced = building.Join(ServedGroup.WaitTimeout);
+        }
+    }
+
+    [Fact]
+    public async Task A_slow_read_of_the_stored_state_continues_across_connection_attempts()
+    {
+        TaskCompletionSource<IMessageChannel> reading = new();
+        int reads = 0;
+        using ResumableOpen stored = new(cancellationToken =>
+        {
+            Interlocked.Increment(ref reads);
+            return reading.Task.WaitAsync(cancellationToken);
+        });
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => stored.OpenAsync(new CancellationToken(canceled: true)));
+        reading.SetResult(null!);
+        await stored.OpenAsync(CancellationToken.None);
+
+        Assert.Equal(1, reads);
+    }
+
+    [Fact]
+    public void Child_keys_include_values_set_in_code_and_omit_replaced_sections()
+    {
+        MergedSettings settings = new();
+        settings.Set("Flag:EnabledFor:0:Name", "Percentage");
+        settings.Take(new StoredSetting("Flag", [new("Flag", "true"), new("List:10", "b"), new("list:9", "a")], ["Flag:EnabledFor"], IsDocument: false));
+        settings.Set("Code", "1");
+        SettingsView view = new(() => settings);
+
+        Assert.Equal(["Code", "Earlier", "Flag", "List"], view.ChildKeys(["Earlier"], null));
+        Assert.Equal(["9", "10"], view.ChildKeys([], "LIST"));
+        Assert.Empty(view.ChildKeys([], "Flag"));
+    }
+
+    private sealed class HostingListener() : DiagnosticListener("Microsoft.Extensions.Hosting")
+    {
+        public (HostObserver? Observer, Action? Run) OnUnsubscribe { get; set; }
+
+        public override IDisposable Subscribe(IObserver<KeyValuePair<string, object?>> observer, Predicate<string>? isEnabled) =>
+            new Subscription(ReferenceEquals(observer, OnUnsubscribe.Observer) ? OnUnsubscribe.Run : null);
+    }
+
+    private sealed class Subscription(Action? end) : IDisposable
+    {
+        public void Dispose() => end?.Invoke();
+    }
+}
