@@ -1,6 +1,6 @@
 """Holds a lock through the HTTP API. Needs Python 3.11 or later and no packages.
 
-    python3 hold_lock.py URL NAME [WORK_SECONDS [TTL_SECONDS]]
+    python3 hold_lock.py URL[,URL...] NAME [WORK_SECONDS [TTL_SECONDS]]
 
 Set COORDINATOR_TOKEN if the server requires an access token. The exit code is 1 if the lock is not acquired or is lost.
 """
@@ -27,22 +27,26 @@ def now():
 class Lock:
     """An exclusive lock with its own session. Use each instance in one `with` statement."""
 
-    def __init__(self, url, name, ttl=10, wait=60):
-        self.url, self.name, self.ttl, self.wait = url.rstrip("/"), name, ttl, wait
+    def __init__(self, urls, name, ttl=10, wait=60):
+        self.urls = [url.strip().rstrip("/") for url in urls.split(",")]
+        self.name, self.ttl, self.wait = name, ttl, wait
+        self._server = 0
         self.token = None
         self._lost = None
         self._closed = threading.Event()
 
     def __enter__(self):
-        sent = now()
-        session = self._call("POST", "sessions", {"ttlSeconds": self.ttl, "namespace": self.name.split("/")[0]})
+        # A session whose response is lost holds nothing and expires.
+        session, sent = self._call("POST", "sessions", {"ttlSeconds": self.ttl, "namespace": self.name.split("/")[0]}, now() + 15, 5)
         self._session = session["sessionId"]
         self._extend(sent)
         # The session also needs keep-alives while it waits for the lock.
         threading.Thread(target=self._keep_alive, daemon=True).start()
         try:
-            request = {"sessionId": self._session, "waitSeconds": self.wait}
-            self.token = self._call("POST", f"locks/{quote(self.name, safe='')}/acquire", request, self.wait + 10)["token"]
+            # With a request ID, a retry on any server continues the same wait or returns its result.
+            request = {"sessionId": self._session, "requestId": 1, "waitSeconds": self.wait}
+            grant, _ = self._call("POST", f"locks/{quote(self.name, safe='')}/acquire", request, now() + self.wait + 10, self.ttl)
+            self.token = grant["token"]
             self.check()
         except BaseException:
             # The lock may have been granted although the request failed.
@@ -55,7 +59,7 @@ class Lock:
         self._closed.set()
         self._lost = self._lost or "it was released"
         try:
-            self._call("DELETE", f"sessions/{self._session}", timeout=self.ttl / 2)
+            self._call("DELETE", f"sessions/{self._session}", None, now() + self.ttl / 2, self.ttl / 3)
         except (OSError, HTTPException) as error:
             print(f"The session was not closed, but it will expire: {error}", file=sys.stderr)
 
@@ -77,10 +81,12 @@ class Lock:
     def _keep_alive(self):
         while not self._closed.wait(self.ttl / 5) and self._is_alive():
             # Read the token first. A response can omit a grant that arrives after the keep-alive is sent.
-            token, sent = self.token, now()
+            token = self.token
             try:
-                response = self._call("POST", f"sessions/{self._session}/keepalive", timeout=self.ttl / 2)
+                response, sent = self._call("POST", f"sessions/{self._session}/keepalive", None, self._deadline, self.ttl / 3)
             except (OSError, HTTPException, ValueError) as error:
+                if self._closed.is_set():
+                    return
                 print(f"A keep-alive failed: {error}", file=sys.stderr)
                 if getattr(error, "problem", None) == "SessionNotFound":
                     self._lost = "its session ended"
@@ -93,11 +99,27 @@ class Lock:
             elif self._is_alive():
                 self._extend(sent)
 
-    def _call(self, method, path, body=None, timeout=10):
+    def _call(self, method, path, body, until, timeout):
+        """Tries the servers in turn until a deadline. Returns the response and the time when its request was sent."""
+        server = self._server
+        while True:
+            sent = now()
+            try:
+                response = self._send(self.urls[server], method, path, body, timeout)
+                self._server = server
+                return response, sent
+            except (OSError, HTTPException) as error:
+                if now() >= until or (isinstance(error, HTTPError) and error.code < 500):
+                    raise
+            server = (server + 1) % len(self.urls)
+            time.sleep(0.1)
+
+    @staticmethod
+    def _send(url, method, path, body, timeout):
         headers = {"Content-Type": "application/json"}
         if access_token := os.environ.get("COORDINATOR_TOKEN"):
             headers["Authorization"] = f"Bearer {access_token}"
-        request = Request(f"{self.url}/v1/{path}", body and json.dumps(body).encode(), headers, method=method)
+        request = Request(f"{url}/v1/{path}", body and json.dumps(body).encode(), headers, method=method)
         try:
             with urlopen(request, timeout=timeout) as response:
                 return json.load(response)
@@ -108,8 +130,8 @@ class Lock:
             raise
 
 
-def main(url, name, work_seconds=30, ttl_seconds=10):
-    with Lock(url, name, float(ttl_seconds)) as lock:
+def main(urls, name, work_seconds=30, ttl_seconds=10):
+    with Lock(urls, name, float(ttl_seconds)) as lock:
         end = now() + float(work_seconds)
         while now() < end:
             lock.check()

@@ -17,9 +17,14 @@ internal sealed class LockExample : IDisposable
     private readonly Task<string> _errors;
 
     public LockExample(string interpreter, Uri server, string name, int workSeconds, int ttlSeconds)
+        : this(interpreter, [server], name, workSeconds, ttlSeconds)
+    {
+    }
+
+    public LockExample(string interpreter, IEnumerable<Uri> servers, string name, int workSeconds, int ttlSeconds)
     {
         string script = Path.Combine(RepositoryRoot.Path, "samples", interpreter == Python ? "Python/hold_lock.py" : "Node/hold-lock.mjs");
-        _process = Process.Start(new ProcessStartInfo(interpreter, [script, server.ToString(), name, $"{workSeconds}", $"{ttlSeconds}"])
+        _process = Process.Start(new ProcessStartInfo(interpreter, [script, string.Join(',', servers), name, $"{workSeconds}", $"{ttlSeconds}"])
         {
             RedirectStandardOutput = true,
             RedirectStandardError = true,

@@ -1,5 +1,7 @@
+using System.Net;
 using System.Net.Http.Json;
 using System.Text.Json;
+using Coordinator.Tests.Links;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
@@ -22,6 +24,35 @@ public sealed class LockExampleTests(RunningSilo silo) : IClassFixture<RunningSi
 
     [InterpreterFact(LockExample.Node)]
     public Task The_Node_example_works_only_while_it_holds_the_lock() => VerifyAsync(LockExample.Node);
+
+    [InterpreterFact(LockExample.Python)]
+    [Trait("Category", "Extended")]
+    public Task The_Python_example_fails_over() => FailsOverAsync(LockExample.Python);
+
+    [InterpreterFact(LockExample.Node)]
+    [Trait("Category", "Extended")]
+    public Task The_Node_example_fails_over() => FailsOverAsync(LockExample.Node);
+
+    /// <summary>The first address is down, and the second stops responding to a holder and a waiter.</summary>
+    private async Task FailsOverAsync(string interpreter)
+    {
+        await silo.Process.ReadyAsync();
+        using HttpClient http = new() { BaseAddress = silo.Home.Address };
+        await using LinkRelay down = new(), failing = new() { Target = new IPEndPoint(IPAddress.Loopback, silo.Home.Address.Port) };
+        Uri[] servers = [new($"http://{down.Address.Authority}"), new($"http://{failing.Address.Authority}"), silo.Home.Address];
+        string name = $"failover/{interpreter}";
+        using LockExample holder = new(interpreter, servers, name, workSeconds: 15, ttlSeconds: 10);
+        long first = await holder.WriteAsync();
+        using LockExample waiter = new(interpreter, servers, name, workSeconds: 1, ttlSeconds: 10);
+        while ((await http.GetFromJsonAsync<JsonElement>($"/v1/locks/{name}")).GetProperty("waiters").GetArrayLength() == 0)
+            await holder.WriteAsync();
+
+        failing.StopResponding();
+
+        await holder.FinishesAsync();
+        Assert.True(await waiter.WriteAsync() > first);
+        await waiter.FinishesAsync();
+    }
 
     private async Task VerifyAsync(string interpreter)
     {
