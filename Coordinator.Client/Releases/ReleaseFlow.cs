@@ -65,7 +65,11 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         // An empty change list means that the settings already have the requested values. Report success, so that
         // repeating a rollout is harmless.
         if (changes.Count == 0)
+        {
+            if (!IsDryRun)
+                await EmptyRollouts.RecordAsync(store, prefix, cancellationToken).ConfigureAwait(false);
             return release with { State = ReleaseState.Published };
+        }
         string folder = await FolderAsync(prefix, cancellationToken).ConfigureAwait(false);
         string key = StoredRelease.KeyOf(folder, prefix);
         await CheckSizeAsync(key, release, cancellationToken).ConfigureAwait(false);

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Coordinator.Client;
+using Coordinator.Client.Releases;
 using Coordinator.Configuration;
 
 namespace Coordinator.Control;
@@ -118,6 +119,8 @@ internal static class ReleaseCommands
             await using CoordinatorClient client = Connection.Open(parsed);
             SettingsRelease release = await FindAsync(client, parsed.GetRequiredValue(prefix), parsed.GetValue(id), cancelled);
             (bool wasDropped, bool wasPublished) = (release.IsDropped, release.IsPublished);
+            if (wasPublished && parsed.GetValue(id) is null)
+                await EmptyRollouts.ThrowIfLatestAsync(new ClientReleaseStore(client.Configuration), release.Prefix, cancelled);
             IReadOnlyList<string> kept = await release.DropAsync(cancelled);
             await CheckOutput.WarnAsync(release.Check);
             foreach (string key in kept)

@@ -91,6 +91,8 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
         string? id = fields.Text("id");
         await RespondAsync(context, target, fields, async () =>
         {
+            if (id is null)
+                await EmptyRollouts.ThrowIfLatestAsync(new GatewayReleaseStore(gateway, InterfaceServices.CallerOf(context)), prefix, context.RequestAborted);
             ReleaseCheck? check = await FlowFor(context).CheckDropAsync(prefix, id, context.RequestAborted);
             (StoredRelease release, IReadOnlyList<string> kept) =
                 await FlowFor(context).DropAsync(prefix, id, reason: null, isPublishedToo: true, context.RequestAborted);
