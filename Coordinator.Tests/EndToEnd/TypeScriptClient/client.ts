@@ -1,4 +1,4 @@
-// Uses a client that is generated from /v1/openapi.json. TypeScriptClientTests compiles and runs this file.
+// Uses a client that is generated from /v1/openapi.json. GeneratedClientTests compiles and runs this file.
 import createClient from "openapi-fetch";
 import type { paths } from "./coordinator.js";
 
@@ -14,7 +14,7 @@ const createSession = async () => ok(await api.POST("/v1/sessions", { body: { tt
 const [holder, rival] = [await createSession(), await createSession()];
 const params = { path: { name: "typescript/orders/42" } };
 
-const grant = ok(await api.POST("/v1/locks/{name}/acquire", { params, body: { sessionId: holder, waitSeconds: "unbounded" } }));
+const grant = ok(await api.POST("/v1/locks/{name}/acquire", { params, body: { sessionId: holder, waitSeconds: 60 } }));
 const token: number = grant.token;
 const lock = ok(await api.GET("/v1/locks/{name}", { params }));
 console.log(`acquired ${lock.name}: ${lock.holders[0].token === token}`);
@@ -45,6 +45,4 @@ export async function mistakes() {
   await api.POST("/v1/locks/{name}/acquire", { params, body: { sessionId: holder, mode: "private" } });
   // @ts-expect-error Only a lease has a lease ID.
   console.log(grant.leaseId);
-  // @ts-expect-error An acquire request cannot return this error.
-  console.log(error?.code === "KeyNotFound");
 }

@@ -29,7 +29,9 @@ internal static class OpenApiCheck
         JsonElement responses = operation.GetProperty("responses");
         if (!responses.TryGetProperty(((int)reply.Status).ToString(CultureInfo.InvariantCulture), out JsonElement response))
             response = Resolve(responses.GetProperty("default"));
-        if (mediaType is not null || response.TryGetProperty("content", out _))
+        if (reply.Status == HttpStatusCode.NotModified)
+            Assert.Contains("304", responses.GetProperty("200").GetProperty("description").GetString(), StringComparison.Ordinal);
+        else if (mediaType is not null || response.TryGetProperty("content", out _))
             AssertContent(method, target, response, mediaType ?? "", reply);
         if (isSuccess)
             AssertNone(method, target, RequestMismatches(operation, target, json));
@@ -57,12 +59,20 @@ internal static class OpenApiCheck
     private static void AssertContent(string method, string target, JsonElement response, string mediaType, HttpReply reply)
     {
         JsonElement content = response.GetProperty("content");
-        if (content.TryGetProperty("*/*", out _) || (mediaType == "text/event-stream" && reply.Text.StartsWith("retry:", StringComparison.Ordinal)))
+        if (content.TryGetProperty(ApiBody.RawMediaType, out _)
+            || (mediaType == "text/event-stream" && reply.Text.StartsWith("retry:", StringComparison.Ordinal)))
+        {
             return;
+        }
         if (!content.TryGetProperty(mediaType, out JsonElement media))
             AssertNone(method, target, [$"Status {(int)reply.Status} with {mediaType} is not described."]);
         else if (mediaType.EndsWith("json", StringComparison.Ordinal))
             AssertNone(method, target, Mismatches(media.GetProperty("schema"), reply.Json));
+        if (mediaType == "application/problem+json" && reply.Json.GetProperty("code").GetString() is var code
+            && !Items(response, "x-codes").Any(listed => listed.GetString() == code))
+        {
+            AssertNone(method, target, [$"$.code: {code} does not match the codes of status {(int)reply.Status}."]);
+        }
     }
 
     private static List<string> RequestMismatches(JsonElement operation, string target, string? json)

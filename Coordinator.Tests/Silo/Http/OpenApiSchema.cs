@@ -27,20 +27,16 @@ internal static class OpenApiSchema
     public static List<string> Mismatches(JsonElement schema, JsonElement value, bool isRequest = false)
     {
         List<string> found = [];
-        Check(schema, value, "$", isRequest, isClosed: true, found);
+        Check(schema, value, "$", isRequest, found);
         return found;
     }
 
-    private static void Check(JsonElement schema, JsonElement value, string path, bool isRequest, bool isClosed, List<string> found)
+    private static void Check(JsonElement schema, JsonElement value, string path, bool isRequest, List<string> found)
     {
         schema = Resolve(schema);
-        if (schema.TryGetProperty("allOf", out JsonElement parts))
-        {
-            // The first part declares all properties, and the other parts restrict some of them.
-            for (int i = 0; i < parts.GetArrayLength(); i++)
-                Check(parts[i], value, path, isRequest, isClosed: i == 0, found);
-        }
-        else if (schema.TryGetProperty("anyOf", out JsonElement alternatives))
+        if (isRequest && Items(schema, ApiField.AlsoAccepts).Any(other => Mismatches(other, value, isRequest).Count == 0))
+            return;
+        if (schema.TryGetProperty("oneOf", out JsonElement alternatives) || schema.TryGetProperty("x-any-of", out alternatives))
         {
             if (alternatives.EnumerateArray().All(alternative => Mismatches(alternative, value, isRequest).Count > 0))
                 found.Add($"{path}: {value} matches no alternative.");
@@ -52,7 +48,7 @@ internal static class OpenApiSchema
         else if (value.ValueKind == JsonValueKind.Array)
         {
             foreach (JsonElement item in value.EnumerateArray())
-                Check(schema.GetProperty("items"), item, $"{path}[]", isRequest, isClosed: true, found);
+                Check(schema.GetProperty("items"), item, $"{path}[]", isRequest, found);
         }
         else if (value.ValueKind == JsonValueKind.Object && schema.TryGetProperty("properties", out JsonElement properties))
         {
@@ -61,8 +57,8 @@ internal static class OpenApiSchema
             foreach (JsonProperty property in value.EnumerateObject().Where(one => !isRequest || one.Value.ValueKind != JsonValueKind.Null))
             {
                 if (properties.TryGetProperty(property.Name, out JsonElement declared))
-                    Check(declared, property.Value, $"{path}.{property.Name}", isRequest, isClosed: true, found);
-                else if (isClosed)
+                    Check(declared, property.Value, $"{path}.{property.Name}", isRequest, found);
+                else
                     found.Add($"{path}.{property.Name} is not described.");
             }
         }

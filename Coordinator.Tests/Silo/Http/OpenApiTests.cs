@@ -33,8 +33,9 @@ public sealed class OpenApiTests
     {
         JsonElement[] objects =
         [
-            .. Descendants(Document).Where(one => one.Name == "requestBody").SelectMany(body => Descendants(body.Value))
-                .Where(one => one.Name is "schema" or "items").Select(one => one.Value).Where(schema => schema.TryGetProperty("properties", out _)),
+            .. Document.GetProperty("components").GetProperty("schemas").EnumerateObject()
+                .Where(one => Routes.Any(route => one.Name.StartsWith($"{route.Operation.Id}Request", StringComparison.OrdinalIgnoreCase)))
+                .Select(one => one.Value).Where(schema => schema.TryGetProperty("properties", out _)),
         ];
 
         Assert.NotEmpty(objects);
@@ -55,7 +56,7 @@ public sealed class OpenApiTests
             one => Assert.True(IsTyped(one.Value), $"{one} has no type. Describe it in {nameof(ResponseShapes)}."));
 
         static bool IsTyped(JsonElement schema) => schema.ValueKind == JsonValueKind.Object
-            && (schema.TryGetProperty("$ref", out _) || schema.TryGetProperty("anyOf", out _)
+            && (schema.TryGetProperty("$ref", out _) || schema.TryGetProperty("oneOf", out _) || schema.TryGetProperty("x-any-of", out _)
                 || Items(schema, "type").Any(type => type.GetString() switch
                 {
                     "object" => schema.TryGetProperty("properties", out _),
@@ -65,9 +66,19 @@ public sealed class OpenApiTests
     }
 
     [Fact]
+    public void Fields_have_one_type_and_operations_use_only_named_schemas()
+    {
+        Assert.DoesNotContain(Descendants(Document), one => one.Name is "anyOf" or "allOf");
+        Assert.All(
+            Descendants(Document).Where(one => one is { Name: "type", Value.ValueKind: JsonValueKind.Array }),
+            one => Assert.Single(one.Value.EnumerateArray(), type => type.GetString() != "null"));
+        Assert.DoesNotContain(Descendants(Document.GetProperty("paths")), one => one.Name is "properties" or "enum");
+    }
+
+    [Fact]
     public void The_description_lists_exactly_the_error_codes_of_the_server() => Assert.Equal(
         Enum.GetNames<ErrorCode>().Where(name => name != nameof(ErrorCode.Ok)).Append("Starting").Order(StringComparer.Ordinal),
-        Descendants(Document).Where(one => one.Name == "code").SelectMany(one => Items(one.Value, "enum")).Select(code => code.GetString()!).Distinct()
+        Descendants(Document).Where(one => one.Name == "x-codes").SelectMany(one => one.Value.EnumerateArray()).Select(code => code.GetString()!).Distinct()
             .Order(StringComparer.Ordinal));
 
     [Theory]

@@ -5,7 +5,7 @@ using static Coordinator.Contracts.ErrorCode;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>Describes error responses. Each status has a schema that lists its possible codes.</summary>
+/// <summary>Describes error responses. All have one schema, and "x-codes" lists the codes of a status.</summary>
 internal static class ApiErrors
 {
     /// <summary>The errors that any route can return.</summary>
@@ -29,10 +29,10 @@ internal static class ApiErrors
                 ResponseOf(schemas, string.Join(", ", same),
                     same.Concat(General.Where(code => Problems.StatusOf(code) == same.Key)).Select(code => code.ToString()))));
 
-    private static JsonObject ResponseOf(ResponseSchemas schemas, string description, IEnumerable<string> codes)
+    private static JsonObject ResponseOf(ResponseSchemas schemas, string description, IEnumerable<string> codes) => new()
     {
-        JsonObject code = new() { ["type"] = "object", ["properties"] = new JsonObject { ["code"] = ApiField.EnumOf(codes) } };
-        JsonObject schema = new() { ["allOf"] = new JsonArray(schemas.ReferenceTo(typeof(ProblemJson)), code) };
-        return new() { ["description"] = description, ["content"] = new JsonObject { ["application/problem+json"] = new JsonObject { ["schema"] = schema } } };
-    }
+        ["description"] = description,
+        ["x-codes"] = ApiField.ArrayOf(codes),
+        ["content"] = new JsonObject { ["application/problem+json"] = new JsonObject { ["schema"] = schemas.ReferenceTo(typeof(ProblemJson)) } },
+    };
 }

@@ -7,6 +7,12 @@ namespace Coordinator.Server.Http;
 /// <param name="Schema">Creates the JSON schema of the value.</param>
 internal sealed record ApiField(string Name, string Description, Func<JsonObject> Schema)
 {
+    /// <summary>
+    /// The extension that describes a second accepted form of a field. Generators for statically typed languages need
+    /// one type for each field, and ignore extensions.
+    /// </summary>
+    public const string AlsoAccepts = "x-also-accepts";
+
     public bool IsRequired { get; private init; }
 
     public bool IsHeader { get; private init; }
@@ -27,7 +33,8 @@ internal sealed record ApiField(string Name, string Description, Func<JsonObject
     public static ApiField Uuid(string name, string description) => new(name, description, () => new() { ["type"] = "string", ["format"] = "uuid" });
 
     /// <summary>Describes a 64-bit id, which a request can contain as a string or a number.</summary>
-    public static ApiField Id(string name, string description) => new(name, description, () => new() { ["type"] = ArrayOf(["string", "integer"]) });
+    public static ApiField Id(string name, string description) =>
+        new(name, description, () => new() { ["type"] = "string", [AlsoAccepts] = new JsonObject { ["type"] = "integer" } });
 
     public static ApiField Number(string name, string description, long min = 1, long? max = null) => new(name, description, () =>
     {
@@ -49,7 +56,15 @@ internal sealed record ApiField(string Name, string Description, Func<JsonObject
         new(name, description, () => new() { ["type"] = "array", ["items"] = ObjectOf(items) });
 
     /// <summary>Returns a field that also accepts one keyword in place of its usual value.</summary>
-    public ApiField OrWord(string word) => this with { Schema = () => new() { ["anyOf"] = new JsonArray(Schema(), EnumOf([word])) } };
+    public ApiField OrWord(string word) => this with
+    {
+        Schema = () =>
+        {
+            JsonObject schema = Schema();
+            schema[AlsoAccepts] = EnumOf([word]);
+            return schema;
+        },
+    };
 
     /// <summary>Creates the schema of an object that has the given fields.</summary>
     /// <remarks>
@@ -61,9 +76,7 @@ internal sealed record ApiField(string Name, string Description, Func<JsonObject
         JsonObject properties = [];
         foreach (ApiField field in fields)
         {
-            JsonObject property = field.Schema();
-            if (!field.IsRequired)
-                AllowNull(property);
+            JsonObject property = field.IsRequired ? field.Schema() : OrNull(field.Schema());
             property["description"] = field.Description;
             properties.Add(field.Name, property);
         }
@@ -77,14 +90,12 @@ internal sealed record ApiField(string Name, string Description, Func<JsonObject
 
     public static JsonArray ArrayOf(IEnumerable<string> texts) => new([.. texts.Select(text => JsonValue.Create(text))]);
 
-    private static void AllowNull(JsonObject schema)
+    public static JsonObject OrNull(JsonObject schema)
     {
-        if (schema["anyOf"] is JsonArray alternatives)
-            alternatives.Add((JsonNode)new JsonObject { ["type"] = "null" });
-        else if (schema["type"] is JsonArray types)
-            types.Add((JsonNode)"null");
-        else
-            schema["type"] = ArrayOf([(string)schema["type"]!, "null"]);
+        if (schema.ContainsKey("$ref"))
+            return new() { ["oneOf"] = new JsonArray(new JsonObject { ["type"] = "null" }, schema) };
+        schema["type"] = ArrayOf([(string)schema["type"]!, "null"]);
         (schema["enum"] as JsonArray)?.Add(null);
+        return schema;
     }
 }

@@ -26,6 +26,9 @@ internal sealed record ApiBody(string MediaType, Type? Type = null, string[]? Al
 {
     public const string JsonMediaType = "application/json";
 
+    /// <summary>Describes a value of any media type, which a generated client reads or writes as bytes.</summary>
+    public const string RawMediaType = "application/octet-stream";
+
     public static ApiBody Json<T>() => new(JsonMediaType, typeof(T));
 
     /// <summary>Describes a record that several routes share. Other nullable properties are left out.</summary>

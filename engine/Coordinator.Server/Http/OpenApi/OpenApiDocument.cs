@@ -25,6 +25,11 @@ internal static class OpenApiDocument
         JsonObject paths = [];
         foreach (HttpRoute route in routes)
             (paths[route.Template] ??= new JsonObject()).AsObject().Add(route.Method.ToLowerInvariant(), OperationOf(route, schemas));
+        SchemaNames names = new(schemas.Components);
+        foreach ((string name, JsonNode? record) in schemas.Components.ToList())
+            names.NameItemsOf(record!, name);
+        foreach ((_, JsonNode? operation) in paths.SelectMany(path => path.Value!.AsObject()))
+            names.NameSchemasOf(operation!);
         return new()
         {
             ["openapi"] = "3.1.0",
@@ -62,7 +67,7 @@ internal static class OpenApiDocument
         };
         if (operation.HasRawBody)
         {
-            json["requestBody"] = new JsonObject { ["content"] = ContentOf("*/*", schemas.SchemaOf(new("*/*"))) };
+            json["requestBody"] = new JsonObject { ["content"] = ContentOf(ApiBody.RawMediaType, schemas.SchemaOf(new(ApiBody.RawMediaType))) };
         }
         else if (hasJsonBody && fields.Length > 0)
         {
@@ -91,8 +96,9 @@ internal static class OpenApiDocument
         foreach (ApiField header in operation.ResponseHeaders)
             (success["headers"] ??= new JsonObject())[header.Name] = new JsonObject { ["description"] = header.Description, ["schema"] = header.Schema() };
         JsonObject responses = new() { ["200"] = success };
+        // If status 304 is a response of its own, Kiota generates a method that returns no value.
         if (operation.ResponseHeaders.Any(header => header.Name == "ETag"))
-            responses["304"] = new JsonObject { ["description"] = "The ETag in If-None-Match is current." };
+            success["description"] = "Success. The status is 304, without a body, if the ETag in If-None-Match is current.";
         foreach ((string status, JsonObject response) in ApiErrors.ResponsesOf(operation, schemas))
             responses.Add(status, response);
         responses["default"] = new JsonObject { ["$ref"] = "#/components/responses/Error" };

@@ -68,10 +68,8 @@ internal sealed class ResponseSchemas
             schema["type"] = types.GetValues<string>().Single(name => name != "null");
         if (type == typeof(long))
             schema["format"] = "int64";
-        return context.PropertyInfo is { } property && WritesNull(property) ? OrNull(schema) : schema;
+        return context.PropertyInfo is { } property && WritesNull(property) ? ApiField.OrNull(schema) : schema;
     }
-
-    public static JsonObject OrNull(JsonObject schema) => new() { ["anyOf"] = new JsonArray(schema.DeepClone(), new JsonObject { ["type"] = "null" }) };
 
     private static bool WritesNull(JsonPropertyInfo property) =>
         property.AttributeProvider?.GetCustomAttributes(typeof(JsonIgnoreAttribute), inherit: false)

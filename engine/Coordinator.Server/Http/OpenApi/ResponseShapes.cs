@@ -10,11 +10,15 @@ internal static class ResponseShapes
     /// <summary>Returns the schema of a property, or null if the schema follows from the property's type.</summary>
     public static JsonObject? SchemaFor(JsonPropertyInfo property, ResponseSchemas schemas) => (property.DeclaringType.Name, property.Name) switch
     {
-        (nameof(WaiterJson) or nameof(SessionWaitJson), "remainingSeconds") =>
-            new() { ["anyOf"] = new JsonArray(new JsonObject { ["type"] = "number" }, ApiField.EnumOf([HoldingResource.Unbounded])) },
+        (nameof(WaiterJson) or nameof(SessionWaitJson), "remainingSeconds") => new()
+        {
+            // Without a type, a generated client reads both forms. With "anyOf", some generators read neither.
+            ["description"] = $"A number of seconds, or \"{HoldingResource.Unbounded}\".",
+            ["x-any-of"] = new JsonArray(new JsonObject { ["type"] = "number" }, ApiField.EnumOf([HoldingResource.Unbounded])),
+        },
         (nameof(AccessPolicyJson), "quotas") => AccessOperations.Quotas.Schema(),
         (nameof(QuotaPageJson), "quotas") => QuotaUsage().Schema(),
-        (nameof(OperationResultJson), "entry") or (nameof(ConfigKeyChange), "previous") => ResponseSchemas.OrNull(schemas.ReferenceTo(typeof(ConfigEntry))),
+        (nameof(OperationResultJson), "entry") or (nameof(ConfigKeyChange), "previous") => ApiField.OrNull(schemas.ReferenceTo(typeof(ConfigEntry))),
         _ when property.PropertyType == typeof(IEnumerable<ConfigEntryJson>) =>
             new() { ["type"] = "array", ["items"] = schemas.ReferenceTo(typeof(ConfigEntry)) },
         _ => null,

@@ -49,6 +49,7 @@ internal static class ConfigOperations
             .. Listing, .. AtPastRevision, Flag("values", "False omits the values."), Flag("secrets", "Includes the values of secrets."),
             Flag("count", "Returns only the number of keys."), IfNoneMatch, Flag("watch", "Streams changes."), Text("key", "Watches one key."),
             Number("from", "The revision at which a watch starts."), Flag("previous", "Adds each key's previous entry to a watch."), LastEventId,
+            Flag("history", "Allows \"after\" with a revision that is older than the watch buffer."),
         ],
         TooManyWatches)
     {
@@ -57,7 +58,7 @@ internal static class ConfigOperations
     };
 
     public static readonly ApiOperation Get = new(
-        "getConfig", "Returns a key's value with its stored content type.", new("*/*"), [.. AtPastRevision, .. Read, IfNoneMatch], KeyNotFound)
+        "getConfig", "Returns a key's value with its stored content type.", new(RawMediaType), [.. AtPastRevision, .. Read, IfNoneMatch], KeyNotFound)
     {
         ResponseHeaders =
         [
