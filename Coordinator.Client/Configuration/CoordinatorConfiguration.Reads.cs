@@ -67,6 +67,7 @@ public partial class CoordinatorConfiguration
             Revision = options?.Revision ?? 0,
             Limit = Limits.PageItemsMax,
             CountOnly = true,
+            History = options?.Revision is not null,
             AfterKey = After(options),
         };
         return (await ReadAsync(query, Scope.OfPrefix(prefix), cancellationToken).ConfigureAwait(false)).Count;
@@ -146,6 +147,7 @@ public partial class CoordinatorConfiguration
             Prefix = prefix,
             Limit = options?.PageSize ?? Limits.PageItemsMax,
             KeysOnly = options?.KeysOnly ?? false,
+            History = options?.Revision is not null,
             Revision = options?.Revision ?? 0,
             AfterKey = After(options),
         };
@@ -177,7 +179,7 @@ public partial class CoordinatorConfiguration
         await ReadAsync(query, Scope.Of(key), cancellationToken, isProbe: true).ConfigureAwait(false);
     }
 
-    private async Task<QueryAnswer> ReadAsync(Query query, Scope scope, CancellationToken cancellationToken, bool isProbe = false) =>
+    internal async Task<QueryAnswer> ReadAsync(Query query, Scope scope, CancellationToken cancellationToken, bool isProbe = false) =>
         (await AskAsync(query, scope, cancellationToken, isProbe).ConfigureAwait(false)).Response;
 
     private async Task<Completion.Read> AskAsync(Query query, Scope scope, CancellationToken cancellationToken, bool isProbe = false)

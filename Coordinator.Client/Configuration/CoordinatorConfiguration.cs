@@ -168,7 +168,8 @@ public partial class CoordinatorConfiguration
     /// <summary>Restores the keys under a prefix to their state at an earlier revision.</summary>
     /// <remarks>
     /// The rollback creates one new revision. It deletes keys that were created after <paramref name="revision"/>, and
-    /// it does not change keys that are bound to a session.
+    /// it does not change partition records or keys that are bound to a session. If the history lacks a value that the
+    /// rollback needs, nothing changes and the exception names the keys.
     /// </remarks>
     /// <param name="prefix">The key prefix. An empty prefix matches all keys.</param>
     /// <param name="revision">The revision to restore.</param>

@@ -45,9 +45,10 @@ public sealed class LimitsPageTests
         [nameof(StateSettings.OpenRequestsPerSession)] = ("Unconfirmed requests per session", Number(State.OpenRequestsPerSession)),
         [nameof(StateSettings.KeysPerSession)] = ("Bound keys per session", Number(State.KeysPerSession)),
         [nameof(StateSettings.KeysPerRevision)] = ("Keys changed per request", Number(State.KeysPerRevision)),
-        [nameof(StateSettings.HistoryRevisions)] = ("History revisions", Number(State.HistoryRevisions)),
-        [nameof(StateSettings.HistoryAgeUs)] = ("History age", Time(TimeSpan.FromMicroseconds(State.HistoryAgeUs))),
-        [nameof(StateSettings.HistoryBytes)] = ("History size", Bytes(State.HistoryBytes)),
+        [nameof(StateSettings.HistoryRevisions)] = ("Watch buffer revisions", Number(State.HistoryRevisions)),
+        [nameof(StateSettings.HistoryAgeUs)] = ("Watch buffer age", Time(TimeSpan.FromMicroseconds(State.HistoryAgeUs))),
+        [nameof(StateSettings.HistoryBytes)] = ("Watch buffer size", Bytes(State.HistoryBytes)),
+        [nameof(ConfigArchive.DefaultMaxBytes)] = ("History size", Bytes(ConfigArchive.DefaultMaxBytes)),
         [nameof(StateSettings.ForcedReleasesKept)] = ("Forced releases", Number(State.ForcedReleasesKept)),
 
         [nameof(AccessRules.RolesMax)] = ("Roles per policy", Number(AccessRules.RolesMax)),

@@ -17,6 +17,41 @@ namespace Coordinator.Tests.Integrations;
 [Trait("Category", "Processes")]
 public sealed class InApplicationRepairTests(PostgresServer server) : InApplicationTest(server)
 {
+    private static readonly OfflineSecrets NoKeys = new([], CopiesCiphertext: false);
+
+    [Fact]
+    [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
+    public async Task Encrypted_values_are_copied_without_a_key_and_written_only_with_one()
+    {
+        HostApplicationBuilder builder = Builder();
+        builder.Services.Configure<HttpInterfaceOptions>(options => (options.SecretKeys, options.SecretPrefixes) = ([new byte[32]], ["app/Vault/"]));
+        IHost instance = await StartAsync(builder);
+        long first = (await Of(instance).Configuration.PutAsync("app/Vault/A", "first")).Revision;
+        await Of(instance).Configuration.PutAsync("app/Vault/A", "second");
+        await Of(instance).Configuration.ReleaseAsync("app/", [new("Vault/A", "third")], options: new ReleaseOptions { WithoutCheck = true });
+        await StopAsync(instance);
+        string keys = Path.Combine(Folder, "keys");
+        await File.WriteAllTextAsync(keys, Convert.ToBase64String(new byte[32]) + "\r\n", System.Text.Encoding.Unicode);
+
+        await ExpectAsync(0, "90d", "retention");
+        await ExpectAsync(0, "(encrypted)", "ls");
+        await ExpectAsync(0, "app/Vault/A", "diff", "app", $"{first}");
+        await ExpectAsync(1, "stored as plaintext", "put", "app/Vault/B", "new");
+        await ExpectAsync(1, "--key-file", "drop", "app/");
+        await ExpectAsync(0, "was dropped", "drop", "app/", "--key-file", keys);
+        await ExpectAsync(0, "1 to write", "rollback", "app", $"{first}");
+        await ExpectAsync(0, "first", "get", "app/Vault/A", "--key-file", keys);
+        await ExpectAsync(0, "not validated", "put", "app/Vault/B", "new", "--key-file", keys);
+        await ExpectAsync(1, "is encrypted", "get", "app/Vault/B");
+
+        async Task ExpectAsync(int code, string text, params string[] words)
+        {
+            ControlResult result = await ConfigAsync(words);
+            Assert.True(result.Code == code && (result.Output + result.Error).Contains(text, StringComparison.Ordinal), $"{words[0]}: {result}");
+        }
+    }
+
     [Fact]
     public async Task Settings_are_imported_and_repaired_while_no_instance_runs()
     {
@@ -78,10 +113,10 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
     [Fact]
     public async Task A_fenced_offline_peer_is_started_again_only_for_a_change()
     {
-        await using ToolConnection first = await ToolConnection.OpenAsync(ConnectionString, _ => { }, CancellationToken.None);
+        await using ToolConnection first = await ToolConnection.OpenAsync(ConnectionString, NoKeys, _ => { }, CancellationToken.None);
         await using CoordinatorClient fenced = ClientOf(first);
         await fenced.Configuration.PutAsync("a", "1");
-        await using (ToolConnection second = await ToolConnection.OpenAsync(ConnectionString, _ => { }, CancellationToken.None))
+        await using (ToolConnection second = await ToolConnection.OpenAsync(ConnectionString, NoKeys, _ => { }, CancellationToken.None))
         {
             await using CoordinatorClient other = ClientOf(second);
             await other.Configuration.PutAsync("a", "2");
@@ -98,7 +133,7 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
     [Fact]
     public async Task A_missing_host_and_an_emptied_database_are_reported()
     {
-        StartupException noHost = await Assert.ThrowsAsync<StartupException>(() => ToolConnection.OpenAsync("", _ => { }, CancellationToken.None));
+        StartupException noHost = await Assert.ThrowsAsync<StartupException>(() => ToolConnection.OpenAsync("", NoKeys, _ => { }, CancellationToken.None));
         Assert.Contains("names no host", noHost.Message, StringComparison.Ordinal);
         await ExecuteAsync("CREATE SCHEMA coordinator; CREATE TABLE coordinator.schema_version (version int)");
         Assert.Contains("were emptied", (await ConfigAsync("get", "app/Currency")).Error, StringComparison.Ordinal);

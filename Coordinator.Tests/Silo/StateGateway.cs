@@ -81,7 +81,7 @@ internal sealed class StateGateway(StateSettings? settings = null) : GroupGatewa
             ErrorCode error = AccessChecks.Check(Log.State, watch);
             page = error != ErrorCode.Ok
                 ? new WatchPage { Error = error }
-                : WatchPages.Next(Log.State, new WatchTicket(watch), 1024, Log.State.LogTimeUs) ?? new WatchPage { NextRevision = 1 };
+                : WatchPages.Next(Log.State, new WatchTicket(watch), 1024, Log.State.LogTimeUs) ?? new WatchPage { NextRevision = Log.State.Revision + 1 };
             page.Position = new Position();
         }
         yield return page;

@@ -29,6 +29,15 @@ public static partial class CommandRules
     private static (ErrorCode, string)? CheckRevision(long revision) =>
         revision < 1 ? Invalid($"{revision} is not a valid revision. Revisions start at 1.") : null;
 
+    private static (ErrorCode, string)? CheckCompact(CompactConfig compact) => compact switch
+    {
+        { RetentionUs: 0 } => CheckRevision(compact.Revision),
+        { Revision: not 0 } => Invalid("Specify either a revision or a retention, but not both."),
+        { RetentionUs: < TimeSpan.MicrosecondsPerDay or > 3650 * TimeSpan.MicrosecondsPerDay } =>
+            Invalid("The history retention must be from 1 to 3650 days, such as 90d."),
+        _ => null,
+    };
+
     private static (ErrorCode, string)? CheckRollBack(RollBackConfig rollBack) =>
         CheckPrefix(rollBack.Prefix) ?? CheckRevision(rollBack.Revision);
 

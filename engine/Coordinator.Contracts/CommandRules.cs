@@ -60,7 +60,7 @@ public static partial class CommandRules
             Command.OperationOneofCase.PutConfig => CheckPut(command, command.PutConfig),
             Command.OperationOneofCase.DeleteConfig => CheckDelete(command.DeleteConfig),
             Command.OperationOneofCase.Transaction => CheckTransaction(command),
-            Command.OperationOneofCase.CompactConfig => CheckRevision(command.CompactConfig.Revision),
+            Command.OperationOneofCase.CompactConfig => CheckCompact(command.CompactConfig),
             Command.OperationOneofCase.RollBackConfig => CheckRollBack(command.RollBackConfig),
             Command.OperationOneofCase.ChangePeers => OutsideSession(command) ?? CheckPeers(command.ChangePeers),
             Command.OperationOneofCase.RaiseFeatureLevel => OutsideSession(command) ?? CheckRaise(command.RaiseFeatureLevel),

@@ -4,6 +4,7 @@ using System.Runtime.CompilerServices;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Peers.Startup;
+using Coordinator.Server.Access;
 using Coordinator.Server.Instances;
 using Microsoft.Extensions.Logging;
 
@@ -52,16 +53,28 @@ internal static class Connection
         Recursive = true,
     };
 
+    public static Option<string?> KeyFile { get; } = new("--key-file")
+    {
+        Description = "The application's encryption keys, one Base64 key per line. Used with --database while no instance runs.",
+        HelpName = "file",
+        Recursive = true,
+    };
+
     /// <summary>
     /// Opens the database that --database names, if any. The clients of the command use it until it is disposed.
     /// </summary>
     public static async Task<IAsyncDisposable?> OpenDatabaseAsync(ParseResult parsed, CancellationToken cancelled)
     {
-        if (parsed.Action is not AsynchronousCommandLineAction || parsed.GetValue(Database) is not { } connectionString)
+        if (parsed.Action is not AsynchronousCommandLineAction)
             return null;
+        if (parsed.GetValue(Database) is not { } connectionString)
+            return parsed.GetValue(KeyFile) is null ? null : throw new ArgumentException("--key-file requires --database. A server uses its own keys.");
         if (parsed.GetValue(Endpoints) is { Length: > 0 })
             throw new ArgumentException("--database and --endpoint cannot be combined.");
-        ToolConnection database = await ToolConnection.OpenAsync(connectionString, warning => Console.Error.WriteLine($"coordctl: {warning}"), cancelled);
+        OfflineSecrets secrets = new(
+            ReadKeys(parsed), CopiesCiphertext: parsed.CommandResult.Command.Name is "ls" or "history" or "diff" or "rollback" or "retention");
+        ToolConnection database = await ToolConnection.OpenAsync(
+            connectionString, secrets, warning => Console.Error.WriteLine($"coordctl: {warning}"), cancelled);
         Databases.Add(parsed, database);
         return database;
     }
@@ -117,5 +130,17 @@ internal static class Connection
         options.ClientName = $"coordctl {Environment.UserName}@{Environment.MachineName}/{Environment.ProcessId}";
         options.RequestTimeout = parsed.GetValue(WaitTimeout) ?? options.RequestTimeout;
         return options;
+    }
+
+    private static IReadOnlyList<ReadOnlyMemory<byte>> ReadKeys(ParseResult parsed)
+    {
+        try
+        {
+            return parsed.GetValue(KeyFile) is { } file ? SecretKeyFile.Read(file) : [];
+        }
+        catch (FormatException e)
+        {
+            throw new ArgumentException($"Cannot use --key-file {parsed.GetValue(KeyFile)}: {e.Message}", e);
+        }
     }
 }

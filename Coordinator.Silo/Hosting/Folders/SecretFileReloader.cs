@@ -1,4 +1,5 @@
 using Coordinator.Peers.Startup;
+using Coordinator.Server.Access;
 
 namespace Coordinator.Silo.Hosting;
 

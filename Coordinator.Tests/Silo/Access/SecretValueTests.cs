@@ -3,7 +3,6 @@ using System.Text;
 using Coordinator.Contracts;
 using Coordinator.Peers;
 using Coordinator.Server.Access;
-using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Http;
 using Google.Protobuf;
 

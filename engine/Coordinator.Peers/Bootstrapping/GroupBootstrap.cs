@@ -167,5 +167,5 @@ internal static class GroupBootstrap
     private static long StartAt(DateTimeOffset now) => now.ToUnixTimeMilliseconds() * 1000;
 
     private static CoordinationState Empty(StateSettings settings, GroupMembership membership, long index) =>
-        CoordinationState.Create(settings with { OperatorsAdminister = true }, membership, index, FirstTerm, baseRevision: index);
+        CoordinationState.Create(settings with { OperatorsAdminister = true }, membership, index, FirstTerm, baseRevision: index).WithDefaultRetention();
 }

@@ -35,6 +35,7 @@ internal sealed class CommandChecks(ReplicaContext replica, CommandResponses res
             Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.GuardedReleases => "An access policy with the permission \"report\"",
             Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.Jobs => "An access policy with a job quota",
             Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.Quotas => "An access policy with quotas",
+            Command.OperationOneofCase.CompactConfig => "Setting the history retention",
             var operation => $"{operation}",
         };
         return $"{what} requires feature level {needed}, but the group is at level {replica.State.FeatureLevel}. "

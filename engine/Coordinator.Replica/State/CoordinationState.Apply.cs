@@ -71,6 +71,8 @@ public sealed partial class CoordinationState
         Config.Tidy(LogTimeUs);
         if (result.WaitIndex != 0)
             result = FinalIfEnded(result, effects, before.WaitsEnded);
+        if (result.Result.Error == ErrorCode.Compacted && command?.RollBackConfig is { } rollBack && ConfigCommands.DescribeLoss(rollBack) is { } loss)
+            result = result with { Message = loss };
 
         if (reportedMs > 0)
             _hash.Add(reportedMs);
@@ -440,6 +442,8 @@ public sealed partial class CoordinationState
     {
         long revisionBefore = Revision;
         OperationResult result = ConfigCommands.Execute(command, session, context);
+        if (result.Error == ErrorCode.Ok && command.SecretPrefixes is { } secrets && context.Level >= FeatureLevels.SettingsArchive)
+            Config.Archive.AddSecretPrefixes(secrets.Prefixes);
         if (result.Error == ErrorCode.Ok && IsRecorded(context))
             RecordConfiguration(command, revisionBefore, context);
         return result;

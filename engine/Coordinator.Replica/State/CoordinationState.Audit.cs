@@ -39,7 +39,9 @@ public sealed partial class CoordinationState
             AuditAction.DropRollout => "drop-rollout",
             _ => null,
         };
-        if (command.CompactConfig is { } compact)
+        if (command.CompactConfig is { RetentionUs: > 0 and var retentionUs })
+            Record(command, new AuditedChange("set-retention", "", NewVersion: retentionUs / TimeSpan.MicrosecondsPerDay), context);
+        else if (command.CompactConfig is { } compact)
             Record(command, new AuditedChange("compact", "", NewVersion: compact.Revision), context);
         else if (action == AuditAction.Rollback && command.RollBackConfig is { } rollBack)
             Record(command, new AuditedChange("rollback", rollBack.Prefix, revisionBefore, rollBack.Revision), context);

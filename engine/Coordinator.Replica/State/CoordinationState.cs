@@ -87,6 +87,14 @@ public sealed partial class CoordinationState
         term,
         featureLevel: FeatureLevels.First);
 
+    /// <summary>Gives the initial state of a new cluster the default history retention.</summary>
+    internal CoordinationState WithDefaultRetention()
+    {
+        if (FeatureLevel >= FeatureLevels.SettingsArchive)
+            Config.SetRetention(ConfigArchive.DefaultRetentionUs);
+        return this;
+    }
+
     public long AppliedIndex { get; private set; }
 
     public Term AppliedTerm { get; private set; }
@@ -136,7 +144,7 @@ public sealed partial class CoordinationState
     public long ConfigurationBytes => Config.Bytes;
 
     /// <summary>The approximate size of a full snapshot. It is not part of the replicated state.</summary>
-    public long Bytes => Config.Bytes + Config.History.Bytes + _size.Bytes;
+    public long Bytes => Config.Bytes + Config.History.Bytes + Config.Archive.Versions.Bytes + _size.Bytes;
 
     /// <summary>
     /// The log time of the next deadline, or <see cref="long.MaxValue"/> if there is none. Sessions, waits with a

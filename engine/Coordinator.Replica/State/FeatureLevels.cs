@@ -159,6 +159,11 @@ public static class FeatureLevels
     /// </summary>
     internal const int QuorumMembership = 12;
 
+    /// <summary>
+    /// The level from which a group can archive old values of settings, and a rollback skips partition records.
+    /// </summary>
+    internal const int SettingsArchive = 12;
+
     /// <summary>The highest level that this version supports.</summary>
     public const int Known = QuorumMembership;
 
@@ -193,6 +198,7 @@ public static class FeatureLevels
             : command.ChangeJob is { Change: JobChange.Rerun } ? JobReruns
             : command.AcquireLock is { Upgradeable: true } ? UpgradeableLocks
             : command.PutJob is { Unregister: true } ? JobUnregistration
+            : command.CompactConfig is { RetentionUs: not 0 } ? SettingsArchive
             : IsLargeTransaction(command) || RestrictsReports(command) ? GuardedReleases
             : HasQuotasOfJobs(command) ? Jobs
             : HasQuotas(command) ? Quotas
@@ -217,6 +223,11 @@ public static class FeatureLevels
         }
         if (command.ValidationBasis is not null && level < ValidationGuards)
             command = new Command(command) { ValidationBasis = null };
+        if (command.CompactConfig is { RetentionUs: not 0 } && level < SettingsArchive)
+        {
+            command = command.Clone();
+            command.CompactConfig.RetentionUs = 0;
+        }
         if (level < GuardedReleases && RestrictsReports(command))
             command = WithoutReportGrants(command);
         bool isKnown = Required(command.OperationCase) <= level;

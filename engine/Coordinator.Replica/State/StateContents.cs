@@ -55,7 +55,7 @@ public sealed record StateContents
             Holdings = claims.Count(claim => claim.IsHolding),
             Leases = state.Holdings.LeaseCount,
             Waits = claims.Count(claim => !claim.IsHolding),
-            CompactedRevision = state.Config.History.CompactedRevision,
+            CompactedRevision = state.Config.OldestRevision,
             HeldBackUntilUs = state.Holdings.HeldBackUntilUs,
             LongestHoldUs = LongestHold(state, claims, lease => lease.Lease!.TtlUs),
             RemainingHoldUs = LongestHold(state, claims, lease => lease.DueUs - state.LogTimeUs),

@@ -53,7 +53,7 @@ internal static class StateQueries
     }
 
     private static QueryAnswer WithCode(QueryAnswer response, ErrorCode code) =>
-        code == ErrorCode.Ok ? response : Reject(response, code);
+        code == ErrorCode.Ok ? response : Reject(response, code, response.Message.Length > 0 ? response.Message : null);
 
     private static QueryAnswer GetLock(CoordinationState state, GetLock query, long nowUs, QueryAnswer response)
     {

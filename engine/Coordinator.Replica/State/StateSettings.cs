@@ -37,16 +37,16 @@ public sealed record StateSettings
     /// </summary>
     public int KeysPerRevision { get; init; } = 10_000;
 
-    /// <summary>The maximum number of past revisions that can be read and watched.</summary>
+    /// <summary>The maximum number of past revisions that can be watched.</summary>
     public int HistoryRevisions { get; init; } = 100_000;
 
     /// <summary>
-    /// The maximum age of a revision, in microseconds of log time. An older revision is compacted when the next entry
-    /// is applied.
+    /// The maximum age of a revision in the watch buffer and of an archived secret, in microseconds of log time. It is
+    /// enforced when the next entry is applied.
     /// </summary>
     public long HistoryAgeUs { get; init; } = 24 * 3600 * 1_000_000L;
 
-    /// <summary>The maximum size of the keys and replaced values in the history.</summary>
+    /// <summary>The maximum size of the keys and replaced values in the watch buffer.</summary>
     public long HistoryBytes { get; init; } = 16 * 1024 * 1024;
 
     public int LeasesMax { get; init; } = 100_000;

@@ -19,6 +19,7 @@ internal sealed class SummaryQuery(CoordinationState state, Principal who, long 
 
     private QueryAnswer Respond(QueryAnswer response)
     {
+        response.HistoryRetentionUs = state.Config.Archive.RetentionUs;
         _summary.Locks = CountHeld(HoldingKind.Lock);
         _summary.Semaphores = CountHeld(HoldingKind.Semaphore);
         _summary.Leases = CountHeld(HoldingKind.Lease);

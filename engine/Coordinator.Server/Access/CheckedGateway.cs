@@ -68,6 +68,7 @@ internal sealed class CheckedGateway(
         // Describe the client only in commands that the audit log can record, to keep frequent log entries small.
         command.Client = command is { SessionId: 0, CreateSession: null, AcquireLease: null, RenewLease: null, ReleaseLease: null } ? caller.Client : "";
         command.AuditAction = command.RollBackConfig is null ? ReleaseRecords.StepOf(command) : AuditAction.Rollback;
+        command.SecretPrefixes = _secrets.PrefixesFor(command);
         return RequestMetrics.MeasureAsync(
             RequestMetrics.Begin(), command.OperationCase,
             ExecuteCheckedAsync(requestedGroup, command, caller, isCounted, abandoned), response => response.Result.Error);

@@ -50,6 +50,9 @@ public sealed class HttpInterfaceOptions
     /// <value>The default is "secrets/".</value>
     public IReadOnlyList<string> SecretPrefixes { get; set; } = ["secrets/"];
 
+    /// <summary>The secret handling of <c>coordctl</c> when it serves its own requests, or null in a server.</summary>
+    internal Server.Instances.OfflineSecrets? Offline { get; init; }
+
     /// <summary>
     /// Gets or sets the prefixes of the configuration keys whose changes must be validated before they are applied. The
     /// application instances that use a key validate each write or deletion. If any instance rejects the change, the

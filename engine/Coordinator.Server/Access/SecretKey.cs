@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using System.Text;
+using Coordinator.Replica.State;
 
 namespace Coordinator.Server.Access;
 
@@ -44,8 +45,7 @@ internal sealed class SecretKey
 
     public static IReadOnlyList<uint> IdsOf(IReadOnlyList<ReadOnlyMemory<byte>> secrets) => [.. secrets.Select(secret => new SecretKey(secret.Span).Id)];
 
-    /// <summary>The prefix of every encrypted value. It is not valid text in any common file encoding.</summary>
-    private static ReadOnlySpan<byte> Mark => [0xC1, 0x00, 0xFF, 0x01];
+    private static ReadOnlySpan<byte> Mark => SecretPrefixSet.CiphertextMark;
 
     public static bool IsEncrypted(ReadOnlySpan<byte> value) => value.Length >= Overhead && value.StartsWith(Mark);
 

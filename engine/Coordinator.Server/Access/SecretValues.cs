@@ -1,6 +1,7 @@
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Peers;
+using Coordinator.Server.Instances;
 using Coordinator.Silo.Http;
 using Google.Protobuf;
 using Google.Protobuf.Collections;
@@ -13,7 +14,7 @@ namespace Coordinator.Server.Access;
 /// </summary>
 /// <remarks>
 /// Once any silo has an encryption key, secret values never appear as plaintext in the log, databases, snapshots or
-/// links between silos. A caller never receives ciphertext in place of a value.
+/// links between silos. A server never returns ciphertext in place of a value.
 /// </remarks>
 /// <param name="keys">
 /// Returns this silo's encryption keys. The first key encrypts, and all keys can decrypt. If no silo has a key, values
@@ -25,13 +26,40 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
 {
     private IReadOnlyList<SecretKey> Keys => keys();
 
+    private OfflineSecrets? Offline { get; init; }
+
     public static SecretValues Of(HttpInterfaceOptions options, IReadOnlyList<GroupGateway> gateways)
     {
         // Cache the encryption keys, and rebuild the cache when the keys in the options change while the silo runs.
         KeysOf known = new(options.SecretKeys);
         return new(
             () => (known.IsMadeOf(options.SecretKeys) ? known : known = new KeysOf(options.SecretKeys)).Keys, options.SecretPrefixes,
-            () => gateways[0].SecretKeys());
+            () => gateways[0].SecretKeys())
+        {
+            Offline = options.Offline,
+        };
+    }
+
+    /// <summary>
+    /// Returns the secret prefixes if the command can put a secret value into the history, and otherwise null. The
+    /// group records them, so that it discards old secret values after a day.
+    /// </summary>
+    public PrefixList? PrefixesFor(Command command)
+    {
+        bool affectsSecrets = command.CompactConfig is { RetentionUs: > 0 }
+            || Overlaps(command.PutConfig?.Key ?? command.DeleteConfig?.Key ?? command.RollBackConfig?.Prefix)
+            || (command.Transaction is { } all && all.Then.Concat(all.Else).Any(one => Overlaps(one.Put?.Key ?? one.Delete?.Key ?? one.DeletePrefix?.Prefix)));
+        return affectsSecrets && Offline is null ? new PrefixList { Prefixes = { prefixes } } : null;
+    }
+
+    private bool Overlaps(string? name)
+    {
+        for (int i = 0; name is not null && i < prefixes.Count; i++)
+        {
+            if (name.StartsWith(prefixes[i], StringComparison.Ordinal) || prefixes[i].StartsWith(name, StringComparison.Ordinal))
+                return true;
+        }
+        return false;
     }
 
     public bool IsSecret(string key) => Keys.Count > 0 && IsBelowPrefix(key);
@@ -74,6 +102,8 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
         {
             return (ErrorCode.InvalidRequest, $"The value of {compared.Key} is secret and cannot be compared. Compare its version instead.");
         }
+        if (Keys.Count == 0 && Offline is { } offline && (offline.HasCiphertext || offline.CopiesCiphertext))
+            return offline.CheckWithoutKey(PutsOf(command).Where(one => MustEncrypt(one) || ReleaseNames.IsRelease(one.Key)));
         if (Keys.Count == 0 && PutsOf(command).FirstOrDefault(MustEncrypt) is { } bare)
             return CheckWithoutKey(bare);
         if (PutsOf(command).FirstOrDefault(put => MustEncrypt(put) && put.Value.Length > Limits.ValueBytesMax - SecretKey.Overhead) is { } put)
@@ -156,6 +186,8 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
     {
         if (entries.FirstOrDefault(entry => !TryReveal(entry)) is not { } unreadable)
             return null;
+        if (Keys.Count == 0 && Offline is not null)
+            return Offline.CopiesCiphertext ? null : OfflineSecrets.RejectRead(unreadable.Key);
         uint id = SecretKey.IdOf(unreadable.Value.Span);
         bool isKnownElsewhere = Keys.All(key => key.Id != id) && others().Any(other => other.Key == id);
         return (isKnownElsewhere ? ErrorCode.StorageUnavailable : ErrorCode.Internal,

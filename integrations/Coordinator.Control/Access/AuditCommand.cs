@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Globalization;
 using System.Text.Json.Nodes;
 using Coordinator.Client;
+using Coordinator.Client.Partitions;
 
 namespace Coordinator.Control;
 
@@ -23,7 +24,11 @@ internal static class AuditCommand
             DefaultValueFactory = _ => "",
             HelpName = "text",
         };
-        Command audit = new("audit", "Lists who changed what and when, oldest first.") { ClusterCommands.Group, after, since, until, prefix, rejections };
+        Option<bool> partitions = new("--partitions") { Description = "Also shows changes of partition records. JSON output always includes them." };
+        Command audit = new("audit", "Lists who changed what and when, oldest first.")
+        {
+            ClusterCommands.Group, after, since, until, prefix, partitions, rejections,
+        };
         audit.SetAction(async (parsed, cancelled) =>
         {
             using SiloApi api = Connection.OpenHttp(parsed);
@@ -50,6 +55,9 @@ internal static class AuditCommand
                 some.ForEach(change => change["group"] = group);
                 changes.AddRange(some);
             }
+            // JSON output stays complete, so that a script can verify the hash chain.
+            if (!parsed.GetValue(partitions) && !Output.IsJson(parsed) && changes.RemoveAll(IsPartitionRecord) is > 0 and var hidden)
+                await Console.Error.WriteLineAsync($"coordctl: changes of partition records are hidden ({hidden}). Use --partitions to show them.");
             Write(parsed, changes, ["group", "number", "time", "who", "from", "action", "name", "version"], change =>
             [
                 Text(change, "group"), Text(change, "number"), TimeText.OfJson(change["at"]),
@@ -61,9 +69,12 @@ internal static class AuditCommand
         return audit;
     }
 
+    private static bool IsPartitionRecord(JsonNode change) => Text(change, "action") is "put" or "delete" && PartitionKeys.IsRecord(Text(change, "name"));
+
     private static string VersionsOf(JsonNode change) => (Text(change, "action"), Text(change, "oldVersion"), Text(change, "newVersion")) switch
     {
         ("rollback", _, var revision) => $"to revision {revision}",
+        ("set-retention", _, var days) => $"{days}d",
         (_, "0", "0") => "",
         var (_, before, after) => $"{before} → {after}",
     };

@@ -35,10 +35,10 @@ internal static class ConfigCommands
     public static Command Build() => new("config", "Reads, changes, watches, compares, rolls back, imports, exports and rolls out settings.")
     {
         Get(), Put(), Remove(), List(), HistoryCommands.Watch(), HistoryCommands.History(), HistoryCommands.Diff(), HistoryCommands.RollBack(),
-        TransferCommands.Import(), TransferCommands.Export(),
+        RetentionCommand.Build(), TransferCommands.Import(), TransferCommands.Export(),
         ReleaseCommands.RollOut("rollout"), ReleaseCommands.Publish(), ReleaseCommands.Drop(), ReleaseCommands.List("rollouts"),
         ReleaseCommands.Instances(), ReleaseCommands.RollOut("release", isHidden: true), ReleaseCommands.List("releases", isHidden: true),
-        Connection.Database,
+        Connection.Database, Connection.KeyFile,
     };
 
     /// <summary>

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using Coordinator.Client;
+using Coordinator.Client.Machine;
 
 namespace Coordinator.Control;
 
@@ -49,9 +50,14 @@ internal static class HistoryCommands
         {
             await using CoordinatorClient client = Connection.Open(parsed);
             List<ShownChange> changes = await ReadAsync(client.Configuration, parsed.GetRequiredValue(key), cancelled);
+            // Read the archive last, so that a change that moves there in the meantime is not missed.
+            List<ShownChange> archived = await ReadArchivedAsync(client.Configuration, parsed.GetRequiredValue(key), cancelled);
+            changes = [.. archived.Concat(changes).DistinctBy(change => change.Revision).OrderBy(change => change.Revision)];
             if (TimeOptions.Read(parsed, at) is { } then)
             {
                 long revision = await client.Configuration.FindRevisionAsync(then, parsed.GetRequiredValue(key), cancelled);
+                // This read fails with the reason if the value of that time was discarded.
+                await client.Configuration.GetAsync(parsed.GetRequiredValue(key), new ReadOptions { Revision = revision }, cancelled);
                 changes = [.. changes.Where(change => change.Revision <= revision).TakeLast(1)];
             }
             if (TimeOptions.Read(parsed, since) is { } from)
@@ -180,6 +186,23 @@ internal static class HistoryCommands
         return found;
     }
 
+    private static async Task<List<ShownChange>> ReadArchivedAsync(CoordinatorConfiguration configuration, string key, CancellationToken cancelled)
+    {
+        List<ShownChange> changes = [];
+        Contracts.QueryAnswer page;
+        do
+        {
+            Contracts.Query query = new() { GetConfig = new() { Key = key, ArchivedAfter = changes.LastOrDefault()?.Revision ?? 0 } };
+            page = await configuration.ReadAsync(query, Scope.Of(key), cancelled);
+            changes.AddRange(page.Entries.Select(entry => ConfigEntry.Of(entry, page.Position)).Select(entry => entry.Version == 0
+                ? new ShownChange(ConfigChangeKind.Deleted, key, null, null, entry.ModifyRevision, entry.ModifiedAt)
+                : new ShownChange(ConfigChangeKind.Put, key, null, ShownEntry.Of(entry), entry.ModifyRevision, entry.ModifiedAt)));
+        }
+        while (page.More);
+        return changes;
+    }
+
+    /// <summary>Reads the changes of a key that are in the watch buffer.</summary>
     private static async Task<List<ShownChange>> ReadAsync(CoordinatorConfiguration configuration, string key, CancellationToken cancelled)
     {
         long now = await NowAsync(configuration, key, cancelled);

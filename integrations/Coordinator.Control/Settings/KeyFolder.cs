@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Client.Partitions;
 using Coordinator.Configuration;
 using Coordinator.Contracts;
 using ConfigEntry = Coordinator.Client.ConfigEntry;
@@ -13,21 +14,35 @@ internal static class KeyFolder
 {
     private static readonly string[] Separators = ["/", ":", "__"];
 
-    /// <summary>Reads the keys.</summary>
+    /// <summary>Reads the keys, except for the records of partitions and rollouts.</summary>
     /// <param name="revision">The revision to read, or null for the current state.</param>
     public static async Task<ConfigSnapshot> ReadAsync(CoordinatorConfiguration configuration, string name, long? revision, CancellationToken cancelled)
     {
         ReadOptions options = new() { Revision = revision };
+        ConfigSnapshot found;
         try
         {
-            ConfigSnapshot found = await configuration.SnapshotAsync(name, options, cancelled);
-            return found with { Entries = [.. found.Entries.Where(entry => Holds(name, entry.Key))] };
+            found = await configuration.SnapshotAsync(name, options, cancelled);
+        }
+        // The missing history might belong to a neighbor such as "shop-admin/".
+        catch (RevisionCompactedException) when (revision is not null && !IsPrefix(name))
+        {
+            found = await ReadSeparatelyAsync(Separators);
         }
         // In a cluster with several Raft groups, keys such as "shop:a" and "shop/a" can be in different groups, whose
         // revisions are unrelated. Fall back to reading only the key itself and the keys under "shop/".
         catch (CoordinatorException e) when (e.Code == ErrorCode.SpansGroups && !IsPrefix(name))
         {
-            ConfigSnapshot below = await configuration.SnapshotAsync($"{name}/", options, cancelled);
+            found = await ReadSeparatelyAsync(["/"]);
+        }
+        return found with { Entries = [.. found.Entries.Where(entry => Holds(name, entry.Key) && !IsRecord(entry.Key))] };
+
+        bool IsRecord(string key) => PartitionKeys.IsRecord(key) || (name.Length == 0 && ReleaseNames.IsRelease(key));
+
+        async Task<ConfigSnapshot> ReadSeparatelyAsync(string[] separators)
+        {
+            ConfigSnapshot[] parts = await Task.WhenAll(separators.Select(separator => configuration.SnapshotAsync(name + separator, options, cancelled)));
+            ConfigSnapshot below = parts[0] with { Entries = [.. parts.SelectMany(part => part.Entries)] };
             return await configuration.GetAsync(name, options, cancelled) is { } entry ? below with { Entries = [entry, .. below.Entries] } : below;
         }
     }

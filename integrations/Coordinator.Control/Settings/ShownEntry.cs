@@ -2,6 +2,7 @@ using System.Text.Json.Serialization;
 using System.Text.Unicode;
 using Coordinator.Client;
 using Coordinator.Client.Settings;
+using Coordinator.Server.Access;
 
 namespace Coordinator.Control;
 
@@ -17,13 +18,14 @@ internal sealed record ShownEntry(
     public string Listed => SecretNames.Holds(Key, Value) ? SecretNames.Hidden : Short;
 
     [JsonIgnore]
-    public string Short => Shorten(Value ?? $"({Convert.FromBase64String(ValueBase64!).Length} bytes)");
+    public string Short => Shorten(Value ?? (ValueBase64 is null ? "(encrypted)" : $"({Convert.FromBase64String(ValueBase64).Length} bytes)"));
 
     public static ShownEntry Of(ConfigEntry entry)
     {
         string? text = Utf8.IsValid(entry.Value.Span) ? entry.GetString() : null;
+        bool isBinary = text is null && !SecretKey.IsEncrypted(entry.Value.Span);
         return new ShownEntry(
-            entry.Key, text, text is null ? Convert.ToBase64String(entry.Value.Span) : null, entry.ContentType, entry.Version, entry.CreateRevision,
+            entry.Key, text, isBinary ? Convert.ToBase64String(entry.Value.Span) : null, entry.ContentType, entry.Version, entry.CreateRevision,
             entry.ModifyRevision, entry.ModifiedAt, entry.SessionId);
     }
 

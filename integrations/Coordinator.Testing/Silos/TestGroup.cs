@@ -220,7 +220,7 @@ internal sealed class TestGroup : IDisposable
         };
         long index = now.ToUnixTimeMilliseconds() * 1000;
         ArrayBufferWriter<byte> snapshot = new();
-        CoordinationState.Create(StateSettings.Default, membership, index, FirstTerm, baseRevision: index).WriteSnapshot(snapshot);
+        CoordinationState.Create(StateSettings.Default, membership, index, FirstTerm, baseRevision: index).WithDefaultRetention().WriteSnapshot(snapshot);
         return peers.Select(peer => new MemoryRow
         {
             Key = new PeerKey(0, peer.Id),

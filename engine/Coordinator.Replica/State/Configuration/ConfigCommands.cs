@@ -22,6 +22,7 @@ internal sealed class ConfigCommands(ConfigStore store)
         Command.OperationOneofCase.PutConfig => Put(command.PutConfig, session, context),
         Command.OperationOneofCase.DeleteConfig => Delete(command.DeleteConfig, session, context),
         Command.OperationOneofCase.Transaction => _transactions.Execute(command.Transaction, session, context),
+        Command.OperationOneofCase.CompactConfig when command.CompactConfig.RetentionUs > 0 => SetRetention(command.CompactConfig.RetentionUs),
         Command.OperationOneofCase.CompactConfig => Compact(command.CompactConfig.Revision),
         Command.OperationOneofCase.RollBackConfig => RollBack(command.RollBackConfig, context),
         _ => throw new InvalidOperationException($"{command.OperationCase} is not a configuration command."),
@@ -39,6 +40,12 @@ internal sealed class ConfigCommands(ConfigStore store)
         draft.DeleteKeysOf(session.Id);
         store.Commit(draft, context.LogTimeUs);
     }
+
+    /// <summary>Names the keys that a rollback cannot restore, or returns null if no single key prevents it.</summary>
+    public string? DescribeLoss(RollBackConfig rollBack) => store.IsBeforeBuffer(rollBack.Revision) && store.Archive.Covers(rollBack.Revision)
+        && ArchiveQueries.FindLost(store, rollBack.Prefix, rollBack.Revision) is [_, ..] lost
+            ? $"Nothing was rolled back. {ArchiveQueries.Describe(lost, rollBack.Revision)}"
+            : null;
 
     private OperationResult Put(PutConfig put, Session? session, in ApplyContext context)
     {
@@ -75,13 +82,19 @@ internal sealed class ConfigCommands(ConfigStore store)
         return Commit(draft, context);
     }
 
+    private OperationResult SetRetention(long retentionUs)
+    {
+        store.SetRetention(retentionUs);
+        return new OperationResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
+    }
+
     private OperationResult Compact(long revision)
     {
         if (revision > store.Revision)
             return OperationResult.Rejected(ErrorCode.RevisionInFuture);
-        if (revision <= store.History.CompactedRevision)
+        if (revision <= store.OldestRevision)
             return OperationResult.Rejected(ErrorCode.Compacted);
-        store.History.Compact(revision);
+        store.Compact(revision);
         return new OperationResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
     }
 
@@ -89,15 +102,40 @@ internal sealed class ConfigCommands(ConfigStore store)
     {
         if (store.WhyUnreadable(rollBack.Revision) is { } unreadable)
             return OperationResult.Rejected(unreadable);
+        if (store.IsBeforeBuffer(rollBack.Revision))
+            return RollBackFromArchive(rollBack, context);
         var draft = new ConfigDraft(store, context.UnixMs, context.Caller);
         SortedBlocks<string, ChangeQueue, OrdinalOrder>.Cursor keys = store.History.ByKey.From(rollBack.Prefix);
         while (keys.MoveNext() && keys.Key.StartsWith(rollBack.Prefix, StringComparison.Ordinal))
         {
+            if (context.Level >= FeatureLevels.SettingsArchive && ConfigArchive.IsPartitionRecord(keys.Key))
+                continue;
             if (!ConfigHistory.ChangedSince(keys.Current, rollBack.Revision, out ConfigRecord? then))
                 continue;
             ErrorCode error = RollBack(draft, keys.Key, then);
             if (error != ErrorCode.Ok)
                 return OperationResult.Rejected(error);
+        }
+        return Commit(draft, context);
+    }
+
+    private OperationResult RollBackFromArchive(RollBackConfig rollBack, in ApplyContext context)
+    {
+        if (ArchiveQueries.FindLost(store, rollBack.Prefix, rollBack.Revision).Count > 0)
+            return OperationResult.Rejected(ErrorCode.Compacted);
+        var draft = new ConfigDraft(store, context.UnixMs, context.Caller);
+        // The archive does not list the keys that were created since, so visit both the former and the current keys.
+        foreach (long revision in (ReadOnlySpan<long>)[rollBack.Revision, 0])
+        {
+            var keys = new ConfigCursor(store, rollBack.Prefix, "", revision);
+            while (keys.MoveNext())
+            {
+                if (!ConfigArchive.IsSetting(keys.Key))
+                    continue;
+                ConfigRecord? then = keys.Current.ModifyRevision <= rollBack.Revision ? keys.Current : store.FindAt(keys.Key, rollBack.Revision);
+                if (RollBack(draft, keys.Key, then) is not ErrorCode.Ok and var rejection)
+                    return OperationResult.Rejected(rejection);
+            }
         }
         return Commit(draft, context);
     }

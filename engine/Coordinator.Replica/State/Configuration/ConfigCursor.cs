@@ -2,14 +2,17 @@ namespace Coordinator.Replica.State;
 
 /// <summary>
 /// Enumerates the keys with a prefix as of a revision, in ordinal order, by merging the current keys with the keys in
-/// the history. The store must not change during the enumeration.
+/// the watch buffer and the archive. The store must not change during the enumeration.
 /// </summary>
 internal ref struct ConfigCursor
 {
     private readonly string _prefix;
     private readonly long _revision;
+    private readonly long _bufferedRevision;
     private SortedBlocks<string, ConfigRecord, OrdinalOrder>.Cursor _present;
     private SortedBlocks<string, ChangeQueue, OrdinalOrder>.Cursor _changed;
+    private SortedBlocks<string, ArchivedKey, OrdinalOrder>.Cursor _archived;
+    private bool _hasArchived;
     private bool _hasPresent;
     private bool _hasChanged;
 
@@ -20,11 +23,17 @@ internal ref struct ConfigCursor
     {
         _prefix = prefix;
         _revision = revision;
+        _bufferedRevision = revision == 0 ? 0 : Math.Max(revision, store.History.CompactedRevision);
         _present = StateQueries.Start(store.Records, prefix, after);
         _changed = StateQueries.Start(store.History.ByKey, prefix, after);
         MovePresent();
         if (revision != 0)
             MoveChanged();
+        if (_revision < _bufferedRevision)
+        {
+            _archived = StateQueries.Start(store.Archive.Versions.Keys, prefix, after);
+            MoveArchived();
+        }
         Key = "";
         Current = null!;
     }
@@ -35,17 +44,28 @@ internal ref struct ConfigCursor
 
     public bool MoveNext()
     {
-        while (_hasPresent || _hasChanged)
+        while (First(First(_hasPresent ? _present.Key : null, _hasChanged ? _changed.Key : null), _hasArchived ? _archived.Key : null) is { } key)
         {
-            int order = !_hasChanged ? -1 : !_hasPresent ? 1 : string.CompareOrdinal(_present.Key, _changed.Key);
-            Key = order <= 0 ? _present.Key : _changed.Key;
-            ConfigRecord? record = order <= 0 ? _present.Current : null;
-            if (order >= 0 && ConfigHistory.ChangedSince(_changed.Current, _revision, out ConfigRecord? then))
-                record = then;
-            if (order <= 0)
+            Key = key;
+            ConfigRecord? record = null;
+            if (_hasPresent && _present.Key == key)
+            {
+                record = _present.Current;
                 MovePresent();
-            if (order >= 0)
+            }
+            if (_hasChanged && _changed.Key == key)
+            {
+                if (ConfigHistory.ChangedSince(_changed.Current, _bufferedRevision, out ConfigRecord? then))
+                    record = then;
                 MoveChanged();
+            }
+            if (_revision < _bufferedRevision && record?.ModifyRevision > _revision)
+                record = null;
+            if (_hasArchived && _archived.Key == key)
+            {
+                record ??= _archived.Current.FindAt(_revision);
+                MoveArchived();
+            }
             if (record is null)
                 continue;
             Current = record;
@@ -53,6 +73,11 @@ internal ref struct ConfigCursor
         }
         return false;
     }
+
+    private static string? First(string? one, string? other) => other is null || (one is not null && string.CompareOrdinal(one, other) <= 0) ? one : other;
+
+    private void MoveArchived() =>
+        _hasArchived = _archived.MoveNext() && _archived.Key.StartsWith(_prefix, StringComparison.Ordinal);
 
     private void MovePresent() =>
         _hasPresent = _present.MoveNext() && _present.Key.StartsWith(_prefix, StringComparison.Ordinal);

@@ -21,7 +21,7 @@ internal static class ConfigHash
                     Add(ref hash, operation);
                 break;
             case Command.OperationOneofCase.CompactConfig:
-                hash.Add(command.CompactConfig.Revision);
+                hash.Add(command.CompactConfig.Revision ^ command.CompactConfig.RetentionUs);
                 break;
             case Command.OperationOneofCase.RollBackConfig:
                 hash.Add(command.RollBackConfig.Revision);

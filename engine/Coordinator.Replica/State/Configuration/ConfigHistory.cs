@@ -1,8 +1,8 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// All configuration changes after <see cref="CompactedRevision"/>, ordered by revision and then by key, with a second
-/// index by key.
+/// The watch buffer. It has all configuration changes after <see cref="CompactedRevision"/>, ordered by revision and
+/// then by key, with a second index by key.
 /// </summary>
 /// <remarks>
 /// Every retained revision has at least one change. The previous record in a change is the result of the preceding
@@ -52,6 +52,7 @@ internal sealed class ConfigHistory(long compactedRevision)
     /// <summary>The number of compacted changes that are still in memory.</summary>
     public int Backlog => _first;
 
+    /// <summary>Returns a retained change. Negative indexes address the <see cref="Backlog"/>.</summary>
     public ConfigChange this[int i] => _changes[_first + i];
 
     /// <summary>Returns a copy of the retained changes.</summary>

@@ -7,11 +7,21 @@ internal static class ConfigQueries
 {
     public static ErrorCode Get(ConfigStore store, GetConfig get, QueryAnswer response)
     {
+        if (get.HasArchivedAfter)
+        {
+            ArchiveQueries.ListChanges(store, get.Key, get.ArchivedAfter, response);
+            return ErrorCode.Ok;
+        }
         if (WhyUnreadable(store, get.Revision, response) is { } unreadable)
             return unreadable;
-        ConfigRecord? record = store.Find(get.Key);
-        if (get.Revision != 0 && store.History.ChangedSince(get.Key, get.Revision, out ConfigRecord? then))
-            record = then;
+        ConfigRecord? record = get.Revision == 0 ? store.Find(get.Key) : store.FindAt(get.Key, get.Revision);
+        if (record is null && store.IsBeforeBuffer(get.Revision))
+        {
+            if (ArchiveQueries.FindLostOfKey(store, get.Key, get.Revision) is [_, ..] lost)
+                return RejectAsLost(lost, get.Revision, response);
+            if (!ConfigArchive.IsSetting(get.Key) || store.Find(get.Key)?.CreateRevision <= get.Revision)
+                return RejectAsUnbuffered(store, response);
+        }
         if (record is null)
             return ErrorCode.KeyNotFound;
         response.Entries.Add(Describe(get.Key, record, keysOnly: false));
@@ -22,6 +32,14 @@ internal static class ConfigQueries
     {
         if (WhyUnreadable(store, list.Revision, response) is { } unreadable)
             return unreadable;
+        if (store.IsBeforeBuffer(list.Revision))
+        {
+            // A listing of the current keys must not continue in the archive, which lacks some kinds of keys.
+            if (list.AfterKey.Length > 0 && !list.History)
+                return RejectAsUnbuffered(store, response);
+            if (ArchiveQueries.FindLost(store, list.Prefix, list.Revision) is [_, ..] lost)
+                return RejectAsLost(lost, list.Revision, response);
+        }
         if (list.CountOnly && list.Revision == 0)
         {
             response.Count = StateQueries.Start(store.Records, list.Prefix, list.AfterKey)
@@ -50,11 +68,10 @@ internal static class ConfigQueries
 
     public static QueryAnswer FindRevision(ConfigStore store, FindRevision find, QueryAnswer response)
     {
-        if (store.History.FindAt(find.UnixMs, out long other) is not { } found)
+        if ((store.History.FindAt(find.UnixMs, out long other) ?? ArchiveQueries.FindAt(store, find.UnixMs, out other)) is not { } found)
         {
             response.Error = ErrorCode.Compacted;
-            response.CompactedRevision = store.History.Oldest.Revision;
-            response.RevisionUnixMs = store.History.Oldest.UnixMs;
+            (response.CompactedRevision, response.RevisionUnixMs) = store.Archive.IsEnabled ? store.Archive.Oldest : store.History.Oldest;
             response.Message = response.RevisionUnixMs == 0
                 ? "Change times are not recorded yet. Recording starts when the upgrade to feature level 10 is confirmed."
                 : "The configuration history for that time has been compacted.";
@@ -88,11 +105,24 @@ internal static class ConfigQueries
         return entry;
     }
 
+    private static ErrorCode RejectAsLost(List<ArchivedVersion> lost, long revision, QueryAnswer response)
+    {
+        response.CompactedRevision = lost.Max(marker => marker.End.Revision);
+        response.Message = ArchiveQueries.Describe(lost, revision);
+        return ErrorCode.Compacted;
+    }
+
+    private static ErrorCode RejectAsUnbuffered(ConfigStore store, QueryAnswer response)
+    {
+        response.CompactedRevision = store.History.CompactedRevision;
+        return ErrorCode.Compacted;
+    }
+
     private static ErrorCode? WhyUnreadable(ConfigStore store, long revision, QueryAnswer response)
     {
         ErrorCode? why = revision == 0 ? null : store.WhyUnreadable(revision);
         if (why == ErrorCode.Compacted)
-            response.CompactedRevision = store.History.CompactedRevision;
+            response.CompactedRevision = revision < store.OldestRevision ? store.OldestRevision : store.History.CompactedRevision;
         return why;
     }
 }

@@ -30,6 +30,11 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
 
     public ConfigHistory History { get; } = new(compactedRevision);
 
+    public ConfigArchive Archive { get; } = new();
+
+    /// <summary>The revision before which nothing can be read.</summary>
+    public long OldestRevision => Archive.IsEnabled ? Archive.Oldest.Revision : History.CompactedRevision;
+
     public StateSettings Settings => settings;
 
     public long Revision { get; private set; } = revision;
@@ -38,7 +43,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
     /// The sum of the hashes of all records and retained changes. A sum is independent of order, so an update only has
     /// to hash the changed record.
     /// </summary>
-    public ulong ContentsHash => _recordsHash + History.Hash;
+    public ulong ContentsHash => _recordsHash + History.Hash + Archive.Versions.Hash;
 
     /// <summary>
     /// The approximate size of all keys in a snapshot, excluding the history, which has its own limit. It is an
@@ -48,6 +53,18 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
 
     public ConfigRecord? Find(string key) => _records.TryGet(key, out ConfigRecord? record) ? record : null;
 
+    /// <summary>Returns whether a revision is older than the watch buffer. Revision 0 is the current one.</summary>
+    public bool IsBeforeBuffer(long asked) => asked != 0 && asked < History.CompactedRevision;
+
+    /// <summary>Returns a key's record at a readable revision, or null if no such record is retained.</summary>
+    public ConfigRecord? FindAt(string key, long asked)
+    {
+        ConfigRecord? record = History.ChangedSince(key, Math.Max(asked, History.CompactedRevision), out ConfigRecord? then) ? then : Find(key);
+        return !IsBeforeBuffer(asked) || record?.ModifyRevision <= asked ? record
+            : Archive.Versions.Keys.TryGet(key, out ArchivedKey? archived) ? archived.FindAt(asked)
+            : null;
+    }
+
     /// <summary>Returns the keys that are bound to a session, in order.</summary>
     public IReadOnlySet<string> KeysOf(long sessionId) =>
         _bySession.TryGet(sessionId, out SortedSet<string>? keys) ? keys : NoKeys;
@@ -55,7 +72,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
     /// <summary>Returns the reason why a revision cannot be read, or <see langword="null"/> if it can.</summary>
     public ErrorCode? WhyUnreadable(long asked) =>
         asked > Revision ? ErrorCode.RevisionInFuture
-        : asked < History.CompactedRevision ? ErrorCode.Compacted
+        : IsBeforeBuffer(asked) && !Archive.Covers(asked) ? ErrorCode.Compacted
         : null;
 
     /// <summary>
@@ -102,7 +119,31 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
         // Free the previously compacted changes before compacting again. In this order, the changes of the current log
         // entry remain available to watchers, even if those changes are compacted immediately.
         History.DropBacklog();
+        (int buffered, long sinceUnixMs) = (History.Count, History.Oldest.UnixMs);
         History.Compact(settings, Revision, logTimeUs);
+        if (!Archive.IsEnabled)
+            return;
+        if (Archive.Oldest.UnixMs == 0)
+            Archive.Oldest = Archive.Oldest with { UnixMs = sinceUnixMs };
+        for (int i = History.Count - buffered; i < 0; i++)
+            Archive.Add(History[i]);
+        Archive.Trim(logTimeUs, settings.HistoryAgeUs);
+    }
+
+    /// <summary>Erases the values that were replaced up to a revision after <see cref="OldestRevision"/>.</summary>
+    public void Compact(long through)
+    {
+        History.Compact(through);
+        if (Archive.IsEnabled)
+            Archive.Compact(new TimedRevision(through, IsBeforeBuffer(through) ? 0 : History.Oldest.UnixMs));
+    }
+
+    /// <summary>Sets the retention of the archive. A new archive starts with the oldest buffered revision.</summary>
+    public void SetRetention(long retentionUs)
+    {
+        if (!Archive.IsEnabled)
+            Archive.Oldest = new TimedRevision(History.CompactedRevision, History.Oldest.UnixMs);
+        Archive.RetentionUs = retentionUs;
     }
 
     /// <summary>Adds a record from a snapshot.</summary>

@@ -28,6 +28,7 @@ public sealed class FrozenState
     private readonly List<(int At, IReadOnlyList<Action<SnapshotWriter>> Pieces)> _lists = [];
     private readonly SortedBlocks<string, ConfigRecord, OrdinalOrder> _records;
     private readonly ConfigChange[] _changes;
+    private readonly ArchivedVersion[] _archived;
     private readonly int _level;
 
     internal FrozenState(CoordinationState state, int expectedBytes)
@@ -49,6 +50,7 @@ public sealed class FrozenState
         writer.Flush();
         _records = state.Config.Records.Copy();
         _changes = state.Config.History.Copy();
+        _archived = state.Config.Archive.Versions.Copy();
     }
 
     public long Index { get; }
@@ -130,6 +132,13 @@ public sealed class FrozenState
         for (int i = _changes.Length - 1; i >= 0; i--)
         {
             SnapshotHistory.Write(_changes[i], _level, writer);
+            yield return false;
+        }
+        if (_level >= FeatureLevels.SettingsArchive)
+            writer.Int32(_archived.Length);
+        foreach (ArchivedVersion version in _archived)
+        {
+            SnapshotArchive.Write(version, _level, writer);
             yield return false;
         }
         writer.Finish();

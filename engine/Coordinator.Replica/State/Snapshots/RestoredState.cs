@@ -5,8 +5,8 @@ namespace Coordinator.Replica.State;
 
 /// <summary>Creates the state of a new group from a backup of an old group (safety rule 19).</summary>
 /// <remarks>
-/// The first log index and revision are higher than any that the old group can have issued, and all earlier history is
-/// compacted. The new group grants nothing during a grace period. That period gives the lock holders of the old group
+/// The first log index and revision are higher than any that the old group can have issued, and no earlier watch can
+/// resume. The new group grants nothing during a grace period. That period gives the lock holders of the old group
 /// time to detect that they have lost their locks.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -15,7 +15,7 @@ public static class RestoredState
     /// <summary>The highest allowed start index. It leaves room for more entries than a group will ever have.</summary>
     public const long StartMax = long.MaxValue / 2;
 
-    /// <summary>Creates a restored state without configuration history.</summary>
+    /// <summary>Creates a restored state whose watch buffer is empty.</summary>
     /// <param name="saved">The saved state, which is not modified. Both states share its immutable records.</param>
     /// <param name="membership">
     /// The membership of the new group, with a different cluster and different storage.
@@ -64,8 +64,11 @@ public static class RestoredState
             if (records.Current.SessionId == 0 || keepsHistory)
                 state.Config.Restore(records.Key, records.Current);
         }
+        state.Config.Archive.CopyFrom(saved.Config.Archive);
         if (keepsHistory)
             ContinueHistory(saved, state.Config);
+        else if (saved.Config.Archive.IsEnabled)
+            ArchiveHistory(saved, state.Config);
         state.ForcedReleases.StartAt(saved.ForcedReleases.FirstNumber);
         foreach (ForcedReleaseRecord record in saved.ForcedReleases.Records)
             state.ForcedReleases.Add(record);
@@ -87,6 +90,14 @@ public static class RestoredState
         if (holdBackUs > 0)
             state.Holdings.HoldBack(ApplyContext.After(saved.LogTimeUs, holdBackUs));
         return state;
+    }
+
+    private static void ArchiveHistory(CoordinationState saved, ConfigStore config)
+    {
+        foreach (ConfigChange change in saved.Config.History.Copy())
+            config.Archive.Add(change);
+        config.Archive.Restores.Add((saved.Revision, config.Revision));
+        config.Tidy(saved.LogTimeUs);
     }
 
     /// <summary>

@@ -3,7 +3,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>The second-to-last snapshot section, which contains the keys in ordinal order.</summary>
+/// <summary>The snapshot section that contains the keys in ordinal order.</summary>
 internal static class SnapshotConfig
 {
     public static void Write(string key, ConfigRecord record, int level, SnapshotWriter writer)

@@ -1,7 +1,7 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Reads and writes the last snapshot section, which contains the retained configuration changes, newest first.
+/// Reads and writes the snapshot section that contains the retained configuration changes, newest first.
 /// </summary>
 /// <remarks>
 /// For each change, only the key's record before the change is written, so no value is stored twice. Because of the

@@ -40,6 +40,7 @@ internal static class StateSnapshot
         SnapshotAccess.Write(state, writer, writeList);
         SnapshotJobs.Write(state, writer);
         SnapshotEnded.Write(state, writer, writeList);
+        SnapshotArchive.WriteLimits(state, writer);
         writer.Int32(state.Config.Records.Count);
     }
 
@@ -54,8 +55,10 @@ internal static class StateSnapshot
         SnapshotAccess.Read(state, reader);
         SnapshotJobs.Read(state, reader);
         SnapshotEnded.Read(state, reader);
+        SnapshotArchive.ReadLimits(state, reader);
         SnapshotConfig.Read(state, reader);
         SnapshotHistory.Read(state, reader);
+        SnapshotArchive.ReadVersions(state, reader);
         reader.End();
         state.Quotas.Restart(state);
         return state;

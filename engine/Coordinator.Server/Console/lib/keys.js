@@ -2,6 +2,9 @@
 
 import { call, get, pathOf } from './api.js';
 
+/** Returns whether a key is a record of background work, which can be stored among settings. */
+export const isPartitionRecord = key => key.endsWith('/~partitions/plan') || key.includes('/~partitions/members/');
+
 /** Loads a key, or returns null if it does not exist. `text` is null if the value is not valid UTF-8. */
 export async function loadKey(key, { revision, signal } = {}) {
   try {

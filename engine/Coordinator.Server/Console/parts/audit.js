@@ -3,6 +3,7 @@
 import { read } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { plural } from '../lib/format.js';
+import { isPartitionRecord } from '../lib/keys.js';
 import { index, wrapped } from './words.js';
 
 /** The actions whose log entry also has a record for each changed key. */
@@ -13,7 +14,7 @@ const RECORDS_MAX = 10000;
 const KEYS_SHOWN = 5;
 
 /** Returns the newest changes. An action has the records of its keys in `keys`. */
-export async function loadChanges(query, wanted, signal) {
+export async function loadChanges(query, wanted, signal, showsPartitions) {
   const entries = new Map();
   let after,
     count = 0,
@@ -21,7 +22,8 @@ export async function loadChanges(query, wanted, signal) {
   // An action is the oldest record of its log entry, so read past the last entry that is shown.
   while (more && entries.size <= wanted && count < RECORDS_MAX) {
     const page = await read('v1/audit', { ...query, order: 'newest', limit: PAGE, after }, signal);
-    for (const record of page.changes) (entries.get(record.index) ?? entries.set(record.index, []).get(record.index)).push(record);
+    const shown = page.changes.filter(({ action, name }) => showsPartitions || !(['put', 'delete'].includes(action) && isPartitionRecord(name)));
+    for (const record of shown) (entries.get(record.index) ?? entries.set(record.index, []).get(record.index)).push(record);
     after = page.changes.at(-1)?.number;
     count += page.changes.length;
     more = page.more;
@@ -49,6 +51,7 @@ const versionOf = version => (version === 0 ? 'none' : index(version));
 /** For a forced release, `oldVersion` is the ID of the session that lost the resource. */
 export function versionsOf({ action, oldVersion, newVersion }) {
   if (action === 'force-release') return oldVersion > 0 && ['from session ', index(oldVersion)];
+  if (action === 'set-retention') return plural(newVersion, 'day');
   if (action === 'rollback') return ['to revision ', index(newVersion)];
   return newVersion > 0 ? [versionOf(oldVersion), ' → ', versionOf(newVersion)] : '';
 }

@@ -3,6 +3,7 @@
 import { get, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { moment, number, plural, readMoment } from '../lib/format.js';
+import { isPartitionRecord } from '../lib/keys.js';
 import { ask } from './dialog.js';
 import { diff } from './diff.js';
 import { index, note, when } from './words.js';
@@ -126,7 +127,7 @@ async function compare(prefix, revision) {
     .map(({ entries }) => [...entries.keys()].at(-1))
     .sort();
   const changes = [...new Set([...now.entries.keys(), ...then.entries.keys()])]
-    .filter(key => !end || key <= end)
+    .filter(key => (!end || key <= end) && !isPartitionRecord(key) && (prefix || !/^~releases\d*\//.test(key)))
     .sort()
     .map(key => ({ key, now: now.entries.get(key), then: then.entries.get(key) }))
     // A rollback does not change keys that are bound to a session now, and does not restore keys that were bound then.
@@ -141,7 +142,7 @@ async function list(prefix, revision) {
   const entries = new Map();
   let page = { more: true };
   for (let i = 0; i < PAGES_MAX && page.more; i++) {
-    const response = await get('v1/config', { prefix, revision, after: [...entries.keys()].at(-1) });
+    const response = await get('v1/config', { prefix, revision, history: true, after: [...entries.keys()].at(-1) });
     revision ??= response.headers.get('X-Coordinator-Revision');
     page = await response.json();
     page.entries.forEach(entry => entries.set(entry.key, entry));

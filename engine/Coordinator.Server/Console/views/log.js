@@ -26,7 +26,7 @@ const LISTS = {
     title: 'Changes',
     lacks: () => lacks(mayAdminister(), 'administer'),
     hasTimes: true,
-    load: (query, signal) => loadChanges(query, SHOWN, signal),
+    load: (query, signal, showsPartitions) => loadChanges(query, SHOWN, signal, showsPartitions),
     columns: ['Time', 'Caller', 'Action', 'Name', 'Version', '#Entry'],
     row: change => ({
       key: `${change.group} ${change.number}`,
@@ -101,7 +101,7 @@ export function logView({ parts: [name], query, redraw }) {
     const [since, until] = [from, to].map(text => (text ? readMoment(text) : undefined));
     problem = since === null || until === null ? 'Enter a past time, such as 14:00 or 2026-12-20 14:00.' : null;
     if (problem) redraw();
-    else go(link('log', chosen(), { group: query.group, from: since?.toISOString(), to: until?.toISOString() }));
+    else go(link('log', chosen(), { ...query, from: since?.toISOString(), to: until?.toISOString() }));
   };
   return {
     get title() {
@@ -118,7 +118,7 @@ export function logView({ parts: [name], query, redraw }) {
       const times = list.hasTimes ? { from: query.from, to: query.to } : {};
       const items = await Promise.all(
         (list.isOfSilo ? [undefined] : groupsToAsk(groups, query.group)).map(async group =>
-          (await list.load({ group, ...times }, signal)).map(item => ({ ...item, group })),
+          (await list.load({ group, ...times }, signal, query.partitions === 'true')).map(item => ({ ...item, group })),
         ),
       );
       return { key, groups, items: items.length === 1 ? items[0] : items.flat().sort(byTime) };
@@ -130,6 +130,7 @@ export function logView({ parts: [name], query, redraw }) {
         tabs(shown),
         !list.isOfSilo && groupPicker(groups, query.group, group => go(link('log', shown, { ...query, group }))),
         list.hasTimes && period(query, show),
+        shown === 'changes' && partitionFilter(query),
         problem && note('bad', problem),
         list.row ? rowsOf(list, items, groups) : pastHoldings(items, false, 'No holders were recorded for this period.'),
       ];
@@ -146,6 +147,18 @@ const tabs = shown =>
         ? h('span', { key, class: 'quiet', title: why() }, title)
         : h('a', { key, href: link('log', key), 'aria-current': key === shown ? 'page' : null }, title),
     ),
+  );
+
+const partitionFilter = query =>
+  h(
+    'label',
+    { class: 'check' },
+    h('input', {
+      type: 'checkbox',
+      checked: query.partitions === 'true',
+      onChange: event => go(link('log', 'changes', { ...query, partitions: event.target.checked ? 'true' : undefined })),
+    }),
+    'Include partitions',
   );
 
 const byTime = (one, other) => (other.at ?? other.to ?? '').localeCompare(one.at ?? one.to ?? '') || one.agoSeconds - other.agoSeconds;

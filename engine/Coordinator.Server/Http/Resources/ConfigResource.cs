@@ -150,6 +150,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
             Limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax),
             KeysOnly = fields.Choice("values", "true", "false") == "false",
             CountOnly = fields.Choice("count", "false", "true") == "true",
+            History = fields.Choice("history", "false", "true") == "true" || fields.Has("at"),
         };
         if (await AtRevision.ReadAsync(context, gateway, fields, list.Prefix) is not { } revision)
             return;

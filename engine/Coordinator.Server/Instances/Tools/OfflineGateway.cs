@@ -34,6 +34,9 @@ internal sealed class OfflineGateway(InstanceDatabase database, CoordinationStat
     private bool _hasWarned;
     private int _starts;
 
+    /// <summary>The text that is appended to the warning before the first change.</summary>
+    public string SecretsWarning { get; init; } = "";
+
     public Guid ClusterId => state.Membership.ClusterId;
 
     private bool CanStart => _starts < MaxStarts && !_isStopping;
@@ -57,7 +60,7 @@ internal sealed class OfflineGateway(InstanceDatabase database, CoordinationStat
     {
         if (objection is null && !Interlocked.Exchange(ref _hasWarned, true))
         {
-            warn("No application instance is running. Changes are neither validated nor encrypted.");
+            warn("No application instance is running. Changes are not validated." + SecretsWarning);
             if (ClusterId == Guid.Empty)
                 warn($"{NoCluster} yet. This command creates one.");
         }

@@ -33,6 +33,7 @@ internal sealed class ToolConnection : IAsyncDisposable
     private readonly Channel<MessageSocket> _accepted = Channel.CreateUnbounded<MessageSocket>();
     private MessageTable? _table;
     private OfflineGateway? _offline;
+    private HttpInterfaceOptions _offlineOptions = new();
 
     private ToolConnection(InstanceDatabase database) => _database = database;
 
@@ -42,13 +43,14 @@ internal sealed class ToolConnection : IAsyncDisposable
     /// <summary>Finds a running instance, or reads the stored state.</summary>
     /// <param name="warn">Receives warnings before this process writes without a running instance.</param>
     /// <exception cref="StartupException">The database cannot be used.</exception>
-    public static async Task<ToolConnection> OpenAsync(string connectionString, Action<string> warn, CancellationToken cancellationToken)
+    public static async Task<ToolConnection> OpenAsync(
+        string connectionString, OfflineSecrets secrets, Action<string> warn, CancellationToken cancellationToken)
     {
         ToolConnection? connection = null;
         try
         {
             connection = new(InstanceDatabase.Of(new InstanceOptions { ConnectionString = connectionString }));
-            await connection.FindServerAsync(warn, cancellationToken);
+            await connection.FindServerAsync(secrets, warn, cancellationToken);
             return connection;
         }
         catch (Exception e)
@@ -78,7 +80,7 @@ internal sealed class ToolConnection : IAsyncDisposable
             await _table.DisposeAsync();
     }
 
-    private async Task FindServerAsync(Action<string> warn, CancellationToken cancellationToken)
+    private async Task FindServerAsync(OfflineSecrets secrets, Action<string> warn, CancellationToken cancellationToken)
     {
         await using NpgsqlDataSource tables = _database.OpenTables();
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken);
@@ -109,7 +111,11 @@ internal sealed class ToolConnection : IAsyncDisposable
         CoordinationState state = await StoredState.ReadAsync(_database, cancellationToken);
         if (!hasInstanceTables && state.Membership.ClusterId != Guid.Empty)
             objection = "The database belongs to a standalone server. Change its settings with --endpoint.";
-        _offline = new OfflineGateway(_database, state, objection, warn);
+        _offlineOptions = secrets.OptionsFor(state);
+        string caveat = secrets.Keys.Count > 0 ? ""
+            : _offlineOptions.Offline!.HasCiphertext ? " Without --key-file, new values are not encrypted and active rollouts are not detected."
+            : " Without --key-file, new values are not encrypted.";
+        _offline = new OfflineGateway(_database, state, objection, warn) { SecretsWarning = caveat };
     }
 
     private async Task<bool> InviteAsync(CancellationToken cancellationToken)
@@ -129,7 +135,7 @@ internal sealed class ToolConnection : IAsyncDisposable
     private async Task<IMessageChannel> OpenSocketAsync(CancellationToken cancellationToken)
     {
         if (_offline is not null)
-            return OwnConnection.Open([_offline], new HttpInterfaceOptions(), _offline.ClusterId, NullLogger.Instance, CancellationToken.None);
+            return OwnConnection.Open([_offline], _offlineOptions, _offline.ClusterId, NullLogger.Instance, CancellationToken.None);
         if (!_accepted.Reader.TryPeek(out _))
             await ToolInvitations.PostAsync(_table!).WaitAsync(cancellationToken);
         MessageSocket socket = await _accepted.Reader.ReadAsync(cancellationToken);

@@ -1,6 +1,4 @@
-using Coordinator.Server.Access;
-
-namespace Coordinator.Silo.Hosting;
+namespace Coordinator.Server.Access;
 
 /// <summary>
 /// Reads the file of encryption keys for secret values, which has one Base64 key per line. Empty lines and lines that

@@ -1,0 +1,89 @@
+using System.Text.Json;
+using Coordinator.Client;
+using Coordinator.Client.Partitions;
+using Coordinator.Configuration;
+using Coordinator.Tests.Silo;
+
+namespace Coordinator.Tests.Control;
+
+/// <summary>Tests the commands that show and undo changes, on a server whose watch buffer has two revisions.</summary>
+public sealed class UndoCommandsTests : IAsyncLifetime
+{
+    private HttpTestSilo _silo = null!;
+
+    private StateGateway Group { get; } = new(new() { HistoryRevisions = 2 }) { Instances = new() };
+
+    private CoordinatorClient Client { get; set; } = null!;
+
+    private CoordinatorConfiguration Stored => Client.Configuration;
+
+    private string Address => _silo.Address.ToString().TrimEnd('/');
+
+    public async Task InitializeAsync()
+    {
+        _silo = await HttpTestSilo.StartAsync(Group);
+        Client = new(new CoordinatorClientOptions { Endpoints = [Address], RequestTimeout = TimeSpan.FromMinutes(1), SessionTtl = TimeSpan.FromMinutes(2) });
+    }
+
+    public async Task DisposeAsync()
+    {
+        await Client.DisposeAsync();
+        await _silo.DisposeAsync();
+        await Group.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task With_a_retention_the_commands_reach_past_the_watch_buffer_and_skip_partition_records()
+    {
+        Assert.StartsWith("Not set", await RunAsync(0, "config", "retention"), StringComparison.Ordinal);
+        Assert.Contains("from 1 to 3650 days", await RunAsync(2, "config", "retention", "90"), StringComparison.Ordinal);
+        Assert.Equal("90d\n", await RunAsync(0, "config", "retention", "90d"));
+        Assert.Equal(["secrets/"], Group.Log.State.Config.Archive.Secrets.All);
+        Group.Log.State.Config.Archive.MaxBytes = 10_000;
+        string plan = PartitionKeys.PlanOf("shop/tenants");
+        await Stored.PutAsync(plan, "old");
+        await Stored.PutAsync("shop-admin/big", new string('x', 20_000));
+        long good = (await Stored.PutAsync("shop/a", "good")).Revision;
+        await Stored.PutAsync("shop/a", "bad");
+        await Stored.DeleteAsync("shop/a");
+        await Stored.PutAsync(plan, "new");
+        for (int i = 0; i < 3; i++)
+            await Stored.PutAsync("shop-admin/big", "");
+
+        string history = await RunAsync(0, "config", "history", "shop/a", "--json");
+        Assert.Equal(["good", "bad", null], history.Split('\n', StringSplitOptions.RemoveEmptyEntries)
+            .Select(line => JsonElement.Parse(line).TryGetProperty("now", out JsonElement now) ? now.GetProperty("value").GetString() : null));
+        Assert.Equal("- shop/a = good\n", await RunAsync(0, "config", "diff", "shop", $"{good}"));
+        Assert.Contains("shop-admin/big", await RunAsync(1, "config", "rollback", "", $"{good}", "--yes"), StringComparison.Ordinal);
+        Assert.Null(await Stored.GetAsync("shop/a"));
+        await RunAsync(0, "config", "rollback", "shop", $"{good}", "--yes");
+        Assert.Equal(["good", "new"], (await Stored.SnapshotAsync("shop/")).Entries.Select(entry => entry.GetString()));
+        Assert.DoesNotContain(plan, await RunAsync(0, "audit"), StringComparison.Ordinal);
+        Assert.Contains(plan, await RunAsync(0, "audit", "--partitions"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task After_a_rollout_that_changed_nothing_only_a_drop_with_an_ID_reverts_the_earlier_rollout()
+    {
+        Task<SettingsRelease> RollOutAsync() => Stored.ReleaseAsync("app/", [new("Items", "6")], options: RolloutServer.Unchecked);
+        SettingsRelease real = await RollOutAsync();
+        await RollOutAsync();
+
+        Assert.Contains($"--id {real.Id}", await RunAsync(1, "config", "drop", "app/"), StringComparison.Ordinal);
+        (await _silo.SendAsync("POST", "/v1/releases/drop", """{"prefix":"app/"}""")).AssertProblem(ErrorCodes.ReleaseNotFound);
+        Assert.NotNull(await Stored.GetAsync("app/Items"));
+        await RunAsync(0, "config", "drop", "app/", "--id", real.Id);
+        Assert.Null(await Stored.GetAsync("app/Items"));
+
+        await RollOutAsync();
+        await RunAsync(0, "config", "drop", "app/");
+        Assert.Null(await Stored.GetAsync("app/Items"));
+    }
+
+    private async Task<string> RunAsync(int code, params string[] words)
+    {
+        ControlResult result = await new ControlProgram(Address).AskAsync([.. words, "--timeout", "1m"]);
+        Assert.True(result.Code == code, result.ToString());
+        return result.Output + result.Error;
+    }
+}

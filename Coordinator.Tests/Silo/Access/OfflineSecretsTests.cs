@@ -1,0 +1,40 @@
+using Coordinator.Contracts;
+using Coordinator.Server.Access;
+using Coordinator.Server.Instances;
+using Coordinator.Tests.State;
+using Google.Protobuf;
+
+namespace Coordinator.Tests.Silo;
+
+/// <summary>Tests the secrets of coordctl without an instance, in a database that has no recorded prefixes.</summary>
+public sealed class OfflineSecretsTests
+{
+    private readonly Group _group = new();
+
+    public OfflineSecretsTests()
+    {
+        _group.Put("app/Currency", "SEK");
+        foreach (string key in (string[])["app/Password", "app/Vault/A"])
+            _group.Apply(Put(key, new SecretKey(new byte[32]).Encrypt(key, 0, 0, "old"u8)));
+    }
+
+    [Theory]
+    [InlineData("app/Password", true)]
+    [InlineData("app/Vault/New", true)]
+    [InlineData("app/Currency", false)]
+    public async Task A_secret_is_encrypted_with_a_key_and_rejected_without_one(string key, bool isSecret)
+    {
+        await using StateGateway gateway = new();
+        SecretValues without = SecretValues.Of(new OfflineSecrets([], CopiesCiphertext: false).OptionsFor(_group.State), [gateway]);
+        SecretValues with = SecretValues.Of(new OfflineSecrets([new byte[32]], CopiesCiphertext: false).OptionsFor(_group.State), [gateway]);
+
+        Assert.Equal(isSecret, without.Check(Put(key, "new"u8)) is not null);
+        Assert.Equal(isSecret, SecretKey.IsEncrypted(with.Protect(Put(key, "new"u8)).PutConfig.Value.Span));
+    }
+
+    [Fact]
+    public void The_key_of_another_application_is_rejected() =>
+        Assert.Throws<ArgumentException>(() => new OfflineSecrets([new byte[33]], CopiesCiphertext: false).OptionsFor(_group.State));
+
+    private static Command Put(string key, ReadOnlySpan<byte> value) => new() { PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFrom(value) } };
+}

@@ -1,0 +1,191 @@
+using Coordinator.Client.Partitions;
+using Coordinator.Contracts;
+using Coordinator.Raft;
+using Coordinator.Replica.State;
+using Google.Protobuf;
+
+namespace Coordinator.Tests.State;
+
+/// <summary>Tests the history of settings beyond the watch buffer, on simulated time.</summary>
+public sealed class ArchiveTests
+{
+    private const long Day = TimeSpan.MicrosecondsPerDay;
+
+    private Group _group = new(new Group().State.WithDefaultRetention());
+    private long _nowUs = Day;
+
+    private ConfigArchive Archive => _group.State.Config.Archive;
+
+    [Fact]
+    public void A_prefix_is_rolled_back_by_60_days_next_to_a_neighbor_that_wrote_ten_times_the_limit()
+    {
+        Put("busy/blob", "0");
+        Put("busy/quiet", "1");
+        Put("shop/changed", "1");
+        long good = Put("shop/deleted", "1"), thenUs = _nowUs;
+        _nowUs += Group.Second;
+        Put("busy/quiet", "2");
+        Put("shop/changed", "2");
+        Put("shop/added", "2");
+        Apply(new() { DeleteConfig = new() { Key = "shop/deleted" } });
+        PutConfig large = new() { Key = "busy/blob", Value = ByteString.CopyFrom(new byte[Limits.ValueBytesMax]) };
+        long writes = 10 * ConfigArchive.DefaultMaxBytes / large.Value.Length;
+        for (int i = 0; i < writes; i++)
+        {
+            _nowUs += 60 * Day / writes;
+            Apply(new() { PutConfig = large });
+        }
+
+        Assert.InRange(Archive.Versions.Bytes, 1, ConfigArchive.DefaultMaxBytes);
+        Assert.Equal(good, FindRevision(thenUs).Revision);
+        Assert.Equal(ErrorCode.Ok, RollBack("shop/", good).Result.Error);
+        Assert.Equal("shop/changed=1 shop/deleted=1", List("shop/"));
+        Assert.Contains($"at revision {good}: busy/blob.", RollBack("busy/", good).Message, StringComparison.Ordinal);
+        Assert.Equal(("busy/quiet=2", "busy/quiet=1"), (List("busy/q"), List("busy/q", good)));
+        Advance(31 * Day);
+        Assert.Null(List("shop/", good));
+        Assert.Equal(ErrorCode.Compacted, FindRevision(thenUs).Error);
+    }
+
+    [Fact]
+    public void Old_secrets_are_erased_after_a_day_and_other_values_by_compaction()
+    {
+        Put("app/a", "old-plain");
+        Put("late/a", "old-late");
+        Apply(new() { PutConfig = new() { Key = "marked", Value = ByteString.CopyFrom([.. SecretPrefixSet.CiphertextMark, .. "old-marked"u8]) } });
+        long first = Put("vault/a", "old-secret");
+        Apply(new() { DeleteConfig = new() { Key = "vault/a" }, SecretPrefixes = new() { Prefixes = { "vault/" } } });
+        Put("late/a", "");
+        Put("marked", "");
+        long last = Put("app/a", "");
+        Assert.Equal(4, _group.Snapshot().AsSpan().Count("old-"u8));
+
+        Advance(Day + 1);
+        Assert.Equal(2, _group.Snapshot().AsSpan().Count("old-"u8));
+        Assert.Contains("marked, vault/a.", RollBack("", first).Message, StringComparison.Ordinal);
+        Apply(new() { DeleteConfig = new() { Key = "late/a" }, SecretPrefixes = new() { Prefixes = { "late/" } } });
+        Assert.Equal(1, _group.Snapshot().AsSpan().Count("old-"u8));
+        Apply(new() { CompactConfig = new() { Revision = last } });
+        Assert.Equal(0, _group.Snapshot().AsSpan().Count("old-"u8));
+    }
+
+    [Fact]
+    public void A_restored_backup_has_the_history_but_not_the_revisions_after_the_backup()
+    {
+        long first = Put("a", "1"), thenUs = _nowUs;
+        Advance(Day);
+        long second = Put("a", "2");
+        Advance(2 * Day);
+        long third = Put("a", "3");
+
+        _group = new Group(RestoredState.Of(_group.State, Group.Membership(), start: 1000, new Term(1), holdBackUs: 0)).Copy();
+
+        Assert.Equal(["a=1", "a=2", "a=3", null, "a=3"], new[] { first, second, third, third + 1, 1000 }.Select(revision => List("", revision)));
+        RollBack("", FindRevision(thenUs).Revision);
+        Assert.Equal("a=1", List(""));
+    }
+
+    [Theory]
+    [InlineData(FeatureLevels.SettingsArchive - 1, 0, "old")]
+    [InlineData(FeatureLevels.SettingsArchive, 0, "new")]
+    [InlineData(FeatureLevels.SettingsArchive, 2, "new")]
+    public void A_rollback_skips_partition_records_after_the_upgrade(int level, int days, string expected)
+    {
+        _group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: level).WithDefaultRetention());
+        string member = PartitionKeys.MembersOf("shop") + "~source", plan = PartitionKeys.PlanOf("shop");
+        Put(member, "old");
+        long first = Put(plan, "old");
+        Put(member, "new");
+        Put(plan, "new");
+        Advance(days * Day);
+
+        Assert.Equal(ErrorCode.Ok, RollBack("shop/", first).Result.Error);
+
+        Assert.Equal(($"{member}={expected} {plan}={expected}", 0L), (List(""), Archive.Versions.Bytes));
+        // A listing of the current keys fails instead of omitting the records.
+        Assert.Equal(days > 0, _group.State.Query(new Query { ListConfig = new() { Revision = first, AfterKey = member } }).Error == ErrorCode.Compacted);
+    }
+
+    [Fact]
+    public void An_upgraded_group_archives_its_earlier_changes_once_the_retention_is_set()
+    {
+        _group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.SettingsArchive - 1));
+        Command retention = new() { CompactConfig = new() { RetentionUs = 30 * Day } };
+        long first = Put("a", "1");
+        Apply(new() { DeleteConfig = new() { Key = "a" }, SecretPrefixes = new() { Prefixes = { "a" } } });
+        Group.IsRejected(Apply(retention), ErrorCode.InvalidRequest);
+
+        Apply(new() { RaiseFeatureLevel = new() { Level = FeatureLevels.SettingsArchive } });
+        Apply(retention);
+        Advance(29 * Day);
+
+        Assert.Equal("a=1", List("", first));
+    }
+
+    [Theory]
+    [InlineData(1, 900)]
+    [InlineData(2, 4_000)]
+    [InlineData(3, 12_000)]
+    [InlineData(4, 1_000_000)]
+    public void Reads_and_rollbacks_are_exact_or_rejected_and_replicas_agree(int seed, int maxBytes)
+    {
+        Random random = new(seed);
+        string[] prefixes = ["", "a/", "a/x/", "ab/", "s/"];
+        _group = new(new Group(new StateSettings { HistoryRevisions = 2 }).State.WithDefaultRetention());
+        (Archive.MaxBytes, Archive.RetentionUs) = (maxBytes, 10 * Day);
+        Put("a/0", "");
+        Group replica = _group.Copy();
+        List<(long Revision, long Us, string?[] Lists)> past = [];
+        int exact = 0;
+        for (int step = 0; step < 600; step++)
+        {
+            past.Add((_group.State.Revision, _nowUs, [.. prefixes.Select(prefix => List(prefix))]));
+            (long revision, long thenUs, string?[] lists) = past[^Math.Min(past.Count, random.Next(1, random.Next(5, 100)))];
+            int p = random.Next(prefixes.Length);
+            string key = prefixes[p] + char.ConvertFromUtf32(0x1F600 + random.Next(3));
+            string? read = List(prefixes[p], revision), atTime = FindRevision(thenUs) is { Revision: > 0 } found ? List(prefixes[p], found.Revision) : null;
+            Assert.Equal((lists[p], lists[p]), (read ?? lists[p], atTime ?? lists[p]));
+            if (_group.State.Query(new Query { GetConfig = new() { Key = key, Revision = revision } }) is { Error: not ErrorCode.Compacted } one)
+                Assert.Equal(lists[p]!.Split(' ').SingleOrDefault(entry => entry.StartsWith(key, StringComparison.Ordinal)) ?? "", Format(one));
+            exact += read is not null && _group.State.Config.IsBeforeBuffer(revision) ? 1 : 0;
+            Command command = random.Next(100) switch
+            {
+                0 => new() { CompactConfig = new() { Revision = revision } },
+                < 12 => new() { RollBackConfig = new() { Prefix = prefixes[p], Revision = revision } },
+                < 35 => new() { DeleteConfig = new() { Key = key }, SecretPrefixes = step > 200 ? new() { Prefixes = { "s/" } } : null },
+                _ => new() { PutConfig = new() { Key = key, Value = ByteString.CopyFromUtf8($"{step}") } },
+            };
+            _nowUs += random.NextInt64(Group.Second, Day / 3);
+            Assert.Equal(Apply(command).Result, replica.Apply(command, _nowUs).Result);
+            if (command.RollBackConfig is not null)
+                Assert.Equal(read ?? past[^1].Lists[p], List(prefixes[p]));
+            Assert.InRange(Archive.Versions.Bytes, 0, maxBytes);
+            Assert.Equal(_group.State.ContentsHash(), replica.State.ContentsHash());
+            if (step % 10 != 0)
+                continue;
+            replica = replica.Copy();
+            Assert.Equal(_group.State.ComputeStateHash(), replica.State.ComputeStateHash());
+        }
+        Assert.InRange(exact, 20, 600);
+    }
+
+    private static string Format(QueryAnswer page) => string.Join(' ', page.Entries.Select(entry => $"{entry.Key}={entry.Value.ToStringUtf8()}"));
+
+    private ApplyResult Apply(Command command)
+    {
+        command.UnixMs = _nowUs / 1000;
+        return _group.Apply(command, _nowUs);
+    }
+
+    private void Advance(long us) => _group.Advance(_nowUs += us);
+
+    private long Put(string key, string value) => Apply(new() { PutConfig = new() { Key = key, Value = ByteString.CopyFromUtf8(value) } }).Result.Revision;
+
+    private ApplyResult RollBack(string prefix, long revision) => Apply(new() { RollBackConfig = new() { Prefix = prefix, Revision = revision } });
+
+    private QueryAnswer FindRevision(long us) => _group.State.Query(new Query { FindRevision = new() { UnixMs = us / 1000 } });
+
+    /// <summary>Returns the keys and values under a prefix, or null if they are no longer retained.</summary>
+    private string? List(string prefix, long revision = 0) =>
+        _group.State.Query(new Query { ListConfig = new() { Prefix = prefix, Revision = revision } }) is { Error: ErrorCode.Ok } page ? Format(page) : null;
+}

@@ -1,0 +1,31 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>
+/// The secret prefixes that servers have reported in commands. A replica cannot use its own server's options, because
+/// they can differ between servers. For the same reason, a prefix is never removed.
+/// </summary>
+internal sealed class SecretPrefixSet
+{
+    private readonly List<string> _prefixes = [];
+
+    /// <summary>The first bytes of every encrypted value. They are not valid text in any common encoding.</summary>
+    public static ReadOnlySpan<byte> CiphertextMark => [0xC1, 0x00, 0xFF, 0x01];
+
+    public IReadOnlyList<string> All => _prefixes;
+
+    /// <summary>Adds a prefix, unless it is known or no key can start with it.</summary>
+    public bool TryAdd(string prefix)
+    {
+        if (_prefixes.Contains(prefix) || ResourceName.PrefixProblem(prefix) is not null)
+            return false;
+        _prefixes.Add(prefix);
+        return true;
+    }
+
+    /// <summary>Returns whether a value is secret. The default prefix applies until a server reports any.</summary>
+    public bool IsSecret(string key, ConfigRecord record) =>
+        record.ValueSpan.StartsWith(CiphertextMark) || _prefixes.Exists(prefix => key.StartsWith(prefix, StringComparison.Ordinal))
+        || (_prefixes.Count == 0 && key.StartsWith("secrets/", StringComparison.Ordinal));
+}

@@ -1,0 +1,67 @@
+using Coordinator.Contracts;
+using Coordinator.Replica.State;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
+
+namespace Coordinator.Server.Instances;
+
+/// <summary>
+/// Determines how <c>coordctl</c> treats secret values while no instance runs. The application's options are unknown
+/// then, so the stored state decides which keys are secret.
+/// </summary>
+/// <param name="Keys">The keys from the key file, if any.</param>
+/// <param name="CopiesCiphertext">Whether the command only lists or restores values, which needs no key.</param>
+internal sealed record OfflineSecrets(IReadOnlyList<ReadOnlyMemory<byte>> Keys, bool CopiesCiphertext)
+{
+    private const string Advice = "Pass the application's encryption keys with --key-file, or start an instance.";
+
+    /// <summary>Whether the database has an encrypted value, which shows that the application has a key.</summary>
+    public bool HasCiphertext { get; private init; }
+
+    public static (ErrorCode Code, string Message) RejectRead(string key) =>
+        (ErrorCode.InvalidRequest, $"{(ReleaseNames.IsRelease(key) ? "The records of rollouts are" : $"The value of {key} is")} encrypted. {Advice}");
+
+    /// <summary>Creates the options for serving a stored state.</summary>
+    /// <exception cref="ArgumentException">The keys belong to another application.</exception>
+    public HttpInterfaceOptions OptionsFor(CoordinationState state)
+    {
+        List<string> encrypted = [];
+        HashSet<uint> keyIds = [];
+        for (var records = new ConfigCursor(state.Config, "", "", 0); records.MoveNext();)
+        {
+            if (!SecretKey.IsEncrypted(records.Current.ValueSpan))
+                continue;
+            encrypted.Add(records.Key);
+            keyIds.Add(SecretKey.IdOf(records.Current.ValueSpan));
+        }
+        // A value that is encrypted with an unknown key would prevent the application from starting.
+        if (Keys.Count > 0 && keyIds.Count > 0 && !keyIds.Overlaps(SecretKey.IdsOf(Keys)))
+            throw new ArgumentException("No key in --key-file has encrypted a value in this database. Pass the application's key file.");
+        HttpInterfaceOptions options = new() { SecretKeys = Keys, Offline = this with { HasCiphertext = keyIds.Count > 0 } };
+        options.SecretPrefixes = state.Config.Archive.Secrets.All is [_, ..] recorded
+            ? recorded
+            : [.. options.SecretPrefixes, .. InferPrefixes(state, encrypted)];
+        return options;
+    }
+
+    /// <summary>Rejects the writes of secret values that only a process with a key can perform.</summary>
+    public (ErrorCode Code, string Message)? CheckWithoutKey(IEnumerable<PutConfig> secrets) =>
+        secrets.FirstOrDefault(put => SecretKey.IsEncrypted(put.Value.Span) ? !CopiesCiphertext : HasCiphertext) is { } rejected
+            ? (ErrorCode.InvalidRequest, $"{rejected.Key} was not written, because its secret value would be stored as plaintext. {Advice}")
+            : null;
+
+    /// <summary>Returns the folders that contain only encrypted values, and the other encrypted keys.</summary>
+    private static IEnumerable<string> InferPrefixes(CoordinationState state, List<string> encrypted) => encrypted
+        .GroupBy(key => key[..(key.AsSpan().LastIndexOfAny('/', ':') + 1)])
+        .SelectMany(folder => folder.Key.Length > 0 && !HasPlaintext(state, folder.Key) ? [folder.Key] : folder.ToArray());
+
+    private static bool HasPlaintext(CoordinationState state, string prefix)
+    {
+        for (var records = new ConfigCursor(state.Config, prefix, "", 0); records.MoveNext();)
+        {
+            if (!SecretKey.IsEncrypted(records.Current.ValueSpan))
+                return true;
+        }
+        return false;
+    }
+}
