@@ -98,7 +98,8 @@ public sealed class InstanceTable
             .Where(instance => instance.Report.Prefix.StartsWith(find.Prefix, StringComparison.Ordinal)
                 || find.Prefix.StartsWith(instance.Report.Prefix, StringComparison.Ordinal))
             .Where(instance => nowMs - instance.DueMs < MissingKeptMs || instance.Report.Releases.Any(release => release.Id == find.Rollout))
-            .ToLookup(instance => !instance.IsMissing || nowMs - instance.DueMs < find.WaitedMs, instance => instance.Report);
+            // Without any request, no sweep has marked a long overdue instance as missing.
+            .ToLookup(instance => nowMs - instance.DueMs < (instance.IsMissing ? find.WaitedMs : MissingKeptMs), instance => instance.Report);
         response.Summaries.AddRange(Summarize(byIsRunning[true], find));
         response.Missing.AddRange(Summarize(byIsRunning[false], find));
         return response;
