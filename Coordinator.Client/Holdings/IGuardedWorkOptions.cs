@@ -8,8 +8,8 @@ namespace Coordinator.Client;
 public interface IGuardedWorkOptions
 {
     /// <summary>
-    /// Registers a callback that runs before each execution of the work. The object that the callback returns is
-    /// disposed when the work ends.
+    /// Registers a callback that runs before each execution, and before the work object is constructed. The object
+    /// that the callback returns is disposed when the work ends.
     /// </summary>
     /// <param name="begin">
     /// The callback, which receives the work's scoped services and the handle of the lock or leadership.

@@ -14,10 +14,14 @@ internal sealed class MemberMachine(string service, string id, string name, Part
 
     private readonly string _key = PartitionKeys.MembersOf(service) + id;
     private readonly Dictionary<string, (long Joined, MemberRecord Record)> _members = [];
+    private readonly Dictionary<string, ConfigEntry> _entries = [];
     private readonly RemovedPartitions _removed = new(settings.RemovalPeriod);
     private Dictionary<ulong, string> _plan = [];
     private Dictionary<ulong, string>? _proposal;
     private PartitionSet? _known;
+
+    /// <summary>The names in this member's key, or null if the next write must replace that key.</summary>
+    private PartitionSet? _written;
     private long _planRevision;
     private int _rank;
     private bool _isLoaded, _isChanged, _isRecordStale, _isWriting, _isSettled;
@@ -30,8 +34,10 @@ internal sealed class MemberMachine(string service, string id, string name, Part
 
     public bool IsStopped => _isStopping && !MustLeave && !_isWriting && Owner.IsEmpty;
 
-    /// <summary>Whether the member has deleted its key.</summary>
-    public bool HasLeft => _hasTriedToLeave && !_mightBeListed;
+    /// <summary>Whether the member has deleted its key, but the key with its added names remains.</summary>
+    public bool HasLeftAdditions => _hasTriedToLeave && !_mightBeListed && _entries.ContainsKey(AdditionsKey);
+
+    public string AdditionsKey => _key + PartitionKeys.AdditionsSuffix;
 
     // The other members assign partitions to a key that outlives its member, so a failed deletion is retried.
     private bool MustLeave => _mightBeListed && !(_isExiting && _hasTriedToLeave);
@@ -40,7 +46,8 @@ internal sealed class MemberMachine(string service, string id, string name, Part
     public TimeSpan NextDue { get; private set; } = TimeSpan.MaxValue;
 
     public PartitionStatus StatusAt(TimeSpan now) =>
-        new(Owner.Owned, _unplanned + Owner.Missing, now - (_unassignedSince ?? now), Owner.Overdue, Owner.Failing.Count);
+        new(Owner.Owned - Owner.Blocked.Count, _unplanned + Owner.Missing, now - (_unassignedSince ?? now), Owner.Overdue,
+            Owner.Failing.Union(Owner.Unhealthy).Count());
 
     public void SetPartitions(PartitionSet known)
     {
@@ -55,7 +62,9 @@ internal sealed class MemberMachine(string service, string id, string name, Part
     public void Load(IEnumerable<ConfigEntry> entries, TimeSpan now)
     {
         _members.Clear();
-        (_plan, _planRevision, _isLoaded, _isChanged, _isRecordStale) = ([], 0, true, true, true);
+        _entries.Clear();
+        (_plan, _planRevision, _isLoaded, _isChanged) = ([], 0, true, true);
+        RewriteRecord();
         foreach (ConfigEntry entry in entries)
             Apply(entry.Key, entry, now);
     }
@@ -70,21 +79,20 @@ internal sealed class MemberMachine(string service, string id, string name, Part
             _planWriteAt = now;
             return;
         }
-        bool wasMember = _members.Remove(key, out (long Joined, MemberRecord Record) former);
-        if (entry is not null && PartitionRecords.DecodeMember(entry) is { } record && key == PartitionKeys.MembersOf(service) + record.Id)
-            _members[key] = (entry.CreateRevision, record);
-        else if (key == _key)
-            _isRecordStale = true;
-        bool isMember = _members.TryGetValue(key, out (long Joined, MemberRecord Record) current);
-        // Failures and recoveries also wait for the settling period, because a shared cause affects all members.
-        if (wasMember != isMember || (isMember && _isSettled && !current.Record.Failing.SetEquals(former.Record.Failing)))
-            (_settlesAt, _isSettled) = (now + settings.SettlingPeriod, false);
+        if (PartitionKeys.IsSourceList(service, key))
+            return;
+        if (entry is not null)
+            _entries[key] = entry;
+        else if (_entries.Remove(key) && key == AdditionsKey)
+            RewriteRecord();
+        ReadMember(key.EndsWith(PartitionKeys.AdditionsSuffix, StringComparison.Ordinal) ? key[..^PartitionKeys.AdditionsSuffix.Length] : key, now);
     }
 
     public void Written(PartitionStep write, bool hasSucceeded)
     {
         _isWriting = false;
-        _isRecordStale |= write is PartitionStep.WriteMember && !hasSucceeded;
+        if (write is PartitionStep.WriteMember && !hasSucceeded)
+            RewriteRecord();
         _mightBeListed &= !(hasSucceeded && write is PartitionStep.WriteMember { Value: null });
     }
 
@@ -112,7 +120,8 @@ internal sealed class MemberMachine(string service, string id, string name, Part
         }
         Owner.Advance(now, steps);
         NextDue = Owner.NextDue < NextDue ? Owner.NextDue : NextDue;
-        _isRecordStale |= Owner.TakeFailingChanged();
+        if (Owner.TakeFailingChanged())
+            RewriteRecord();
         if (!_isWriting && NextWrite(now) is { } write)
         {
             _isWriting = true;
@@ -122,13 +131,30 @@ internal sealed class MemberMachine(string service, string id, string name, Part
         return steps;
     }
 
+    private void RewriteRecord() => (_isRecordStale, _written) = (true, null);
+
+    private void ReadMember(string key, TimeSpan now)
+    {
+        bool wasMember = _members.Remove(key, out (long Joined, MemberRecord Record) former);
+        ConfigEntry? entry = _entries.GetValueOrDefault(key), additions = _entries.GetValueOrDefault(key + PartitionKeys.AdditionsSuffix);
+        if (entry is not null && PartitionRecords.DecodeMember(entry, additions) is { } record && key == PartitionKeys.MembersOf(service) + record.Id)
+            _members[key] = (entry.CreateRevision, record);
+        bool isMember = _members.TryGetValue(key, out (long Joined, MemberRecord Record) current);
+        if (isMember ? !wasMember && !current.Record.ReadsAdditions : key == _key)
+            RewriteRecord();
+        // Failures and recoveries also wait for the settling period, because a shared cause affects all members.
+        if (wasMember != isMember || (isMember && _isSettled && !current.Record.Failing.SetEquals(former.Record.Failing)))
+            (_settlesAt, _isSettled) = (now + settings.SettlingPeriod, false);
+    }
+
     private void Replan(PartitionSet known, TimeSpan now)
     {
         _isChanged = false;
         MemberRecord[] members = [.. _members.Values.OrderBy(member => member.Joined).Select(member => member.Record)];
-        HashSet<string> live = [.. members.Select(member => member.Id)];
+        Dictionary<string, MemberRecord> live = members.ToDictionary(member => member.Id);
+        Owner.Observe(Array.FindAll(members, member => member.Id != id));
         _rank = Array.FindIndex(members, member => member.Id == id);
-        _unplanned = known.Ids.Count(one => !_plan.TryGetValue(one, out string? owner) || !live.Contains(owner));
+        _unplanned = known.Ids.Count(one => !_plan.TryGetValue(one, out string? owner) || live.GetValueOrDefault(owner)?.Blocked.Contains(one) != false);
         // Without a plan, each partition stays where it is, so that deleting the plan does not stop the work.
         Owner.Assign(known, [.. known.Names.Where((partition, i) =>
             _plan.TryGetValue(known.Ids[i], out string? owner) ? owner == id : _planRevision == 0 && Owner.Has(partition))]);
@@ -150,12 +176,29 @@ internal sealed class MemberMachine(string service, string id, string name, Part
         if (_isRecordStale && _isLoaded && _known is not null && IsDue(_memberWriteAt, now))
         {
             (_isRecordStale, _mightBeListed, _memberWriteAt) = (false, true, now + WriteDelay);
-            return new PartitionStep.WriteMember(_key, PartitionRecords.Encode(new MemberRecord(id, name, settings.MaxPartitions, _known, Owner.Failing)));
+            return WriteRecord(_known);
         }
         if (_proposal is null || !IsDue(_proposedAt + (_rank * WriteDelay), now) || !IsDue(_planWriteAt, now))
             return null;
         _planWriteAt = now + WriteDelay;
         return new PartitionStep.WritePlan(PartitionKeys.PlanOf(service), PartitionRecords.Encode(_proposal), _planRevision);
+    }
+
+    private PartitionStep.WriteMember WriteRecord(PartitionSet known)
+    {
+        if (_written is not null && _members.Values.All(member => member.Record.ReadsAdditions)
+            && PartitionRecords.EncodeAdditions(_written.Names, known.Names) is { } additions)
+        {
+            return new PartitionStep.WriteMember(AdditionsKey, additions);
+        }
+        _written = known;
+        MemberRecord record = new(id, name, settings.MaxPartitions, known, Owner.Failing.Union(Owner.Blocked).ToHashSet())
+        {
+            Unhealthy = Owner.Unhealthy,
+            Blocked = Owner.Blocked,
+            ServiceIndex = settings.ServiceIndex,
+        };
+        return new PartitionStep.WriteMember(_key, PartitionRecords.Encode(record));
     }
 
     private bool IsDue(TimeSpan at, TimeSpan now)

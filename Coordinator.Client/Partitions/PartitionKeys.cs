@@ -8,6 +8,9 @@ internal static class PartitionKeys
 {
     public const string PlanSuffix = Folder + "plan";
 
+    /// <summary>The suffix of the key that holds the names added to a member record or a source list.</summary>
+    public const string AdditionsSuffix = "/added";
+
     private const string Folder = "/~partitions/";
 
     /// <summary>Returns the prefix of both the keys and the locks of a service.</summary>
@@ -19,7 +22,14 @@ internal static class PartitionKeys
 
     public static string MembersOf(string service) => service + Folder + "members/";
 
-    /// <summary>Returns whether a key is a plan or a member record, which can be stored among settings.</summary>
+    /// <summary>Returns the key of a source list. Earlier versions ignore unknown keys among the members.</summary>
+    public static string SourceOf(string service) => MembersOf(service) + "~source";
+
+    public static string JobSourceOf(string job) => MembersOf(job) + "~job-source";
+
+    public static bool IsSourceList(string name, string key) => key.StartsWith(MembersOf(name) + "~", StringComparison.Ordinal);
+
+    /// <summary>Returns whether a key is a record of background work, which can be stored among settings.</summary>
     public static bool IsRecord(string key) =>
         key.EndsWith(PlanSuffix, StringComparison.Ordinal) || key.Contains(Folder + "members/", StringComparison.Ordinal);
 }

@@ -75,8 +75,8 @@ internal sealed class PartitionMember
         Input(_ => _machine.Stop());
         await stopping.CancelAsync().ConfigureAwait(false);
         await Task.WhenAll(watch, _stopped.Task).ConfigureAwait(false);
-        if (_machine.HasLeft)
-            await DeleteUnusedPlanAsync().ConfigureAwait(false);
+        if (_machine.HasLeftAdditions)
+            await WriteAsync(new PartitionStep.WriteMember(_machine.AdditionsKey, null)).ConfigureAwait(false);
     }
 
     private static bool IsRequestFailure(Exception e) => e is CoordinatorException or TimeoutException or ObjectDisposedException;
@@ -109,21 +109,6 @@ internal sealed class PartitionMember
                 Report(e);
                 await Task.Delay(backoff.NextDelayWithJitter(), _groups.Clock.Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
-        }
-    }
-
-    /// <summary>Removes the service after its last member has left. A member that joins writes a new plan.</summary>
-    private async Task DeleteUnusedPlanAsync()
-    {
-        try
-        {
-            ConfigSnapshot keys = await _client.Configuration.SnapshotAsync(PartitionKeys.PrefixOf(_service)).ConfigureAwait(false);
-            if (keys.Entries is [{ } plan] && plan.Key == PartitionKeys.PlanOf(_service))
-                await _client.Configuration.DeleteAsync(plan.Key, new DeleteOptions { ExpectedRevision = plan.ModifyRevision }).ConfigureAwait(false);
-        }
-        catch (Exception e) when (IsRequestFailure(e))
-        {
-            // The plan remains, as it does after a crash, and the next member replaces it.
         }
     }
 

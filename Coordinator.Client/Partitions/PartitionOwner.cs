@@ -13,7 +13,6 @@ internal sealed class PartitionOwner(PartitionSettings settings)
 
     // Leaves most of the client's request window to the application.
     private const int MaxAcquires = 256;
-    private const int FailuresBeforeMove = 3;
 
     private readonly Dictionary<string, Slot> _slots = [];
     private readonly Queue<Slot> _toAcquire = new();
@@ -25,6 +24,8 @@ internal sealed class PartitionOwner(PartitionSettings settings)
     private readonly Queue<string> _left = new();
     private readonly List<PartitionStep> _steps = [];
     private readonly Queue<Slot> _toCancel = new();
+    private readonly HashSet<ulong> _blocked = [];
+    private bool _isBlockedChanged;
     private long _lastNumber;
     private int _acquires;
 
@@ -42,6 +43,11 @@ internal sealed class PartitionOwner(PartitionSettings settings)
 
     public IReadOnlySet<ulong> Failing => _failing.Ids;
 
+    public IReadOnlySet<ulong> Unhealthy => _failing.Unhealthy;
+
+    /// <summary>The partitions that cannot restart here, because their work has not returned since a loss.</summary>
+    public IReadOnlySet<ulong> Blocked => _blocked;
+
     public bool IsEmpty => _slots.Count == 0;
 
     public int Owned { get; private set; }
@@ -54,14 +60,20 @@ internal sealed class PartitionOwner(PartitionSettings settings)
 
     public bool Has(string partition) => _slots.TryGetValue(partition, out Slot? slot) && slot.Unwanted is null;
 
-    public bool TakeFailingChanged() => _failing.TakeChanged();
+    public bool TakeFailingChanged()
+    {
+        (bool isChanged, _isBlockedChanged) = (_failing.TakeChanged() || _isBlockedChanged, false);
+        return isChanged;
+    }
+
+    public void Observe(MemberRecord[] others) => _failing.Observe(others);
 
     /// <summary>Sets this member's share. Both sides of a move work in ordinal order, so handovers overlap.</summary>
     public void Assign(PartitionSet known, IReadOnlyList<string> share)
     {
         HashSet<string> wanted = [.. share];
         HashSet<string> names = [.. known.Names];
-        _failing.KeepOnly(known);
+        _failing.KeepOnly(known.Contains);
         foreach (Slot slot in _slots.Values.Where(slot => !wanted.Contains(slot.Name)).OrderBy(slot => slot.Name, StringComparer.Ordinal).ToArray())
             Drop(slot, names.Contains(slot.Name) ? PartitionStopReason.Moved : PartitionStopReason.Removed);
         foreach (string name in share)
@@ -113,22 +125,30 @@ internal sealed class PartitionOwner(PartitionSettings settings)
     }
 
     /// <summary>Reports that the lock was lost or that another client requested its release.</summary>
-    public void Lost(string partition, TimeSpan now) => Cancel(_slots[partition], PartitionStopReason.Lost, now);
+    public void Lost(string partition, TimeSpan now)
+    {
+        Slot slot = _slots[partition];
+        Cancel(slot, PartitionStopReason.Lost, now);
+        _isBlockedChanged |= slot.Phase == Phase.Canceling && _blocked.Add(PartitionSet.IdOf(partition));
+    }
 
     public void Ended(string partition, bool hasFailed, TimeSpan now)
     {
         Slot slot = _slots[partition];
         if (slot.Phase == Phase.Canceling)
         {
+            _isBlockedChanged |= _blocked.Remove(PartitionSet.IdOf(partition));
             Release(slot, slot.Reason);
             return;
         }
+        if (slot.Failures == 0)
+            slot.FailingSince = now;
         slot.Phase = hasFailed ? Phase.RestartDelay : Phase.Done;
         SetTimer(slot, hasFailed ? now + ExponentialBackoff.GetDelay(settings.RetryDelay, settings.MaxRetryDelay, slot.Failures++) : null);
         if (!hasFailed)
             ForgetFailures(slot);
-        else if (slot.Failures >= FailuresBeforeMove)
-            _failing.Add(partition);
+        else
+            _failing.Failed(partition, slot.Failures, slot.FailingSince, slot.StartedAt);
     }
 
     public void Released(string partition)
@@ -222,7 +242,7 @@ internal sealed class PartitionOwner(PartitionSettings settings)
 
     private void Run(Slot slot, bool isFirst, TimeSpan now)
     {
-        slot.Phase = Phase.Running;
+        (slot.Phase, slot.StartedAt) = (Phase.Running, now);
         // Earlier failures are forgotten after a long run. A partition without failures needs no timer.
         SetTimer(slot, slot.Failures > 0 ? now + settings.MaxRetryDelay : null);
         _steps.Add(new PartitionStep.Run(slot.Name, isFirst));
@@ -277,6 +297,10 @@ internal sealed class PartitionOwner(PartitionSettings settings)
         public TimeSpan Due { get; set; }
 
         public int Failures { get; set; }
+
+        public TimeSpan FailingSince { get; set; }
+
+        public TimeSpan StartedAt { get; set; }
 
         public bool IsOverdue { get; set; }
     }

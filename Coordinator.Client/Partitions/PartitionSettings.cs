@@ -18,6 +18,9 @@ internal sealed record PartitionSettings
     /// <summary>The maximum number of partitions that a running member hands over at a time.</summary>
     public int MaxConcurrentMoves { get; init; } = 64;
 
+    /// <summary>The position among the application's partitioned services, or -1 for its only service.</summary>
+    public int ServiceIndex { get; init; } = -1;
+
     public TimeSpan LockDelay { get; init; }
 
     public TimeSpan RetryDelay { get; init; } = TimeSpan.FromSeconds(1);

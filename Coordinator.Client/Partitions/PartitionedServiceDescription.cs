@@ -21,8 +21,11 @@ public sealed record PartitionedServiceDescription
     internal static PartitionedServiceDescription Of(string service, IEnumerable<ConfigEntry> keys, IEnumerable<HoldingDescription> locks)
     {
         int start = PartitionKeys.PrefixOf(service).Length;
-        MemberRecord[] members = [.. keys.Where(key => key.Key.StartsWith(PartitionKeys.MembersOf(service), StringComparison.Ordinal))
-            .OrderBy(key => key.CreateRevision).Select(PartitionRecords.DecodeMember).OfType<MemberRecord>()];
+        Dictionary<string, ConfigEntry> entries = keys.ToDictionary(key => key.Key);
+        MemberRecord[] members = [.. entries.Values.Where(key => key.Key.StartsWith(PartitionKeys.MembersOf(service), StringComparison.Ordinal))
+            .OrderBy(key => key.CreateRevision)
+            .Select(key => PartitionRecords.DecodeMember(key, entries.GetValueOrDefault(key.Key + PartitionKeys.AdditionsSuffix))).OfType<MemberRecord>()];
+        HashSet<(string, ulong)> failing = [.. members.SelectMany(member => member.Unhealthy, (member, id) => (member.Id, id))];
         Dictionary<string, HolderDescription> held = locks.Where(one => one.Holders.Count > 0).ToDictionary(one => one.Name[start..], one => one.Holders[0]);
         return new PartitionedServiceDescription
         {
@@ -31,7 +34,14 @@ public sealed record PartitionedServiceDescription
                 new PartitionMemberDescription { Id = member.Id, Name = member.Name, Owned = held.Values.Count(holder => holder.Label == member.Id) })],
             Partitions = [.. members.SelectMany(member => member.Known.Names).Union(held.Keys).Order(StringComparer.Ordinal).Select(name =>
                 held.TryGetValue(name, out HolderDescription? holder)
-                    ? new PartitionDescription { Name = name, Owner = holder.SessionMetadata, OwnerId = holder.Label, FencingToken = holder.FencingToken }
+                    ? new PartitionDescription
+                    {
+                        Name = name,
+                        Owner = holder.SessionMetadata,
+                        OwnerId = holder.Label,
+                        FencingToken = holder.FencingToken,
+                        IsFailing = failing.Count > 0 && failing.Contains((holder.Label, PartitionSet.IdOf(name))),
+                    }
                     : new PartitionDescription { Name = name })],
         };
     }
@@ -64,4 +74,7 @@ public sealed record PartitionDescription
 
     /// <summary>Gets the owner's fencing token, or <see langword="null"/> if the partition has no owner.</summary>
     public long? FencingToken { get; init; }
+
+    /// <summary>Gets a value indicating whether the partition's work keeps failing on its owner.</summary>
+    public bool IsFailing { get; init; }
 }

@@ -43,7 +43,7 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
         PartitionMember[] members = await StartAsync(9, "a", "b", "c");
         int before = Starts;
         _fails = member => member == "c";
-        Assert.Equal([0, 4, 5], await CountsAsync(members, 20));
+        Assert.Equal([0, 4, 5], await CountsAsync(members, 24));
         Assert.Equal((3, 3), (Starts - before, members[2].Status.Failing));
         _fails = _ => false;
         Assert.Equal([3, 3, 3], await CountsAsync(members, 15));
@@ -60,6 +60,41 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
         _fails = _ => false;
         Assert.Equal([3, 3, 3], await CountsAsync(members, 30));
         Assert.Equal(before, Starts);
+    }
+
+    [Fact]
+    public void A_new_name_rewrites_a_long_member_record_only_alongside_a_member_of_an_earlier_version()
+    {
+        MemberMachine machine = new(Service, "a", "a", Settings);
+        int revision = 0;
+        machine.Load([], TimeSpan.Zero);
+        ConfigEntry whole = Publish(1000), added = Publish(1001);
+        Assert.InRange(added.Value.Length, 1, 30);
+        Assert.Null(PartitionRecords.DecodeMember(added, null));
+        Assert.Equal(1001, PartitionRecords.DecodeMember(whole, added)!.Known.Names.Count);
+        Assert.Equal(999, PartitionRecords.DecodeMember(Publish(999), added)!.Known.Names.Count);
+        Assert.Equal(added.Key, Publish(1000).Key);
+
+        // The earlier format has only the ID, the name, the maximum, the partitions and the failures.
+        byte[] earlier = new byte[64];
+        Assert.True(System.IO.Compression.BrotliEncoder.TryCompress([1, (byte)'b', 0, .. new byte[12]], earlier, out _));
+        Store(PartitionKeys.MembersOf(Service) + "b", earlier);
+        Assert.Equal((whole.Key, whole.Key), (Publish(1000).Key, Publish(1001).Key));
+
+        ConfigEntry Publish(int count)
+        {
+            machine.SetPartitions(PartitionSet.OfCount(count));
+            PartitionStep.WriteMember write = Assert.Single(machine.Advance(TimeSpan.FromSeconds(revision)).OfType<PartitionStep.WriteMember>());
+            machine.Written(write, hasSucceeded: true);
+            return Store(write.Key, write.Value!);
+        }
+
+        ConfigEntry Store(string key, byte[] value)
+        {
+            ConfigEntry entry = new() { Key = key, Value = value, SessionId = 1, ModifyRevision = ++revision };
+            machine.Apply(key, entry, TimeSpan.FromSeconds(revision));
+            return entry;
+        }
     }
 
     [Fact]
@@ -90,7 +125,7 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task A_copy_of_a_member_key_is_not_a_member_and_the_last_member_removes_the_service()
+    public async Task A_copy_of_a_member_key_is_not_a_member_and_a_stopped_service_stays_listed()
     {
         PartitionMember[] members = await StartAsync(4, "a");
         CoordinatorClient client = _cluster.CreateClient();
@@ -100,7 +135,7 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
         await client.Configuration.DeleteAsync(key);
         await _stop.CancelAsync();
         await Task.WhenAll(_runs);
-        Assert.Empty(await client.Partitions.ListAsync());
+        Assert.Equal([Service], await client.Partitions.ListAsync());
     }
 
     [Fact]

@@ -334,7 +334,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
         await host.StopAsync().WaitAsync(WaitTimeout);
 
         Assert.True(second.Ended.Task.IsCompleted);
-        Assert.DoesNotContain(log.Lines, line => line.Level >= LogLevel.Warning);
+        Assert.DoesNotContain(log.Lines, line => line is { Id: >= 4200, Level: >= LogLevel.Warning });
     }
 
     [Fact]

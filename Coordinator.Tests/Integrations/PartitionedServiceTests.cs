@@ -91,10 +91,58 @@ public sealed class PartitionedServiceTests : JobTest
         await Cluster.AdvanceAsync(Settle);
         Assert.Equal(["b", "c"], Names());
 
-        tenants.Names = [.. Enumerable.Range(0, 1000).Select(number => $"{number}".PadRight(901, 'x'))];
+        tenants.Query = _ => throw new IOException("The database is down.");
         await Cluster.AdvanceAsync(Settle);
         Assert.Equal(["b", "c"], Names());
-        Assert.Contains("more than the maximum of 900000 bytes", await CheckAsync(one), StringComparison.Ordinal);
+        Assert.Contains("The previous names stay in effect", await CheckAsync(one), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(20_000, 5, "20000 names. New names that do not run: 1.")]
+    [InlineData(1000, 901, "900000 bytes of names. New names that do not run: 2.")]
+    public async Task Past_a_limit_only_new_names_are_rejected_even_after_a_deployment(int count, int length, string message)
+    {
+        Tenants tenants = new("z");
+        await (await DeployAsync()).DisposeAsync();
+        tenants.Names = [.. Enumerable.Range(0, count).Select(number => $"{number}".PadRight(length, 'x')), "z"];
+        JobInstance next = await DeployAsync();
+
+        Assert.Contains((await next.Client.Partitions.DescribeAsync(_service))!.Partitions, partition => partition.Name == "z");
+        Assert.Contains(message, await CheckAsync(next), StringComparison.Ordinal);
+
+        Task<JobInstance> DeployAsync() => StartServiceAsync("one", options =>
+        {
+            options.UsePartitionSource<TenantSource>();
+            options.MaxPartitionsPerInstance = 1;
+        }, services => services.AddSingleton(tenants));
+    }
+
+    [Fact]
+    public async Task Partitions_start_at_a_limited_rate()
+    {
+        ConcurrentQueue<DateTimeOffset> starts = [];
+        _work = (_, stopping) =>
+        {
+            starts.Enqueue(Cluster.Time.GetUtcNow());
+            return Task.Delay(Timeout.Infinite, stopping);
+        };
+        await StartServiceAsync("one", options => options.PartitionCount = 60);
+        Assert.Equal(60, starts.Count);
+        Assert.InRange((starts.Max() - starts.Min()).TotalMilliseconds, 250, 2000);
+    }
+
+    [Fact]
+    public async Task Services_with_one_partition_are_spread_over_the_instances()
+    {
+        foreach (string name in (string[])["one", "two", "three"])
+        {
+            await StartServiceAsync(name, options => options.PartitionCount = 1, services =>
+            {
+                for (int i = 1; i < 12; i++)
+                    services.AddPartitionedService<Working>($"small/{i}", options => options.PartitionCount = 1);
+            });
+        }
+        Assert.Equal((4, 4, 4), (Count("one"), Count("two"), Count("three")));
     }
 
     [Fact]

@@ -129,6 +129,12 @@ internal sealed class CommandFenceInterceptor : DbCommandInterceptor
         if (handles.Length == 0 || eventData.Context is not { } context)
             return result;
         SqlEffects effects = SqlEffects.Of(command.CommandText);
+        if (InMemoryFences.Of(context) is { } fences)
+        {
+            if (effects.Writes)
+                Array.ForEach(handles, fences.Assert);
+            return result;
+        }
         // Other providers can read inside a scope. Their writes fail below.
         if (!effects.Writes && context.Database.GetDbConnection() is not NpgsqlConnection)
             return result;

@@ -2,6 +2,7 @@ using System.Data.Common;
 using Coordinator.Client;
 using Coordinator.Fences.Npgsql;
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Npgsql;
 
@@ -23,7 +24,9 @@ public static class FenceExtensions
     public static DbContextOptionsBuilder UseFences(this DbContextOptionsBuilder options)
     {
         ArgumentNullException.ThrowIfNull(options);
-        return options.AddInterceptors(FenceInterceptor.Instance, CommandFenceInterceptor.Instance);
+        return options.Options.FindExtension<CoreOptionsExtension>()?.Interceptors?.Contains(FenceInterceptor.Instance) == true
+            ? options
+            : options.AddInterceptors(FenceInterceptor.Instance, CommandFenceInterceptor.Instance);
     }
 
     /// <summary>
@@ -39,6 +42,17 @@ public static class FenceExtensions
     {
         UseFences((DbContextOptionsBuilder)options);
         return options;
+    }
+
+    /// <summary>Configures a context of a test to verify fencing tokens in memory instead of in PostgreSQL.</summary>
+    /// <remarks>The context can use any relational provider. <see cref="InstallFencesAsync"/> has no effect.</remarks>
+    /// <param name="options">The options builder of the context.</param>
+    /// <param name="fences">The fences that all contexts of the test database share.</param>
+    /// <returns>The builder, so that calls can be chained.</returns>
+    public static DbContextOptionsBuilder UseInMemoryFences(this DbContextOptionsBuilder options, InMemoryFences fences)
+    {
+        ArgumentNullException.ThrowIfNull(fences);
+        return options.UseFences().AddInterceptors(new InMemoryFences.Registration(fences));
     }
 
     /// <summary>
@@ -57,6 +71,8 @@ public static class FenceExtensions
     public static async Task InstallFencesAsync(this DatabaseFacade database, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(database);
+        if (InMemoryFences.Of(database.GetService<ICurrentDbContext>().Context) is not null)
+            return;
         NpgsqlConnection connection = ConnectionOf(database);
         await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         try
@@ -103,12 +119,11 @@ public static class FenceExtensions
     {
         ArgumentNullException.ThrowIfNull(handle);
         ArgumentNullException.ThrowIfNull(context);
-        RequireFences(context);
-        return new FenceScope(handle, context);
+        return FindProblem(context) is { } problem ? throw new InvalidOperationException(problem) : new FenceScope(handle, context);
     }
 
     /// <summary>
-    /// Fences all writes of the contexts of a type during a scheduled job, startup task or leader service.
+    /// Fences all writes of the contexts of a type during a job, partition, startup task or leader service.
     /// </summary>
     /// <remarks>
     /// <c>SaveChanges</c>, <c>ExecuteUpdate</c>, <c>ExecuteDelete</c> and raw SQL succeed only if the work still holds
@@ -116,7 +131,8 @@ public static class FenceExtensions
     /// </remarks>
     /// <typeparam name="TContext">
     /// The type of the context. It must be registered directly or through a factory, and it must be configured with
-    /// <see cref="UseFences(DbContextOptionsBuilder)"/>. Otherwise the host does not start.
+    /// <see cref="UseFences(DbContextOptionsBuilder)"/>. Otherwise the host does not start. A context that cannot be
+    /// created at startup, for example without a tenant, is checked when the work starts.
     /// </typeparam>
     /// <param name="work">The options of the job, task or service.</param>
     /// <example>
@@ -132,37 +148,56 @@ public static class FenceExtensions
         where TContext : DbContext
     {
         ArgumentNullException.ThrowIfNull(work);
-        work.BeginEachWith((_, held) => new FenceScope(held, typeof(TContext)), Check<TContext>);
+        if (work is IFencedWorkOptions fenced)
+            fenced.FenceEachWith(Begin, CheckAtStartup<TContext>);
+        else
+            work.BeginEachWith(Begin, CheckAtStartup<TContext>);
+
+        static FenceScope Begin(IServiceProvider services, HoldingHandle held) =>
+            FindProblem<TContext>(services) is { } problem ? throw new InvalidOperationException(problem) : new FenceScope(held, typeof(TContext));
     }
 
-    private static void Check<TContext>(IServiceProvider services)
+    private static void CheckAtStartup<TContext>(IServiceProvider services)
+        where TContext : DbContext
+    {
+        string? problem;
+        try
+        {
+            problem = FindProblem<TContext>(services);
+        }
+        // The code that selects a tenant's database can throw any exception without a tenant. Each execution repeats
+        // the check, and reports an exception that has another cause.
+        catch (Exception)
+        {
+            return;
+        }
+        if (problem is not null)
+            throw new InvalidOperationException(problem);
+    }
+
+    private static string? FindProblem<TContext>(IServiceProvider services)
         where TContext : DbContext
     {
         if (services.GetService(typeof(TContext)) is TContext scoped)
-        {
-            RequireFences(scoped);
-            return;
-        }
+            return FindProblem(scoped);
         if (services.GetService(typeof(IDbContextFactory<TContext>)) is not IDbContextFactory<TContext> factory)
-        {
-            throw new InvalidOperationException(
-                $"The writes of {typeof(TContext)} cannot be fenced because neither the context nor its factory is registered as a service.");
-        }
+            return $"The writes of {typeof(TContext)} cannot be fenced because neither the context nor its factory is registered as a service.";
         using TContext made = factory.CreateDbContext();
-        RequireFences(made);
+        return FindProblem(made);
     }
 
-    private static void RequireFences(DbContext context)
-    {
-        CoreOptionsExtension? options = context.GetService<IDbContextOptions>().FindExtension<CoreOptionsExtension>();
-        if (options?.Interceptors?.Contains(FenceInterceptor.Instance) != true)
-            throw new InvalidOperationException($"{context.GetType()} is not configured for fences. Call {nameof(UseFences)} on its options.");
-    }
+    private static string? FindProblem(DbContext context) => InterceptorsOf(context).Contains(FenceInterceptor.Instance)
+        ? null
+        : $"{context.GetType()} is not configured for fences. Call {nameof(UseFences)} on its options.";
+
+    internal static IEnumerable<IInterceptor> InterceptorsOf(DbContext context) =>
+        context.GetService<IDbContextOptions>().FindExtension<CoreOptionsExtension>()?.Interceptors ?? [];
 
     internal static NpgsqlConnection ConnectionOf(DatabaseFacade database)
     {
         DbConnection connection = database.GetDbConnection();
         return connection as NpgsqlConnection
-            ?? throw new InvalidOperationException($"Fences require PostgreSQL with Npgsql, but the connection is a {connection.GetType()}.");
+            ?? throw new InvalidOperationException(
+                $"Fences require PostgreSQL with Npgsql, but the connection is a {connection.GetType()}. In tests, call {nameof(UseInMemoryFences)}.");
     }
 }

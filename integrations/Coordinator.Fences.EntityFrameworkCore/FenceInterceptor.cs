@@ -256,7 +256,10 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
     {
         foreach (HoldingHandle handle in handles)
         {
-            AssertionOf(handle, context).Execute(FenceExtensions.ConnectionOf(context.Database), transaction as NpgsqlTransaction);
+            if (InMemoryFences.Of(context) is { } fences)
+                fences.Assert(handle);
+            else
+                AssertionOf(handle, context).Execute(FenceExtensions.ConnectionOf(context.Database), transaction as NpgsqlTransaction);
             save?.Asserted(handle);
         }
     }
@@ -266,8 +269,15 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
     {
         foreach (HoldingHandle handle in handles)
         {
-            await AssertionOf(handle, context)
-                .ExecuteAsync(FenceExtensions.ConnectionOf(context.Database), transaction as NpgsqlTransaction, cancellationToken).ConfigureAwait(false);
+            if (InMemoryFences.Of(context) is { } fences)
+            {
+                fences.Assert(handle);
+            }
+            else
+            {
+                await AssertionOf(handle, context)
+                    .ExecuteAsync(FenceExtensions.ConnectionOf(context.Database), transaction as NpgsqlTransaction, cancellationToken).ConfigureAwait(false);
+            }
             save?.Asserted(handle);
         }
     }

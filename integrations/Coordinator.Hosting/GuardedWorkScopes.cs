@@ -4,17 +4,17 @@ using Microsoft.Extensions.DependencyInjection;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// The callbacks that run before each execution of a job or leader service, as registered through
+/// The callbacks that run before each execution of background work, as registered through
 /// <see cref="IGuardedWorkOptions"/>. Each callback returns a scope that is disposed when the execution ends.
 /// </summary>
 internal sealed class GuardedWorkScopes
 {
-    private readonly List<(Func<IServiceProvider, HoldingHandle, IDisposable> Begin, Action<IServiceProvider>? Check)> _scopes = [];
+    private readonly List<(Func<IServiceProvider, HoldingHandle, IDisposable> Begin, Action<IServiceProvider>? Check, bool IsFence)> _scopes = [];
 
-    public void Add(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider>? check)
+    public void Add(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider>? check, bool isFence = false)
     {
         ArgumentNullException.ThrowIfNull(begin);
-        _scopes.Add((begin, check));
+        _scopes.Add((begin, check, isFence));
     }
 
     /// <summary>Runs the registered startup checks.</summary>
@@ -24,20 +24,20 @@ internal sealed class GuardedWorkScopes
         if (!_scopes.Exists(scope => scope.Check is not null))
             return;
         using IServiceScope services = scopes.CreateScope();
-        foreach ((_, Action<IServiceProvider>? check) in _scopes)
+        foreach ((_, Action<IServiceProvider>? check, _) in _scopes)
             check?.Invoke(services.ServiceProvider);
     }
 
     /// <summary>
-    /// Runs all registered callbacks and returns an object that disposes their scopes. The method is synchronous so
-    /// that <c>AsyncLocal</c> state that a callback sets flows to the caller.
+    /// Runs either the fences or the other callbacks, and returns an object that disposes their scopes. The method is
+    /// synchronous so that <c>AsyncLocal</c> state that a callback sets flows to the caller.
     /// </summary>
-    public IDisposable Begin(IServiceProvider services, HoldingHandle held)
+    public IDisposable Begin(IServiceProvider services, HoldingHandle held, bool fences)
     {
         Begun begun = new();
         try
         {
-            foreach ((Func<IServiceProvider, HoldingHandle, IDisposable> begin, _) in _scopes)
+            foreach ((Func<IServiceProvider, HoldingHandle, IDisposable> begin, _, _) in _scopes.Where(scope => scope.IsFence == fences))
                 begun.Scopes.Push(begin(services, held));
             return begun;
         }

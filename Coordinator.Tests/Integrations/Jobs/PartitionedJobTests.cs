@@ -61,7 +61,6 @@ public sealed class PartitionedJobTests : JobTest
     [InlineData("null", "The source returned null.")]
     [InlineData("slow", "did not return within 60 s.")]
     [InlineData("hangs", "has not returned from 3 canceled calls.")]
-    [InlineData("too many", "returned more than the maximum of 1000 names.")]
     public async Task A_failing_source_removes_nothing_and_is_reported(string failure, string message)
     {
         Tenants tenants = new("a");
@@ -77,7 +76,6 @@ public sealed class PartitionedJobTests : JobTest
                 "throws" => throw new InvalidOperationException("The database is down."),
                 "null" => null!,
                 "hangs" => await hanging.Task,
-                "too many" => NamesOf(1001),
                 _ => [],
             };
         };
@@ -143,6 +141,58 @@ public sealed class PartitionedJobTests : JobTest
             })));
 
         Assert.Contains($"\"{Name}/a\"", rejected.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(1, 4)]
+    [InlineData(4, 1)]
+    public async Task A_busy_job_leaves_slots_to_other_jobs(int limit, int maxMinutesBetweenRuns)
+    {
+        Work.Do = (run, stopping) => run.Partition is null
+            ? Task.CompletedTask
+            : Task.WhenAny(Task.Delay(3 * Minute, Cluster.Time, stopping), Work.UntilReportedAsync(run, stopping));
+        await Cluster.SkipAsync(59 * Minute);
+        await StartWithAsync("one", services => services.AddSingleton(new Tenants(NamesOf(30)))
+            .Configure<BackgroundWorkOptions>(work => work.MaxConcurrentRuns = limit)
+            .AddScheduledJob<WorkingJob>("frequent", job => job.Schedule = "1m")
+            .AddScheduledJob<WorkingJob>(Name, job =>
+            {
+                job.Schedule = "1h";
+                job.UsePartitionSource<TenantSource>();
+            }));
+        await PassAsync(12 * Minute);
+
+        Assert.InRange(Work.Runs.Count(run => run.Partition is null), 12 / maxMinutesBetweenRuns, 12);
+    }
+
+    [Fact]
+    public async Task A_job_that_runs_with_and_without_a_source_is_reported()
+    {
+        JobInstance plain = await StartAsync("old"), partitioned = await StartTenantsAsync("new", new Tenants("a"));
+        Assert.Contains("both forms run", await ProblemAsync(partitioned), StringComparison.Ordinal);
+        await plain.DisposeAsync();
+        await PassAsync(Refresh);
+        Assert.Null(await ProblemAsync(partitioned));
+        Assert.Single(partitioned.Log.Lines, line => line.Id == 4297);
+    }
+
+    [Fact]
+    public async Task An_instance_whose_source_fails_follows_the_stored_names_and_a_slow_result_does_not_replace_them()
+    {
+        TaskCompletionSource<IReadOnlyCollection<string>> late = new();
+        Tenants working = new(NamesOf(30));
+        JobInstance slow = await StartTenantsAsync("slow", new Tenants { Query = _ => late.Task }), one = await StartTenantsAsync("one", working);
+        late.SetResult(["removed"]);
+        await Cluster.AdvanceAsync(TimeSpan.Zero);
+        await slow.DisposeAsync();
+        await StartTenantsAsync("failing", new Tenants { Query = _ => throw new IOException() });
+        Assert.Equal(30, (await RegisteredAsync()).Count);
+
+        working.Names = NamesOf(31);
+        await PassAsync(Refresh);
+        await one.DisposeAsync();
+        await PassAsync(2 * Refresh);
+        Assert.Equal(31, (await RegisteredAsync()).Count);
     }
 
     /// <summary>Set COORDINATOR_TENANTS to run up to 1,000 tenants.</summary>

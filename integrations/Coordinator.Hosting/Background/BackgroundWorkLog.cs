@@ -17,4 +17,7 @@ internal static partial class BackgroundWorkLog
 
     [LoggerMessage(4242, LogLevel.Error, "The changed options of {Subject} are invalid, so the previous options stay in effect. {Problem}")]
     public static partial void ChangeRejected(ILogger log, string subject, string problem);
+
+    [LoggerMessage(4243, LogLevel.Warning, "A trace listener threw an exception for \"{Name}\". The work is not affected")]
+    public static partial void ListenerFailed(ILogger log, Exception fault, string name);
 }

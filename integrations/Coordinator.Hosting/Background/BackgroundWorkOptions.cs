@@ -22,6 +22,7 @@ public sealed class BackgroundWorkOptions
     /// <value>From 1 to 1,000. The default is 20.</value>
     /// <remarks>
     /// A further run starts on another instance, or waits until a run ends. Lowering the limit cancels no run.
+    /// Up to a quarter of the limit is reserved for jobs that have no run in progress.
     /// </remarks>
     public int MaxConcurrentRuns { get; set; } = 20;
 }

@@ -40,6 +40,7 @@ public static class BackgroundWorkServiceCollectionExtensions
         services.AddOptions<BackgroundWorkOptions>().Validate(
             options => options.MaxConcurrentRuns is >= 1 and <= MaxConcurrentRuns,
             $"{nameof(BackgroundWorkOptions)}.{nameof(BackgroundWorkOptions.MaxConcurrentRuns)} must be from 1 to {MaxConcurrentRuns}.");
+        services.TryAddScoped(_ => new WorkContext(null, null, null));
         services.TryAddSingleton<LeadersStopping>();
         return services.AddSingleton(provider => new BackgroundWork(provider, provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderLog.Category)));
     }

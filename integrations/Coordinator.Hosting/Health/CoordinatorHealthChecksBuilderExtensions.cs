@@ -25,16 +25,20 @@ public static class CoordinatorHealthChecksBuilderExtensions
     /// <summary>The tag of the partitions check, which fails while a partitioned service needs attention.</summary>
     public const string PartitionsTag = "partitions";
 
+    /// <summary>The tag of the check that is degraded while a leader service keeps failing or has returned.</summary>
+    public const string LeadersTag = "leaders";
+
     /// <summary>
     /// Adds the readiness check <c>coordinator-ready</c> with <see cref="ReadyTag"/> and the liveness check
-    /// <c>coordinator-live</c> with <see cref="LiveTag"/>.
+    /// <c>coordinator-live</c> with <see cref="LiveTag"/>. An application with leader services also gets
+    /// <c>coordinator-leaders</c> with <see cref="LeadersTag"/>.
     /// </summary>
     /// <remarks>
     /// An unavailable cluster never fails the liveness check, because restarting its clients would not help.
     /// </remarks>
     /// <param name="builder">The health checks builder.</param>
     /// <param name="configure">A callback that sets the options, or <see langword="null"/> to use the defaults.</param>
-    /// <param name="name">The prefix of the two check names.</param>
+    /// <param name="name">The prefix of the check names.</param>
     /// <returns>The builder, so that calls can be chained.</returns>
     /// <exception cref="ArgumentException">An option is invalid.</exception>
     public static IHealthChecksBuilder AddCoordinator(
@@ -44,6 +48,13 @@ public static class CoordinatorHealthChecksBuilderExtensions
         CoordinatorHealthOptions options = new();
         configure?.Invoke(options);
         options.Check();
+        builder.Services.AddOptions<HealthCheckServiceOptions>().Configure<IServiceProvider>((health, services) =>
+        {
+            LeaderState[] leaders = [.. services.GetServices<LeaderState>().Where(leader => leader.Options.ClientKey == options.ClientKey)];
+            WorkCheck check = new("Leader service", "leader services", () => leaders.Select(leader => (leader.Name, leader.FindProblem())));
+            if (leaders.Length > 0)
+                health.Registrations.Add(new HealthCheckRegistration($"{name}-leaders", check, HealthStatus.Degraded, [LeadersTag]));
+        });
         return builder
             .Add(new HealthCheckRegistration(
                 $"{name}-ready",
@@ -78,7 +89,9 @@ public static class CoordinatorHealthChecksBuilderExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         return builder.Add(new HealthCheckRegistration(
-            name, services => new JobsCheck(services.GetService<JobStates>(), TestClusterClock.Resolve(services)),
+            name,
+            services => new WorkCheck(
+                "Job", "jobs", () => services.GetService<JobStates>()?.FindProblems(TestClusterClock.Resolve(services).GetUtcNow()) ?? []),
             failureStatus, [JobsTag]));
     }
 
@@ -95,6 +108,9 @@ public static class CoordinatorHealthChecksBuilderExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         return builder.Add(new HealthCheckRegistration(
-            name, services => new PartitionsCheck(services.GetServices<PartitionedServiceState>()), failureStatus, [PartitionsTag]));
+            name,
+            services => new WorkCheck("Service", "partitioned services", () => services.GetServices<PartitionedServiceState>()
+                .SelectMany(service => service.FindProblems(), (service, problem) => (service.Name, (string?)problem))),
+            failureStatus, [PartitionsTag]));
     }
 }

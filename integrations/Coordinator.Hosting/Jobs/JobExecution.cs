@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Text;
 using Coordinator.Client;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
@@ -30,7 +29,8 @@ internal sealed class JobExecution(
         // not be released in that case, so let it expire instead.
         _run.OutlastClient();
         RunResult result = new() { Outcome = RunOutcome.Lost };
-        Activity? span = JobTelemetry.Begin(_run, start.Late);
+        WorkExecution execution = new("job", state.RegisteredName, _run.Partition, _run, log);
+        JobTelemetry.Begin(execution.Span, _run, start.Late);
         LogStart(start.Late);
         try
         {
@@ -40,7 +40,7 @@ internal sealed class JobExecution(
             Task watch = WatchJobAsync(ended.Token);
             try
             {
-                result = await WorkAsync(over.Token);
+                result = await WorkAsync(execution, over.Token);
             }
             finally
             {
@@ -51,13 +51,14 @@ internal sealed class JobExecution(
         // The exception did not come from the job, but the run still failed.
         catch (Exception e)
         {
-            result = Fail(e);
+            result = Fail(e, execution.Span);
         }
         finally
         {
             if (result.Outcome != RunOutcome.Lost)
                 state.HasEnded(_run.FencingToken);
-            JobTelemetry.End(span, _run, time.GetElapsedTime(_began), result);
+            JobTelemetry.End(execution.Span, _run, time.GetElapsedTime(_began), result);
+            execution.Dispose();
             result.TookUs = Math.Max(1, (long)Duration().TotalMicroseconds);
             await _run.EndAsync(result);
         }
@@ -95,20 +96,18 @@ internal sealed class JobExecution(
         }
     }
 
-    private async Task<RunResult> WorkAsync(CancellationToken over)
+    private async Task<RunResult> WorkAsync(WorkExecution execution, CancellationToken over)
     {
         try
         {
-            await using (AsyncServiceScope scope = scopes.CreateAsyncScope())
-            {
-                ScheduledJob job = create(scope.ServiceProvider);
-                using IDisposable scoped = Options.Scopes.Begin(scope.ServiceProvider, _run);
-                await job.StartAsync(_run, over);
-            }
+            await execution.RunAsync(scopes, Options.Scopes, create, job => job.StartAsync(_run, over), over);
             if (_run.LostToken.IsCancellationRequested)
                 return Lose(null);
             JobLog.Succeeded(log, _run.Name, _run.ScheduledFor, Duration());
-            return new RunResult { Outcome = RunOutcome.Succeeded };
+            if (!over.IsCancellationRequested)
+                return new RunResult { Outcome = RunOutcome.Succeeded };
+            JobLog.ReturnedAfterCancellation(log, _run.Name, _run.ScheduledFor);
+            return new RunResult { Outcome = RunOutcome.Succeeded, Message = "The run returned after it was canceled, so its work might be incomplete." };
         }
         catch (Exception e) when (_run.LostToken.IsCancellationRequested)
         {
@@ -120,17 +119,15 @@ internal sealed class JobExecution(
         }
         catch (Exception e)
         {
-            return Fail(e);
+            return Fail(e, execution.Span);
         }
     }
 
-    private RunResult Fail(Exception fault)
+    private RunResult Fail(Exception fault, Activity? span)
     {
-        // Entity Framework Core wraps the exception that names the blocker.
-        Exception? block = FormerHolderBlock.Find(fault);
-        Exception cause = block ?? fault;
-        RunResult failed = new() { Outcome = RunOutcome.Failed, Message = Shorten($"{cause.GetType().Name}: {cause.Message}") };
-        JobLog.Failed(log, fault, _run.Name, Duration(), _run.ScheduledFor, _run.Attempt, PlanRetry(failed, isBlocked: block is not null));
+        RunResult failed = new() { Outcome = RunOutcome.Failed, Message = FailureText.Of(fault, span) };
+        bool isBlocked = FormerHolderBlock.Find(fault) is not null;
+        JobLog.Failed(log, fault, _run.Name, Duration(), _run.ScheduledFor, _run.Attempt, PlanRetry(failed, isBlocked));
         return failed;
     }
 
@@ -155,7 +152,7 @@ internal sealed class JobExecution(
         };
         RunResult stopped = new() { Outcome = isHandedOver ? RunOutcome.HandedOver : RunOutcome.Stopped };
         if (!isHandedOver)
-            stopped.Message = Shorten(why);
+            stopped.Message = FailureText.Shorten(why);
         string next = isHandedOver ? "Another instance will restart the run."
             : reason == StopReason.Limit ? PlanRetry(stopped)
             : reason == StopReason.Instance
@@ -229,22 +226,6 @@ internal sealed class JobExecution(
     }
 
     private TimeSpan Duration() => time.GetElapsedTime(_began);
-
-    /// <summary>Replaces control characters and truncates a message to the size that the cluster stores.</summary>
-    private static string Shorten(string text)
-    {
-        StringBuilder kept = new();
-        int bytes = 0;
-        foreach (Rune rune in text.EnumerateRunes())
-        {
-            Rune shown = Rune.IsControl(rune) || rune == Rune.ReplacementChar ? new Rune(' ') : rune;
-            bytes += shown.Utf8SequenceLength;
-            if (bytes > JobRules.MessageBytesMax)
-                break;
-            kept.Append(shown);
-        }
-        return kept.ToString();
-    }
 
     private enum StopReason
     {

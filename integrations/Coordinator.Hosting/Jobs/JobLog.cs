@@ -125,4 +125,16 @@ internal static partial class JobLog
         "Job \"{Name}\" exceeded its TimeLimit of {Limit} in the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz}. "
         + "The run is being canceled, and no other run of the job can start until it ends")]
     public static partial void ExceededTimeLimit(ILogger log, string name, TimeSpan? limit, DateTimeOffset scheduledFor);
+
+    [LoggerMessage(4296, LogLevel.Warning,
+        "Job \"{Name}\" returned after the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} was canceled. The run counts as successful and will not "
+        + "be restarted. If its work can be incomplete, call ThrowIfCancellationRequested instead of returning")]
+    public static partial void ReturnedAfterCancellation(ILogger log, string name, DateTimeOffset scheduledFor);
+
+    [LoggerMessage(4297, LogLevel.Warning,
+        "Job \"{Name}\" has a partition source here but not on other instances, so both forms run. Pause one form until the deployment is complete")]
+    public static partial void RunsInBothForms(ILogger log, string name);
+
+    [LoggerMessage(4298, LogLevel.Debug, "Job \"{Name}\" could not be compared with its registration on other instances. {Reason}")]
+    public static partial void FormsNotCompared(ILogger log, string name, string reason);
 }

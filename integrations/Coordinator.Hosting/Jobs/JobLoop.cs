@@ -133,7 +133,7 @@ internal sealed class JobLoop(
     private async Task<IDisposable?> WaitForSlotAsync(DateTimeOffset due, DateTimeOffset? nextDue, JobInfo info, CancellationToken stopping)
     {
         using CancellationTokenSource waiting = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        Task<IDisposable> slot = runs.EnterAsync(waiting.Token);
+        Task<IDisposable> slot = runs.EnterAsync(state.RegisteredName, waiting.Token);
         Task either = WaitWhileCurrentAsync(slot, info);
         state.WaitsForSlot = !either.IsCompleted;
         // Warn no later than the next due time, because that run can replace the waiting one.

@@ -41,7 +41,8 @@ internal sealed class JobRunner(
             _settings.Add(settings);
             settings.State.Options.Scopes.Check(scopes);
             // Resolve the client now, so that a missing registration fails the host's startup.
-            services.GetCoordinatorClient(settings.State.Options.ClientKey);
+            CoordinatorClient client = services.GetCoordinatorClient(settings.State.Options.ClientKey);
+            work.Runs.AddGroup(job.Name);
             if (settings.State.Options.PartitionSource is not { } source)
             {
                 states.Add(settings.State);
@@ -52,7 +53,7 @@ internal sealed class JobRunner(
                 throw new InvalidOperationException(
                     $"Job \"{nested.Name}\" has a name that is reserved for the partitions of job \"{job.Name}\". Rename one of the jobs.");
             }
-            states.Add(new PartitionedJob(settings.State, source, states, scopes, time, log));
+            states.Add(new PartitionedJob(settings.State, source, client, states, scopes, time, log));
         }
         return base.StartAsync(cancellationToken);
     }

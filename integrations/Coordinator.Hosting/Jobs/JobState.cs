@@ -53,6 +53,9 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
     /// <summary>The partition that the job runs for, or <see langword="null"/> if it has no partition source.</summary>
     public JobPartition? Partition { get; init; }
 
+    /// <summary>The name under which the application registered the job, which all its partitions share.</summary>
+    public string RegisteredName => Partition is null ? Name : Name[..^(Partition.Name.Length + 1)];
+
     public ScheduledJobOptions Options => _options;
 
     public JobSchedule Schedule => _schedule;

@@ -15,6 +15,9 @@ internal sealed class JobStates
 
     public IEnumerable<JobState> All => _states.Values.OrderBy(state => state.Name, StringComparer.Ordinal);
 
+    public IEnumerable<(string Name, string? Problem)> FindProblems(DateTimeOffset now) =>
+        Partitioned.Select(job => (job.Name, job.Problem)).Concat(All.Select(job => (job.Name, job.FindProblem(now))));
+
     public JobState Find(string name) => _states[name];
 
     public void Add(JobState state) => _states[state.Name] = state;

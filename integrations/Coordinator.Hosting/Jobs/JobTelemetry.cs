@@ -6,14 +6,13 @@ using Coordinator.Contracts;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Records metrics and a span for each job run in this process. Without a listener, each call only checks a flag.
+/// Records metrics and span tags for each job run in this process. Without a listener, each call only checks a flag.
 /// </summary>
 internal static class JobTelemetry
 {
     /// <summary>The name of the meter and the activity source.</summary>
     public const string Name = "Coordinator.Hosting";
 
-    private static readonly ActivitySource Source = new(Name);
     private static readonly Meter Meter = new(Name);
 
     /// <summary>Histogram buckets from 10 ms to one day.</summary>
@@ -28,25 +27,21 @@ internal static class JobTelemetry
     private static readonly Histogram<double> Delays = Meter.CreateHistogram(
         "coordinator.job.run.delay", "s", "The time from when a job run was due until it started.", null, Durations);
 
-    /// <summary>Records how late a job run started, and starts its tracing span.</summary>
-    /// <returns>The span, or <see langword="null"/> if there is no listener or the run is not sampled.</returns>
-    public static Activity? Begin(JobRun run, TimeSpan delay)
+    /// <summary>Records how late a job run started, and tags its span.</summary>
+    public static void Begin(Activity? span, JobRun run, TimeSpan delay)
     {
         try
         {
             Delays.Record(Math.Max(delay.TotalSeconds, 0), JobOf(run));
-            Activity? span = Source.StartActivity($"job {NameOf(run)}");
             span?.SetTag("coordinator.job", NameOf(run));
             span?.SetTag("coordinator.job.partition", run.Partition);
             span?.SetTag("coordinator.job.scheduled_for", run.ScheduledFor.ToString("O"));
             span?.SetTag("coordinator.job.attempt", run.Attempt);
-            span?.SetTag("coordinator.token", run.FencingToken);
-            return span;
         }
         // A failing listener must not prevent a job from running.
         catch (Exception)
         {
-            return null;
+            return;
         }
     }
 
@@ -63,7 +58,6 @@ internal static class JobTelemetry
                 span?.SetTag("error.type", Enum.GetName(result.Outcome));
                 span?.SetStatus(ActivityStatusCode.Error, result.Message);
             }
-            span?.Dispose();
         }
         // A failing listener must not prevent the outcome from being reported.
         catch (Exception)

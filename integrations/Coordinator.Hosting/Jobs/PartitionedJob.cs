@@ -1,3 +1,5 @@
+using Coordinator.Client;
+using Coordinator.Client.Partitions;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -21,19 +23,26 @@ internal sealed class PartitionedJob
     private readonly JobStates _states;
     private readonly PartitionSourcePoller _source;
     private readonly PartitionLogger _log;
+    private readonly CoordinatorJobs _cluster;
+    private readonly TimeProvider _time;
+    private volatile bool _runsInBothForms;
     private IReadOnlySet<string> _names = new HashSet<string>();
 
     /// <param name="template">The options of all partitions. This job is never registered with the cluster.</param>
-    public PartitionedJob(JobState template, PartitionSourceType source, JobStates states, IServiceScopeFactory scopes, TimeProvider time, ILogger log)
+    public PartitionedJob(
+        JobState template, PartitionSourceType source, CoordinatorClient client, JobStates states, IServiceScopeFactory scopes, TimeProvider time, ILogger log)
     {
         (_template, _states, _log) = (template, states, new PartitionLogger(template.Name, time, log));
+        (_cluster, _time) = (client.Jobs, time);
+        PartitionSourceStore store = new(client.Configuration, Name, PartitionKeys.JobSourceOf(Name), log);
         _source = new PartitionSourcePoller(
-            Name, source, MaxPartitions, name => ResourceName.Problem(name) ?? ResourceName.Problem(JobNameOf(name)), scopes, time, log);
+            Name, source, store, MaxPartitions, name => ResourceName.Problem(name) ?? ResourceName.Problem(JobNameOf(name)), scopes, time, log);
     }
 
     public string Name => _template.Name;
 
-    public string? SourceProblem => _source.Problem;
+    public string? Problem => _source.Problem
+        ?? (_runsInBothForms ? "Other instances register the job without a partition source, so both forms run." : null);
 
     /// <summary>Follows the source and the options until <paramref name="stopping"/> is canceled.</summary>
     /// <param name="runLoop">Runs a <see cref="JobLoop"/> with the given <see cref="JobLoop.TryRetire"/>.</param>
@@ -64,6 +73,7 @@ internal sealed class PartitionedJob
         if (!polled.IsEnabled)
             update(new HashSet<string>());
         Task poll = polled.IsEnabled ? ObserveAsync(_source.PollAsync(polled.Interval, update, polling.Token), stopping) : Task.CompletedTask;
+        Task compare = polled.IsEnabled ? ObserveAsync(CompareFormsAsync(polled.Interval, polling.Token), stopping) : Task.CompletedTask;
         try
         {
             for (Task changed = _template.Changed; CurrentPolling() == polled; changed = _template.Changed)
@@ -75,8 +85,29 @@ internal sealed class PartitionedJob
         finally
         {
             await polling.CancelAsync();
-            await poll;
+            await Task.WhenAll(poll, compare);
         }
+    }
+
+    /// <summary>Reports instances that register the job without a source, until the token is canceled.</summary>
+    private async Task CompareFormsAsync(TimeSpan interval, CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            try
+            {
+                bool runsInBothForms = await _cluster.GetAsync(Name, cancellationToken) is { InstanceCount: > 0, IsPaused: false };
+                if (runsInBothForms && !_runsInBothForms)
+                    JobLog.RunsInBothForms(_log, Name);
+                _runsInBothForms = runsInBothForms;
+            }
+            catch (Exception e) when (e is CoordinatorException or TimeoutException or OperationCanceledException or ObjectDisposedException)
+            {
+                JobLog.FormsNotCompared(_log, Name, e.Message);
+            }
+            await Task.Delay(interval, _time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+        _runsInBothForms = false;
     }
 
     private (bool IsEnabled, TimeSpan Interval) CurrentPolling() => (_template.IsEnabled, _template.Options.PartitionRefreshInterval);

@@ -41,7 +41,7 @@ public static class LeaderServiceCollectionExtensions
         object key = new();
         services.TryAddScoped<TService>();
         services.AddBackgroundWork();
-        services.AddKeyedSingleton(key, (_, _) => new LeaderState(name, options));
+        services.AddKeyedSingleton(key, (provider, _) => new LeaderState(name, options, provider.GetService<TimeProvider>() ?? TimeProvider.System));
         services.AddSingleton(provider => provider.GetRequiredKeyedService<LeaderState>(key));
         services.AddSingleton<IHostedService>(provider => new LeaderServiceRunner<TService>(
             provider.GetRequiredKeyedService<LeaderState>(key),

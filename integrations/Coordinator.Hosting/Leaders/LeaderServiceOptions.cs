@@ -4,7 +4,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Hosting;
 
 /// <summary>Options that control how a leader service runs.</summary>
-public sealed class LeaderServiceOptions : IGuardedWorkOptions
+public sealed class LeaderServiceOptions : IGuardedWorkOptions, IFencedWorkOptions
 {
     /// <summary>
     /// Gets or sets the number of instances that run the service at the same time. All instances must use the same
@@ -57,6 +57,9 @@ public sealed class LeaderServiceOptions : IGuardedWorkOptions
     /// <inheritdoc/>
     public void BeginEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider>? check = null) =>
         Scopes.Add(begin, check);
+
+    void IFencedWorkOptions.FenceEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider> check) =>
+        Scopes.Add(begin, check, isFence: true);
 
     internal void Check()
     {

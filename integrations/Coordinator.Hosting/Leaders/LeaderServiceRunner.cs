@@ -17,12 +17,7 @@ internal sealed class LeaderServiceRunner<TService>(
     LeadersStopping leaders, BackgroundWork work, TimeProvider time, ILogger log) : BackgroundService, IHostedLifecycleService
     where TService : LeaderBackgroundService
 {
-    /// <summary>
-    /// The time after which a standby instance restarts its wait for a semaphore permit. This applies to services with
-    /// several leaders. Without the restart, the wait would trigger an operator alert after 15 minutes.
-    /// </summary>
-    private static readonly TimeSpan PermitWait = TimeSpan.FromMinutes(10);
-
+    private readonly LeaderCampaign _campaign = new(state, client, time, log);
     private readonly LeaderServiceOptions _options = state.Options;
 
     public Task StartingAsync(CancellationToken cancellationToken)
@@ -59,10 +54,11 @@ internal sealed class LeaderServiceRunner<TService>(
                 CancellationToken disabled = await work.WaitUntilEnabledAsync(stopping.Token);
                 using CancellationTokenSource allowed = CancellationTokenSource.CreateLinkedTokenSource(stopping.Token);
                 using CancellationTokenRegistration atDisabling = disabled.UnsafeRegister(_ => Report(allowed), null);
+                long campaigned = time.GetTimestamp();
                 HoldingHandle leadership;
                 try
                 {
-                    leadership = await CampaignAsync(allowed.Token);
+                    leadership = await _campaign.RunAsync(allowed.Token);
                 }
                 catch (OperationCanceledException) when (disabled.IsCancellationRequested && !stopping.IsCancellationRequested)
                 {
@@ -80,6 +76,7 @@ internal sealed class LeaderServiceRunner<TService>(
                     pause.Reset();
                 if (fault is null)
                     continue;
+                state.Failed(fault, time.GetElapsedTime(campaigned));
                 TimeSpan next = pause.NextDelayWithJitter();
                 LeaderLog.Failed(log, fault, state.Name, next);
                 await Task.Delay(next, time, stopping.Token);
@@ -100,37 +97,6 @@ internal sealed class LeaderServiceRunner<TService>(
         reported => LeaderLog.FailedToEnd(log, reported.Exception!, state.Name),
         CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
 
-    /// <summary>
-    /// Campaigns until this instance is the leader, retrying for as long as the cluster is unavailable.
-    /// </summary>
-    private async Task<HoldingHandle> CampaignAsync(CancellationToken stopping)
-    {
-        ExponentialBackoff pause = new(_options.RetryDelay, _options.RetryDelayMax);
-        string? known = null;
-        while (true)
-        {
-            try
-            {
-                // Disable deadlock detection. A standby instance continues its other work while it waits for the
-                // leadership, so the wait cannot be part of a deadlock.
-                AcquireOptions standby = new() { RefusesDeadlock = false, LockDelay = _options.LockDelay };
-                if (_options.Leaders == 1)
-                    return await client.Elections.CampaignAsync(state.Name, _options.Value, standby, stopping);
-                standby = standby with { Label = _options.Value, Wait = PermitWait };
-                if (await client.Semaphores.TryAcquireAsync(state.Name, _options.Leaders, 1, standby, stopping) is { } permit)
-                    return permit;
-                continue;
-            }
-            catch (Exception e) when (e is CoordinatorException or TimeoutException)
-            {
-                // A long outage logs one warning, not one per attempt.
-                LeaderLog.NotCampaigned(log, e.Message == known ? LogLevel.Debug : LogLevel.Warning, state.Name, e.Message);
-                known = e.Message;
-            }
-            await Task.Delay(pause.NextDelayWithJitter(), time, stopping);
-        }
-    }
-
     private async Task<(bool IsDone, Exception? Fault)> LeadAsync(HoldingHandle leadership, CancellationToken disabled, CancellationToken stopping)
     {
         // This token is canceled before the cluster can elect another leader, even if the service's LostToken callbacks
@@ -148,23 +114,19 @@ internal sealed class LeaderServiceRunner<TService>(
         leadership.OutlastClient();
         LeaderLog.Leads(log, state.Name, leadership.FencingToken);
         state.Leadership = leadership;
-        bool isMade = false;
+        using WorkExecution execution = new("leader", state.Name, null, leadership, log);
         try
         {
-            await using (AsyncServiceScope scope = scopes.CreateAsyncScope())
-            {
-                TService service = scope.ServiceProvider.GetRequiredService<TService>();
-                isMade = true;
-                using IDisposable scoped = _options.Scopes.Begin(scope.ServiceProvider, leadership);
-                await service.RunAsync(leadership, term.Token);
-            }
+            await execution.RunAsync(
+                scopes, _options.Scopes, scope => scope.GetRequiredService<TService>(), service => service.RunAsync(leadership, term.Token), term.Token);
             if (!IsOver())
             {
+                state.IdleReason = "The service returned without being canceled, so this instance does not campaign until it restarts.";
                 LeaderLog.IsDone(log, state.Name);
                 return (true, null);
             }
         }
-        catch (ObjectDisposedException) when (!isMade && IsHostGone())
+        catch (ObjectDisposedException) when (IsHostGone())
         {
             return (true, null);
         }

@@ -3,8 +3,13 @@ using Coordinator.Client;
 namespace Coordinator.Hosting;
 
 /// <summary>The state of one leader service in this process. This class is thread-safe.</summary>
-internal sealed class LeaderState(string name, LeaderServiceOptions options)
+internal sealed class LeaderState(string name, LeaderServiceOptions options, TimeProvider time)
 {
+    private const int FailuresBeforeReport = 3;
+    private static readonly TimeSpan MaxAttempt = TimeSpan.FromMinutes(10);
+
+    private volatile Failures? _failures;
+    private volatile string? _idleReason;
     private volatile HoldingHandle? _leadership;
     private volatile HoldingHandle? _overdue;
 
@@ -24,6 +29,25 @@ internal sealed class LeaderState(string name, LeaderServiceOptions options)
     /// <summary>Whether the service was canceled but has not stopped within its stop timeout.</summary>
     public bool IsOverdue => _overdue is { } overdue && overdue == _leadership;
 
+    /// <summary>The reason why this instance is not a candidate, or <see langword="null"/> if it is one.</summary>
+    public string? IdleReason
+    {
+        get => _idleReason;
+        set => _idleReason = value;
+    }
+
+    private Failures? RecentFailures => _failures is { } failures && time.GetElapsedTime(failures.At) < failures.Lifetime ? failures : null;
+
+    public string? FindProblem() => IdleReason ?? (RecentFailures is { Count: >= FailuresBeforeReport } failures
+        ? $"The service failed {failures.Count} times in a row on this instance, most recently with {failures.Last}"
+        : null);
+
+    /// <summary>Records a failure, which is forgotten if it does not recur within twice the expected time.</summary>
+    /// <param name="attempt">The duration of the campaign and of the work that failed.</param>
+    public void Failed(Exception fault, TimeSpan attempt) => _failures = new Failures(
+        (RecentFailures?.Count ?? 0) + 1, FailureText.Of(fault), time.GetTimestamp(),
+        2 * (Options.RetryDelayMax + (attempt < MaxAttempt ? attempt : MaxAttempt)));
+
     /// <summary>Records that the service did not end within its stop timeout.</summary>
     /// <returns><see langword="false"/> if the service has already ended.</returns>
     public bool TryBecomeOverdue(HoldingHandle leadership)
@@ -31,4 +55,6 @@ internal sealed class LeaderState(string name, LeaderServiceOptions options)
         _overdue = leadership;
         return IsOverdue;
     }
+
+    private sealed record Failures(int Count, string Last, long At, TimeSpan Lifetime);
 }

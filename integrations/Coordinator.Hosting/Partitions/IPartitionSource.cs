@@ -10,7 +10,7 @@ public interface IPartitionSource
     /// <summary>Returns the names of all current partitions.</summary>
     /// <remarks>
     /// A name that is missing from the result removes its partition, so throw instead of returning an incomplete
-    /// result. If the method throws or takes longer than one minute, the previous names stay in effect. Names are
+    /// result. If the method throws or takes longer than one minute, the last good result stays in effect. Names are
     /// case-sensitive. Invalid and repeated names are ignored and reported.
     /// </remarks>
     /// <param name="cancellationToken">A token that is canceled after one minute, or when the work stops.</param>

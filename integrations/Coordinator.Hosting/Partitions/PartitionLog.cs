@@ -22,6 +22,10 @@ internal static partial class PartitionLog
         Message = "The partitions of \"{Name}\" logged event {Occurred} more than {Count} times. For up to a minute, that event is logged at the Debug level")]
     public static partial void Throttled(ILogger log, LogLevel level, string name, int occurred, int count);
 
+    [LoggerMessage(4654, LogLevel.Warning,
+        "The stored partition names of \"{Name}\" could not be read or updated. Instances need them if they start while the source fails. {Reason}")]
+    public static partial void ListNotStored(ILogger log, string name, string reason);
+
     [LoggerMessage(4660, LogLevel.Information, "This instance now owns partition \"{Partition}\" of \"{Name}\" with token {Token}")]
     public static partial void Started(ILogger log, string partition, string name, long token);
 
@@ -44,4 +48,7 @@ internal static partial class PartitionLog
     [LoggerMessage(4666, LogLevel.Warning,
         "Partitioned service \"{Name}\" still owns {Count} partitions at the end of the host's shutdown timeout. They move when the session expires")]
     public static partial void OutlastsHost(ILogger log, string name, int count);
+
+    [LoggerMessage(4667, LogLevel.Information, "Partition \"{Partition}\" of \"{Name}\" has returned and stays idle until it is acquired again")]
+    public static partial void Returned(ILogger log, string partition, string name);
 }

@@ -7,12 +7,13 @@ namespace Coordinator.Hosting;
 
 /// <summary>
 /// Polls the partition source of a service or job. Invariant: only a complete result that arrives in time changes the
-/// names.
+/// names. While the source fails, that result can come from another instance through the stored list.
 /// </summary>
 /// <param name="name">The name of the service or job.</param>
 /// <param name="findNameProblem">Validates a partition name.</param>
 internal sealed class PartitionSourcePoller(
-    string name, PartitionSourceType source, int maxNames, Func<string, string?> findNameProblem, IServiceScopeFactory scopes, TimeProvider time, ILogger log)
+    string name, PartitionSourceType source, PartitionSourceStore store, int maxNames, Func<string, string?> findNameProblem,
+    IServiceScopeFactory scopes, TimeProvider time, ILogger log)
 {
     /// <summary>Limits the threads and connections that a source can occupy by ignoring its cancellation.</summary>
     private const int MaxOpenCalls = 3;
@@ -34,48 +35,70 @@ internal sealed class PartitionSourcePoller(
     {
         ExponentialBackoff retry = new(TimeSpan.FromSeconds(1), interval);
         HashSet<string>? known = null;
+        PartitionSourceStore.StoredList? seen = null;
         while (!cancellationToken.IsCancellationRequested)
         {
-            HashSet<string>? names = await TryReadAsync(cancellationToken);
-            if (names is not null)
+            PartitionSourceStore.StoredList? stored = await store.TryLoadAsync(cancellationToken);
+            SourceResult result = await ReadAsync(cancellationToken);
+            if (cancellationToken.IsCancellationRequested)
+                break;
+            HashSet<string>? names;
+            if (result.Listed is { } listed)
+            {
                 retry.Reset();
+                (names, string? problem) = Select(listed, stored?.Names ?? known ?? []);
+                Report(problem, null);
+                seen = stored;
+            }
+            else
+            {
+                // A list that has not changed since this instance read the source can be older than its own names.
+                bool isNewer = known is null || (seen is not null && seen.Revisions != stored?.Revisions);
+                names = isNewer && stored?.Names is { } last ? Select([.. last], last).Names : known;
+                string effect = names is null ? "No earlier names are available, so this instance runs nothing." : "The previous names stay in effect.";
+                Report($"{result.Problem} {effect}", result.Fault);
+                seen = stored ?? seen;
+            }
             if (names is not null && known?.SetEquals(names) != true)
             {
                 int added = names.Count(one => known?.Contains(one) != true);
                 PartitionLog.SourceChanged(log, name, names.Count, added, (known?.Count ?? 0) + added - names.Count);
                 apply(known = names);
             }
-            await Task.Delay(names is null ? retry.NextDelayWithJitter() : interval, time, cancellationToken)
+            if (result.Listed is not null && stored is not null)
+                await store.SaveAsync(stored, names!, cancellationToken);
+            await Task.Delay(result.Listed is null ? retry.NextDelayWithJitter() : interval, time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         _problem = null;
     }
 
-    /// <returns>The names, or <see langword="null"/> if the previous names stay in effect.</returns>
-    private async Task<HashSet<string>?> TryReadAsync(CancellationToken cancellationToken)
+    private async Task<SourceResult> ReadAsync(CancellationToken cancellationToken)
     {
+        if (cancellationToken.IsCancellationRequested)
+            return new(null);
         _calls.RemoveAll(open => open.IsCompleted);
         if (_calls.Count >= MaxOpenCalls)
-            return Fail($"has not returned from {MaxOpenCalls} canceled calls. It is called again when one of them ends.", null);
+            return new(null, $"has not returned from {MaxOpenCalls} canceled calls. It is called again when one of them ends.");
         CancellationTokenSource abandon = new();
         // A source that blocks its thread must not block the timeout.
-        Task<string?[]> call = Task.Run(() => source.ReadAsync(scopes, maxNames + 1, abandon.Token), CancellationToken.None);
+        Task<string?[]> call = Task.Run(() => source.ReadAsync(scopes, abandon.Token), CancellationToken.None);
         await ((Task)call).WaitAsync(CallTimeout, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!call.IsCompleted)
         {
             // The result is ignored from here on, because a canceled source might return only some of its names.
             _calls.Add(AbandonAsync(call, abandon));
-            return cancellationToken.IsCancellationRequested ? null : Fail($"did not return within {CallTimeout.TotalSeconds} s.", null);
+            return new(null, $"did not return within {CallTimeout.TotalSeconds} s.");
         }
         abandon.Dispose();
         try
         {
-            return Validate(await call);
+            return new(await call);
         }
         // The source is application code, which can throw any exception.
         catch (Exception e)
         {
-            return cancellationToken.IsCancellationRequested ? null : Fail($"failed with {e.GetType().Name}: {e.Message.TrimEnd('.')}.", e);
+            return new(null, $"failed with {FailureText.Of(e).TrimEnd('.')}.", e);
         }
     }
 
@@ -86,11 +109,9 @@ internal sealed class PartitionSourcePoller(
             await Task.WhenAll(abandon.CancelAsync(), call).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    /// <summary>Leaves out invalid names, so that one tenant cannot block the others.</summary>
-    private HashSet<string>? Validate(string?[] listed)
+    /// <summary>Leaves out invalid names and new names past a limit, so that they cannot stop existing work.</summary>
+    private (HashSet<string> Names, string? Problem) Select(string?[] listed, HashSet<string> existing)
     {
-        if (listed.Length > maxNames)
-            return Fail($"returned more than the maximum of {maxNames} names.", null);
         HashSet<string> names = new(listed.Length, StringComparer.Ordinal);
         string? first = null;
         foreach (string? one in listed)
@@ -99,17 +120,21 @@ internal sealed class PartitionSourcePoller(
             if (problem is not null)
                 first ??= $"The first is \"{Shorten(one)}\": {problem}";
         }
-        if (names.Sum(one => (long)Encoding.UTF8.GetByteCount(one)) > MaxBytes)
-            return Fail($"returned more than the maximum of {MaxBytes} bytes of names.", null);
-        int ignored = listed.Length - names.Count;
-        Report(first is null ? null : $"returned invalid or repeated names, which are ignored ({ignored} of {listed.Length}). {first}", null);
-        return names;
-    }
-
-    private HashSet<string>? Fail(string problem, Exception? fault)
-    {
-        Report($"{problem} The previous names stay in effect.", fault);
-        return null;
+        string? invalid = first is null
+            ? null
+            : $"returned invalid or repeated names, which are ignored ({listed.Length - names.Count} of {listed.Length}). {first}";
+        // The ordinal order makes all instances reject the same names.
+        long bytes = 0;
+        string[] rejected =
+        [
+            .. names.OrderByDescending(existing.Contains).ThenBy(one => one, StringComparer.Ordinal)
+                .SkipWhile((one, index) => index < maxNames && (bytes += Encoding.UTF8.GetByteCount(one)) <= MaxBytes),
+        ];
+        if (rejected.Length == 0)
+            return (names, invalid);
+        names.ExceptWith(rejected);
+        return (names, $"returned more than the maximum of {(bytes > MaxBytes ? $"{MaxBytes} bytes of" : $"{maxNames}")} names. "
+            + $"New names that do not run: {rejected.Length}. The first is \"{Shorten(rejected[0])}\".{(invalid is null ? "" : $" It also {invalid}")}");
     }
 
     private void Report(string? problem, Exception? fault)
@@ -125,4 +150,6 @@ internal sealed class PartitionSourcePoller(
 
     private static string Shorten(string? text) =>
         string.Concat((text ?? "").Take(MaxShownLength).Select(c => char.IsControl(c) || char.IsSurrogate(c) ? '?' : c));
+
+    private sealed record SourceResult(string?[]? Listed, string? Problem = null, Exception? Fault = null);
 }

@@ -19,9 +19,8 @@ internal sealed class PartitionSourceType([DynamicallyAccessedMembers(Dynamicall
         : null;
 
     /// <summary>Calls the source in a new scope.</summary>
-    /// <param name="maxNames">The number of names after which the result is truncated.</param>
     /// <returns>A copy of the names, because the source might change its collection later.</returns>
-    public async Task<string?[]> ReadAsync(IServiceScopeFactory scopes, int maxNames, CancellationToken cancellationToken)
+    public async Task<string?[]> ReadAsync(IServiceScopeFactory scopes, CancellationToken cancellationToken)
     {
         await using AsyncServiceScope scope = scopes.CreateAsyncScope();
         object? registered = scope.ServiceProvider.GetService(_type);
@@ -29,7 +28,7 @@ internal sealed class PartitionSourceType([DynamicallyAccessedMembers(Dynamicall
         try
         {
             IReadOnlyCollection<string>? names = await source.GetPartitionsAsync(cancellationToken);
-            return names is null ? throw new InvalidOperationException("The source returned null.") : [.. names.Take(maxNames)];
+            return names is null ? throw new InvalidOperationException("The source returned null.") : [.. names];
         }
         finally
         {

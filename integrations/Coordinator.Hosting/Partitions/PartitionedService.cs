@@ -13,7 +13,7 @@ public abstract class PartitionedService
 {
     /// <summary>Works on one partition while this instance owns it.</summary>
     /// <remarks>
-    /// If the method throws, the partition restarts after a delay, and moves to another instance after three failures.
+    /// If the method throws, the partition restarts after a delay, and can move to another instance.
     /// If the method returns without being canceled, it is not called again until the partition is acquired again.
     /// </remarks>
     /// <param name="partition">

@@ -6,7 +6,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Hosting;
 
 /// <summary>Options that define the partitions of a service and control how they move between instances.</summary>
-public sealed class PartitionedServiceOptions : IGuardedWorkOptions
+public sealed class PartitionedServiceOptions : IGuardedWorkOptions, IFencedWorkOptions
 {
     private static readonly PartitionSettings Defaults = new();
     private static readonly TimeSpan MaxTime = TimeSpan.FromDays(1);
@@ -87,6 +87,9 @@ public sealed class PartitionedServiceOptions : IGuardedWorkOptions
     /// <inheritdoc/>
     public void BeginEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider>? check = null) =>
         Scopes.Add(begin, check);
+
+    void IFencedWorkOptions.FenceEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider> check) =>
+        Scopes.Add(begin, check, isFence: true);
 
     /// <summary>Validates the options.</summary>
     /// <returns>All problems, each of which names its option.</returns>

@@ -17,6 +17,9 @@ internal sealed class PartitionedServiceRunner<TService>(
     LeadersStopping leaders, BackgroundWork work, TimeProvider time, ILogger log) : BackgroundService, IHostedLifecycleService
     where TService : PartitionedService
 {
+    /// <summary>How long a start counts toward the limit. Work typically opens a connection when it starts.</summary>
+    private static readonly TimeSpan StartDuration = TimeSpan.FromMilliseconds(50);
+
     private readonly Lock _gate = new();
     private readonly PartitionLogger _partitionLog = new(state.Name, time, log);
     private readonly TaskCompletionSource _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -31,8 +34,9 @@ internal sealed class PartitionedServiceRunner<TService>(
         _reloads = new(services, state.Name, $"partitioned service \"{state.Name}\"", Apply, log);
         Current.Scopes.Check(scopes);
         _client = services.GetCoordinatorClient(Current.ClientKey);
+        PartitionSourceStore store = new(_client.Configuration, state.Name, PartitionKeys.SourceOf(state.Name), log);
         if (Current.PartitionSource is { } source)
-            state.Source = new(state.Name, source, PartitionSet.MaxCount, FindNameProblem, scopes, time, log) { MaxBytes = PartitionSet.MaxBytes };
+            state.Source = new(state.Name, source, store, PartitionSet.MaxCount, FindNameProblem, scopes, time, log) { MaxBytes = PartitionSet.MaxBytes };
         return Task.CompletedTask;
     }
 
@@ -64,6 +68,8 @@ internal sealed class PartitionedServiceRunner<TService>(
     {
         using IDisposable measured = PartitionTelemetry.Observe(state);
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, lifetime.ApplicationStopping, leaders.Token);
+        string[] all = [.. services.GetServices<PartitionedServiceState>().Select(service => service.Name).Order(StringComparer.Ordinal)];
+        int index = all.Length > 1 ? Array.IndexOf(all, state.Name) : -1;
         List<Task> members = [];
         try
         {
@@ -76,7 +82,7 @@ internal sealed class PartitionedServiceRunner<TService>(
                 using CancellationTokenSource allowed = CancellationTokenSource.CreateLinkedTokenSource(stopping.Token, disabled);
                 // The next member does not wait for this one, so that a partition that ignores its cancellation blocks
                 // only itself.
-                PartitionMember member = new(_client!, state.Name, Current.Settings, WorkAsync, Report);
+                PartitionMember member = new(_client!, state.Name, Current.Settings with { ServiceIndex = index }, WorkAsync, Report);
                 state.Members[member] = allowed.Token;
                 members.Add(RunAsync(member, allowed.Token, stopping.Token));
                 Task names = SupplyNamesAsync(member, allowed.Token);
@@ -143,10 +149,15 @@ internal sealed class PartitionedServiceRunner<TService>(
 
     private async Task WorkAsync(PartitionHandle partition, CancellationToken stopping)
     {
-        await using AsyncServiceScope scope = scopes.CreateAsyncScope();
-        TService service = scope.ServiceProvider.GetRequiredService<TService>();
-        using IDisposable guarded = Current.Scopes.Begin(scope.ServiceProvider, partition);
-        await service.RunAsync(partition, stopping);
+        using IDisposable starting = await work.PartitionStarts.EnterAsync(state.Name, stopping);
+        await using ITimer started = _client!.Locks.Groups.Clock.Time.CreateTimer(_ => starting.Dispose(), null, StartDuration, Timeout.InfiniteTimeSpan);
+        // Safety rule 31: the lock can be lost during the wait.
+        partition.ThrowIfLost();
+        using WorkExecution execution = new("partition", state.Name, partition.Name, partition, _partitionLog);
+        await execution.RunAsync(
+            scopes, Current.Scopes, scope => scope.GetRequiredService<TService>(), service => service.RunAsync(partition, stopping), stopping);
+        if (!stopping.IsCancellationRequested)
+            PartitionLog.Returned(_partitionLog, partition.Name, state.Name);
     }
 
     private void Report(PartitionEvent reported)

@@ -94,10 +94,8 @@ internal sealed class StartupTaskRunner(
 
         async Task WorkAsync(CancellationToken stopping)
         {
-            await using AsyncServiceScope scope = scopes.CreateAsyncScope();
-            StartupTask work = task.Create(scope.ServiceProvider);
-            using IDisposable scoped = task.Options.Scopes.Begin(scope.ServiceProvider, held);
-            await work.StartAsync(held, stopping);
+            using WorkExecution execution = new("startup", task.Name, null, held, log);
+            await execution.RunAsync(scopes, task.Options.Scopes, task.Create, work => work.StartAsync(held, stopping), stopping);
         }
     }
 }

@@ -36,7 +36,7 @@ public static class StartupTaskServiceCollectionExtensions
             throw new ArgumentException($"\"{name}\" is not a valid startup task name. {problem}", nameof(name));
         StartupTaskOptions options = new();
         configure?.Invoke(options);
-        services.TryAddScoped<TTask>();
+        services.AddBackgroundWork().TryAddScoped<TTask>();
         services.AddSingleton(new StartupTaskDefinition(name, options, scope => scope.GetRequiredService<TTask>()));
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, StartupTasks>(provider => new StartupTasks(
             provider.GetServices<StartupTaskDefinition>(),
