@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using Coordinator.Client;
 using Coordinator.Hosting;
 using Coordinator.Tests.Control;
+using Coordinator.Tests.Integrations.Jobs;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 
@@ -26,6 +27,11 @@ public sealed class PartitionToolsTests(ServedGroup group) : IClassFixture<Serve
         builder.Services.AddSingleton<Func<PartitionHandle, CancellationToken, Task>>((_, _) => Task.FromResult(started.Release()));
         builder.Services.AddPartitionedService<PartitionedServiceTests.Working>(
             "orders/views", options => (options.PartitionCount, options.MaxPartitionsPerInstance) = (Owned + 2, Owned));
+        builder.Services.AddSingleton(new Tenants("a", "b")).AddScheduledJob<WorkingJob>("orders/billing", job =>
+        {
+            job.Schedule = "@manual";
+            job.UsePartitionSource<TenantSource>();
+        });
         using IHost host = builder.Build();
         await host.StartAsync();
         for (int i = 0; i < Owned; i++)
@@ -49,7 +55,15 @@ public sealed class PartitionToolsTests(ServedGroup group) : IClassFixture<Serve
         ControlResult unowned = await program.AskAsync("partition", "show", "orders/views", "--unowned", "--json");
         Assert.Equal(2, JsonNode.Parse(unowned.Output)!["partitions"]!.AsArray().Count);
         Assert.Equal(1, (await program.AskAsync("partition", "show", "orders")).Code);
+        Assert.Equal(1, (await program.AskAsync("partition", "remove", "orders/views")).Code);
+        using CancellationTokenSource timeout = new(ServedGroup.WaitTimeout);
+        while (await group.Client.Jobs.ListAsync("orders/billing/").CountAsync() < 2)
+            await Task.Delay(10, timeout.Token);
+        Assert.Equal(0, (await program.AskAsync("job", "pause", "orders/billing", "--partitions")).Code);
+        Assert.Equal(2, await group.Client.Jobs.ListAsync("orders/billing/").CountAsync(job => job.IsPaused));
         await host.StopAsync();
+        Assert.Equal(0, (await program.AskAsync("partition", "remove", "orders/views")).Code);
+        Assert.Empty(await group.Client.Partitions.ListAsync());
 
         async Task<JsonNode> GetAsync(string path) => JsonNode.Parse(await http.GetStringAsync(new Uri($"/v1/partitions{path}", UriKind.Relative)))!;
     }

@@ -97,6 +97,22 @@ public sealed class SummaryTests
     }
 
     [Fact]
+    public void Jobs_without_an_instance_are_counted_unless_they_are_paused_or_belong_to_a_removed_partition()
+    {
+        JobGroup jobs = new(_group);
+        long stopped = jobs.Follow(), running = jobs.Create();
+        jobs.Put(stopped, job: "tenants/billing/eu/removed");
+        jobs.Put(running, job: "tenants/billing/kept");
+        _group.Apply(new Command { PutConfig = new PutConfig { Key = PartitionKeys.JobSourceOf("tenants/billing") } });
+        _group.End(stopped);
+        Assert.Equal(1, Summarize(_group).UnregisteredJobs);
+        jobs.Change(JobChange.Pause);
+        Assert.Equal(0, Summarize(_group).UnregisteredJobs);
+        _group.End(running);
+        Assert.Equal(2, Summarize(_group).UnregisteredJobs);
+    }
+
+    [Fact]
     public void Samples_count_grants_and_ended_waits_in_their_interval()
     {
         long holder = _group.Create(Hour), waiter = _group.Create(Hour), impatient = _group.Create(Hour);

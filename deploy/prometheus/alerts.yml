@@ -138,3 +138,10 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Scheduled jobs in group {{ $labels.coordinator_group }} that have not succeeded in time: {{ $value }}"
+
+      - alert: CoordinatorJobsUnregistered
+        expr: max by (coordinator_group) (last_over_time(coordinator_group_jobs_unregistered[3m])) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Scheduled jobs in group {{ $labels.coordinator_group }} that no instance registers: {{ $value }}"

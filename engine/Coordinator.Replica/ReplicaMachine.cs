@@ -236,6 +236,9 @@ public sealed class ReplicaMachine
     /// </summary>
     public int CountLateJobs() => LateJobs.Count(State.Jobs, _replica.UnixMs);
 
+    /// <summary>Counts the scheduled jobs that cannot run because no instance registers them.</summary>
+    public int CountUnregisteredJobs() => UnregisteredJobs.Count(State, "");
+
     /// <summary>
     /// Finds the acquire requests that have waited long enough to need an operator's attention. This method scans all
     /// waiting requests and does not wake an idle group.

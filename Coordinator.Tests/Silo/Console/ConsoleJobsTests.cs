@@ -77,6 +77,21 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
     }
 
     [ChromiumFact]
+    public async Task The_jobs_of_all_tenants_are_found_paused_and_resumed_together()
+    {
+        for (int tenant = 100; tenant < 160; tenant++)
+            Schedule($"billing/tenant-{tenant}", "@daily", TimeSpan.FromHours(5));
+        Schedule("stock/count", "@daily", TimeSpan.FromHours(5));
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/find/TENANT-15"));
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Jobs" }).Locator("tbody tr")).ToHaveCountAsync(10);
+        await page.EvaluateAsync("location.hash = '#/jobs?prefix=billing%2F'");
+        await DoAsync(page, "Pause all…", "Pause jobs");
+        Assert.Equal((true, false), (_jobs.Info("billing/tenant-159")!.Paused, _jobs.Info("stock/count")!.Paused));
+        await DoAsync(page, "Resume all…", "Resume jobs");
+        Assert.False(_jobs.Info("billing/tenant-159")!.Paused);
+    }
+
+    [ChromiumFact]
     public async Task A_run_in_progress_links_to_the_holder_of_its_lock()
     {
         Schedule(Billing, "@daily", TimeSpan.FromHours(5));

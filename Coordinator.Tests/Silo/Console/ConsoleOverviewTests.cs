@@ -2,6 +2,7 @@ using Coordinator.Client;
 using Coordinator.Configuration;
 using Coordinator.Hosting;
 using Coordinator.Tests.Integrations;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Playwright;
 using static Microsoft.Playwright.Assertions;
@@ -55,6 +56,23 @@ public sealed class ConsoleOverviewTests(ChromiumFixture chromium, ServedGroup g
         await page.GetByLabel("Show partition locks").CheckAsync();
         await Expect(page.GetByRole(AriaRole.Table)).ToContainTextAsync("orders/views/~partitions/");
         await host.StopAsync();
+        await host.Services.GetRequiredService<CoordinatorClient>().DisposeAsync();
+
+        await page.GotoAsync(group.Address);
+        await Expect(page.Locator(".headline")).ToHaveTextAsync("1 job has no instance. 1 partitioned service has no instance.");
+        await DismissAsync("orders/views", "Remove…", "Remove service");
+        await DismissAsync("Unregistered jobs", "Remove unregistered…", "Remove jobs");
+        await Expect(page.Locator(".tile b")).ToHaveTextAsync(["1", "0", "0", "0", "0", "1"]);
+        await Expect(page.Locator(".headline")).Not.ToContainTextAsync("no instance");
+
+        async Task DismissAsync(string link, string button, string confirm)
+        {
+            await page.GetByRole(AriaRole.Link, new() { Name = link }).ClickAsync();
+            await page.GetByRole(AriaRole.Button, new() { Name = button }).ClickAsync();
+            await page.GetByRole(AriaRole.Button, new() { Name = confirm }).ClickAsync();
+            await Expect(page.GetByRole(AriaRole.Dialog)).ToHaveCountAsync(0);
+            await page.GotoAsync(group.Address);
+        }
     }
 
     internal sealed class Idle : PartitionedService

@@ -25,6 +25,7 @@ internal sealed class HostedGroup : IAsyncDisposable
     private readonly PeerAdministrator _administrator;
     private readonly MembershipReconciler _reconciler;
     private readonly LeaderCount<int> _lateJobs;
+    private readonly LeaderCount<int> _unregisteredJobs;
     private readonly LeaderCount<LongWaits> _longWaits;
     private readonly Lock _attaching = new();
     private volatile IReadOnlyList<PeerLoop> _peers = [];
@@ -40,6 +41,7 @@ internal sealed class HostedGroup : IAsyncDisposable
         _all = all;
         _time = time;
         _lateJobs = new LeaderCount<int>(status => status.Jobs > 0, replica => replica.CountLateJobs(), time);
+        _unregisteredJobs = new LeaderCount<int>(status => status.Jobs > 0, replica => replica.CountUnregisteredJobs(), time);
         _longWaits = new LeaderCount<LongWaits>(status => status.Waiters > 0, replica => replica.FindLongWaits(), time);
         Gateway = new GroupGateway(number, host.LeaderTimeout, time, others)
         {
@@ -123,6 +125,8 @@ internal sealed class HostedGroup : IAsyncDisposable
     /// no count is available yet.
     /// </summary>
     public int? LateJobs() => Gateway.Leader() is { } leader ? _lateJobs.Read(leader) : null;
+
+    public int? UnregisteredJobs() => Gateway.Leader() is { } leader ? _unregisteredJobs.Read(leader) : null;
 
     /// <summary>
     /// Returns the statistics of long lock waits, or <see langword="null"/> if the leader is not local or no statistics

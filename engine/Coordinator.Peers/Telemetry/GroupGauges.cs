@@ -7,7 +7,7 @@ namespace Coordinator.Peers;
 
 /// <summary>Observable gauges for the groups and peers of this process.</summary>
 /// <remarks>
-/// Invariants: values are computed on demand, and only the counts of overdue jobs and long lock waits are cached. Only
+/// Invariants: values are computed on demand, and only the counts of jobs and long lock waits are cached. Only
 /// the leader's silo reports a group's sessions, locks and keys, so the sum over all silos is the cluster total.
 /// </remarks>
 internal sealed class GroupGauges : IDisposable
@@ -46,6 +46,8 @@ internal sealed class GroupGauges : IDisposable
             group => group.LongWaits()?.LongestUs / 1_000_000);
         OfLeaders("coordinator.group.jobs.late", "{job}",
             "The number of scheduled jobs that have not succeeded in time. Updated once a minute.", group => group.LateJobs());
+        OfLeaders("coordinator.group.jobs.unregistered", "{job}",
+            "The number of scheduled jobs that no instance registers. Updated once a minute.", group => group.UnregisteredJobs());
         OfGroups("coordinator.group.keys", "{key}", "The number of configuration keys.", (_, leader) => leader.Keys);
         OfGroups("coordinator.group.configuration.size", "By", "The approximate size of the configuration in a snapshot, excluding its history.",
             (_, leader) => leader.ConfigurationBytes);

@@ -90,6 +90,7 @@ internal sealed class SummaryQuery(CoordinationState state, Principal who, long 
     {
         foreach (string prefix in state.Access.ObservedPrefixes(who, HoldingKind.Lock))
         {
+            _summary.UnregisteredJobs += UnregisteredJobs.Count(state, prefix);
             SortedBlocks<string, Job, OrdinalOrder>.Cursor jobs = state.Jobs.ByName.From(prefix);
             while (jobs.MoveNext() && jobs.Key.StartsWith(prefix, StringComparison.Ordinal))
             {

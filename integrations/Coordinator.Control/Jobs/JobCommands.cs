@@ -6,7 +6,14 @@ namespace Coordinator.Control;
 /// <summary>The commands that list, run, rerun, pause, resume and remove scheduled jobs.</summary>
 internal static class JobCommands
 {
+    private const int MaxConcurrentChanges = 32;
+
     private static readonly Argument<string> Name = new("name") { CompletionSources = { NameCompletion.Jobs } };
+
+    private static readonly Option<bool> Partitions = new("--partitions")
+    {
+        Description = "Applies to all jobs under NAME/, such as the tenants of a job with a partition source.",
+    };
 
     public static Command List()
     {
@@ -33,11 +40,11 @@ internal static class JobCommands
         RunNow(),
         JobRerunCommand.Build(Name),
         Change("pause", "Stops starting runs until the job is resumed. A run in progress continues.",
-            (jobs, name, cancelled) => jobs.PauseAsync(name, cancelled)),
+            _ => true, (jobs, name, cancelled) => jobs.PauseAsync(name, cancelled)),
         Change("resume", "Resumes the job's schedule. Runs that were due during the pause are skipped.",
-            (jobs, name, cancelled) => jobs.ResumeAsync(name, cancelled)),
+            _ => true, (jobs, name, cancelled) => jobs.ResumeAsync(name, cancelled)),
         Change("remove", "Removes the job and its run history. Fails if an application instance still registers the job.",
-            (jobs, name, cancelled) => jobs.RemoveAsync(name, cancelled)),
+            job => job is { InstanceCount: 0, Run: null }, (jobs, name, cancelled) => jobs.RemoveAsync(name, cancelled)),
     };
 
     private static Command Show()
@@ -59,11 +66,13 @@ internal static class JobCommands
 
     private static Command RunNow()
     {
-        Command run = new("run-now", "Runs the job once outside its schedule, as soon as an instance can start it.") { Name };
+        Command run = new("run-now", "Runs the job once outside its schedule, as soon as an instance can start it.") { Name, Partitions };
         run.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
             string name = parsed.GetRequiredValue(Name);
+            if (parsed.GetValue(Partitions))
+                return await ChangeAllAsync(client, parsed, job => job.InstanceCount > 0, client.Jobs.RunNowAsync, cancelled);
             if (await client.Jobs.GetAsync(name, cancelled) is { InstanceCount: 0 })
             {
                 await Console.Error.WriteLineAsync(
@@ -75,15 +84,32 @@ internal static class JobCommands
         return run;
     }
 
-    private static Command Change(string verb, string description, Func<CoordinatorJobs, string, CancellationToken, Task<bool>> change)
+    private static Command Change(
+        string verb, string description, Func<JobDescription, bool> applies, Func<CoordinatorJobs, string, CancellationToken, Task<bool>> change)
     {
-        Command command = new(verb, description) { Name };
+        Command command = new(verb, description) { Name, Partitions };
         command.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
+            if (parsed.GetValue(Partitions))
+                return await ChangeAllAsync(client, parsed, applies, (name, token) => change(client.Jobs, name, token), cancelled);
             return await change(client.Jobs, parsed.GetRequiredValue(Name), cancelled) ? ExitCode.Done : await ReportMissingAsync(client, parsed, cancelled);
         });
         return command;
+    }
+
+    private static async Task<int> ChangeAllAsync(
+        CoordinatorClient client, ParseResult parsed, Func<JobDescription, bool> applies, Func<string, CancellationToken, Task<bool>> change,
+        CancellationToken cancelled)
+    {
+        string prefix = $"{parsed.GetRequiredValue(Name).TrimEnd('/')}/";
+        List<JobDescription> jobs = await client.Jobs.ListAsync(prefix, abandoned: true, cancelled).ToListAsync(cancelled);
+        int changed = 0;
+        foreach (JobDescription[] batch in jobs.Where(applies).Chunk(MaxConcurrentChanges))
+            changed += (await Task.WhenAll(batch.Select(job => change(job.Name, cancelled)))).Count(exists => exists);
+        await Console.Error.WriteLineAsync(
+            Output.Printable($"coordctl: {parsed.CommandResult.Command.Name} applied to {changed} of {jobs.Count} jobs under {prefix}."));
+        return changed > 0 ? ExitCode.Done : ExitCode.No;
     }
 
     public static async Task<int> ReportMissingAsync(CoordinatorClient client, ParseResult parsed, CancellationToken cancelled)
@@ -91,6 +117,7 @@ internal static class JobCommands
         string name = parsed.GetRequiredValue(Name);
         string hint = await FindJobUnderAsync(client, name, cancelled) is { } job
             ? $" If it has a partition source, each partition is a separate job, such as {job.Name}. Run \"coordctl jobs {name}/\" to list them."
+                + (parsed.CommandResult.Command.Options.Contains(Partitions) ? " Add --partitions to change them all." : "")
             : "";
         await Console.Error.WriteLineAsync(Output.Printable($"coordctl: job {name} does not exist.{hint}"));
         return ExitCode.No;

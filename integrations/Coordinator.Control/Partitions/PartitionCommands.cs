@@ -1,9 +1,10 @@
 using System.CommandLine;
 using Coordinator.Client;
+using Coordinator.Client.Partitions;
 
 namespace Coordinator.Control;
 
-/// <summary>The commands that list and describe partitioned services.</summary>
+/// <summary>The commands that list, describe and remove partitioned services.</summary>
 internal static class PartitionCommands
 {
     /// <summary>The most partitions that a table shows without <c>--all</c>.</summary>
@@ -25,7 +26,7 @@ internal static class PartitionCommands
             if (Output.IsJson(parsed))
                 found.ForEach(Output.WriteJson);
             else
-                Output.WriteTable(["service", "members", "partitions", "owned", "unowned"], found.Select(RowOf));
+                Output.WriteTable(["service", "members", "partitions", "owned", "unowned", "failing"], found.Select(RowOf));
             return ExitCode.Done;
         });
         return list;
@@ -56,31 +57,54 @@ internal static class PartitionCommands
                 Write(Summary.Of(service), shown, parsed.GetValue(all) ? shown.Length : MaxRows);
             return ExitCode.Done;
         });
-        return new Command("partition", "Shows a partitioned service.") { show };
+        return new Command("partition", "Shows or removes a partitioned service.") { show, Remove() };
+    }
+
+    private static Command Remove()
+    {
+        Argument<string> name = new("name");
+        Command remove = new("remove", "Removes the records of a retired service. Exits with code 1 if the service is running or does not exist.") { name };
+        remove.SetAction(async (parsed, cancelled) =>
+        {
+            await using CoordinatorClient client = Connection.Open(parsed);
+            string service = parsed.GetRequiredValue(name), source = PartitionKeys.SourceOf(service);
+            PartitionedServiceDescription? found = await client.Partitions.DescribeAsync(service, cancelled);
+            if (found is not { Members.Count: 0 })
+            {
+                string problem = found is null ? "does not exist" : "is still running. Remove it from the application first";
+                await Console.Error.WriteLineAsync(Output.Printable($"coordctl: partitioned service {service} {problem}."));
+                return ExitCode.No;
+            }
+            foreach (string key in (string[])[source, source + PartitionKeys.AdditionsSuffix, PartitionKeys.PlanOf(service)])
+                await client.Configuration.DeleteAsync(key, cancellationToken: cancelled);
+            return ExitCode.Done;
+        });
+        return remove;
     }
 
     private static void Write(Summary service, PartitionDescription[] partitions, int maxRows)
     {
         Console.WriteLine(Output.Printable($"{service.Name}: {service.OwnedCount} of {service.PartitionCount} partitions are owned."));
         Output.WriteTable(["member", "id", "owned"], service.Members.Select(member => (IReadOnlyList<string>)[member.Name, member.Id, $"{member.Owned}"]));
-        // Unowned partitions come first, so that a truncated table shows them.
-        Output.WriteTable(["partition", "owner", "token"], partitions.OrderBy(one => one.Owner is not null).Take(maxRows)
-            .Select(one => (IReadOnlyList<string>)[one.Name, one.Owner ?? "(none)", $"{one.FencingToken}"]));
+        // Unowned and failing partitions come first, so that a truncated table shows them.
+        Output.WriteTable(["partition", "owner", "token", "state"], partitions.OrderBy(one => (one.Owner is not null, !one.IsFailing)).Take(maxRows)
+            .Select(one => (IReadOnlyList<string>)[one.Name, one.Owner ?? "(none)", $"{one.FencingToken}", one.IsFailing ? "failing" : ""]));
         if (partitions.Length > maxRows)
             Console.WriteLine($"{partitions.Length - maxRows} more partitions are not shown. Add --all or --json to show them.");
     }
 
     private static IReadOnlyList<string> RowOf(Summary service) =>
-        [service.Name, $"{service.Members.Count}", $"{service.PartitionCount}", $"{service.OwnedCount}", $"{service.UnownedCount}"];
+        [service.Name, $"{service.Members.Count}", $"{service.PartitionCount}", $"{service.OwnedCount}", $"{service.UnownedCount}", $"{service.FailingCount}"];
 
     private sealed record Summary(
-        string Name, int PartitionCount, int OwnedCount, int UnownedCount, IReadOnlyList<PartitionMemberDescription> Members,
+        string Name, int PartitionCount, int OwnedCount, int UnownedCount, int FailingCount, IReadOnlyList<PartitionMemberDescription> Members,
         IReadOnlyList<PartitionDescription>? Partitions = null)
     {
         public static Summary Of(PartitionedServiceDescription service)
         {
             int unowned = service.Unowned.Count;
-            return new(service.Name, service.Partitions.Count, service.Partitions.Count - unowned, unowned, service.Members);
+            int failing = service.Partitions.Count(partition => partition.IsFailing);
+            return new(service.Name, service.Partitions.Count, service.Partitions.Count - unowned, unowned, failing, service.Members);
         }
     }
 }

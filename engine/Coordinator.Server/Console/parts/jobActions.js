@@ -2,7 +2,7 @@
 
 import { h } from '../lib/dom.js';
 import { pathOf, send } from '../lib/api.js';
-import { moment } from '../lib/format.js';
+import { moment, plural } from '../lib/format.js';
 import { may } from '../lib/rights.js';
 import { ask } from './dialog.js';
 import { button, lacks } from './words.js';
@@ -28,6 +28,57 @@ export function jobActions(job, refresh, isWhole = false) {
       : button('Pause…', () => pause(job, change), { lacks: force }),
     (isWhole || !inUse) && button('Remove…', () => remove(job, refresh), { tone: 'danger', lacks: force ?? inUse }),
   );
+}
+
+const BATCH = 16;
+
+/** The actions for several jobs: the verb, the route, the permission, and the jobs to which the action applies. */
+const BULK = [
+  ['Run', 'run-now', 'hold', job => job.instanceCount > 0],
+  ['Pause', 'pause', 'force', job => !job.paused],
+  ['Resume', 'resume', 'force', job => job.paused],
+  ['Remove', null, 'force', isUnregistered],
+];
+
+export function isUnregistered(job) {
+  return job.instanceCount === 0 && !job.once && !job.run;
+}
+
+/** @param loadAll returns all jobs that match the filter, including those beyond the visible page */
+export const bulkActions = ({ prefix, failed, abandoned }, loadAll, refresh) =>
+  h(
+    'div',
+    { class: 'actions' },
+    BULK.filter(([, route]) => (route ? prefix : abandoned)).map(([verb, route, permission, applies]) =>
+      button(
+        route ? `${verb} all…` : 'Remove unregistered…',
+        () =>
+          ask({
+            title: `${verb} all matching jobs?`,
+            body: h(
+              'p',
+              null,
+              `This applies to every ${failed ? 'failed ' : ''}${route ? '' : 'unregistered '}job`,
+              prefix && [' whose name starts with ', named({ name: prefix })],
+              route ? '. Jobs that are added later are not affected.' : '. Their run history is deleted.',
+            ),
+            confirm: `${verb} jobs`,
+            tone: route ? 'main' : 'danger',
+            run: async () => changeAll((await loadAll()).filter(applies), route).finally(refresh),
+          }),
+        { lacks: lacks(may(permission, 'lock', prefix), permission) },
+      ),
+    ),
+  );
+
+async function changeAll(jobs, route) {
+  const change = ({ name }) => (route ? send('POST', `${pathOf('jobs', name)}/${route}`) : send('DELETE', pathOf('jobs', name)));
+  for (let done = 0; done < jobs.length; done += BATCH) {
+    const results = await Promise.allSettled(jobs.slice(done, done + BATCH).map(change));
+    const failures = results.filter(result => result.status === 'rejected');
+    if (failures.length > 0)
+      throw new Error(`Stopped after ${done + results.length - failures.length} of ${plural(jobs.length, 'job')}. ${failures[0].reason.message}`);
+  }
 }
 
 /** The button that runs the job again for the due time of a past run. */

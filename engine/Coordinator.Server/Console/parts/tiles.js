@@ -14,6 +14,10 @@ const total = (services, field) => services.reduce((sum, service) => sum + servi
 
 export const unownedOf = partitions => total(partitions.value?.services ?? [], 'unownedCount');
 
+export const failingOf = partitions => total(partitions.value?.services ?? [], 'failingCount');
+
+export const stoppedOf = partitions => (partitions.value?.services ?? []).filter(service => service.members.length === 0).length;
+
 /** Both parameters are results of `inBackground`. `partitions.isSkipped` means that the groups were not queried. */
 export function tiles(summary, partitions) {
   const counts = summary.value;
@@ -31,9 +35,9 @@ export function tiles(summary, partitions) {
       of('Leaders', link('held', { kind: 'election' }), () => [number(counts.leaders), `${number(counts.candidates)} on standby`]),
       tile('Partitions', link('partitions'), ...describePartitions(partitions)),
       of('Job problems', link('jobs'), () => [
-        number(counts.failedJobs + counts.overdueJobs),
+        number(counts.failedJobs + counts.overdueJobs + counts.unregisteredJobs),
         describeJobs(counts),
-        counts.failedJobs > 0 ? 'bad' : counts.overdueJobs > 0 ? 'warn' : '',
+        counts.failedJobs > 0 ? 'bad' : counts.overdueJobs + counts.unregisteredJobs > 0 ? 'warn' : '',
       ]),
       of('Active rollouts', link('releases'), () => [number(counts.activeRollouts), counts.activeRollouts > 0 ? 'to publish or drop' : 'none in progress']),
     ),
@@ -46,25 +50,27 @@ function describeOtherKinds({ semaphores, leases }) {
   return others.length > 0 ? `and ${others.join(', ')}` : '';
 }
 
-function describeJobs({ jobs, failedJobs, overdueJobs }) {
-  const problems = [failedJobs > 0 && `${number(failedJobs)} failed`, overdueJobs > 0 && `${number(overdueJobs)} overdue`].filter(Boolean);
-  return problems.length > 0 ? `${problems.join(', ')} of ${number(jobs)}` : jobs > 0 ? `in ${plural(jobs, 'job')}` : 'no jobs';
+function describeJobs({ jobs, failedJobs, overdueJobs, unregisteredJobs }) {
+  const problems = [
+    failedJobs > 0 && `${number(failedJobs)} failed`,
+    overdueJobs > 0 && `${number(overdueJobs)} overdue`,
+    unregisteredJobs > 0 && `${number(unregisteredJobs)} unregistered`,
+  ].filter(Boolean);
+  return problems.length > 0 ? `${problems.join(', ')} of ${number(jobs + unregisteredJobs)}` : jobs > 0 ? `in ${plural(jobs, 'job')}` : 'no jobs';
 }
 
 function describePartitions(partitions) {
   const { value, error, isSkipped } = partitions;
   if (!value) return [UNKNOWN, isSkipped ? 'open to view' : error ? 'unavailable' : value === null ? 'no permission' : 'loading'];
-  const unowned = unownedOf(partitions);
-  const stopped = value.services.filter(service => service.members.length === 0).length;
+  const [unowned, failing, stopped] = [unownedOf, failingOf, stoppedOf].map(count => count(partitions));
+  const problems = [
+    unowned > 0 && `${number(unowned)} unowned`,
+    failing > 0 && `${number(failing)} failing`,
+    stopped > 0 && `${plural(stopped, 'service')} not running`,
+  ].filter(Boolean);
   return [
     `${number(total(value.services, 'partitionCount'))}${value.more ? '+' : ''}`,
-    unowned > 0
-      ? `${number(unowned)} unowned`
-      : stopped > 0
-        ? `${plural(stopped, 'service')} not running`
-        : value.services.length > 0
-          ? 'all owned'
-          : 'no services',
-    unowned > 0 ? 'warn' : '',
+    problems.join(', ') || (value.services.length > 0 ? 'all owned' : 'no services'),
+    problems.length > 0 ? 'warn' : '',
   ];
 }

@@ -5,10 +5,11 @@ import { number, plural, shorten } from '../lib/format.js';
 import { link } from '../lib/router.js';
 import { otherSilos } from '../lib/silos.js';
 import { spareOf, toneOf, verdictOf } from './peers.js';
-import { unownedOf } from './tiles.js';
+import { failingOf, stoppedOf, unownedOf } from './tiles.js';
 
 const SHOWN = 5,
-  NAME_MAX = 64;
+  NAME_MAX = 64,
+  START_OR_REMOVE = 'Start the application, or remove retired work to dismiss this warning.';
 
 export const unknownVerdict = () =>
   h(
@@ -22,12 +23,15 @@ export const unknownVerdict = () =>
 export function verdict({ groups }, summary, partitions, hasWarnings) {
   const tones = groups.map(toneOf);
   const cluster = tones.includes('bad') ? 'bad' : tones.includes('warn') ? 'warn' : 'good';
-  const { failedJobs = 0, overdueJobs = 0 } = summary.value ?? {};
-  const unowned = unownedOf(partitions);
+  const { failedJobs = 0, overdueJobs = 0, unregisteredJobs = 0 } = summary.value ?? {};
+  const [unowned, failing, stopped] = [unownedOf, failingOf, stoppedOf].map(count => count(partitions));
   const problems = [
     failedJobs > 0 && `${plural(failedJobs, 'job has', 'jobs have')} failed.`,
     overdueJobs > 0 && `${plural(overdueJobs, 'job is', 'jobs are')} overdue.`,
     unowned > 0 && `${plural(unowned, 'partition has', 'partitions have')} no owner.`,
+    failing > 0 && `${plural(failing, 'partition is', 'partitions are')} failing.`,
+    unregisteredJobs > 0 && `${plural(unregisteredJobs, 'job has', 'jobs have')} no instance.`,
+    stopped > 0 && `${plural(stopped, 'partitioned service has', 'partitioned services have')} no instance.`,
   ].filter(Boolean);
   const isUnknown = ({ value, error, isSkipped }) => value === undefined && !isSkipped && ![401, 403].includes(error?.status);
   const unknown = [isUnknown(summary) && 'jobs', isUnknown(partitions) && 'partitions'].filter(Boolean);
@@ -88,13 +92,18 @@ function jobDetails(summary) {
       detail(link('jobs', name), name, !failed ? 'is overdue.' : message ? `failed: ${message}` : 'did not finish its last run.'),
     ),
     ...(others > 0 ? [h('li', null, h('a', { href: link('jobs') }, plural(others, 'other job')))] : []),
+    ...(summary.unregisteredJobs > 0 ? [detail(link('jobs', { abandoned: 'true' }), 'Unregistered jobs', `cannot run. ${START_OR_REMOVE}`)] : []),
   ];
 }
 
 const partitionDetails = partitions =>
   (partitions?.services ?? [])
-    .filter(service => service.unownedCount > 0)
-    .slice(0, SHOWN)
-    .map(({ name, unownedCount, partitionCount }) =>
-      detail(link('partitions', name, { unowned: 'true' }), name, `has ${number(unownedCount)} of ${number(partitionCount)} partitions unowned.`),
-    );
+    .flatMap(({ name, members, unownedCount, failingCount, partitionCount }) => [
+      members.length === 0 && detail(link('partitions', name), name, `is not running. ${START_OR_REMOVE}`),
+      ...Object.entries({ unowned: unownedCount, failing: failingCount }).map(
+        ([state, count]) =>
+          count > 0 && detail(link('partitions', name, { [state]: 'true' }), name, `has ${number(count)} of ${number(partitionCount)} partitions ${state}.`),
+      ),
+    ])
+    .filter(Boolean)
+    .slice(0, SHOWN);

@@ -6,8 +6,10 @@ import { loadKey } from '../lib/keys.js';
 import { asksForRights } from '../lib/rights.js';
 import { link } from '../lib/router.js';
 import { searchHoldings, searchKeys } from '../lib/search.js';
+import { loadGroups } from '../parts/groups.js';
 import { table } from '../parts/table.js';
 import { holderOf, kindTag, label, resourceLink } from '../parts/words.js';
+import { lastRun, loadJobs } from './jobs.js';
 
 const SESSIONS_SHOWN = 8;
 const KINDS = ['lock', 'semaphore', 'election', 'lease'],
@@ -19,27 +21,31 @@ export const findView = ({ parts: [text] }) => ({
   async load(signal) {
     const target = await exactly(text, signal);
     if (target) return leave(target);
-    const [{ items: holdings, more }, { items: keys, more: moreKeys }] = await Promise.all([
+    const [{ items: holdings, more }, { items: keys, more: moreKeys }, jobs] = await Promise.all([
       allowed(searchHoldings({ text }, SHOWN, signal)),
       allowed(searchKeys({ text }, SHOWN, signal)),
+      allowed(loadGroups(signal).then(groups => loadJobs({ text, prefix: '', abandoned: 'true', runs: 1 }, SHOWN, groups, signal))),
     ]);
     const sessions = sessionsOf(holdings, text);
+    const found = { holdings, more, keys, moreKeys, sessions, jobs };
+    if (jobs.items.length === 1 && holdings.length + keys.length === 0) return leave(link('jobs', jobs.items[0].name));
+    if (jobs.items.length > 0) return found;
     // All results belong to one session whose name matches, so open that session.
     if (sessions.length === 1 && keys.length === 0 && !more && holdings.every(one => !contains(one.name, text) && isOf(one, sessions[0])))
       return leave(link('sessions', sessions[0].id));
     if (holdings.length === 1 && keys.length === 0) return leave(link('held', holdings[0].kind, holdings[0].name));
     if (keys.length === 1 && holdings.length === 0) return leave(link('key', keys[0].key));
-    return { holdings, more, keys, moreKeys, sessions };
+    return found;
   },
   draw: found =>
     found && [
-      found.holdings.length + found.keys.length === 0 &&
+      found.holdings.length + found.keys.length + found.jobs.items.length === 0 &&
         h(
           'p',
           { class: 'answer' },
           asksForRights()
-            ? 'No resources, sessions, labels or keys that you have permission to view match the search.'
-            : 'No resources, sessions, labels or keys match the search.',
+            ? 'No resources, jobs, sessions, labels or keys that you have permission to view match the search.'
+            : 'No resources, jobs, sessions, labels or keys match the search.',
         ),
       found.sessions.length > 0 &&
         h(
@@ -73,6 +79,18 @@ export const findView = ({ parts: [text] }) => ({
             })),
           ),
           found.more && moreAt(link('held', { text })),
+        ),
+      found.jobs.items.length > 0 &&
+        h(
+          'section',
+          null,
+          h('h2', null, 'Jobs'),
+          table(
+            'Jobs',
+            ['Job', 'Last run'],
+            found.jobs.items.map(job => ({ key: job.name, cells: [h('a', { class: 'name', href: link('jobs', job.name) }, job.name), lastRun(job)] })),
+          ),
+          found.jobs.more && moreAt(link('jobs')),
         ),
       found.keys.length > 0 &&
         h(

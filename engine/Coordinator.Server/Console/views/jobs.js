@@ -5,7 +5,7 @@ import { duration, moment } from '../lib/format.js';
 import { link, replace } from '../lib/router.js';
 import { searchJobs } from '../lib/search.js';
 import { everyMsOf, loadGroups } from '../parts/groups.js';
-import { jobActions } from '../parts/jobActions.js';
+import { bulkActions, isUnregistered, jobActions } from '../parts/jobActions.js';
 import { outcome, runsPicture } from '../parts/runs.js';
 import { showMore, table } from '../parts/table.js';
 import { ago, timeAs, wrapped } from '../parts/words.js';
@@ -62,6 +62,8 @@ export function jobsView({ query, refresh }) {
           ),
         ),
       ),
+      (filter.prefix || filter.abandoned) &&
+        bulkActions(filter, async () => (await loadJobs({ ...filter, runs: 1 }, Infinity, groups)).items, refresh),
       table(
         'Scheduled jobs',
         ['Job', 'Next run', 'Last run', 'Last 20 runs', ''],
@@ -76,7 +78,11 @@ export function jobsView({ query, refresh }) {
             jobActions(job, refresh),
           ],
         })),
-        filter.prefix || filter.failed ? 'No jobs match the filter.' : 'There are no scheduled jobs.',
+        filter.prefix || filter.failed
+          ? 'No jobs match the filter.'
+          : filter.abandoned
+            ? 'There are no scheduled jobs.'
+            : 'No running instance registers a job. Select "Show unregistered jobs" to see the jobs of stopped applications.',
       ),
       more &&
         showMore(() => {
@@ -90,10 +96,10 @@ export function jobsView({ query, refresh }) {
 const isFailure = run => ['failed', 'lost'].includes(run?.outcome);
 
 /** Queries every group, because the server lists the jobs of only one group in each request. */
-async function loadJobs({ failed, ...query }, wanted, groups, signal) {
+export async function loadJobs({ failed, text = '', ...query }, wanted, groups, signal) {
   const all = groups === 1 || query.prefix.includes('/') ? [undefined] : [...Array(groups).keys()];
   const lanes = Array.from({ length: Math.min(LANES, all.length) }, (_, lane) => all.filter((_, i) => i % LANES === lane));
-  const isShown = job => failed !== 'true' || isFailure(job.runs[0]);
+  const isShown = job => (failed !== 'true' || isFailure(job.runs[0])) && job.name.toLowerCase().includes(text.toLowerCase());
   const pages = await Promise.all(lanes.map(lane => searchJobs(query, wanted, signal, lane, isShown)));
   const jobs = [...new Map(pages.flatMap(page => page.items).map(job => [job.name, job])).values()];
   return { items: jobs.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, wanted), more: jobs.length > wanted || pages.some(page => page.more) };
@@ -101,13 +107,15 @@ async function loadJobs({ failed, ...query }, wanted, groups, signal) {
 
 const below = (...text) => h('small', { class: 'below' }, text);
 
-export function nextRun({ paused, pending, nextDueAt }) {
+export function nextRun(job) {
+  const { paused, pending, nextDueAt } = job;
   const requested = pending?.rerun ? `rerun of ${moment(pending.dueAt)} requested` : 'manual run requested';
   const waits = pending && [
     pending.askedFor ? requested : 'retry pending',
     below(pending.waitSeconds > 0 ? `in ${duration(pending.waitSeconds)}` : 'as soon as an instance can start it'),
   ];
   if (paused) return [h('span', { class: 'state warn' }, 'paused'), pending?.askedFor && below(requested)];
+  if (isUnregistered(job)) return [h('span', { class: 'state warn' }, 'no instance'), pending?.askedFor && below(requested)];
   if (waits) return waits;
   if (!nextDueAt) return h('span', { class: 'quiet' }, 'unknown');
   const seconds = (new Date(nextDueAt) - Date.now()) / 1000;

@@ -67,12 +67,14 @@ function row(service) {
   };
 }
 
-export const stateOf = ({ members, unownedCount, partitionCount }) =>
+export const stateOf = ({ members, unownedCount, failingCount, partitionCount }) =>
   members.length === 0
     ? h('span', { class: 'state warn' }, 'not running')
     : unownedCount > 0
       ? h('span', { class: 'state warn' }, `${number(unownedCount)} unowned`)
-      : h('span', { class: 'state good' }, partitionCount > 0 ? 'all owned' : 'no partitions');
+      : failingCount > 0
+        ? h('span', { class: 'state bad' }, `${number(failingCount)} failing`)
+        : h('span', { class: 'state good' }, partitionCount > 0 ? 'all owned' : 'no partitions');
 
 /** A bar that shows `part` as a share of `whole`, followed by the text. */
 export const share = (part, whole, text) =>

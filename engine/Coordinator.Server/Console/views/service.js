@@ -3,9 +3,13 @@
 import { find, pathOf } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { number, shorten } from '../lib/format.js';
+import { deleteKey } from '../lib/keys.js';
+import { may } from '../lib/rights.js';
 import { link, replace } from '../lib/router.js';
+import { searchKeys } from '../lib/search.js';
+import { ask } from '../parts/dialog.js';
 import { table } from '../parts/table.js';
-import { button, facts, index } from '../parts/words.js';
+import { button, facts, index, lacks } from '../parts/words.js';
 import { share, stateOf } from './partitions.js';
 
 const PAGE = 50,
@@ -13,7 +17,7 @@ const PAGE = 50,
   ID_MAX = 17;
 
 export function serviceView({ parts: [name], query, refresh }) {
-  const filter = { from: '', unowned: '', ...query };
+  const filter = { from: '', unowned: '', failing: '', ...query };
   /** The last partition of each earlier page. */
   let cursors = [];
   const turnTo = next => {
@@ -26,8 +30,8 @@ export function serviceView({ parts: [name], query, refresh }) {
     turnTo([]);
   };
   async function loadPage(signal) {
-    const [{ from, unowned }, earlier] = [filter, cursors];
-    const service = await find(pathOf('partitions', name), { after: earlier.at(-1) ?? before(from), limit: PAGE, unowned }, signal);
+    const [{ from, unowned, failing }, earlier] = [filter, cursors];
+    const service = await find(pathOf('partitions', name), { after: earlier.at(-1) ?? before(from), limit: PAGE, unowned, failing }, signal);
     return service && { ...service, earlier };
   }
   return {
@@ -45,6 +49,8 @@ export function serviceView({ parts: [name], query, refresh }) {
               ['Owned', number(service.ownedCount)],
               ['Instances', number(service.members.length)],
             ]),
+            service.members.length === 0 &&
+              button('Remove…', () => remove(name, refresh), { tone: 'danger', lacks: lacks(may('write', 'config', `${name}/~partitions/`), 'write') }),
             h('section', null, h('h2', null, 'Instances'), members(service)),
             h(
               'section',
@@ -55,13 +61,26 @@ export function serviceView({ parts: [name], query, refresh }) {
                 'Partitions',
                 ['Partition', 'Owner', '#Token'],
                 service.partitions.map(partition => row(name, partition)),
-                filter.from || filter.unowned || service.earlier.length > 0 ? 'No partitions match the filter.' : 'There are no partitions.',
+                filter.from || filter.unowned || filter.failing || service.earlier.length > 0 ? 'No partitions match the filter.' : 'There are no partitions.',
               ),
               pager(service, turnTo),
             ),
           ],
   };
 }
+
+const remove = (name, refresh) =>
+  ask({
+    title: 'Remove this service?',
+    body: h('p', null, 'The plan and the stored partition names of ', h('b', { class: 'name' }, name), ' are deleted. A new instance adds them again.'),
+    confirm: 'Remove service',
+    tone: 'danger',
+    async run() {
+      const { items } = await searchKeys({ prefix: `${name}/~partitions/members/~source` }, PAGE);
+      for (const key of [...items.map(entry => entry.key), `${name}/~partitions/plan`]) await deleteKey(key);
+      refresh();
+    },
+  });
 
 /** Returns a cursor just before `name`, because the server lists only the names after the cursor. */
 function before(name) {
@@ -97,23 +116,25 @@ const filters = (filter, change) =>
       placeholder: 'Go to partition',
       onInput: event => change({ from: event.target.value }),
     }),
-    h(
-      'label',
-      { class: 'check' },
-      h('input', {
-        type: 'checkbox',
-        checked: filter.unowned === 'true',
-        onChange: event => change({ unowned: event.target.checked ? 'true' : '' }),
-      }),
-      'Only unowned',
+    ['unowned', 'failing'].map(state =>
+      h(
+        'label',
+        { class: 'check' },
+        h('input', {
+          type: 'checkbox',
+          checked: filter[state] === 'true',
+          onChange: event => change({ [state]: event.target.checked ? 'true' : '' }),
+        }),
+        `Only ${state}`,
+      ),
     ),
   );
 
-const row = (service, { name, owner, token }) => ({
+const row = (service, { name, owner, token, failing }) => ({
   key: name,
   cells: [
     h('a', { class: 'name', href: link('held', 'lock', `${service}/~partitions/${name}`), title: name }, shorten(name, NAME_MAX)),
-    token ? who(owner || 'unnamed') : h('span', { class: 'state warn' }, 'unowned'),
+    token ? [who(owner || 'unnamed'), failing && [' ', h('span', { class: 'state bad' }, 'failing')]] : h('span', { class: 'state warn' }, 'unowned'),
     token && index(token),
   ],
 });

@@ -10,13 +10,13 @@ internal sealed record PartitionedServicePageJson(IEnumerable<PartitionedService
 /// counts always cover the whole service.
 /// </summary>
 internal sealed record PartitionedServiceJson(
-    string Name, int PartitionCount, int OwnedCount, int UnownedCount, IEnumerable<PartitionMemberJson> Members,
+    string Name, int PartitionCount, int OwnedCount, int UnownedCount, int FailingCount, IEnumerable<PartitionMemberJson> Members,
     IEnumerable<PartitionJson>? Partitions = null, bool? More = null)
 {
     public static PartitionedServiceJson Of(PartitionedServiceDescription service)
     {
         int unowned = service.Unowned.Count;
-        return new(service.Name, service.Partitions.Count, service.Partitions.Count - unowned, unowned,
+        return new(service.Name, service.Partitions.Count, service.Partitions.Count - unowned, unowned, service.Partitions.Count(one => one.IsFailing),
             [.. service.Members.Select(member => new PartitionMemberJson(member.Id, member.Name, member.Owned))]);
     }
 }
@@ -25,7 +25,8 @@ internal sealed record PartitionedServiceJson(
 internal sealed record PartitionMemberJson(string Id, string Name, int OwnedCount);
 
 /// <summary>A partition. An unowned partition has only a name.</summary>
-internal sealed record PartitionJson(string Name, string? Owner, string? OwnerId, long? Token)
+internal sealed record PartitionJson(string Name, string? Owner, string? OwnerId, long? Token, bool? Failing)
 {
-    public static PartitionJson Of(PartitionDescription partition) => new(partition.Name, partition.Owner, partition.OwnerId, partition.FencingToken);
+    public static PartitionJson Of(PartitionDescription partition) =>
+        new(partition.Name, partition.Owner, partition.OwnerId, partition.FencingToken, partition.IsFailing ? true : null);
 }

@@ -6,7 +6,7 @@ namespace Coordinator.Server.Http;
 /// <summary>The response of /v1/summary. See <see cref="Summary"/> for the meaning of the counts.</summary>
 internal sealed record SummaryJson(
     DateTimeOffset At, int Locks, int Semaphores, int Leases, int Leaders, int Waiters, int Candidates, int Jobs, int FailedJobs, int OverdueJobs,
-    IEnumerable<JobProblemJson> JobProblems, int ActiveRollouts, bool Approximate, ActivityJson? Activity)
+    IEnumerable<JobProblemJson> JobProblems, int ActiveRollouts, bool Approximate, ActivityJson? Activity, int UnregisteredJobs)
 {
     private const int MaxJobProblems = 5;
 
@@ -21,7 +21,7 @@ internal sealed record SummaryJson(
             groups.SelectMany(group => group.JobProblems).OrderBy(job => job.Name, StringComparer.Ordinal).Take(MaxJobProblems)
                 .Select(job => new JobProblemJson(job.Name, job.Failed, JsonFormat.OmitEmpty(job.Message))),
             responses.Sum(CountActiveRollouts), groups.Any(group => group.Approximate),
-            groups.All(group => group.HasActivity) ? ActivityJson.Of(groups) : null);
+            groups.All(group => group.HasActivity) ? ActivityJson.Of(groups) : null, groups.Sum(group => group.UnregisteredJobs));
     }
 
     private static int CountActiveRollouts(QueryAnswer response) =>

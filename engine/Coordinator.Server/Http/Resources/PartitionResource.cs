@@ -42,13 +42,13 @@ internal sealed class PartitionResource(CheckedGateway gateway)
     {
         RequestFields fields = QueryString.Read(target.Query);
         (string after, int limit) = ReadPage(fields, Limits.PageItemsMax);
-        bool isUnownedOnly = fields.Flag("unowned") ?? false;
+        bool isUnownedOnly = fields.Flag("unowned") ?? false, isFailingOnly = fields.Flag("failing") ?? false;
         if (await new Reader(context, gateway, fields).DescribeAsync(name, mustExist: true) is not { } service)
             return;
         PartitionJson[] page =
         [
             .. service.Partitions.Where(one => string.CompareOrdinal(one.Name, after) > 0 && (!isUnownedOnly || one.Owner is null))
-                .Take(limit + 1).Select(PartitionJson.Of),
+                .Where(one => !isFailingOnly || one.IsFailing).Take(limit + 1).Select(PartitionJson.Of),
         ];
         await HttpResponses.WriteAsync(context, ResponseJson.Default.PartitionedServiceJson,
             PartitionedServiceJson.Of(service) with { Partitions = page.Take(limit), More = page.Length > limit });
@@ -88,7 +88,7 @@ internal sealed class PartitionResource(CheckedGateway gateway)
             });
             if (!hasRead)
                 return null;
-            if (mustExist && keys.Count == 0)
+            if (mustExist && keys.TrueForAll(entry => PartitionKeys.IsSourceList(name, entry.Key)))
             {
                 await Problems.WriteAsync(context, new RequestRejection(ErrorCode.KeyNotFound, $"The partitioned service \"{name}\" does not exist."));
                 return null;

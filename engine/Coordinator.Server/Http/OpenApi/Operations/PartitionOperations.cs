@@ -12,5 +12,6 @@ internal static class PartitionOperations
 
     public static readonly ApiOperation Get = new(
         "getPartitionedService", "Returns a partitioned service and its partitions.", Json<PartitionedServiceJson>(["partitions", "more"]),
-        [After, Limit, Flag("unowned", "Selects partitions without an owner."), .. Read], KeyNotFound);
+        [After, Limit, Flag("unowned", "Selects partitions without an owner."), Flag("failing", "Selects partitions that keep failing."), .. Read],
+        KeyNotFound);
 }
