@@ -11,6 +11,8 @@ namespace Coordinator.Tests.Orleans;
 /// <summary>Tests that fenced grains read the state of unfenced grains and of earlier versions.</summary>
 public sealed class UnfencedStateTests
 {
+    private const long Token = 1_790_000_000_000_007;
+
     private static readonly ServiceProvider Services = new ServiceCollection().AddSerializer().BuildServiceProvider();
 
     [Theory]
@@ -27,24 +29,26 @@ public sealed class UnfencedStateTests
         Check(new List<long> { 100 });
         Check(new Dictionary<string, long> { ["a"] = 100 });
         Check(new Counter { Value = 100 });
-        Check(new Pair<string> { Token = 100, Other = "owner" }, hasTokenProperty: true);
-        Check(new Pair<List<long>> { Token = 100, Other = [] }, hasTokenProperty: true);
+        Check(new Pair<string> { Token = 100, Other = "owner" });
+        Check(new Pair<List<long>> { Token = 100, Other = [] });
+        Check(new Pair<string> { Token = 100 });
+        Check(new Ticket<long> { Token = 100 });
+        Check(new Ticket<string> { Token = "text" });
+        Check(new Dictionary<string, long> { ["Token"] = 100, ["Value"] = 5 });
         Check(new Payment(1234567890.123456789012345678m, new DateTimeOffset(2026, 1, 1, 0, 0, 0, TimeSpan.FromHours(5)), "2026-01-01T00:00:00+05:00"));
 
-        void Check<T>(T value, bool hasTokenProperty = false)
+        void Check<T>(T value)
         {
-            if (hasTokenProperty && format == "Newtonsoft without type names")
-                AssertUnreadable(serializer, value);
-            else
-                AssertReads(serializer.Serialize(value), 0, value);
-            AssertReads(serializer.Serialize(new FencedState<T> { Token = 7, Value = value }), 7, value);
-            AssertReads(serializer.Serialize(new FencedState<T> { Token = 7 }), 7, default(T));
+            AssertReads(serializer.Serialize(value), 0, value);
+            AssertReads(serializer.Serialize(new FencedState<T> { Token = Token, Value = value }), Token, value);
+            AssertReads(serializer.Serialize(new FencedState<T> { Token = Token }), Token, default(T));
             if (format != "binary")
                 return;
             // A pair has the binary format of fenced state in earlier versions.
-            AssertReads(serializer.Serialize(new Pair<T> { Token = 7, Other = value }), 7, value);
-            Pair<T> earlier = serializer.Deserialize<Pair<T>>(serializer.Serialize(new FencedState<T> { Token = 7, Value = value }))!;
-            Assert.Equal((7, JsonSerializer.Serialize(value)), (earlier.Token, JsonSerializer.Serialize(earlier.Other)));
+            AssertReads(serializer.Serialize(new Pair<T> { Token = Token, Other = value }), Token, value);
+            AssertReads(serializer.Serialize(new Pair<T> { Token = Token }), Token, default(T));
+            Pair<T> earlier = serializer.Deserialize<Pair<T>>(serializer.Serialize(new FencedState<T> { Token = Token, Value = value }))!;
+            Assert.Equal((Token, JsonSerializer.Serialize(value)), (earlier.Token, JsonSerializer.Serialize(earlier.Other)));
         }
 
         void AssertReads<T>(BinaryData stored, long token, T value)
@@ -55,7 +59,8 @@ public sealed class UnfencedStateTests
     }
 
     [Fact]
-    public void A_binary_record_that_could_be_either_kind_is_rejected() => AssertUnreadable(SerializerOf("binary"), new Pair<string> { Token = 100 });
+    public void A_value_that_would_lose_precision_is_rejected() =>
+        AssertUnreadable(SerializerOf("Newtonsoft without type names"), new Ticket<decimal> { Token = 0.1234567890123456789m });
 
     private static void AssertUnreadable<T>(IGrainStorageSerializer serializer, T value) => Assert.Contains(
         "To migrate", Assert.Throws<InvalidOperationException>(() => serializer.Deserialize<FencedState<T>>(serializer.Serialize(value))).Message,
@@ -74,6 +79,13 @@ public sealed class UnfencedStateTests
             "System.Text.Json" => new SystemTextJsonGrainStorageSerializer(Options.Create(text)),
             _ => new JsonGrainStorageSerializer(new OrleansJsonSerializer(Options.Create(json))),
         };
+    }
+
+    [GenerateSerializer]
+    internal sealed class Ticket<T>
+    {
+        [Id(0)]
+        public T? Token { get; set; }
     }
 
     [GenerateSerializer]

@@ -15,7 +15,7 @@ namespace Coordinator.Client.Orleans;
 
 /// <summary>
 /// Reads both fenced and unfenced state in Orleans' binary format, which does not store the state's type. Invariant: a
-/// record that could be either kind is rejected.
+/// record that could be either kind is fenced if it begins with a possible token.
 /// </summary>
 /// <remarks>
 /// Fenced state has the fields 0 (token) and 1 (value). This codec adds a marker field, which earlier versions skip and
@@ -61,12 +61,15 @@ internal sealed class FencedStateCodec<T>(ICodecProvider codecs, Serializer seri
             return ReadFenced(record);
         if (TryRewrite(() => ReadFenced(record)) is not { } fenced)
             return ReadUnfenced(record);
+        FencedState<T> state = ReadFenced(record);
         // The correct interpretation reproduces the record, possibly with more fields before the end tag.
         ReadOnlySpan<byte> content = record.AsSpan(..^1);
         return (fenced.AsSpan().StartsWith(content), unfenced.AsSpan().StartsWith(content)) switch
         {
-            (true, false) => ReadFenced(record),
+            (true, false) => state,
             (false, true) => ReadUnfenced(record),
+            _ when IFencedState.CanBeToken(state.Token) || state is { Token: 0, Value: null } => state,
+            _ when state.Token != 0 => ReadUnfenced(record),
             _ => throw IFencedState.Unreadable(typeof(T), "its bytes are valid both with and without a fencing token"),
         };
     }

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
@@ -47,13 +48,13 @@ internal sealed class FencedStateJsonConverter : JsonConverterFactory
             string[] names = stored.ValueKind == JsonValueKind.Object ? [.. stored.EnumerateObject().Select(one => one.Name).Where(name => name != "$id")] : [];
             if (names.Length == 0 || !names.All(name => IsNamed(name, "Token") || IsNamed(name, "Value")))
                 return false;
-            // Earlier versions can omit a token of 0 or a null value, so a single property can belong to either kind.
             JsonTypeInfo own = options.GetTypeInfo(typeof(T));
-            if (names is not [var only] || (own.Kind != JsonTypeInfoKind.Dictionary && !own.Properties.Any(property => IsNamed(property.Name, only))))
+            if (own.Kind != JsonTypeInfoKind.Dictionary && !names.All(name => own.Properties.Any(property => IsNamed(property.Name, name))))
                 return true;
-            if (IsNamed(only, "Token") && stored.GetProperty(only).ValueKind == JsonValueKind.Number)
-                throw IFencedState.Unreadable(typeof(T), "its only property can be a fencing token or part of the value");
-            return false;
+            // The properties fit both kinds. A grain that calls WriteStateAsync directly stores the token 0.
+            return Array.Find(names, name => IsNamed(name, "Token")) is { } token
+                && long.TryParse(stored.GetProperty(token).ToString(), CultureInfo.InvariantCulture, out long number)
+                && (IFencedState.CanBeToken(number) || (number == 0 && names.Length == 2));
         }
     }
 }

@@ -33,7 +33,7 @@ internal sealed class FencedStateNewtonsoftConverter : JsonConverter
         }
         replay.IsFenced = first == "$type"
             ? replay.ReadAhead()!.Split('[')[0].Contains("FencedState`1", StringComparison.Ordinal)
-            : IsNamed(first, "Token") || (IsNamed(first, "Value") && !HasValueProperty(serializer.ContractResolver.ResolveContract(valueType)));
+            : IsFenced(first, replay, serializer.ContractResolver.ResolveContract(valueType));
         var state = (IFencedState)Activator.CreateInstance(objectType)!;
         state.Assign(replay.IsFenced ? null : serializer.Deserialize(replay, valueType));
         if (!replay.IsFenced)
@@ -46,7 +46,24 @@ internal sealed class FencedStateNewtonsoftConverter : JsonConverter
 
     private static bool IsNamed(string? name, string expected) => string.Equals(name, expected, StringComparison.OrdinalIgnoreCase);
 
-    private static bool HasValueProperty(JsonContract contract) => (contract as JsonObjectContract)?.Properties.GetClosestMatchProperty("Value") is not null;
+    private static bool HasProperty(JsonContract contract, string name) =>
+        (contract as JsonObjectContract)?.Properties.GetClosestMatchProperty(name) is not null;
+
+    /// <summary>Classifies an object without a type name, of which only the first property name was read.</summary>
+    private static bool IsFenced(string? first, ReplayingReader replay, JsonContract own)
+    {
+        if (!IsNamed(first, "Token"))
+            return IsNamed(first, "Value") && !HasProperty(own, "Value");
+        if (own is not JsonDictionaryContract && !HasProperty(own, "Token"))
+            return true;
+        replay.ReadAhead();
+        if (replay.LastValue is double or DateTime)
+            throw IFencedState.Unreadable(own.UnderlyingType, "converting its property \"Token\" could lose precision");
+        if (replay.LastValue is not long token)
+            return false;
+        // A null value can be omitted, and a grain that calls WriteStateAsync directly stores the token 0.
+        return replay.ReadAhead() is { } second ? IsNamed(second, "Value") && (token == 0 || IFencedState.CanBeToken(token)) : IFencedState.CanBeToken(token);
+    }
 
     /// <summary>Returns the tokens that were read ahead, and then continues with the underlying reader.</summary>
     private sealed class ReplayingReader(JsonReader inner, Type valueType) : JsonReader
@@ -55,6 +72,8 @@ internal sealed class FencedStateNewtonsoftConverter : JsonConverter
 
         /// <summary>Whether the object is read as fenced state, in which case other properties would be lost.</summary>
         public bool IsFenced { get; set; }
+
+        public object? LastValue => _ahead[^1].Value;
 
         public string? ReadAhead()
         {

@@ -9,9 +9,14 @@ internal interface IFencedState
     /// <summary>Sets the value. Null selects the default value.</summary>
     void Assign(object? value);
 
+    /// <summary>
+    /// Returns whether a number can be a fencing token. Tokens count from the creation time of their cluster in
+    /// microseconds (safety rule 19), which excludes counters, amounts, and times in other units.
+    /// </summary>
+    static bool CanBeToken(long number) => number is >= 1_000_000_000_000_000 and <= 1L << 53;
+
     /// <summary>Creates the exception that fails an activation whose stored state cannot be read safely.</summary>
     static InvalidOperationException Unreadable(Type value, string reason) => new(
         $"The stored state cannot be read as FencedState<{value.Name}>, because {reason}. Nothing was written. To migrate, derive from FencedGrain, "
-        + "inject the old state with its old type and name (\"state\" for Grain<T>), and copy it with WriteAsync to a FencedState with a new name. "
-        + "If a fenced grain stored null in this record, delete the record instead.");
+        + "inject the old state with its old type and name (\"state\" for Grain<T>), and copy it with WriteAsync to a FencedState with a new name.");
 }
