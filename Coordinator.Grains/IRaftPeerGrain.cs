@@ -15,7 +15,7 @@ internal interface IRaftPeerGrain : IGrainWithStringKey
     /// </summary>
     [Alias("Receive")]
     [OneWay]
-    Task ReceiveAsync([Immutable] byte[] envelope);
+    Task ReceiveMessageAsync([Immutable] byte[] envelope);
 
     /// <summary>
     /// Delivers one part of a snapshot message. Unlike other Raft messages, this call returns a result. The leader must
@@ -23,17 +23,18 @@ internal interface IRaftPeerGrain : IGrainWithStringKey
     /// </summary>
     /// <returns><see langword="false"/> if the peer is not running.</returns>
     [Alias("ReceivePart")]
-    Task<bool> ReceivePartAsync(long sender, long number, int part, int parts, [Immutable] byte[] bytes);
+    [ResponseTimeout("00:00:05")]
+    Task<bool> ReceiveSnapshotPartAsync(long sender, long number, int part, int parts, [Immutable] byte[] bytes);
 
     /// <summary>Serves a serialized <c>ForwardedRequest</c> if the leader is on this silo.</summary>
     /// <returns>A serialized <c>ForwardedAnswer</c>.</returns>
     [Alias("Ask")]
     // The timeout exceeds one day, which is the longest time that a request can wait for a lock.
     [ResponseTimeout("1.01:00:00")]
-    Task<byte[]> AskAsync([Immutable] byte[] request, CancellationToken abandoned);
+    Task<byte[]> ServeForwardedAsync([Immutable] byte[] request, CancellationToken abandoned);
 
     /// <summary>Activates the peer if it is not active on any silo.</summary>
     [Alias("Begin")]
     [ResponseTimeout("00:00:05")]
-    Task BeginAsync();
+    Task EnsureRunningAsync();
 }

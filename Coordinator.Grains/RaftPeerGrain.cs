@@ -14,7 +14,7 @@ namespace Coordinator.Grains;
 
 /// <summary>
 /// The grain that gives a peer its address in the Orleans cluster. It passes calls to the inbox of the peer's loop,
-/// which runs outside the Orleans scheduler.
+/// which runs outside the Orleans scheduler. The log and the HardState are loaded by <see cref="PeerStorage"/>.
 /// </summary>
 /// <remarks>
 /// Invariant: the grain never waits for the peer or its database, so neither can delay a call or an activation.
@@ -26,7 +26,7 @@ namespace Coordinator.Grains;
 [GrainDirectory(OrleansGroups.ProviderName)]
 [PeerPlacement]
 [SuppressMessage("Reliability", "CA1001", Justification = "The token source has no timer or wait handle.")]
-internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
+internal sealed class RaftPeerGrain(IReadOnlyList<OrleansGroup> groups, ForwardedCalls forwarded) : Grain, IRaftPeerGrain
 {
     private readonly PartAssembler _parts = new();
     private readonly CancellationTokenSource _moving = new();
@@ -38,7 +38,7 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
     public override Task OnActivateAsync(CancellationToken cancellationToken)
     {
         string text = this.GetPrimaryKeyString();
-        if (PeerStorageLocations.ParseKey(text) is not { } key || silo.Find(key) is not { } group)
+        if (PeerStorageLocations.ParseKey(text) is not { Peer.Value: > 0 } key || groups.ElementAtOrDefault(key.Group) is not { } group)
             throw new ArgumentException($"'{text}' is not a valid peer key.");
         IGrainContext context = GrainContext;
         // Do no I/O here. A grain activation times out after 30 s, and a database can be unavailable for longer.
@@ -60,22 +60,22 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
         // and any later write from this activation then fails. The _peer field is null if the grain key was invalid.
         _peer?.DisposeAsync().AsTask().WaitAsync(cancellationToken) ?? Task.CompletedTask;
 
-    public Task ReceiveAsync(byte[] envelope)
+    public Task ReceiveMessageAsync(byte[] envelope)
     {
-        Take(envelope);
+        TryDeliver(envelope);
         return Task.CompletedTask;
     }
 
-    public Task<bool> ReceivePartAsync(long sender, long number, int part, int parts, byte[] bytes)
+    public Task<bool> ReceiveSnapshotPartAsync(long sender, long number, int part, int parts, byte[] bytes)
     {
         if (!Peer.Runs)
             return Task.FromResult(false);
         if (_parts.Add(sender, number, part, parts, bytes) is { } whole)
-            return Task.FromResult(Take(whole));
+            return Task.FromResult(TryDeliver(whole));
         return Task.FromResult(true);
     }
 
-    public async Task<byte[]> AskAsync(byte[] request, CancellationToken abandoned)
+    public async Task<byte[]> ServeForwardedAsync(byte[] request, CancellationToken abandoned)
     {
         ForwardedRequest parsed = ForwardedRequest.Parser.ParseFrom(request);
         // Cancel the request when the grain migrates, because Orleans moves a grain only after the grain's calls have
@@ -86,7 +86,7 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
         try
         {
             // Run outside the grain's scheduler, because many requests can wait here concurrently.
-            ForwardedAnswer response = await silo.Forwarded.ServeAsync(
+            ForwardedAnswer response = await forwarded.ServeAsync(
                 parsed.Number, () => Task.Run(() => _group!.Gateway.RespondToForwardedAsync(parsed, token), token));
             return response.ToByteArray();
         }
@@ -101,14 +101,14 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
     /// peer for a migration that never happened. In that case, the grain deactivates so that Orleans can place the
     /// grain again.
     /// </summary>
-    public Task BeginAsync()
+    public Task EnsureRunningAsync()
     {
         if (_group!.FindHosted(Peer.Key.Peer) != Peer)
             GrainContext.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, "The peer has stopped."));
         return Task.CompletedTask;
     }
 
-    private bool Take(byte[] bytes)
+    private bool TryDeliver(byte[] bytes)
     {
         if (EnvelopeCodec.Decode(bytes, out string? problem) is { } envelope
             && (problem = WrongAddress(envelope)) is null)

@@ -19,10 +19,12 @@ internal interface IGroupCatalogueGrain : IGrainWithIntegerKey
 {
     /// <summary>Stores a serialized <c>GroupDescription</c>. The leader's silo calls this method.</summary>
     [Alias("Tell")]
-    Task TellAsync([Immutable] byte[] description);
+    [ResponseTimeout("00:00:05")]
+    Task StoreAsync([Immutable] byte[] description);
 
     /// <summary>Returns the last stored description, or <see langword="null"/> if there is none.</summary>
     [Alias("Get")]
+    [ResponseTimeout("00:00:05")]
     Task<byte[]?> GetAsync();
 }
 
@@ -65,7 +67,7 @@ internal sealed class CatalogueEntry
 [GrainType("coordinator.catalogue")]
 internal sealed class GroupCatalogueGrain(
     [PersistentState("catalogue", OrleansGroups.ProviderName)] IPersistentState<CatalogueEntry> state,
-    OrleansGroups silo, ILogger<GroupCatalogueGrain> log) : Grain, IGroupCatalogueGrain, IRemindable
+    RemotePeerReports reports, PeerGrains peers, ILogger<GroupCatalogueGrain> log) : Grain, IGroupCatalogueGrain, IRemindable
 {
     private const string Reminder = "wake the peers";
 
@@ -76,7 +78,7 @@ internal sealed class GroupCatalogueGrain(
     /// <summary>The reminder period, which is the minimum that Orleans allows.</summary>
     private static readonly TimeSpan Period = TimeSpan.FromMinutes(1);
 
-    public async Task TellAsync(byte[] description)
+    public async Task StoreAsync(byte[] description)
     {
         if (state.State.Description is not { } known || !known.AsSpan().SequenceEqual(description))
         {
@@ -90,8 +92,8 @@ internal sealed class GroupCatalogueGrain(
     public Task<byte[]?> GetAsync() => Task.FromResult(state.State.Description);
 
     public Task ReceiveReminder(string reminderName, TickStatus status) => Parallel.ForEachAsync(
-        silo.RemotePeers.FindInactive([])!, new ParallelOptions { MaxDegreeOfParallelism = OrleansGroups.MaxLoads },
-        async (peer, cancelled) => await silo.BeginAsync(peer, cancelled));
+        reports.FindInactive([])!, new ParallelOptions { MaxDegreeOfParallelism = OrleansGroups.MaxLoads },
+        async (peer, cancelled) => await peers.ActivateAsync(peer, cancelled));
 
     private async Task RemindAsync()
     {

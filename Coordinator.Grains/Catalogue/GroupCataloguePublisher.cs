@@ -10,11 +10,12 @@ namespace Coordinator.Grains;
 /// Writes the members of each group whose leader is on this silo to the group's <see cref="IGroupCatalogueGrain"/>,
 /// whenever the members change.
 /// </summary>
-internal sealed class GroupCataloguePublisher(OrleansGroups silo, IGrainFactory grains, ILogger log)
+internal sealed class GroupCataloguePublisher(
+    IReadOnlyList<OrleansGroup> groups, PeerGrains calls, MembershipStore? membership, IGrainFactory grains, TimeProvider time, ILogger log)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
-    private readonly (GroupMembership?, int)[] _reported = new (GroupMembership?, int)[silo.Groups.Count];
+    private readonly (GroupMembership?, int)[] _reported = new (GroupMembership?, int)[groups.Count];
 
     public async Task RunAsync(CancellationToken stopping)
     {
@@ -22,7 +23,7 @@ internal sealed class GroupCataloguePublisher(OrleansGroups silo, IGrainFactory 
         {
             try
             {
-                foreach (OrleansGroup group in silo.Groups)
+                foreach (OrleansGroup group in groups)
                     await ReportAsync(group, stopping);
             }
             catch (Exception e) when (!stopping.IsCancellationRequested)
@@ -33,17 +34,17 @@ internal sealed class GroupCataloguePublisher(OrleansGroups silo, IGrainFactory 
             {
                 return;
             }
-            await Polling.DelayAsync(Interval, silo.Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Polling.DelayAsync(Interval, time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
     private async Task ReportAsync(OrleansGroup group, CancellationToken stopping)
     {
-        if (silo.Options.Membership?.Original.Problem is not null)
+        if (membership?.Original.Problem is not null)
             return;
         if (group.Gateway.Leader()?.Status is not { } leader || _reported[group.Group] == (leader.Membership, leader.FeatureLevel))
             return;
-        await silo.UnlessStoppingAsync(() => grains.GetGrain<IGroupCatalogueGrain>(group.Group).TellAsync(CatalogueEntry.Of(leader))).WaitAsync(stopping);
+        await calls.UnlessStoppingAsync(() => grains.GetGrain<IGroupCatalogueGrain>(group.Group).StoreAsync(CatalogueEntry.Of(leader))).WaitAsync(stopping);
         _reported[group.Group] = (leader.Membership, leader.FeatureLevel);
     }
 }

@@ -1,5 +1,4 @@
 using Coordinator.Contracts;
-using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
@@ -16,7 +15,7 @@ namespace Coordinator.Grains;
 /// being replaced or has left the group does not count. A shared database can store any number of peers.
 /// </remarks>
 internal sealed class DatabaseStorageLocation(
-    OrleansGroup group, OrleansGroups silo, string location, PeerDatabase database) : IPeerStorageLocation
+    OrleansGroup group, PeerStorageLocations locations, PeerStorage storage, PeerGrains grains, string location, PeerDatabase database) : IPeerStorageLocation
 {
     public int Group => group.Group;
 
@@ -31,24 +30,24 @@ internal sealed class DatabaseStorageLocation(
 
     public PeerId? Other(PeerPurpose purpose)
     {
-        if (silo.Locations.IsShared)
+        if (locations.IsShared)
             return null;
         GroupView view = group.Hosted.View();
-        return silo.Locations.PeersAt(Group, location)
+        return locations.PeersAt(Group, location)
             .Where(peer => peer.Value != purpose.Replaces && !view.HasLeft(peer, storageId: null))
             .Select(peer => (PeerId?)peer)
             .FirstOrDefault();
     }
 
     public Task PrepareAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken) =>
-        PeerActivation.PrepareAsync(key, storageId, database, silo.DurabilityMarker, cancellationToken);
+        storage.PrepareAsync(key, storageId, database, cancellationToken);
 
     public Task AddAsync(Func<JoiningCluster?, Task> add, CancellationToken cancellationToken) =>
-        silo.TakePartAsync(location, database, add, cancellationToken);
+        storage.AddPeerAsync(location, database, add, cancellationToken);
 
     public async Task RunAsync(PeerAddition addition, CancellationToken cancellationToken)
     {
         group.Learn(addition.Key.Peer, location);
-        await silo.BeginAsync(addition.Key, cancellationToken);
+        await grains.ActivateAsync(addition.Key, cancellationToken);
     }
 }

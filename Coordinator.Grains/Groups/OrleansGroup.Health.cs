@@ -57,7 +57,7 @@ internal sealed partial class OrleansGroup
     {
         SiloAddress? host = FindSilo(voter);
         return _silo.RemotePeers.Silos().Select(other => (other.Address, other.Facts.Machine)).Append((_silo.Address, Machine: ProcessMark.MachineId))
-            .Where(one => one.Address.Equals(host) || _silo.IsNextToDatabase(one.Address, new(Group, voter)))
+            .Where(one => one.Address.Equals(host) || _silo.Abilities.IsNextToDatabase(one.Address, new(Group, voter)))
             .Select(one => Dependency.Machine(one.Machine))
             .Prepend(Dependency.Server(host?.ToString()))
             .Prepend(_silo.Locations.IsShared ? Dependency.SharedDatabase : Dependency.PostgreSql(ServerOf(view, voter)));

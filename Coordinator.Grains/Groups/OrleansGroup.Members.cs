@@ -78,7 +78,7 @@ internal sealed partial class OrleansGroup : IPeerHost
     {
         if (_silo.DatabaseAt(location) is not { } database)
             return PeerMaker.Rejected(ErrorCode.SiloUnreachable, $"Database {location} is unreachable.");
-        var maker = new PeerMaker(new DatabaseStorageLocation(this, _silo, location, database), _log);
+        var maker = new PeerMaker(new DatabaseStorageLocation(this, _silo.Locations, _storage, _grains, location, database), _log);
         PeerMade made = await MakeInTimeAsync(maker, id, purpose, cancellationToken);
         if (_silo.Locations.IsShared && made.PeerId != 0)
             made.Silo = PeerStorageLocations.SharedLocation(new PeerId(made.PeerId));

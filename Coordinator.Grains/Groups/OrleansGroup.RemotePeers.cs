@@ -158,7 +158,7 @@ internal sealed partial class OrleansGroup
 
     private ClusterTransport Transport() => new()
     {
-        Send = (_, envelope) => _silo.Send(envelope),
+        Send = (_, envelope) => _grains.Send(envelope),
         IsUp = location => _silo.Locations.PeersAt(Group, location).Any(IsUp),
         AskAsync = ForwardAsync,
         Tell = _ => { },
@@ -225,9 +225,9 @@ internal sealed partial class OrleansGroup
         try
         {
             PeerId peer = PeerAt(location);
-            IRaftPeerGrain leader = _silo.GrainOf(new(Group, peer));
+            IRaftPeerGrain leader = _grains.GrainOf(new(Group, peer));
             byte[] response = await _silo.Forwarded.SendAsync(
-                request, FindSilo(peer), (numbered, ended) => leader.AskAsync(numbered.ToByteArray(), ended), abandoned);
+                request, FindSilo(peer), (numbered, ended) => leader.ServeForwardedAsync(numbered.ToByteArray(), ended), abandoned);
             ForwardedAnswer parsed = ForwardedAnswer.Parser.ParseFrom(response);
             if (parsed.Failure is not null || parsed.Command?.Result?.Error is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown)
                 _silo.Hurry();

@@ -22,14 +22,18 @@ namespace Coordinator.Grains;
 internal sealed partial class OrleansGroup : IAsyncDisposable
 {
     private readonly OrleansGroups _silo;
+    private readonly PeerGrains _grains;
+    private readonly PeerStorage _storage;
     private readonly OtherSilos _others;
     private readonly ILogger _log;
     private readonly ConcurrentDictionary<PeerId, HostedPeer> _hostedPeers = [];
 
-    public OrleansGroup(int group, OrleansGroups silo, ILogger log)
+    public OrleansGroup(int group, OrleansGroups silo, PeerGrains grains, PeerStorage storage, ILogger log)
     {
         Group = group;
         _silo = silo;
+        _grains = grains;
+        _storage = storage;
         _log = log;
         _others = new OtherSilos(own: "", Members(), group, Transport(), member => LocationOf(member.Id));
         Hosted = new HostedGroup(group, silo.Hosted, this, _others, Time, log);
@@ -71,7 +75,7 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
     {
         // An earlier activation of the peer may still be stopping. That is safe, because the new activation increments
         // the epoch, which makes the earlier activation's writes fail.
-        var hosted = new HostedPeer(this, key, leave, move, _log);
+        var hosted = new HostedPeer(this, _storage, key, leave, move, _log);
         _hostedPeers[key.Peer] = hosted;
         hosted.Start();
         Moved(key.Peer);
@@ -87,17 +91,11 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
     /// <inheritdoc cref="OrleansGroups.CloseIdleConnectionsAsync"/>
     public Task CloseIdleConnectionsAsync() => _silo.CloseIdleConnectionsAsync();
 
-    public Task<PeerDatabase> OpenDatabaseAsync(PeerId peer, CancellationToken cancellationToken) =>
-        _silo.OpenDatabaseAsync(new(Group, peer), cancellationToken);
-
-    public Task<(ActivatedPeer Peer, PeerAddition? Addition)> LoadAsync(
-        PeerKey key, PeerDatabase database, CancellationToken cancellationToken) => _silo.LoadAsync(key, database, cancellationToken);
-
     public PeerLoop Run(HostedPeer hosted, ActivatedPeer activated, PeerAddition? addition, PeerDatabase database)
     {
         OrleansLog.PeerActive(_log, hosted.Key.ToString(), activated.Loaded.Epoch);
         return new PeerLoop(
-            PeerActivation.Seeded(Options.Replica, _silo.Locations.IsShared), activated, database, _silo.Owner, _silo.Send,
+            PeerActivation.Seeded(Options.Replica, _silo.Locations.IsShared), activated, database, _silo.Owner, _grains.Send,
             Gateway.SessionEnded, () => Changed(hosted), Time, _log)
         {
             Addition = addition,

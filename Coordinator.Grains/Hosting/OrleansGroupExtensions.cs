@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using Npgsql;
 using Orleans;
 using Orleans.Configuration;
 using Orleans.Hosting;
@@ -18,14 +19,15 @@ internal static class OrleansGroupExtensions
     /// Registers the peers and their placement. Also registers a grain directory and a grain storage named
     /// <see cref="OrleansGroups.ProviderName"/>, which use Coordinator's own tables.
     /// </summary>
-    public static ISiloBuilder AddOrleansGroup(this ISiloBuilder builder, OrleansGroupOptions options)
+    /// <param name="tables">The data source of a dedicated silo's tables, or null to create one.</param>
+    /// <param name="store">The membership of a server that has a database per peer, or null.</param>
+    public static ISiloBuilder AddOrleansGroup(this ISiloBuilder builder, NpgsqlDataSource? tables, MembershipStore? store)
     {
-        options.Validate();
-        if (options.Tables is { } tables)
+        if (tables is not null)
             builder.Services.AddKeyedSingleton(OrleansGroups.ProviderName, tables);
         else
-            builder.Services.AddKeyedSingleton(OrleansGroups.ProviderName, (_, _) => OrleansTables.Source(options.ConnectionString, options.DataSource));
-        if (options.Membership is { } store)
+            builder.Services.AddKeyedSingleton(OrleansGroups.ProviderName, (services, _) => OpenTables(services.GetRequiredService<OrleansGroupOptions>()));
+        if (store is not null)
         {
             builder.AddGrainDirectory(
                 OrleansGroups.ProviderName, (services, _) => new PeerDatabaseDirectory(store, new(services.GetRequiredService<OrleansGroups>)));
@@ -38,18 +40,28 @@ internal static class OrleansGroupExtensions
             AddStorage(builder);
         }
         builder.AddPlacementDirector<PeerPlacement, PeerPlacementDirector>();
-        builder.Services.AddSingleton(options);
+        builder.Services.AddSingleton(services => new OwnershipTable(
+            OrleansTables.SourceOf(services), services.GetRequiredService<ILocalSiloDetails>().ClusterId,
+            services.GetRequiredService<ILocalSiloDetails>().SiloAddress));
+        builder.Services.AddSingleton(CreateWithLogger<DatabaseOwnership>);
         builder.Services.AddSingleton<PeerStorageLocations>();
         builder.Services.AddSingleton(services => new OrleansGroups(
-            options, services.GetRequiredService<PeerStorageLocations>(), services.GetRequiredService<IGrainFactory>(),
+            services.GetRequiredService<OrleansGroupOptions>(), services.GetRequiredService<DatabaseOwnership>(),
+            services.GetRequiredService<PeerStorageLocations>(), services.GetRequiredService<IGrainFactory>(),
             services.GetRequiredService<ILocalSiloDetails>(), services.GetRequiredService<ILoggerFactory>()));
         builder.Services.AddSingleton(services => services.GetRequiredService<OrleansGroups>().Gateways);
+        builder.Services.AddSingleton(services => services.GetRequiredService<OrleansGroups>().Groups);
+        builder.Services.AddSingleton(services => services.GetRequiredService<OrleansGroups>().Abilities);
+        builder.Services.AddSingleton(services => services.GetRequiredService<OrleansGroups>().PeerGrains);
+        builder.Services.AddSingleton(services => services.GetRequiredService<OrleansGroups>().Forwarded);
+        builder.Services.AddSingleton(services => services.GetRequiredService<OrleansGroups>().LocalPeers);
+        builder.Services.AddSingleton(services => services.GetRequiredService<OrleansGroups>().RemotePeers);
         builder.Services.AddSingleton<PeerDirectory>();
         builder.AddGrainService<PeersHereService>();
         builder.Services.AddSingleton<PeersHereClient>();
         builder.Services.AddSingleton(services => new OwnMembershipMonitor(
             services.GetRequiredService<IClusterMembershipService>(), services.GetRequiredService<ISiloStatusOracle>(),
-            options.IsCompact, TimeProvider.System, OrleansLog.For<OwnMembershipMonitor>(services)));
+            services.GetRequiredService<OrleansGroupOptions>().IsCompact, TimeProvider.System, OrleansLog.For<OwnMembershipMonitor>(services)));
         builder.Services.AddSingleton(_ => new SiloConnections(TimeProvider.System));
         builder.Services.AddOptions<SiloConnectionOptions>().Configure<SiloConnections>((connections, known) => known.Follow(connections));
         builder.Services.TryAddSingleton(_ => new SiloSigns(TimeProvider.System));
@@ -62,6 +74,8 @@ internal static class OrleansGroupExtensions
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, OrleansGroupLifecycle>();
         return builder;
     }
+
+    private static NpgsqlDataSource OpenTables(OrleansGroupOptions options) => OrleansTables.Source(options.ConnectionString, options.DataSource);
 
     private static void AddStorage(ISiloBuilder builder) =>
         builder.AddAdoNetGrainStorage(OrleansGroups.ProviderName, configure => configure.Configure<IServiceProvider>((storage, services) =>

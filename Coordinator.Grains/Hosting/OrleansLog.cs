@@ -19,6 +19,15 @@ internal static partial class OrleansLog
     [LoggerMessage(3101, LogLevel.Warning, "The cluster has not been found or bootstrapped yet: {Why}")]
     public static partial void FoundingWaits(ILogger log, string why);
 
+    [LoggerMessage(3160, LogLevel.Warning, "This silo activates no peers. {Why}")]
+    public static partial void DatabaseHasOtherOwner(ILogger log, string why);
+
+    [LoggerMessage(3161, LogLevel.Information, "This Orleans cluster now runs Coordinator, because the previous cluster has stopped")]
+    public static partial void DatabaseTakenOver(ILogger log);
+
+    [LoggerMessage(3162, LogLevel.Debug, "Failed to read or write which Orleans cluster uses the database: {Why}")]
+    public static partial void OwnershipNotChecked(ILogger log, string why);
+
     [LoggerMessage(3102, LogLevel.Critical,
         "Database {Place} has lost its peers, because its storage ID differs from the one in the membership. "
         + "Those peers cannot restart from an empty database")]

@@ -20,6 +20,7 @@ namespace Coordinator.Grains;
 internal sealed class HostedPeer : IAsyncDisposable
 {
     private readonly OrleansGroup _group;
+    private readonly PeerStorage _storage;
     private readonly Action<string> _leave;
     private readonly Action<SiloAddress> _move;
     private readonly ILogger _log;
@@ -33,16 +34,17 @@ internal sealed class HostedPeer : IAsyncDisposable
 
     /// <param name="leave">Deactivates the grain. Must not block.</param>
     /// <param name="move">Migrates the grain to the given silo if possible. Must not block.</param>
-    public HostedPeer(OrleansGroup group, PeerKey key, Action<string> leave, Action<SiloAddress> move, ILogger log)
+    public HostedPeer(OrleansGroup group, PeerStorage storage, PeerKey key, Action<string> leave, Action<SiloAddress> move, ILogger log)
     {
         _group = group;
+        _storage = storage;
         _leave = leave;
         _move = move;
         _log = log;
         Key = key;
         // Do not capture the execution context of the call that happened to activate the grain.
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
-        _start = new Task<Task>(BeginAsync, TaskCreationOptions.DenyChildAttach);
+        _start = new Task<Task>(LoadAndRunAsync, TaskCreationOptions.DenyChildAttach);
         _beginning = _start.Unwrap();
         // Do not run on the grain's scheduler, which may shut down first.
         _stop = new Lazy<Task>(() => Task.Run(StopAsync));
@@ -126,15 +128,15 @@ internal sealed class HostedPeer : IAsyncDisposable
         _group.StopHosting(this);
     }
 
-    private async Task BeginAsync()
+    private async Task LoadAndRunAsync()
     {
         PeerDatabase? database = null;
         try
         {
             if (_group.Tombstones.LeftOf(Key) is { } left && left > TimeSpan.Zero)
                 await Task.Delay(left, _group.Time, _stopping.Token);
-            database = await _group.OpenDatabaseAsync(Key.Peer, _stopping.Token);
-            (ActivatedPeer activated, PeerAddition? addition) = await _group.LoadAsync(Key, database, _stopping.Token);
+            database = await _storage.OpenDatabaseAsync(Key, _stopping.Token);
+            (ActivatedPeer activated, PeerAddition? addition) = await _storage.LoadAsync(Key, database, _stopping.Token);
             _ranSince = _group.Time.GetTimestamp();
             _loop = _group.Run(this, activated, addition, database);
             _group.Attach(this);

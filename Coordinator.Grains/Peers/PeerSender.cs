@@ -39,7 +39,7 @@ internal sealed class PeerSender(Func<PeerKey, IRaftPeerGrain> grainOf, Func<Pee
         try
         {
             if (canAddress(new PeerKey(envelope.Group, envelope.To)))
-                GrainOf(envelope).ReceiveAsync(EnvelopeCodec.Encode(envelope)).Ignore();
+                GrainOf(envelope).ReceiveMessageAsync(EnvelopeCodec.Encode(envelope)).Ignore();
         }
         catch (Exception e)
         {
@@ -67,7 +67,7 @@ internal sealed class PeerSender(Func<PeerKey, IRaftPeerGrain> grainOf, Func<Pee
             IRaftPeerGrain grain = GrainOf(envelope);
             isTaken = true;
             for (int part = 0; isTaken && part < parts.Length; part++)
-                isTaken = await grain.ReceivePartAsync(_sender ^ envelope.From.Value, number, part, parts.Length, parts[part]);
+                isTaken = await grain.ReceiveSnapshotPartAsync(_sender ^ envelope.From.Value, number, part, parts.Length, parts[part]);
         }
         catch (Exception e)
         {

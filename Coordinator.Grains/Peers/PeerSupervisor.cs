@@ -15,7 +15,7 @@ namespace Coordinator.Grains;
 [SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed partial class PeerSupervisor(
     OrleansGroups silo, PeerDirectory whereabouts, PeersHereClient others, SiloConnections connections, SiloPoller poller,
-    IClusterMembershipService membership, ILogger log)
+    PeerGrains peers, SiloAbilities abilities, IClusterMembershipService membership, ILogger log)
 {
     /// <summary>
     /// The time for which only one designated silo tries to activate an inactive peer. Each peer has its own designated
@@ -38,7 +38,7 @@ internal sealed partial class PeerSupervisor(
             {
                 if (mayBeDead)
                     await Task.WhenAll(OthersOf(Live()).Select(other => poller.CheckExitAsync(other, stopping)));
-                Look(stopping);
+                Supervise(stopping);
             }
             catch (Exception e) when (!stopping.IsCancellationRequested)
             {
@@ -62,7 +62,7 @@ internal sealed partial class PeerSupervisor(
 
     private SiloAddress[] OthersOf(SiloAddress[] live) => [.. live.Where(other => !other.Equals(silo.Address))];
 
-    private void Look(CancellationToken stopping)
+    private void Supervise(CancellationToken stopping)
     {
         SiloAddress[] live = Live();
         SiloAddress[] elsewhere = OthersOf(live);
@@ -72,22 +72,22 @@ internal sealed partial class PeerSupervisor(
         {
             // Keep at most one query per silo in flight, so that an unresponsive silo does not delay the others.
             if (!_asked.ContainsKey(other))
-                _asked[other] = AskAsync(other, stopping);
+                _asked[other] = PollAsync(other, stopping);
         }
         foreach (OrleansGroup group in silo.Groups)
             group.LookForLeader();
         if (silo.RemotePeers.FindInactive(elsewhere) is { } nowhere)
-            Begin(nowhere, [.. live.Where(silo.IsOfCluster)], stopping);
+            ActivateMissing(nowhere, [.. live.Where(abilities.IsOfCluster)], stopping);
     }
 
-    private async Task AskAsync(SiloAddress other, CancellationToken stopping)
+    private async Task PollAsync(SiloAddress other, CancellationToken stopping)
     {
         await poller.PollAsync(other, stopping);
         if (!silo.IsReady)
             Hurry();
     }
 
-    private void Begin(IReadOnlyList<PeerKey> nowhere, SiloAddress[] live, CancellationToken stopping)
+    private void ActivateMissing(IReadOnlyList<PeerKey> nowhere, SiloAddress[] live, CancellationToken stopping)
     {
         RemoveEnded(_begun);
         int own = Array.IndexOf(live, silo.Address);
@@ -100,18 +100,18 @@ internal sealed partial class PeerSupervisor(
         {
             bool isOwnTurn = (key.Group + key.Peer.Value) % live.Length == own;
             if (!_begun.ContainsKey(key) && (isOwnTurn || silo.Time.GetElapsedTime(since, now) > DesignatedSiloTimeout))
-                _begun[key] = BeginAsync(key, stopping);
+                _begun[key] = ActivateAsync(key, stopping);
         }
     }
 
-    private async Task BeginAsync(PeerKey key, CancellationToken stopping)
+    private async Task ActivateAsync(PeerKey key, CancellationToken stopping)
     {
         try
         {
             await _beginning.WaitAsync(stopping);
             try
             {
-                await silo.BeginAsync(key, stopping);
+                await peers.ActivateAsync(key, stopping);
             }
             finally
             {

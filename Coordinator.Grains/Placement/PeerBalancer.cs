@@ -12,7 +12,9 @@ namespace Coordinator.Grains;
 /// peers. Also moves a blocked peer to a silo that can run the peer. A peer is blocked if this silo cannot reach
 /// the peer's database, or if the peer is in a backoff period (tombstone).
 /// </summary>
-internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts, ILogger log)
+internal sealed class PeerBalancer(
+    IReadOnlyList<OrleansGroup> groups, SiloAbilities abilities, RemotePeerReports reports, PeerStorageLocations locations, OrleansGroupOptions options,
+    PeerDirectory whereabouts, ILogger log)
 {
     /// <summary>The maximum number of groups that move a peer concurrently.</summary>
     private const int MaxMoves = 16;
@@ -32,10 +34,10 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
     {
         while (true)
         {
-            await Polling.DelayAsync(LookInterval, silo.Time, stopping);
+            await Polling.DelayAsync(LookInterval, TimeProvider.System, stopping);
             try
             {
-                silo.CheckUnreachedDatabases();
+                abilities.CheckUnreachedDatabases();
                 await LookForStrandedAsync();
                 await LookAsync(stopping);
             }
@@ -51,17 +53,17 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
     {
         // Exclude silos that reach fewer databases than this silo or that run too old a version. Balancing never moves
         // peers to them.
-        ZonedSilo<SiloAddress>[] hosts = [.. whereabouts.PeerSilos().Where(host => silo.IsAtLeastAsCapable(host.Silo))];
-        SiloAddress[] available = [.. silo.RemotePeers.AvailableSilos().Append(silo.Address).Order()];
+        ZonedSilo<SiloAddress>[] hosts = [.. whereabouts.PeerSilos().Where(host => abilities.IsAtLeastAsCapable(host.Silo))];
+        SiloAddress[] available = [.. reports.AvailableSilos().Append(whereabouts.Own).Order()];
         Dictionary<PeerKey, SiloAddress> placed = ActivePeers();
         IReadOnlyList<PeerMove<SiloAddress>> moves = [.. PeerPlacementPolicy
-            .MovesToDatabases(placed, peer => Array.FindAll(available, host => silo.IsNextToDatabase(host, peer) && silo.CanRun(host, peer)))
-            .Where(move => silo.Groups[move.Peer.Group].AllRun)];
+            .MovesToDatabases(placed, peer => Array.FindAll(available, host => abilities.IsNextToDatabase(host, peer) && abilities.CanRun(host, peer)))
+            .Where(move => groups[move.Peer.Group].AllRun)];
         if (moves.Count == 0)
         {
             moves = PeerPlacementPolicy.Moves(
-                silo.Address, hosts, placed, peer => silo.Groups[peer.Group].Gateway.Leader()?.Peer == peer.Peer, MaxMoves,
-                peer => silo.IsNextToDatabase(silo.Address, peer));
+                whereabouts.Own, hosts, placed, peer => groups[peer.Group].Gateway.Leader()?.Peer == peer.Peer, MaxMoves,
+                peer => abilities.IsNextToDatabase(whereabouts.Own, peer));
         }
         if (moves.Count == 0)
         {
@@ -71,16 +73,16 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
         // Move peers only after the imbalance has lasted for BalanceDelay. Each move makes a peer briefly unavailable,
         // and a silo that has just joined may leave again.
         if (_unevenSince == 0)
-            _unevenSince = silo.Time.GetTimestamp();
-        if (silo.Time.GetElapsedTime(_unevenSince) >= silo.Options.BalanceDelay)
-            await Task.WhenAll(moves.Where(move => silo.IsHere(move.Peer)).Take(MaxMoves).Select(move => MoveAsync(move, stopping)));
+            _unevenSince = TimeProvider.System.GetTimestamp();
+        if (TimeProvider.System.GetElapsedTime(_unevenSince) >= options.BalanceDelay)
+            await Task.WhenAll(moves.Where(move => whereabouts.Own.Equals(placed[move.Peer])).Take(MaxMoves).Select(move => MoveAsync(move, stopping)));
     }
 
     /// <summary>
     /// Returns the silo on which each peer runs. Only groups whose peers are all active are included.
     /// </summary>
-    private Dictionary<PeerKey, SiloAddress> ActivePeers() => silo.RemotePeers.ActivePeers()
-        .GroupBy(one => one.Key.Group).Where(group => group.Count() == silo.Locations.PeersOf(group.Key).Count)
+    private Dictionary<PeerKey, SiloAddress> ActivePeers() => reports.ActivePeers()
+        .GroupBy(one => one.Key.Group).Where(group => group.Count() == locations.PeersOf(group.Key).Count)
         .SelectMany(group => group).ToDictionary();
 
     /// <summary>
@@ -89,7 +91,7 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
     /// </summary>
     private async Task LookForStrandedAsync()
     {
-        PeerKey[] stranded = [.. silo.Groups.SelectMany(group => group.HostedPeers).Where(IsStranded).Select(hosted => hosted.Key)];
+        PeerKey[] stranded = [.. groups.SelectMany(group => group.HostedPeers).Where(IsStranded).Select(hosted => hosted.Key)];
         foreach (PeerKey key in _strandedSince.Keys.Except(stranded).ToArray())
             _strandedSince.Remove(key);
         foreach (PeerKey key in stranded)
@@ -99,42 +101,42 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
                 // Start the delay only when the grain directory responds. After an outage of all databases, the peer
                 // then has time to resume here.
                 _ = await whereabouts.ReadAsync(key.Group);
-                _strandedSince[key] = silo.Time.GetTimestamp();
+                _strandedSince[key] = TimeProvider.System.GetTimestamp();
             }
-            else if (silo.Groups[key.Group].FindHosted(key.Peer) is { } hosted && silo.Time.GetElapsedTime(since) >= DelayOf(hosted))
+            else if (groups[key.Group].FindHosted(key.Peer) is { } hosted && TimeProvider.System.GetElapsedTime(since) >= DelayOf(hosted))
             {
                 // Check that the grain directory responds, because placement needs it. Otherwise, the peer would stop
                 // without being moved.
                 _ = await whereabouts.ReadAsync(key.Group);
                 if (!IsStranded(hosted))
                     continue;
-                SiloAddress to = whereabouts.PeerSilos().First(host => silo.CanRun(host.Silo, key)).Silo;
+                SiloAddress to = whereabouts.PeerSilos().First(host => abilities.CanRun(host.Silo, key)).Silo;
                 OrleansLog.PeerStranded(log, key.ToString(), to.ToString());
                 await hosted.MoveAsync(to);
             }
         }
     }
 
-    private TimeSpan DelayOf(HostedPeer hosted) => hosted.Runs && silo.Options.RenewsStorage ? ReconnectTimeout : silo.Options.BalanceDelay;
+    private TimeSpan DelayOf(HostedPeer hosted) => hosted.Runs && options.RenewsStorage ? ReconnectTimeout : options.BalanceDelay;
 
     private bool IsStranded(HostedPeer hosted)
     {
         PeerKey key = hosted.Key;
         bool waits = hosted.Runs
-            ? !silo.Reaches(key)
-            : !silo.CanRun(silo.Address, key) && !silo.Groups[key.Group].RunsElsewhere(key.Peer);
-        return waits && whereabouts.PeerSilos().Any(host => silo.CanRun(host.Silo, key));
+            ? !abilities.Reaches(key)
+            : !abilities.CanRun(whereabouts.Own, key) && !groups[key.Group].RunsElsewhere(key.Peer);
+        return waits && whereabouts.PeerSilos().Any(host => abilities.CanRun(host.Silo, key));
     }
 
     private async Task MoveAsync(PeerMove<SiloAddress> move, CancellationToken stopping)
     {
-        OrleansGroup group = silo.Groups[move.Peer.Group];
-        if (!group.AllRun || !silo.CanRun(move.To, move.Peer))
+        OrleansGroup group = groups[move.Peer.Group];
+        if (!group.AllRun || !abilities.CanRun(move.To, move.Peer))
             return;
         // Silo reports can be stale, so confirm the imbalance with the grain directory.
         IReadOnlyDictionary<PeerId, SiloAddress> placed = await whereabouts.ReadAsync(group.Group);
-        if (placed.Count == silo.Locations.PeersOf(group.Group).Count
-            && (silo.IsNextToDatabase(move.To, move.Peer) || placed.Values.Count(move.To.Equals) < placed.Values.Count(silo.Address.Equals)))
+        if (placed.Count == locations.PeersOf(group.Group).Count
+            && (abilities.IsNextToDatabase(move.To, move.Peer) || placed.Values.Count(move.To.Equals) < placed.Values.Count(whereabouts.Own.Equals)))
         {
             await group.MoveAwayAsync(move.Peer.Peer, move.To, stopping);
         }

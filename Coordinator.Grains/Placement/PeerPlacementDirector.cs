@@ -17,7 +17,8 @@ internal sealed class PeerPlacementAttribute() : PlacementAttribute(PeerPlacemen
 /// cache could still list a dead silo. Only the silos with the highest <see cref="PeerAbility"/> for the peer are
 /// candidates, even if other silos have fewer peers. Among them, silos next to the peer's database take precedence.
 /// </remarks>
-internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, OrleansGroups silo, SiloProbes probes) : IPlacementDirector
+internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, IReadOnlyList<OrleansGroup> groups, SiloAbilities abilities, SiloProbes probes)
+    : IPlacementDirector
 {
     /// <summary>Shorter than the response timeout of the call that causes the placement.</summary>
     private static readonly TimeSpan FirstReportTimeout = TimeSpan.FromSeconds(4);
@@ -28,10 +29,10 @@ internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, OrleansGr
     {
         if (PeerStorageLocations.ParseKey(target.GrainIdentity.Key.ToString()!) is not { } key)
             throw new ArgumentException($"Grain {target.GrainIdentity} is not a peer.");
-        long startedAt = silo.Time.GetTimestamp();
-        while (AwaitsFirstReport(key) && silo.Time.GetElapsedTime(startedAt) < FirstReportTimeout)
-            await Task.Delay(CheckInterval, silo.Time);
-        SiloAddress[] able = [.. context.GetCompatibleSilos(target).GroupBy(host => (silo.AbilityOf(host, key), silo.IsNextToDatabase(host, key)))
+        long startedAt = TimeProvider.System.GetTimestamp();
+        while (AwaitsFirstReport(key) && TimeProvider.System.GetElapsedTime(startedAt) < FirstReportTimeout)
+            await Task.Delay(CheckInterval, TimeProvider.System);
+        SiloAddress[] able = [.. context.GetCompatibleSilos(target).GroupBy(host => (abilities.AbilityOf(host, key), abilities.IsNextToDatabase(host, key)))
             .MaxBy(hosts => hosts.Key)!];
         IReadOnlyList<ZonedSilo<SiloAddress>> hosts = whereabouts.WithZones(able);
         IReadOnlyDictionary<PeerId, SiloAddress> placed = await whereabouts.ReadAsync(key.Group);
@@ -47,9 +48,9 @@ internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, OrleansGr
     private bool AwaitsFirstReport(PeerKey key)
     {
         IReadOnlyList<SiloAddress> others = whereabouts.OtherPossibleSilos();
-        bool mightBeUnable = silo.Groups[key.Group].FeatureLevel == 0
-            ? !others.Any(silo.IsOfCluster)
-            : silo.AbilityOf(silo.Address, key) == PeerAbility.EarlierProgram;
-        return mightBeUnable && others.Any(other => !silo.IsOfCluster(other) && probes.PortOf(other) == PortState.Open);
+        bool mightBeUnable = groups[key.Group].FeatureLevel == 0
+            ? !others.Any(abilities.IsOfCluster)
+            : abilities.AbilityOf(whereabouts.Own, key) == PeerAbility.EarlierProgram;
+        return mightBeUnable && others.Any(other => !abilities.IsOfCluster(other) && probes.PortOf(other) == PortState.Open);
     }
 }

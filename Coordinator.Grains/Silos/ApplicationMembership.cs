@@ -18,6 +18,10 @@ internal sealed class ApplicationMembership(PeerDirectory directory, IClusterMem
         _reads++;
         return Task.FromResult(new HeartbeatReading(
             [.. directory.OtherPossibleSilos().Select(silo => new MemberEvidence<SiloAddress>(silo, _reads, Timeout: null))],
-            NeedsRefresh: false, (verdict, _) => membership.TryKill(verdict.Evidence.Member)));
+            NeedsRefresh: false, TryMarkDeadAsync));
     }
+
+    // A closed port proves nothing if this silo's own port is closed too, as with the transport of Orleans' test host.
+    private async Task<bool> TryMarkDeadAsync(FailoverVerdict<SiloAddress> verdict, CancellationToken cancellationToken) =>
+        await SiloEndpoint.ProbeAsync(directory.Own.Endpoint, cancellationToken) != PortState.Closed && await membership.TryKill(verdict.Evidence.Member);
 }

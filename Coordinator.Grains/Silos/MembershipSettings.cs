@@ -22,7 +22,6 @@ public static class MembershipSettings
     private const string MinProbeTimeout = "MinProbeTimeout";
     private const string MaxProbeTimeout = "MaxProbeTimeout";
     private static readonly TimeSpan Probe = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan Response = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan Refresh = TimeSpan.FromSeconds(5);
 
     // A silo counts as stale after seven missed heartbeats of 5 s each, or 35 s. This time must exceed 30 s, which is
@@ -46,14 +45,14 @@ public static class MembershipSettings
     /// Silos probe each other every second, and three missed probes and two votes declare a silo dead. Connection
     /// liveness checks and indirect probes are disabled. Each silo writes a heartbeat to the membership table and
     /// refreshes the table every 5 seconds.
-    /// <para>The response timeout is set to 5 seconds, which also applies to the application's own grain calls.</para>
+    /// <para>These values are defaults. A value that the application sets takes precedence, in any order.</para>
     /// <para>The membership table is wrapped in <see cref="ObservedMembershipTable"/>, so that a wrong clock cannot
     /// invalidate the votes of other silos.</para>
     /// </remarks>
     public static ISiloBuilder UseCoordinatorMembership(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.Services.Configure<ClusterMembershipOptions>(options =>
+        ConfigureOptions<ClusterMembershipOptions> defaults = new(options =>
         {
             options.ProbeTimeout = Probe;
             // Disable Orleans' adaptive probe timeout. It can halve the time that three missed probes take, and a silo
@@ -76,7 +75,17 @@ public static class MembershipSettings
             // the two required votes come from the direct probes of two silos.
             options.EnableIndirectProbes = false;
         });
-        builder.Services.Configure<SiloMessagingOptions>(options => options.ResponseTimeout = Response);
+        builder.Services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<ClusterMembershipOptions>>(defaults));
+        // Orleans requires the bounds to contain the application's own probe timeout.
+        builder.Services.PostConfigure<ClusterMembershipOptions>(options =>
+        {
+            if (Property(MinProbeTimeout)?.GetValue(options) is TimeSpan min && Property(MaxProbeTimeout)?.GetValue(options) is TimeSpan max)
+            {
+                bool areDefault = min == Probe && max == Probe;
+                Property(MinProbeTimeout)!.SetValue(options, areDefault || min > options.ProbeTimeout ? options.ProbeTimeout : min);
+                Property(MaxProbeTimeout)!.SetValue(options, areDefault || max < options.ProbeTimeout ? options.ProbeTimeout : max);
+            }
+        });
         Observe(builder.Services);
         return builder;
     }
@@ -105,7 +114,6 @@ public static class MembershipSettings
     internal static void WarnAboutDifferences(IServiceProvider services, ILogger log)
     {
         ClusterMembershipOptions membership = services.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value;
-        TimeSpan response = services.GetRequiredService<IOptions<SiloMessagingOptions>>().Value.ResponseTimeout;
         Compare(log, nameof(membership.ProbeTimeout), membership.ProbeTimeout, Probe);
         if (Property(MaxProbeTimeout)?.GetValue(membership) is TimeSpan longest)
             Compare(log, MaxProbeTimeout, longest, Probe);
@@ -113,7 +121,6 @@ public static class MembershipSettings
         Compare(log, nameof(membership.NumVotesForDeathDeclaration), membership.NumVotesForDeathDeclaration, Votes);
         Compare(log, nameof(membership.IAmAliveTablePublishTimeout), membership.IAmAliveTablePublishTimeout, AliveInterval);
         Compare(log, nameof(membership.NumMissedTableIAmAliveLimit), membership.NumMissedTableIAmAliveLimit, MissedAliveLimit);
-        Compare(log, nameof(SiloMessagingOptions.ResponseTimeout), response, Response);
         if (membership.EnableIndirectProbes)
             OrleansLog.MembershipDiffers(log, nameof(membership.EnableIndirectProbes), true, false);
         if (Property(ConnectionCheck)?.GetValue(membership) is true)

@@ -22,7 +22,7 @@ internal interface IPeersHereService : IGrainService
     [Alias("Tell")]
     // A longer timeout is not needed, because the caller polls again.
     [ResponseTimeout("00:00:03")]
-    Task<byte[]> TellAsync(long since);
+    Task<byte[]> GetChangesAsync(long since);
 
     /// <summary>
     /// Makes the called silo try to connect to a third silo, to confirm that the third silo's process has exited.
@@ -48,11 +48,12 @@ internal interface IPeersHereService : IGrainService
 
 /// <inheritdoc cref="IPeersHereService"/>
 internal sealed class PeersHereService(
-    GrainId id, global::Orleans.Runtime.Silo silo, ILoggerFactory logs, OrleansGroups groups, PeerDirectory whereabouts, SiloProbes probes)
+    GrainId id, global::Orleans.Runtime.Silo silo, ILoggerFactory logs, LocalPeerReports reports, ForwardedCalls calls,
+    PeerDirectory whereabouts, SiloProbes probes)
     : GrainService(id, silo, logs), IPeersHereService
 {
     // Run outside the silo's scheduler to avoid delaying its other work.
-    public Task<byte[]> TellAsync(long since) => Task.Run(() => groups.LocalPeers.ChangesSince(since).ToByteArray());
+    public Task<byte[]> GetChangesAsync(long since) => Task.Run(() => reports.ChangesSince(since).ToByteArray());
 
     public Task<bool> IsDesertedAsync(string silo) => Task.Run(async () =>
         SiloAddress.FromParsableString(silo) is var asked && whereabouts.OtherPossibleSilos().Contains(asked)
@@ -61,13 +62,13 @@ internal sealed class PeersHereService(
     public Task<bool> IsUnresponsiveAsync(string silo) =>
         Task.FromResult(probes.ContactOf(SiloAddress.FromParsableString(silo)) is not (MemberContact.Unknown or MemberContact.Responsive));
 
-    public Task<long[]> FindOpenAsync(long[] forwarded) => Task.Run(() => groups.Forwarded.FindOpen(forwarded));
+    public Task<long[]> FindOpenAsync(long[] forwarded) => Task.Run(() => calls.FindOpen(forwarded));
 }
 
 /// <summary>Calls the <see cref="IPeersHereService"/> of other silos.</summary>
 internal sealed class PeersHereClient(IServiceProvider services) : GrainServiceClient<IPeersHereService>(services)
 {
-    public Task<byte[]> AskAsync(SiloAddress silo, long since) => GetGrainService(silo).TellAsync(since);
+    public Task<byte[]> AskAsync(SiloAddress silo, long since) => GetGrainService(silo).GetChangesAsync(since);
 
     public Task<bool> IsDesertedAsync(SiloAddress silo, SiloAddress other) =>
         GetGrainService(silo).IsDesertedAsync(other.ToParsableString());

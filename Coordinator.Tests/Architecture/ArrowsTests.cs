@@ -18,7 +18,7 @@ public sealed class ArrowsTests
             "Coordinator.Peers", ["Coordinator.Replica"], ["Microsoft.Extensions.Logging.Abstractions", "Npgsql"]
         },
         {
-            "Coordinator.Grains", ["Coordinator.Peers"],
+            "Coordinator.Grains", ["Coordinator.Client.Orleans", "Coordinator.Peers"],
             [
                 "Microsoft.Orleans.Clustering.AdoNet", "Microsoft.Orleans.Persistence.AdoNet", "Microsoft.Orleans.Reminders.AdoNet",
                 "Microsoft.Orleans.Runtime", "Microsoft.Orleans.Sdk", "Npgsql",
@@ -69,6 +69,10 @@ public sealed class ArrowsTests
             ["Cronos", "Microsoft.Extensions.Diagnostics.HealthChecks", "Microsoft.Extensions.Hosting"]
         },
         { "integrations/Coordinator.Hosting.Aspire", [], ["Aspire.Hosting"] },
+        {
+            "integrations/Coordinator.Hosting.Orleans", ["Coordinator.Grains", "Coordinator.InApplication"],
+            ["Microsoft.Orleans.Connections.Security", "Microsoft.Orleans.Server"]
+        },
         {
             "integrations/Coordinator.Providers.Orleans", ["Coordinator.Client"],
             ["Microsoft.Orleans.Reminders", "Microsoft.Orleans.Runtime"]

@@ -39,7 +39,7 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
             .Where(grain => grain.Key.ToString()!.StartsWith("coordinator.", StringComparison.Ordinal)
                 || grain.Key == GrainType.Create("account") || grain.Key == GrainType.Create("purse"))
             .Select(grain => grain.Value)];
-        Assert.Equal(5, grains.Length);
+        Assert.Equal(8, grains.Length);
         Assert.All(grains, grain => Assert.Contains(WellKnownGrainTypeProperties.Immovable, grain.Properties.Keys));
     }
 
@@ -116,6 +116,8 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
         silo.Services.Configure<HttpInterfaceOptions>(clients => clients.SecretKeys = _secretKeys);
         silo.Services.AddLogging(logging => logging.AddProvider(_log));
         silo.Services.AddSingleton<IOutgoingGrainCallFilter>(services => _lateCalls.Of(services));
+        // Restore Orleans' own registration, so that the filter also sees the calls of client connections.
+        silo.Services.Add(silo.Services.First(service => service.ServiceType == typeof(IGrainReferenceRuntime)));
         // The default Orleans handler would terminate the test process.
         silo.Services.AddSingleton<IFatalErrorHandler>(_failure);
     }

@@ -38,5 +38,5 @@ public sealed class PeerMoveTests(PostgresServer server) : SiloScenario(server)
     }
 
     private static async Task<ForwardedAnswer> AskAsync(IRaftPeerGrain grain, Command command, CancellationToken cancellationToken) =>
-        ForwardedAnswer.Parser.ParseFrom(await grain.AskAsync(new ForwardedRequest { Command = command }.ToByteArray(), cancellationToken));
+        ForwardedAnswer.Parser.ParseFrom(await grain.ServeForwardedAsync(new ForwardedRequest { Command = command }.ToByteArray(), cancellationToken));
 }

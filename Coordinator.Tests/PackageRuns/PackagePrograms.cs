@@ -47,6 +47,9 @@ internal static class PackagePrograms
             case (BlockingApplication.Name, [var connectionString, var folder, var connections]):
                 BlockingApplication.Run(connectionString, folder, Enum.Parse<InApplication.InstanceConnections>(connections));
                 return true;
+            case ("design-time", [var port]):
+                DesignTimeTests.RunAsTool(int.Parse(port, CultureInfo.InvariantCulture));
+                return true;
             case ("load", _):
                 Upgrade.LoadProgram.RunAsync(args).GetAwaiter().GetResult();
                 return true;

@@ -16,6 +16,8 @@ public static class CoordinatorClientBuilderExtensions
     public static IClientBuilder UseCoordinator(this IClientBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
+        SharedClientOptions.AddTo(builder.Services);
+        TransportCalls.BypassFilters(builder.Services);
         builder.Services.AddSingleton(services => services.GetRequiredService<IClusterClient>().GetCoordinator());
         builder.Services.AddSingleton<ILifecycleParticipant<IClusterClientLifecycle>, CoordinatorClientEnd>();
         return builder;

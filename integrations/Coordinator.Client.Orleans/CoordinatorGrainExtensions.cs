@@ -21,14 +21,14 @@ public static class CoordinatorGrainExtensions
     /// <remarks>
     /// The client is created on first use and is shared by all users of the grain factory, so do not dispose it. If the
     /// silo or Orleans client was configured with <c>UseCoordinator</c>, the session ends when that silo or Orleans
-    /// client stops.
+    /// client stops. To set its options, call <c>Configure&lt;CoordinatorClientOptions&gt;</c> on the services.
     /// </remarks>
     /// <param name="grains">The grain factory.</param>
     /// <returns>The shared client.</returns>
     public static CoordinatorClient GetCoordinator(this IGrainFactory grains)
     {
         ArgumentNullException.ThrowIfNull(grains);
-        return Clients.GetValue(grains, made => made.CreateCoordinator(new CoordinatorClientOptions()));
+        return Clients.GetValue(grains, made => made.CreateCoordinator(SharedClientOptions.Of(made)));
     }
 
     /// <summary>Creates a separate Coordinator client that communicates through grain calls.</summary>

@@ -19,6 +19,7 @@ public interface IConnectionGrain : IGrainWithGuidKey
     /// <param name="message">The encoded frames.</param>
     /// <returns>A task that completes when the message has been accepted.</returns>
     [Alias("Send")]
+    [ResponseTimeout("00:00:05")]
     Task SendAsync(long number, [Immutable] byte[] message);
 
     /// <summary>Waits a few seconds for the next message to the client.</summary>

@@ -1,3 +1,4 @@
+using Coordinator.Client.Settings;
 using Coordinator.Configuration.Provider;
 
 namespace Coordinator.Configuration;
@@ -31,6 +32,7 @@ public static class CoordinatorConfigurationBuilderExtensions
         CoordinatorConfigurationOptions options = new();
         configure?.Invoke(options);
         options.Check();
-        return builder.Add(new CoordinatorConfigurationSource(SettingPath.ToPrefix(prefix), options));
+        CoordinatorConfigurationSource source = new(SettingPath.ToPrefix(prefix), options);
+        return DesignTime.IsActive ? builder : builder.Add(source);
     }
 }

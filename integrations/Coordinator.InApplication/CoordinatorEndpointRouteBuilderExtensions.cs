@@ -31,7 +31,7 @@ public static class CoordinatorEndpointRouteBuilderExtensions
     /// <exception cref="ArgumentNullException">
     /// <paramref name="endpoints"/> or <paramref name="pattern"/> is <see langword="null"/>.
     /// </exception>
-    /// <exception cref="InvalidOperationException"><c>AddCoordinator</c> was not called.</exception>
+    /// <exception cref="InvalidOperationException">The application does not host Coordinator.</exception>
     public static IEndpointConventionBuilder MapCoordinator(
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern = DefaultPattern) =>
         Map(endpoints, pattern, policies: null);
@@ -53,7 +53,7 @@ public static class CoordinatorEndpointRouteBuilderExtensions
     /// <exception cref="ArgumentException">
     /// An argument is <see langword="null"/>, or a policy name is empty.
     /// </exception>
-    /// <exception cref="InvalidOperationException"><c>AddCoordinator</c> was not called.</exception>
+    /// <exception cref="InvalidOperationException">The application does not host Coordinator.</exception>
     public static IEndpointConventionBuilder MapCoordinator(
         this IEndpointRouteBuilder endpoints, string readPolicy, string writePolicy, [StringSyntax("Route")] string pattern = DefaultPattern)
     {
@@ -67,9 +67,9 @@ public static class CoordinatorEndpointRouteBuilderExtensions
         ArgumentNullException.ThrowIfNull(endpoints);
         ArgumentNullException.ThrowIfNull(pattern);
         IServiceProvider services = endpoints.ServiceProvider;
-        InstanceSilo silo = services.GetService<InstanceSilo>()
+        ILocalSilo silo = services.GetService<ILocalSilo>()
             ?? throw new InvalidOperationException(
-                "MapCoordinator requires Coordinator's services. Call builder.AddCoordinator before you build the application.");
+                "MapCoordinator requires Coordinator's services. Call builder.AddCoordinator or silo.UseCoordinator with a connection name first.");
         ILogger log = services.GetRequiredService<ILoggerFactory>().CreateLogger(InstanceLog.Category);
         InstancePages pages = new(silo, endpoints, policies, log);
         // The endpoint's conventions are complete only after the application has started.

@@ -1,13 +1,9 @@
 using Coordinator.Client;
+using Coordinator.Client.Settings;
 using Coordinator.Configuration.Provider;
-using Coordinator.Hosting;
 using Coordinator.InApplication;
-using Coordinator.Server.Instances;
-using Coordinator.Server.Orleans;
-using Coordinator.Silo.Http;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Npgsql;
 
@@ -26,7 +22,7 @@ public static class CoordinatorHostApplicationBuilderExtensions
     /// <remarks>
     /// No separate server is needed. The application's instances find each other through their PostgreSQL database and
     /// store their state in it. Make the same call in every instance. If the connection string is missing, the
-    /// application fails to start.
+    /// application fails to start. Options that code does not set come from the <c>Coordinator</c> section.
     /// </remarks>
     /// <param name="builder">The host application builder.</param>
     /// <param name="connectionName">
@@ -45,15 +41,8 @@ public static class CoordinatorHostApplicationBuilderExtensions
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(connectionName);
         return Add(
-            builder,
-            (options, configuration, _) =>
-            {
-                options.ConnectionString = configuration.GetConnectionString(connectionName) ?? "";
-                options.ReadAgain = () => configuration.GetConnectionString(connectionName);
-            },
-            configure,
-            $"The connection string \"{connectionName}\" was not found. Set ConnectionStrings:{connectionName} in appsettings.json, "
-            + $"or ConnectionStrings__{connectionName} in the environment.");
+            builder, (options, configuration, _) => LocalHosting.ReadConnectionString(options, configuration, connectionName), configure,
+            LocalHosting.DescribeMissingConnectionString(connectionName));
     }
 
     /// <summary>
@@ -118,22 +107,19 @@ public static class CoordinatorHostApplicationBuilderExtensions
         Action<InstanceOptions>? configure, string noDatabase)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        if (builder.Services.Any(service => service.ServiceType == typeof(InstanceSilo)))
-            throw new InvalidOperationException("AddCoordinator has already been called. An application can join only one cluster.");
         IHostEnvironment environment = builder.Environment;
         void Configure(InstanceOptions options, IConfiguration configuration, IServiceProvider? services)
         {
             connect(options, configuration, services);
-            options.AllowFsyncOff = configuration.GetValue("Coordinator:AllowFsyncOff", environment.IsDevelopmentOrTest());
-            // Read TrustStorage from the configuration, so that an operator can enable it for one start without a code
-            // change.
-            options.TrustStorage = configuration.GetValue("Coordinator:TrustStorage", false);
+            CoordinatorSection section = new(configuration);
+            section.BindStorage(options, environment);
+            section.BindNetwork(options);
             configure?.Invoke(options);
         }
 
         builder.Services.AddOptions<InstanceOptions>()
             .Configure<IServiceProvider>((options, services) => Configure(options, services.GetRequiredService<IConfiguration>(), services))
-            .Validate<IServiceProvider>((options, services) => HasDatabase(options) || UsesTestCluster(services), noDatabase)
+            .Validate<IServiceProvider>((options, services) => HasDatabase(options) || UsesTestCluster(services) || DesignTime.IsActive, noDatabase)
             .ValidateOnStart();
         InstanceSettings settings = new(() =>
         {
@@ -141,24 +127,11 @@ public static class CoordinatorHostApplicationBuilderExtensions
             Configure(options, builder.Configuration, services: null);
             return HasDatabase(options) ? options : throw new InvalidOperationException(noDatabase);
         }, builder.Services, environment);
-        settings.Service.AddTo(builder.Configuration);
-        builder.Services.AddSingleton(settings);
-        builder.Services.AddSingleton<KnownOutage>();
-        builder.Services.AddSingleton(services => new InstanceAvailability(
-            services.GetRequiredService<KnownOutage>(), environment.IsDevelopmentOrTest(),
-            services.GetRequiredService<ILoggerFactory>().CreateLogger(InstanceLog.Category)));
-        builder.Services.AddSingleton<InstanceSilo>();
+        LocalHosting.Add<InstanceSilo>(builder.Services, builder.Configuration, settings);
         // Insert the silo as the first hosted service, so that it starts first and stops last. Other hosted services
         // may need locks while they start.
         builder.Services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(
             services => UsesTestCluster(services) ? new NoSilo() : services.GetRequiredService<InstanceSilo>()));
-        // Register the services that MapCoordinator needs. Its endpoint accepts the host names in the application's own
-        // AllowedHosts setting.
-        builder.Services.AddInterfaceServices().Configure<IConfiguration>((options, configuration) => options.AllowedHosts =
-            configuration["AllowedHosts"]?.Split(';', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) is { Length: > 0 } hosts
-                ? hosts : ["*"]);
-        GrainTypes.HideFromApplication(builder.Services);
-        builder.Services.AddCoordinatorClient();
         builder.Services.AddOptions<CoordinatorClientOptions>()
             .PostConfigure<InstanceSilo, InstanceAvailability>((options, silo, availability) =>
             {

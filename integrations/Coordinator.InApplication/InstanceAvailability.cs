@@ -63,6 +63,19 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
     /// <summary>Makes requests wait for a silo that is about to start.</summary>
     public void BeginStart() => LimitStart(MaxStart);
 
+    /// <summary>Delays the application's startup until <see cref="Settled"/> or <see cref="MaxStart"/>.</summary>
+    public async Task WaitForStartAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await Settled.WaitAsync(MaxStart, cancellationToken);
+        }
+        catch (TimeoutException)
+        {
+            InstanceLog.IsNotReady(log, MaxStart);
+        }
+    }
+
     /// <summary>Records that the instance is unavailable. A repeated failure is logged only once.</summary>
     public void Report(InstanceFailure failure) => Report(failure, logsChange: true);
 
@@ -110,6 +123,7 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
         : running.RecentRejection is { } rejection ? new(rejection, InstanceFailureKind.DatabaseRejected)
         : running.Host.DatabaseHealth is { Refusals: [_, ..] unmet }
             ? new($"The PostgreSQL server does not meet the requirements: {string.Join("; ", unmet)}.", InstanceFailureKind.DatabaseRejected)
+        : running.Host.StartProblem is { } problem ? new(problem, InstanceFailureKind.Other)
         : null;
 
     private void Report(InstanceFailure failure, bool logsChange)

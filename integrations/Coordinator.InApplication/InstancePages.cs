@@ -19,7 +19,7 @@ namespace Coordinator.InApplication;
 /// <param name="policies">
 /// The names of the read and write policies, or null if every caller can change everything.
 /// </param>
-internal sealed class InstancePages(InstanceSilo silo, IEndpointRouteBuilder endpoints, (string Read, string Write)? policies, ILogger log)
+internal sealed class InstancePages(ILocalSilo silo, IEndpointRouteBuilder endpoints, (string Read, string Write)? policies, ILogger log)
 {
     private const string Forgotten =
         "No authorization is configured for the Coordinator endpoint. Call app.MapCoordinator().RequireAuthorization() "

@@ -17,17 +17,23 @@ namespace Coordinator.InApplication;
 /// </summary>
 /// <param name="read">Returns the options that are known without the application's services.</param>
 /// <param name="services">The application's service collection, before the service provider is built.</param>
-internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceCollection services, IHostEnvironment environment)
+internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceCollection services, IHostEnvironment? environment)
 {
-    private readonly TaskCompletionSource<InstanceSilo> _running = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<ILocalSilo> _running = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile HttpInterfaceOptions _interfaces = new();
 
-    private bool IsResettable => environment.IsDevelopmentOrTest();
+    /// <summary>Whether the peers run in the application's own Orleans silos.</summary>
+    public bool IsInApplicationSilo { get; init; }
 
-    public OwnService Service =>
-        new("the application's database", Prepare, OpenStoredAsync, OpenAsync, _running.Task, JoinBrieflyAsync) { IsResettable = IsResettable };
+    public bool IsResettable => environment.IsDevelopmentOrTest();
 
-    public void Follow(InstanceSilo silo) => _running.TrySetResult(silo);
+    public OwnService Service => new("the application's database", Prepare, OpenStoredAsync, OpenAsync, _running.Task, JoinBrieflyAsync)
+    {
+        IsResettable = IsResettable,
+        HasSeveralPeers = IsInApplicationSilo,
+    };
+
+    public void Follow(ILocalSilo silo) => _running.TrySetResult(silo);
 
     /// <summary>
     /// Validates the options and gets the encryption keys for stored secret values. The service provider does not exist
@@ -46,8 +52,9 @@ internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceColle
 
     private async Task<IMessageChannel> OpenStoredAsync(CancellationToken cancellationToken)
     {
-        CoordinationState state = await StoredState.ReadAsync(InstanceDatabase.Of(read()), cancellationToken);
-        return OwnConnection.Open([new StoredSilo(state)], _interfaces, state.Membership.ClusterId, NullLogger.Instance, CancellationToken.None);
+        CoordinationState[] groups = await StoredState.ReadGroupsAsync(InstanceDatabase.Of(read()), cancellationToken);
+        return OwnConnection.Open(
+            [.. groups.Select(state => new StoredSilo(state))], _interfaces, groups[0].Membership.ClusterId, NullLogger.Instance, CancellationToken.None);
     }
 
     private async Task<IMessageChannel> OpenAsync(CancellationToken cancellationToken) =>
@@ -55,6 +62,8 @@ internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceColle
 
     private async Task JoinBrieflyAsync(Func<CoordinatorClient, Task> use, CancellationToken cancellationToken)
     {
+        if (IsInApplicationSilo)
+            throw new InvalidOperationException("Its Orleans silo is not running. Drop the rollout in the console or with coordctl.");
         InstanceOptions options = read();
         await new InstanceRun(
             options, _interfaces, InstanceDatabase.Of(options), IsResettable, NullLoggerFactory.Instance, ServeAsync, _ => { }, cancellationToken).RunAsync();

@@ -2,11 +2,13 @@ using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
+using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;
 using Coordinator.Server.Instances.WarmUp;
 using Coordinator.Silo.Http;
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -27,7 +29,7 @@ namespace Coordinator.InApplication;
 internal sealed class InstanceSilo(
     IOptions<InstanceOptions> options, IOptions<HttpInterfaceOptions> interfaces, InstanceSettings settings, InstanceAvailability availability,
     IServiceProvider services, ILoggerFactory loggers)
-    : IHostedLifecycleService, IAsyncDisposable, IDisposable
+    : ILocalSilo, IHostedLifecycleService, IAsyncDisposable, IDisposable
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan DisposeTimeout = TimeSpan.FromSeconds(5);
@@ -84,15 +86,18 @@ internal sealed class InstanceSilo(
     /// </summary>
     public async Task StartingAsync(CancellationToken cancellationToken)
     {
+        // A build tool starts the host. Prevent the background services from starting the silo.
+        if (DesignTime.IsActive)
+        {
+            await _stopping.CancelAsync();
+            return;
+        }
+        CoordinatorSection section = new(services.GetRequiredService<IConfiguration>());
+        section.BindStorage(new(), environment: null);
+        section.BindNetwork(new());
+        section.LogProblems(_log);
         Start();
-        try
-        {
-            await availability.Settled.WaitAsync(InstanceAvailability.MaxStart, cancellationToken);
-        }
-        catch (TimeoutException)
-        {
-            InstanceLog.IsNotReady(_log, InstanceAvailability.MaxStart);
-        }
+        await availability.WaitForStartAsync(cancellationToken);
         settings.Follow(this);
     }
 
@@ -101,7 +106,7 @@ internal sealed class InstanceSilo(
     /// <summary>Prepares for a takeover, unless this instance already runs the primary instance's code.</summary>
     public Task StartedAsync(CancellationToken cancellationToken)
     {
-        if (Running?.Groups.Any(group => group.Leader() is not null) != true)
+        if (!_stopping.IsCancellationRequested && Running?.Groups.Any(group => group.Leader() is not null) != true)
             TakeoverWarmUp.Start(new GuardedLogger(_log));
         return Task.CompletedTask;
     }

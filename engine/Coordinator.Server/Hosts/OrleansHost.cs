@@ -67,6 +67,8 @@ internal sealed class OrleansHost : SiloHost
 
     public override Task Failed { get; }
 
+    public override string? StartProblem => Services.GetRequiredService<DatabaseOwnership>().Problem;
+
     /// <summary>
     /// The automatically generated security keys that this host owns, or null if it owns none. The host disposes the
     /// keys after its silo has stopped.
@@ -288,6 +290,8 @@ internal sealed class OrleansHost : SiloHost
                 silo.Configure(secure);
             silo.Services.PostConfigure<GrainTypeOptions>(GrainTypes.RemoveForeign);
             silo.UseCoordinatorMembership();
+            // Limit Orleans' own calls to a failed silo. No application grain runs here.
+            silo.Configure<SiloMessagingOptions>(messaging => messaging.ResponseTimeout = TimeSpan.FromSeconds(5));
             silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(ports);
             silo.Services.AddSingleton(new PreviousSilo(options.DataFolder));
             HeartbeatMembership.AddTo(silo, orleans.HeartbeatTimeout);

@@ -15,8 +15,8 @@ internal sealed record ServerOptions
     /// </summary>
     private const long CompactIntervalUs = 4_000_000;
 
-    /// <summary>The absolute path of the folder that this process has locked.</summary>
-    public required string DataFolder { get; init; }
+    /// <summary>The absolute path of the folder that this process has locked, or null to keep no files.</summary>
+    public required string? DataFolder { get; init; }
 
     public required WitnessOptions DurabilityMarker { get; init; }
 

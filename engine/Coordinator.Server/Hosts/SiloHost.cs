@@ -119,6 +119,9 @@ internal abstract class SiloHost : IAsyncDisposable
     /// </summary>
     public virtual Task Failed { get; } = new TaskCompletionSource().Task;
 
+    /// <summary>The reason why a running host cannot start its peers, or null if none is known.</summary>
+    public virtual string? StartProblem => null;
+
     /// <summary>Replaces the keys that encrypt secret values.</summary>
     public virtual void RenewSecretKeys(IReadOnlyList<ReadOnlyMemory<byte>> keys)
     {

@@ -56,6 +56,9 @@ internal sealed class ClusterGuard(InstanceDatabase database, WitnessOptions mar
         }
     }
 
+    /// <summary>Whether the admitted database contains no cluster yet.</summary>
+    public bool IsNewCluster => Expected is null;
+
     private bool AcceptsAnyCluster => isResettable || (marker.TrustStorage && !_hasJoined);
 
     /// <summary>Checks the database before each start of the silo, and creates the database if it is missing.</summary>
@@ -64,7 +67,7 @@ internal sealed class ClusterGuard(InstanceDatabase database, WitnessOptions mar
     {
         // Read the files first. Otherwise, a cluster that another instance on this machine creates in between would
         // appear to be lost.
-        Guid? known = Expected ?? KnownCluster.Read(marker.Folder!);
+        Guid? known = Expected ?? (marker.Folder is { } folder ? KnownCluster.Read(folder) : null);
         bool wasUsed = known is not null || EarlierStorage.BootstrapProblem(marker, restores: false) is not null;
         Contents? found = await ReadAsync(tables, cancellationToken);
         for (long since = Stopwatch.GetTimestamp(); found is null && isResettable && _hasJoined && Stopwatch.GetElapsedTime(since) < RecreateTimeout;)

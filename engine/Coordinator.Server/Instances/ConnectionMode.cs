@@ -17,7 +17,7 @@ internal sealed class ConnectionMode(InstanceOptions options, ILogger log)
     /// Returns whether the instances communicate through the database. Only the first call overrides the choice of
     /// another instance, so that an instance that starts later can change the mode.
     /// </summary>
-    public async Task<bool> IsThroughDatabaseAsync(NpgsqlDataSource tables, CancellationToken cancellationToken)
+    public async Task<bool> IsThroughDatabaseAsync(NpgsqlDataSource tables, bool isNewCluster, CancellationToken cancellationToken)
     {
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken);
         if (options.ChosenConnections == InstanceConnections.ThroughDatabase)
@@ -28,7 +28,15 @@ internal sealed class ConnectionMode(InstanceOptions options, ILogger log)
         {
             InstanceLog.SwitchesToDirect(log);
         }
+        InstanceConnections? initial = options.ChosenConnections is null ? options.InitialConnections : null;
+        if (isNewCluster && initial == InstanceConnections.ThroughDatabase)
+            await PrimaryInstance.BeginAsync(connection, overridesDirect: false, cancellationToken);
         bool isThroughDatabase = await PrimaryInstance.ReadAsync(connection, cancellationToken) is not null;
+        if (!_isApplied && initial == (isThroughDatabase ? InstanceConnections.Direct : InstanceConnections.ThroughDatabase))
+        {
+            InstanceLog.SettingIgnored(
+                log, $"Coordinator:Connections is {initial}, but the cluster uses the other mode. To switch it, call UseConnections on the options.");
+        }
         if (isThroughDatabase && options.IsDefaultWrittenBack && !_isApplied)
             InstanceLog.KeepsStoredMode(log);
         _isApplied = true;

@@ -77,8 +77,15 @@ internal static partial class InstanceLog
 
     [LoggerMessage(4523, LogLevel.Warning,
         "This instance uses the stored mode ThroughDatabase, because its Connections option was only assigned the default that was read from it. "
-        + "To switch all instances to direct connections, assign Direct without reading the option first")]
+        + "To switch all instances to direct connections, call UseConnections(InstanceConnections.Direct) on the options")]
     public static partial void KeepsStoredMode(ILogger log);
+
+    [LoggerMessage(4524, LogLevel.Warning, "A configuration value is ignored. {Why}")]
+    public static partial void SettingIgnored(ILogger log, string why);
+
+    [LoggerMessage(4525, LogLevel.Information,
+        "No local folder is writable, so the durability marker is kept only in memory and in the database. To keep a file too, set Coordinator:DataFolder")]
+    public static partial void KeepsNoFiles(ILogger log);
 
     [LoggerMessage(4506, LogLevel.Information, "This instance is still stopping. It is waiting to release its locks and to notify the other instances")]
     public static partial void StillStops(ILogger log);

@@ -68,15 +68,22 @@ public sealed class InstanceOptions
 
     /// <summary>Gets or sets the port on which this instance listens for other instances.</summary>
     /// <value>The default is 0, which selects a free port and reuses it at the next start.</value>
-    public int Port { get; set; }
+    public int Port
+    {
+        get;
+        set => (field, IsPortFromConfiguration) = (value, false);
+    }
+
+    /// <summary>Whether an unusable <see cref="Port"/> causes only a warning.</summary>
+    internal bool IsPortFromConfiguration { get; set; }
 
     /// <summary>Gets or sets how the instances communicate with each other.</summary>
     /// <remarks>
     /// The database stores the mode. An instance that sets this option switches all instances to its mode when it
     /// starts. An instance that does not set the option uses the stored mode.
     /// <para>
-    /// Assign <see cref="InstanceConnections.Direct"/> without reading the property first. Writing back the default
-    /// that was just read leaves the option unset, because the configuration binder does that for a missing key.
+    /// Writing back the default that was just read leaves the option unset, because the configuration binder does that
+    /// for a missing key. <see cref="UseConnections"/> always sets the option.
     /// </para>
     /// </remarks>
     /// <value>The default is <see cref="InstanceConnections.Direct"/>, which is the mode of a new cluster.</value>
@@ -98,6 +105,9 @@ public sealed class InstanceOptions
         }
     }
 
+    /// <summary>The mode in the configuration, which applies only to a new cluster.</summary>
+    internal InstanceConnections? InitialConnections { get; set; }
+
     /// <summary>The value that was assigned to <see cref="Connections"/>, or null if there is none.</summary>
     internal InstanceConnections? ChosenConnections { get; private set; }
 
@@ -109,10 +119,17 @@ public sealed class InstanceOptions
     /// Coordinator uses this information to detect whether the database was restored from an older backup.
     /// </summary>
     /// <value>
-    /// The default is <see langword="null"/>, which uses a folder in the user's profile, or a temporary folder if there
-    /// is no profile.
+    /// The default is <see langword="null"/>, which uses a folder in the user's profile, or otherwise a temporary
+    /// folder. If neither is writable, the instance keeps no files.
     /// </value>
-    public string? DataFolder { get; set; }
+    public string? DataFolder
+    {
+        get;
+        set => (field, IsDataFolderFromConfiguration) = (value, false);
+    }
+
+    /// <summary>Whether an unusable <see cref="DataFolder"/> causes only a warning.</summary>
+    internal bool IsDataFolderFromConfiguration { get; set; }
 
     /// <summary>
     /// Gets or sets a value indicating whether to accept the current contents of the database, even if the database was
@@ -127,6 +144,10 @@ public sealed class InstanceOptions
     /// not set.
     /// </value>
     public bool TrustStorage { get; set; }
+
+    /// <summary>Sets <see cref="Connections"/>, regardless of whether that property was read first.</summary>
+    /// <param name="connections">The mode to which all instances switch when this instance starts.</param>
+    public void UseConnections(InstanceConnections connections) => (ChosenConnections, IsDefaultWrittenBack, _isDefaultRead) = (connections, false, false);
 }
 
 /// <summary>

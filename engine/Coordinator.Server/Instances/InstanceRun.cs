@@ -1,6 +1,4 @@
 using System.Net;
-using System.Security.Cryptography;
-using System.Text;
 using Coordinator.Grains.Storage;
 using Coordinator.InApplication;
 using Coordinator.Peers.Startup;
@@ -52,6 +50,8 @@ internal sealed class InstanceRun(
     private readonly StorageMemory _storageMemory = new();
     private readonly ILogger _log = loggers.CreateLogger(InstanceLog.Category);
     private readonly ConnectionMode _mode = new(options, loggers.CreateLogger(InstanceLog.Category));
+    private readonly Lazy<string?> _folder = new(
+        () => InstanceFolder.Choose(options, database.ConnectionString, loggers.CreateLogger(InstanceLog.Category)), LazyThreadSafetyMode.PublicationOnly);
     private ClusterGuard? _guard;
     private volatile RunningHost? _running;
 
@@ -66,9 +66,8 @@ internal sealed class InstanceRun(
     /// <exception cref="Exception">The silo could not start or failed.</exception>
     public async Task RunAsync()
     {
-        string shared = options.DataFolder ?? FolderFor(database.ConnectionString);
-        (DataFolder folder, _) = DataFolder.OpenBeside(shared);
-        using DataFolder held = folder;
+        string? shared = _folder.Value;
+        using DataFolder? folder = shared is null ? null : DataFolder.OpenBeside(shared).Folder;
         ServerOptions silo = ServerOptionsFor(folder, shared);
         ClusterGuard guard = _guard ??= new ClusterGuard(database, silo.DurabilityMarker, isResettable, _log);
         await using NpgsqlDataSource tables = database.OpenTables();
@@ -121,10 +120,10 @@ internal sealed class InstanceRun(
         Task direct = Task.CompletedTask;
         try
         {
-            if (!await _mode.IsThroughDatabaseAsync(tables, stopping))
+            if (!await _mode.IsThroughDatabaseAsync(tables, _guard!.IsNewCluster, stopping))
             {
                 direct = await RunDirectlyAsync(keys, tables, silo, quiet, lost);
-                if (!await _mode.IsThroughDatabaseAsync(tables, stopping))
+                if (!await _mode.IsThroughDatabaseAsync(tables, isNewCluster: false, stopping))
                     return;
             }
             direct = ReleaseAfterAsync(direct, keys, tables);
@@ -173,13 +172,11 @@ internal sealed class InstanceRun(
     private async Task<Task> RunDirectlyAsync(InstanceKeys keys, NpgsqlDataSource tables, ServerOptions silo, ILoggerFactory quiet, CancellationToken lost)
     {
         IPAddress address = options.Address ?? await InstanceAddress.TowardsAsync(database.ConnectionString, stopping);
-        if (options.Port != 0 && !ListenAddress.IsFree(new IPEndPoint(IPAddress.Any, options.Port)))
-            throw new InvalidOperationException($"Port {options.Port} is already in use on this machine. Each instance on a machine needs its own port.");
         DirectModeMonitor monitor = new(tables, keys, address, () => _running is { IsReady: true }, report, _log);
         OrleansHostOptions orleans = new()
         {
             Address = address,
-            SiloPort = options.Port,
+            SiloPort = ChoosePort(),
             DataSource = database.DataSource,
             Tables = tables,
             Configure = builder =>
@@ -223,12 +220,12 @@ internal sealed class InstanceRun(
         return Task.CompletedTask;
     }
 
-    private ServerOptions ServerOptionsFor(DataFolder folder, string shared) => new()
+    private ServerOptions ServerOptionsFor(DataFolder? folder, string? shared) => new()
     {
-        DataFolder = folder.Path,
+        DataFolder = folder?.Path,
         DurabilityMarker = new()
         {
-            Folder = Path.GetFullPath(Path.Combine(shared, "witness")),
+            Folder = InstanceFolder.MarkersIn(shared),
             TrustStorage = options.TrustStorage,
             AcceptsReset = isResettable,
             Memory = _storageMemory,
@@ -243,33 +240,13 @@ internal sealed class InstanceRun(
         Interfaces = interfaces,
     };
 
-    /// <summary>
-    /// Returns the default data folder. Each database gets its own folder, because the folder holds the durability
-    /// marker that detects a rollback of that database.
-    /// </summary>
-    private static string FolderFor(string connectionString)
+    private int ChoosePort()
     {
-        NpgsqlConnectionStringBuilder database = ConnectionStringReader.Read(connectionString);
-        string name = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes($"{database.Host}:{database.Port}/{database.Database}")))[..16];
-        string home = Environment.GetFolderPath(Environment.SpecialFolder.LocalApplicationData, Environment.SpecialFolderOption.DoNotVerify);
-        // Use the temporary folder if the home folder is missing or belongs to another user, as in a container.
-        string temporary = Path.Combine(Path.GetTempPath(), $"coordinator-{Environment.UserName}", name);
-        string wanted = home.Length > 0 ? Path.Combine(home, "coordinator", name) : temporary;
-        return IsWritable(wanted) ? wanted : temporary;
-    }
-
-    private static bool IsWritable(string folder)
-    {
-        try
-        {
-            Directory.CreateDirectory(folder);
-            using FileStream tried = new(Path.Combine(folder, $".{Guid.NewGuid()}"),
-                FileMode.CreateNew, FileAccess.Write, FileShare.None, 1, FileOptions.DeleteOnClose);
-            return true;
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            return false;
-        }
+        if (options.Port == 0 || ListenAddress.IsFree(new IPEndPoint(IPAddress.Any, options.Port)))
+            return options.Port;
+        if (!options.IsPortFromConfiguration)
+            throw new InvalidOperationException($"Port {options.Port} is already in use on this machine. Each instance on a machine needs its own port.");
+        InstanceLog.SettingIgnored(_log, $"Coordinator:Port is {options.Port}, but that port is in use. This instance selects a free port.");
+        return 0;
     }
 }

@@ -16,7 +16,13 @@ internal static class StoredState
     /// <returns>The state, which is empty if no instance has run yet.</returns>
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>
     /// <exception cref="RecoveryException">The stored data is corrupt or was written by a later version.</exception>
-    public static async Task<CoordinationState> ReadAsync(InstanceDatabase database, CancellationToken cancellationToken)
+    public static async Task<CoordinationState> ReadAsync(InstanceDatabase database, CancellationToken cancellationToken) =>
+        await ReadGroupsAsync(database, cancellationToken) is [var only]
+            ? only
+            : throw new RecoveryException("The database contains several groups. Connect to a server or to the endpoint of MapCoordinator instead.");
+
+    /// <summary>Reads the state of each group, ordered by group number.</summary>
+    public static async Task<CoordinationState[]> ReadGroupsAsync(InstanceDatabase database, CancellationToken cancellationToken)
     {
         NpgsqlConnectionStringBuilder once = new(database.ConnectionString) { Pooling = false, MaxAutoPrepare = 0 };
         await using NpgsqlDataSource source = ConnectionSettings.Source(once.ConnectionString, database.DataSource);
@@ -29,12 +35,13 @@ internal static class StoredState
             if (stored?.Damaged is [var damaged, ..])
                 throw new RecoveryException($"The stored settings cannot be read: {damaged.Why}");
             return stored is { Survivors.Count: > 0 }
-                ? RecoveryPlan.Of([stored]).State
-                : CoordinationState.CreateBlank(Guid.Empty, group: 0);
+                ? [.. stored.Survivors.GroupBy(peer => peer.Key.Group).OrderBy(group => group.Key)
+                    .Select(group => RecoveryPlan.Of([stored with { Survivors = [.. group] }]).State)]
+                : [CoordinationState.CreateBlank(Guid.Empty, group: 0)];
         }
         catch (NpgsqlException e) when (InstanceDatabase.IsMissing(e))
         {
-            return CoordinationState.CreateBlank(Guid.Empty, group: 0);
+            return [CoordinationState.CreateBlank(Guid.Empty, group: 0)];
         }
     }
 }

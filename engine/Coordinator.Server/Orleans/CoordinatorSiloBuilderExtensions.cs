@@ -4,6 +4,7 @@ using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
+using Npgsql;
 using Orleans;
 using Orleans.Hosting;
 using Orleans.Runtime;
@@ -21,7 +22,8 @@ public static class CoordinatorSiloBuilderExtensions
     /// Use the same options on every silo that calls this method. It registers <see cref="CoordinatorClient"/> as a
     /// service unless the application has already registered one. It also registers a list of
     /// <see cref="Grains.GroupGateway"/> objects. To serve HTTP and WebSocket clients too, pass that list to
-    /// <c>MapCoordinatorHttp</c> and <c>MapCoordinatorWire</c> in the application's pipeline.
+    /// <c>MapCoordinatorHttp</c> and <c>MapCoordinatorWire</c> in the application's pipeline. The package
+    /// Coordinator.Hosting.Orleans has an overload that also adds settings and <c>MapCoordinator</c>.
     /// </remarks>
     /// <param name="builder">The silo builder.</param>
     /// <param name="options">The options of the Raft groups.</param>
@@ -30,7 +32,26 @@ public static class CoordinatorSiloBuilderExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentNullException.ThrowIfNull(options);
-        builder.Services.AddInterfaces();
+        options.Validate();
+        builder.Services.AddSingleton(options).AddInterfaces();
+        if (builder.Services.All(service => service.ServiceType != typeof(CoordinatorClient)))
+        {
+            builder.Services.AddSingleton<SiloClientMarker>();
+            builder.Services.AddSingleton(services => services.GetRequiredService<IClusterClient>().GetCoordinator());
+        }
+        return options.OwnsMembership ? AddGrains(builder, options.Tables, options.Membership) : AddToApplication(builder);
+    }
+
+    /// <summary>Adds the grains to an application's silo, whose services supply the options of the groups.</summary>
+    internal static ISiloBuilder AddToApplication(ISiloBuilder builder)
+    {
+        SharedClientOptions.AddTo(builder.Services);
+        TransportCalls.BypassFilters(builder.Services);
+        return AddGrains(builder, tables: null, membership: null);
+    }
+
+    private static ISiloBuilder AddGrains(ISiloBuilder builder, NpgsqlDataSource? tables, MembershipStore? membership)
+    {
         builder.Services.AddSingleton<ITypeConverter, MovedTypes>();
         builder.Services.PostConfigureAll<OrleansJsonSerializerOptions>(FormerTypeNames.Write);
         builder.Services.PostConfigureAll<SystemTextJsonGrainStorageSerializerOptions>(
@@ -40,11 +61,7 @@ public static class CoordinatorSiloBuilderExtensions
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, GrainsSessionCloser>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SecretKeyReport>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, AbandonedSessionsLifecycle>();
-        if (builder.Services.All(service => service.ServiceType != typeof(CoordinatorClient)))
-        {
-            builder.Services.AddSingleton<SiloClientMarker>();
-            builder.Services.AddSingleton(services => services.GetRequiredService<IClusterClient>().GetCoordinator());
-        }
-        return builder.AddOrleansGroup(options);
+        builder.Services.AddSingleton<IGrainGateway, GrainGateway>();
+        return builder.AddOrleansGroup(tables, membership);
     }
 }

@@ -21,5 +21,11 @@ internal sealed class SiloEnding : ILifecycleParticipant<ISiloLifecycle>, IDispo
 
     public Task BeginAsync() => _begun.CancelAsync();
 
-    public void Dispose() => _begun.Dispose();
+    // A host that failed to start is disposed without being stopped.
+    public void Dispose()
+    {
+        if (!Token.IsCancellationRequested)
+            _begun.Cancel();
+        _begun.Dispose();
+    }
 }

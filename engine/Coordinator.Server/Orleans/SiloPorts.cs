@@ -21,17 +21,17 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
     public const int FirstSilo = 11_111;
     private const int FirstGateway = 30_000;
 
-    private readonly string _file;
+    private readonly string? _file;
     private readonly int _first;
     private readonly IPAddress _address;
     private readonly bool _isSiloGiven;
     private readonly bool _isGatewayGiven;
     private readonly ConcurrentBag<FileStream> _reservations = [];
 
-    private SiloPorts(string dataFolder, IPAddress address, int silo, int gateway, int first)
+    private SiloPorts(string? dataFolder, IPAddress address, int silo, int gateway, int first)
     {
         _first = first;
-        _file = Path.Combine(dataFolder, FileName);
+        _file = dataFolder is null ? null : Path.Combine(dataFolder, FileName);
         _address = address;
         _isSiloGiven = silo != 0;
         _isGatewayGiven = gateway != 0;
@@ -48,11 +48,11 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
     /// <param name="silo">The silo port, or 0 for any free port.</param>
     /// <param name="gateway">The gateway port, or 0 for any free port.</param>
     /// <param name="first">The first silo port to try if no port was saved by an earlier start.</param>
-    public static SiloPorts Choose(string dataFolder, IPAddress address, int silo, int gateway, int first = FirstSilo) =>
+    public static SiloPorts Choose(string? dataFolder, IPAddress address, int silo, int gateway, int first = FirstSilo) =>
         new(dataFolder, address, silo, gateway, first);
 
     /// <summary>Returns placeholder ports for a silo that is never started.</summary>
-    public static SiloPorts None(string dataFolder) => new(dataFolder, IPAddress.Loopback, 1, 1, FirstSilo);
+    public static SiloPorts None(string? dataFolder) => new(dataFolder, IPAddress.Loopback, 1, 1, FirstSilo);
 
     /// <summary>Saves the ports as soon as the silo is listening on them.</summary>
     public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
@@ -82,7 +82,8 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
     /// <summary>Saves the ports that the silo listens on, so that the next start reuses them.</summary>
     public void Keep()
     {
-        File.WriteAllText(_file, string.Create(CultureInfo.InvariantCulture, $"{Silo} {Gateway}\n"));
+        if (_file is not null)
+            File.WriteAllText(_file, string.Create(CultureInfo.InvariantCulture, $"{Silo} {Gateway}\n"));
         EndReservations();
     }
 

@@ -89,7 +89,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         {
             // Run on the thread pool, because blocking this thread's synchronization context could deadlock.
             long revision = Task.Run(StartAsync).GetAwaiter().GetResult();
-            _following = Task.Run(() => Task.WhenAll(FollowAsync(revision), FollowReleasesAsync()));
+            _following = Task.Run(() => Task.WhenAll(FollowAsync(_own is { HasSeveralPeers: true } ? 0 : revision), FollowReleasesAsync()));
             _exit.Watch();
             if (_own is null && revision > 0)
                 _releases.WaitUntilKnown();

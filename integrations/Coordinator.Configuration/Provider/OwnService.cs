@@ -34,6 +34,9 @@ internal sealed record OwnService(
     /// </summary>
     public bool IsResettable { get; init; }
 
+    /// <summary>Whether the stored state can include an uncommitted change, and must therefore be read again.</summary>
+    public bool HasSeveralPeers { get; init; }
+
     /// <summary>
     /// Returns the cluster that is hosted inside the application and registered with this configuration builder, or
     /// null if there is none.

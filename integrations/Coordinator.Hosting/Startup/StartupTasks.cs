@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Client.Settings;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -31,7 +32,7 @@ internal sealed class StartupTasks(
 
     private async Task RunAsync(bool areOverGrains, CancellationToken cancellationToken)
     {
-        foreach (StartupTaskDefinition task in tasks)
+        foreach (StartupTaskDefinition task in DesignTime.IsActive ? [] : tasks)
         {
             CoordinatorClient client = services.GetCoordinatorClient(task.Options.ClientKey);
             if (client.IsOverGrains != areOverGrains)

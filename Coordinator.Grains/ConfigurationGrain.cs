@@ -1,0 +1,92 @@
+using Coordinator.Contracts;
+using Coordinator.GrainApi;
+using Google.Protobuf;
+using Orleans;
+using Orleans.Concurrency;
+using Orleans.Placement;
+using ErrorCode = Coordinator.Contracts.ErrorCode;
+
+namespace Coordinator.Grains;
+
+/// <summary>The configuration API. Each write has its own session, which stores the result for retries.</summary>
+[StatelessWorker(1)]
+[Reentrant]
+[Immovable]
+[GrainType("coordinator.configuration")]
+internal sealed class ConfigurationGrain(IGrainGateway gateway) : Grain, IConfigurationGrain
+{
+    private static readonly TimeSpan RetryWindow = TimeSpan.FromMinutes(1);
+
+    private string Name => this.GetPrimaryKeyString();
+
+    private GrainRequests Requests => new(gateway, Name);
+
+    public async Task<ConfigurationValue?> GetAsync() => (await ReadAsync()).Value;
+
+    public async Task<long?> PutAsync(PutRequest request)
+    {
+        ArgumentNullException.ThrowIfNull(request);
+        ArgumentNullException.ThrowIfNull(request.Bytes);
+        PutConfig put = new() { Key = Name, Value = ByteString.CopyFrom(request.Bytes), ContentType = request.ContentType };
+        if (request.ExpectedRevision is { } expected)
+            put.ExpectedModifyRevision = expected;
+        return await WriteAsync(new Command { PutConfig = put }, request.Nonce);
+    }
+
+    public async Task<bool> DeleteAsync(DeleteRequest request)
+    {
+        ArgumentNullException.ThrowIfNull(request);
+        DeleteConfig delete = new() { Key = Name };
+        if (request.ExpectedRevision is { } expected)
+            delete.ExpectedModifyRevision = expected;
+        return await WriteAsync(new Command { DeleteConfig = delete }, request.Nonce) is not null;
+    }
+
+    public async Task<ConfigurationChange?> WaitForChangeAsync(long knownRevision, TimeSpan wait, CancellationToken cancellationToken)
+    {
+        GrainRequests.CheckWait(wait);
+        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, gateway.Stopping);
+        ended.CancelAfter(wait);
+        try
+        {
+            while (true)
+            {
+                (ConfigurationValue? value, long groupRevision) = await ReadAsync();
+                if ((value?.Revision ?? 0) != knownRevision)
+                    return new ConfigurationChange(value);
+                Watch watch = new() { Config = new() { Key = Name, FromRevision = groupRevision + 1 } };
+                await Task.Run(() => WaitForEventAsync(watch, ended.Token), ended.Token);
+            }
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return gateway.Stopping.IsCancellationRequested ? throw GrainRequests.Failure(ErrorCode.Stopping) : null;
+        }
+    }
+
+    /// <summary>Waits until the key changes or the watch is interrupted.</summary>
+    private async Task WaitForEventAsync(Watch watch, CancellationToken cancellationToken)
+    {
+        await foreach (WatchPage page in gateway.WatchAsync(watch, cancellationToken))
+        {
+            if (page.Events.Count > 0)
+                return;
+            if (page.Error is not (ErrorCode.Ok or ErrorCode.Compacted) && !GrainRequests.IsTransient(page.Error))
+                throw GrainRequests.Failure(page.Error, page.Message);
+        }
+        await Task.Delay(GrainRequests.RetryDelay, cancellationToken);
+    }
+
+    private async Task<(ConfigurationValue? Value, long GroupRevision)> ReadAsync()
+    {
+        QueryAnswer response = await Requests.QueryAsync(new Query { GetConfig = new() { Key = Name } }, ErrorCode.KeyNotFound);
+        return (response.Entries is [var entry] ? new(entry.Value.ToByteArray(), entry.ContentType, entry.ModifyRevision) : null, response.Position.Revision);
+    }
+
+    private async Task<long?> WriteAsync(Command write, Guid nonce)
+    {
+        await Requests.OpenSessionAsync(write, nonce, RetryWindow);
+        CommandResult result = await Requests.ExecuteAsync(write, ErrorCode.ConditionFailed, ErrorCode.KeyNotFound);
+        return result.Error == ErrorCode.Ok ? result.Revision : null;
+    }
+}

@@ -1,0 +1,134 @@
+using Coordinator.Grains.Orleans;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
+using Microsoft.Extensions.Logging;
+using Orleans.Runtime;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// Decides which of several Orleans clusters on one database runs the peers, as in a blue/green deployment. Invariant:
+/// a silo activates no peer while it sees another cluster at work.
+/// </summary>
+/// <remarks>
+/// An application's silos renew claims. Dedicated silos and earlier versions write none, and are found in the peer
+/// directory. A wrong decision costs only availability, because the epoch fences the peers (safety rule 2).
+/// </remarks>
+internal sealed class DatabaseOwnership(OwnershipTable table, OrleansGroupOptions options, ISiloStatusOracle silos, ILogger log)
+{
+    /// <summary>The time without a sign of life after which another cluster counts as stopped.</summary>
+    public static readonly TimeSpan OwnerTimeout = TimeSpan.FromSeconds(15);
+
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
+
+    private volatile TaskCompletionSource _owned = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private (string Signs, long Since)? _observed;
+    private List<DatabaseUser> _listed = [];
+    private bool _hasOwned;
+
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    /// <summary>Completes when this silo is allowed to activate peers.</summary>
+    public Task Owned => _owned.Task;
+
+    /// <summary>The reason why this silo waits for another cluster, or null.</summary>
+    public string? Problem { get; private set; }
+
+    /// <summary>Acquires the ownership, and keeps it until the token is canceled.</summary>
+    /// <param name="notice">Receives the reason for waiting, or null when the wait ends.</param>
+    public async Task RunAsync(Action<string?> notice, CancellationToken stopping)
+    {
+        while (!stopping.IsCancellationRequested && !(options.OwnsMembership && Owned.IsCompleted))
+        {
+            try
+            {
+                string? problem = await CheckAsync().WaitAsync(stopping);
+                if (problem != Problem)
+                    Report(Problem = problem, notice);
+                if (problem is null)
+                    _owned.TrySetResult();
+                else if (Owned.IsCompleted)
+                    _owned = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            }
+            catch (Exception e)
+            {
+                // The other cluster might be unable to write, so its timeout restarts.
+                _observed = null;
+                OrleansLog.OwnershipNotChecked(log, e.Message);
+            }
+            await Polling.DelayAsync(Interval, Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+        if (!options.OwnsMembership)
+            await ReleaseAsync();
+    }
+
+    /// <summary>Makes one attempt to acquire or renew the ownership.</summary>
+    /// <returns>The reason why this silo must wait, or null if its cluster is the owner.</returns>
+    public async Task<string?> CheckAsync()
+    {
+        // Servers with a database per peer must start without any single database.
+        if (options.Membership is { HasMoved: true } || (_hasOwned && await table.TryClaimAsync()))
+            return null;
+        SiloAddress[] members = [.. silos.GetActiveSilos()];
+        bool IsMember(DatabaseUser user) => user.Cluster == table.Cluster && members.Contains(SiloAddress.FromParsableString(user.Silo));
+        List<DatabaseUser> claims = await table.ReadClaimsAsync(), directory = await table.ReadDirectoryAsync();
+        List<DatabaseUser> others = claims.FindAll(user => user.Cluster != table.Cluster);
+        if (others.Count == 0 && !claims.Concat(directory).Any(IsMember))
+        {
+            // Remember the rows, because they disappear while the other cluster moves its peers.
+            others = _listed = [.. _listed.Union(directory.Where(user => user.Cluster != table.Cluster))];
+        }
+        if (others is [var other, ..] && await MightRunAsync(others, members))
+        {
+            return $"The Orleans cluster \"{other.Cluster}\" runs Coordinator on this database. This cluster, \"{table.Cluster}\", takes over when "
+                + "that cluster stops. To run both at once, give them the same ClusterId or separate databases.";
+        }
+        foreach (DatabaseUser stale in claims.Where(user => !IsMember(user)).Concat(directory.Where(user => user.Cluster != table.Cluster)))
+            await table.DeleteAsync(stale);
+        if (!options.OwnsMembership && !await table.TryClaimAsync())
+            return "Another Orleans cluster has just claimed this database.";
+        (_hasOwned, _listed) = (true, []);
+        return null;
+    }
+
+    private async Task<bool> MightRunAsync(List<DatabaseUser> others, SiloAddress[] members)
+    {
+        string signs = string.Join(' ', others);
+        bool isListening = false;
+        foreach (DatabaseUser other in others.Where(other => other.Heartbeat is null))
+        {
+            string? heartbeats = await table.ReadHeartbeatsAsync(other.Cluster);
+            signs += $" {heartbeats} {await table.ReadPeerWritesAsync()}";
+            // An idle cluster with its own membership provider writes nothing.
+            var endpoint = SiloAddress.FromParsableString(other.Silo).Endpoint;
+            isListening |= heartbeats is null && !members.Any(member => member.Endpoint.Equals(endpoint))
+                && await SiloEndpoint.ProbeAsync(endpoint, CancellationToken.None) == PortState.Open;
+        }
+        if (!isListening && _observed is var (known, since) && known == signs)
+            return Time.GetElapsedTime(since) < OwnerTimeout;
+        _observed = (signs, Time.GetTimestamp());
+        return true;
+    }
+
+    private void Report(string? problem, Action<string?> notice)
+    {
+        notice(problem);
+        if (problem is null)
+            OrleansLog.DatabaseTakenOver(log);
+        else
+            OrleansLog.DatabaseHasOtherOwner(log, problem);
+    }
+
+    private async Task ReleaseAsync()
+    {
+        try
+        {
+            await table.ReleaseAsync().WaitAsync(Interval);
+        }
+        catch (Exception e) when (DatabaseConnections.IsFault(e) || e is ObjectDisposedException)
+        {
+            // The claim expires instead.
+            OrleansLog.OwnershipNotChecked(log, e.Message);
+        }
+    }
+}

@@ -1,0 +1,75 @@
+using System.Net;
+using System.Net.Sockets;
+using Coordinator.InApplication;
+using Coordinator.Server.Instances;
+using Coordinator.Tests.Postgres;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Tests.Integrations;
+
+/// <summary>Tests the options that an application instance reads from its configuration.</summary>
+public sealed class CoordinatorSectionTests(PostgresServer server) : InApplicationTest(server)
+{
+    private const int Ignored = 4524;
+
+    [Fact]
+    public async Task Unusable_values_and_a_different_mode_of_an_existing_cluster_cause_only_warnings()
+    {
+        await PutAsync(await StartAsync(), "1");
+        using TcpListener used = new(IPAddress.Loopback, 0);
+        used.Start();
+        using NotedLogs logs = new();
+        HostApplicationBuilder builder = Builder();
+        builder.Logging.AddProvider(logs);
+        string[] settings =
+        [
+            "Connections=throughdatabase", $"Port={((IPEndPoint)used.LocalEndpoint).Port}", "SessionTtl=1ms", "DriftMargin=30", "Address=http://shop",
+            "Endpoints=none",
+        ];
+        builder.Configuration.AddCommandLine([.. settings.Select(setting => $"Coordinator:{setting}")]);
+
+        await PutAsync(await StartAsync(builder), "2");
+
+        Assert.False(await IsThroughDatabaseAsync());
+        Assert.InRange(logs.CountOf(Ignored), settings.Length, 2 * settings.Length);
+    }
+
+    [Fact]
+    public async Task The_configuration_selects_the_mode_of_a_new_cluster_and_code_switches_it()
+    {
+        HostApplicationBuilder first = Builder(), second = Builder();
+        first.Configuration["Coordinator:Connections"] = second.Configuration["Coordinator:Connections"] = "ThroughDatabase";
+        second.Services.Configure<InstanceOptions>(options => options.UseConnections(options.Connections));
+        IHost instance = await StartAsync(first);
+        await PutAsync(instance, "1");
+        Assert.True(await IsThroughDatabaseAsync());
+        await StopAsync(instance);
+
+        await PutAsync(await StartAsync(second), "2");
+
+        Assert.False(await IsThroughDatabaseAsync());
+    }
+
+    [Fact]
+    public void A_configured_folder_is_used_unless_it_is_unwritable_or_would_abandon_a_marker()
+    {
+        string standard = Path.Combine(Folder, "standard"), wanted = Path.Combine(Folder, "wanted"), file = Path.Combine(Folder, "file");
+        File.WriteAllText(file, "");
+        using NotedLogs logs = new();
+        string? Choose(string configured, string fallback) =>
+            InstanceFolder.Choose(new() { DataFolder = configured, IsDataFolderFromConfiguration = true }, [fallback], logs);
+
+        Assert.Equal(wanted, Choose(wanted, standard));
+        Assert.Equal(standard, Choose(file, standard));
+        Assert.Null(Choose(file, file));
+        Directory.CreateDirectory(Path.Combine(standard, "witness"));
+        Assert.Equal(standard, Choose(wanted, standard));
+        Assert.Equal(wanted, InstanceFolder.Choose(new() { DataFolder = wanted }, [standard], logs));
+        Directory.Move(Path.Combine(standard, "witness"), Path.Combine(wanted, "witness"));
+        Assert.Equal(wanted, Choose(wanted, standard));
+        Assert.Equal(3, logs.CountOf(Ignored));
+    }
+}

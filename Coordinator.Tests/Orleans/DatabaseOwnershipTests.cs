@@ -1,0 +1,79 @@
+using System.Net;
+using System.Net.Sockets;
+using Coordinator.GrainApi;
+using Coordinator.Grains;
+using Coordinator.Grains.Orleans;
+using Coordinator.Tests.Client;
+using Coordinator.Tests.Postgres;
+using Microsoft.Extensions.Logging.Abstractions;
+using Npgsql;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Runtime;
+
+namespace Coordinator.Tests.Orleans;
+
+/// <summary>Tests two Orleans clusters that use one database, as in a blue/green deployment.</summary>
+public sealed class DatabaseOwnershipTests(PostgresServer server) : SiloScenario(server)
+{
+    private string _cluster = "blue";
+
+    [Fact]
+    public async Task A_new_cluster_waits_with_a_reason_and_takes_over_the_grants_when_the_owner_stops()
+    {
+        await ReadyAsync();
+        TestSilo blue = Running[0];
+        LockGrant grant = (await blue.Grains.GetGrain<ILockGrain>("a").TryAcquireAsync(new(TimeSpan.FromHours(1))))!;
+        _cluster = "green";
+        TestSilo green = await StartAsync(Options());
+
+        await UntilAsync(() => Task.FromResult(green.Group.Gateway.GetStatus().Notice?.Contains("\"blue\"") == true), "the new cluster names the owner");
+        Assert.True(await blue.Grains.GetGrain<ILockGrain>("a").RenewAsync(grant));
+        Assert.Empty(green.Group.Peers);
+        await StopAsync(blue);
+        await ReadyAsync();
+
+        Assert.True(await green.Grains.GetGrain<ILockGrain>("a").RenewAsync(grant));
+    }
+
+    [Fact]
+    public async Task An_owner_is_replaced_only_after_it_shows_no_sign_of_life_for_the_timeout()
+    {
+        string connectionString = Server.ConnectionString(await CreateDatabaseAsync());
+        await using NpgsqlDataSource tables = OrleansTables.Source(connectionString, application: null);
+        await OrleansTables.InstallAsync(tables, CancellationToken.None);
+        StoppedTime time = new();
+        ISiloStatusOracle silos = Running[0].Get<ISiloStatusOracle>();
+        DatabaseOwnership Create(string cluster) => new(new(tables, cluster, silos.SiloAddress), Options(), silos, NullLogger.Instance) { Time = time };
+        DatabaseOwnership blue = Create("blue"), green = Create("green");
+        Task<string?> CheckLaterAsync(DatabaseOwnership silo)
+        {
+            time.Pass(DatabaseOwnership.OwnerTimeout);
+            return silo.CheckAsync();
+        }
+
+        // An idle silo of an earlier version has only a directory row and an open port.
+        using (TcpListener earlier = new(IPAddress.Loopback, FreePort.Find()))
+        {
+            earlier.Start();
+            await new ActivationTable(tables, "earlier").Register(new GrainAddress
+            {
+                GrainId = GrainId.Create("peer", "0/1"),
+                SiloAddress = SiloAddress.New((IPEndPoint)earlier.LocalEndpoint, 1),
+                ActivationId = ActivationId.NewId(),
+            });
+            Assert.NotNull(await blue.CheckAsync());
+            Assert.NotNull(await CheckLaterAsync(blue));
+        }
+        await UntilAsync(async () => await CheckLaterAsync(blue) is null, "the port is closed");
+
+        Assert.NotNull(await green.CheckAsync());
+        Assert.Null(await blue.CheckAsync());
+        Assert.NotNull(await CheckLaterAsync(green));
+        Assert.NotNull(await green.CheckAsync());
+        Assert.Null(await CheckLaterAsync(green));
+        Assert.NotNull(await blue.CheckAsync());
+    }
+
+    protected override void Configure(ISiloBuilder silo) => silo.Configure<ClusterOptions>(options => options.ClusterId = _cluster);
+}

@@ -1,0 +1,79 @@
+using System.Security.Cryptography;
+using System.Text;
+using Coordinator.Grains.Storage;
+using Coordinator.InApplication;
+using Coordinator.Peers;
+using Coordinator.Peers.Startup;
+using Npgsql;
+
+namespace Coordinator.Server.Instances;
+
+/// <summary>
+/// Chooses the local folder of an application instance. Invariant: a folder from the configuration, which earlier
+/// versions ignored, neither prevents the start nor replaces the durability marker in the default folder.
+/// </summary>
+internal static class InstanceFolder
+{
+    /// <returns>The folder, or null if none is writable.</returns>
+    public static string? Choose(InstanceOptions options, string connectionString, ILogger log) => Choose(options, DefaultsFor(connectionString), log);
+
+    /// <param name="defaults">The default folders, in order of preference.</param>
+    public static string? Choose(InstanceOptions options, string[] defaults, ILogger log)
+    {
+        if (options.DataFolder is { } wanted)
+        {
+            if (!options.IsDataFolderFromConfiguration)
+                return IsWritable(wanted) ? wanted : throw new IOException($"The folder {wanted} is not writable. Change or remove the DataFolder option.");
+            if (FindProblem(wanted, defaults) is not { } problem)
+                return wanted;
+            InstanceLog.SettingIgnored(log, $"Coordinator:DataFolder is {wanted}, but {problem}.");
+        }
+        string? folder = Array.Find(defaults, IsWritable);
+        if (folder is null)
+            InstanceLog.KeepsNoFiles(log);
+        return folder;
+    }
+
+    public static string? MarkersIn(string? folder) => folder is null ? null : Path.GetFullPath(Path.Combine(folder, "witness"));
+
+    private static string? FindProblem(string wanted, string[] defaults)
+    {
+        if (FolderLock.WasTaken(wanted))
+            return "that folder belongs to a standalone server";
+        if (!IsWritable(wanted))
+            return "that folder is not writable";
+        string target = MarkersIn(wanted)!;
+        return MarkersIn(Array.Find(defaults, folder => Directory.Exists(MarkersIn(folder)) && IsWritable(folder))) is { } used && used != target
+            && (KnownCluster.Read(target) is not { } cluster || cluster != KnownCluster.Read(used))
+                ? $"the durability marker is in {used}. To switch, stop the instances on this machine and move that folder to {target}"
+                : null;
+    }
+
+    /// <summary>
+    /// Each database gets its own folder, because the durability marker detects a rollback of that database. The home
+    /// folder can be missing or belong to another user, as in a container.
+    /// </summary>
+    private static string[] DefaultsFor(string connectionString)
+    {
+        NpgsqlConnectionStringBuilder database = ConnectionStringReader.Read(connectionString);
+        string name = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes($"{database.Host}:{database.Port}/{database.Database}")))[..16];
+        string home = Environment.GetFolderPath(Environment.SpecialFolder.LocalApplicationData, Environment.SpecialFolderOption.DoNotVerify);
+        string temporary = Path.Combine(Path.GetTempPath(), $"coordinator-{Environment.UserName}", name);
+        return home.Length > 0 ? [Path.Combine(home, "coordinator", name), temporary] : [temporary];
+    }
+
+    private static bool IsWritable(string folder)
+    {
+        try
+        {
+            Directory.CreateDirectory(folder);
+            using FileStream tried = new(Path.Combine(folder, $".{Guid.NewGuid()}"),
+                FileMode.CreateNew, FileAccess.Write, FileShare.None, 1, FileOptions.DeleteOnClose);
+            return true;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return false;
+        }
+    }
+}

@@ -1,0 +1,78 @@
+using System.Net;
+using Coordinator.Client;
+using Coordinator.Client.Settings;
+using Coordinator.Server.Instances;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.InApplication;
+
+/// <summary>
+/// Binds the <c>Coordinator</c> configuration section of an application that hosts Coordinator. Invariant: an unknown
+/// key or invalid value causes only a warning, because earlier versions ignored most of the section.
+/// </summary>
+internal sealed class CoordinatorSection(IConfiguration configuration)
+{
+    private const string Name = "Coordinator";
+
+    public SettingReader Reader { get; } = new(configuration.GetSection(Name));
+
+    public void BindClient(CoordinatorClientOptions options)
+    {
+        Bind(nameof(options.SessionTtl), options.SessionTtl, Reader.Duration, value => options.SessionTtl = value);
+        Bind(nameof(options.RequestTimeout), options.RequestTimeout, Reader.Duration, value => options.RequestTimeout = value);
+        Bind(nameof(options.DriftMargin), options.DriftMargin, Reader.Duration, value => options.DriftMargin = value);
+        Bind(nameof(options.DriftMarginRatio), options.DriftMarginRatio, Reader.Ratio, value => options.DriftMarginRatio = value);
+        Bind(nameof(options.ExpiresSessionsOnExit), options.ExpiresSessionsOnExit, Reader.Flag, value => options.ExpiresSessionsOnExit = value);
+        Bind(nameof(options.RefusesDeadlocks), options.RefusesDeadlocks, Reader.Flag, value => options.RefusesDeadlocks = value);
+        Bind(nameof(options.ClientName), options.ClientName, Reader.Text, value => options.ClientName = value);
+        Bind(nameof(options.Labels), options.Labels, (key, _) => Reader.OptionalText(key), value => options.Labels = value);
+        options.OpenRequestsMax = Reader.Number(nameof(options.OpenRequestsMax), options.OpenRequestsMax, 1, options.OpenRequestsMax);
+
+        void Bind<T>(string key, T before, Func<string, T, T> read, Action<T> assign)
+        {
+            assign(read(key, before));
+            try
+            {
+                options.Validated();
+            }
+            catch (ArgumentException e)
+            {
+                assign(before);
+                Reader.AddProblem($"{Name}:{key} is not valid. {e.Message.ReplaceLineEndings(" ")}");
+            }
+        }
+    }
+
+    public void BindStorage(InstanceOptions options, IHostEnvironment? environment)
+    {
+        options.AllowFsyncOff = Reader.Flag(nameof(options.AllowFsyncOff), environment.IsDevelopmentOrTest());
+        options.TrustStorage = Reader.Flag(nameof(options.TrustStorage), false);
+        if (Reader.Path(nameof(options.DataFolder)) is { } folder && options.DataFolder is null)
+            (options.DataFolder, options.IsDataFolderFromConfiguration) = (folder, true);
+    }
+
+    public void BindNetwork(InstanceOptions options)
+    {
+        if (Reader.Number(nameof(options.Port), 0, 0, IPEndPoint.MaxPort) is > 0 and var port && options.Port == 0)
+            (options.Port, options.IsPortFromConfiguration) = (port, true);
+        InstanceConnections connections = Reader.Choice(nameof(options.Connections), (InstanceConnections)(-1), "Direct or ThroughDatabase");
+        options.InitialConnections = Enum.IsDefined(connections) ? connections : null;
+        if (Reader.OptionalText(nameof(options.Address)) is not { } text)
+            return;
+        if (IPAddress.TryParse(text, out IPAddress? address) && !address.Equals(IPAddress.Any) && !address.Equals(IPAddress.IPv6Any))
+            options.Address ??= address;
+        else
+            Reader.AddProblem($"{Name}:Address is \"{text}\", which is not valid. Expected the IP address at which other instances reach this one.");
+    }
+
+    /// <summary>Logs the invalid values, and the keys that match no client option or bound option.</summary>
+    public void LogProblems(ILogger log)
+    {
+        BindClient(new());
+        Reader.CheckForUnknownKeys();
+        foreach (string problem in Reader.Problems)
+            InstanceLog.SettingIgnored(log, problem);
+    }
+}

@@ -1,0 +1,49 @@
+using Coordinator.Client;
+using Coordinator.Hosting;
+using Coordinator.Server.Instances;
+using Coordinator.Server.Orleans;
+using Coordinator.Silo.Http;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+
+namespace Coordinator.InApplication;
+
+/// <summary>The registration that <c>builder.AddCoordinator</c> and <c>silo.UseCoordinator</c> share.</summary>
+internal static class LocalHosting
+{
+    /// <summary>Registers the client, its options, the settings and the services of <c>MapCoordinator</c>.</summary>
+    public static void Add<TSilo>(IServiceCollection services, IConfiguration configuration, InstanceSettings settings)
+        where TSilo : class, ILocalSilo
+    {
+        if (services.Any(service => service.ServiceType == typeof(ILocalSilo)))
+            throw new InvalidOperationException("UseCoordinator or AddCoordinator has already been called. An application can join only one cluster.");
+        if (configuration is IConfigurationBuilder sources)
+            settings.Service.AddTo(sources);
+        services.AddSingleton(settings);
+        services.AddSingleton<KnownOutage>();
+        services.AddSingleton(provider => new InstanceAvailability(provider.GetRequiredService<KnownOutage>(), settings.IsResettable, LogOf(provider)));
+        services.AddSingleton<TSilo>();
+        services.AddSingleton<ILocalSilo>(provider => provider.GetRequiredService<TSilo>());
+        // The endpoint of MapCoordinator accepts the host names in the application's own AllowedHosts setting.
+        services.AddInterfaceServices().Configure<IConfiguration>((options, built) => options.AllowedHosts =
+            built["AllowedHosts"]?.Split(';', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) is { Length: > 0 } hosts ? hosts : ["*"]);
+        GrainTypes.HideFromApplication(services);
+        services.AddCoordinatorClient();
+        // Bind first, so that code takes precedence regardless of the order of the calls.
+        services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<CoordinatorClientOptions>>(provider => new ConfigureOptions<CoordinatorClientOptions>(
+            options => new CoordinatorSection(provider.GetRequiredService<IConfiguration>()).BindClient(options))));
+    }
+
+    public static ILogger LogOf(IServiceProvider services) => services.GetRequiredService<ILoggerFactory>().CreateLogger(InstanceLog.Category);
+
+    public static void ReadConnectionString(InstanceOptions options, IConfiguration configuration, string name)
+    {
+        options.ConnectionString = configuration.GetConnectionString(name) ?? "";
+        options.ReadAgain = () => configuration.GetConnectionString(name);
+    }
+
+    public static string DescribeMissingConnectionString(string name) =>
+        $"The connection string \"{name}\" was not found. Set ConnectionStrings:{name} in appsettings.json, or ConnectionStrings__{name} in the environment.";
+}
