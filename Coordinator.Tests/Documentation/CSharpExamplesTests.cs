@@ -8,7 +8,8 @@ namespace Coordinator.Tests.Documentation;
 /// <summary>
 /// Compiles every C# block of the documentation as the top-level statements of an ASP.NET Core project. A block can
 /// use the using directives of earlier blocks and the types of all blocks on its page. Every block except the first
-/// can also use the variables in <see cref="Variables"/>.
+/// can also use the variables in <see cref="Variables"/>. The project references only the packages that the page names,
+/// the client, and the reader's test framework.
 /// </summary>
 [Trait("Category", "Slow")]
 public sealed class CSharpExamplesTests
@@ -51,9 +52,7 @@ public sealed class CSharpExamplesTests
     private static readonly CSharpCompilation Empty = CSharpCompilation.Create(
         "Example",
         [ImplicitUsings],
-        ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator)
-            .Where(file => Path.GetFileName(file) is not ("Coordinator.Tests.dll" or "Coordinator.Simulation.dll" or "coordctl.dll"))
-            .Select(file => MetadataReference.CreateFromFile(file)),
+        [],
         new CSharpCompilationOptions(OutputKind.ConsoleApplication, concurrentBuild: false));
 
     public static TheoryData<string> Pages => [.. Page.Paths.Where(path => new Page(path).Blocks("csharp").Any())];
@@ -62,7 +61,7 @@ public sealed class CSharpExamplesTests
     [MemberData(nameof(Pages))]
     public void Every_example_compiles(string path)
     {
-        string[] errors = [.. ErrorsIn(new Page(path).Blocks("csharp"))];
+        string[] errors = [.. ErrorsIn(new Page(path).Blocks("csharp"), new Page(path).Text)];
 
         Assert.True(errors.Length == 0, string.Join('\n', errors));
     }
@@ -74,10 +73,18 @@ public sealed class CSharpExamplesTests
     [InlineData("CS0246", "class Broken : Missing;")]
     [InlineData("CS1002", "int incomplete = 1")]
     public void An_invalid_example_is_reported(string error, params string[] blocks) =>
-        Assert.Contains(error, Assert.Single(ErrorsIn(blocks)), StringComparison.Ordinal);
+        Assert.Contains(error, Assert.Single(ErrorsIn(blocks, "")), StringComparison.Ordinal);
 
-    private static IEnumerable<string> ErrorsIn(IEnumerable<string> blocks)
+    [Theory]
+    [InlineData("Reference `Coordinator.Server` and `Coordinator.Client.Orleans`.", false)]
+    [InlineData("Run `Coordinator.Silo`.", false)]
+    [InlineData("dotnet add package Coordinator.Hosting.Orleans", true)]
+    public void An_example_sees_only_the_compile_time_dependencies_of_the_named_packages(string page, bool compiles) =>
+        Assert.Equal(compiles, !ErrorsIn(["Coordinator.Grains.Orleans.OrleansGroupOptions options;"], page).Any());
+
+    private static IEnumerable<string> ErrorsIn(IEnumerable<string> blocks, string page)
     {
+        CSharpCompilation project = Empty.AddReferences(PackageReferences.Of(["Coordinator.Client", "xunit", .. PackageReferences.NamedIn(page)]));
         List<(string Code, string Usings, BaseTypeDeclarationSyntax[] Types)> examples = [];
         string usings = "";
         foreach (string block in blocks)
@@ -95,9 +102,9 @@ public sealed class CSharpExamplesTests
                 .SelectMany(other => other.Types.Select(type => (Name: type.Identifier.Text, Code: other.Usings + type)))
                 .ExceptBy(example.Types.Select(type => type.Identifier.Text), type => type.Name).Select(type => CSharpSyntaxTree.ParseText(type.Code));
             SyntaxTree tree = CSharpSyntaxTree.ParseText(example.Code);
-            // A block that only declares types has no entry point (CS5001).
-            return Empty.AddSyntaxTrees([tree, .. otherTypes]).AddSyntaxTrees(index == 0 ? [] : [Variables]).GetDiagnostics()
-                .Where(error => error.Severity == DiagnosticSeverity.Error && error.Id != "CS5001")
+            // A block that only declares types has no entry point (CS5001). A variable's package can be missing.
+            return project.AddSyntaxTrees([tree, .. otherTypes]).AddSyntaxTrees(index == 0 ? [] : [Variables]).GetDiagnostics()
+                .Where(error => error.Severity == DiagnosticSeverity.Error && error.Id != "CS5001" && error.Location.SourceTree != Variables)
                 .Select(error => $"Block {index + 1}: {error.Id} {error.GetMessage(CultureInfo.InvariantCulture)}\n    {LineAt(error.Location)}");
         });
     }
