@@ -33,6 +33,18 @@ public sealed class OfflineSecretsTests
     }
 
     [Fact]
+    public async Task A_removed_secret_is_not_written_again_as_plaintext()
+    {
+        _group.Delete("app/Password");
+        _group.Delete("app/Vault/A");
+        await using StateGateway gateway = new();
+        SecretValues without = SecretValues.Of(new OfflineSecrets([], CopiesCiphertext: false).OptionsFor(_group.State), [gateway]);
+
+        Assert.NotNull(without.Check(Put("app/Password", "new"u8)));
+        Assert.Null(without.Check(Put("app/Currency", "new"u8)));
+    }
+
+    [Fact]
     public void The_key_of_another_application_is_rejected() =>
         Assert.Throws<ArgumentException>(() => new OfflineSecrets([new byte[33]], CopiesCiphertext: false).OptionsFor(_group.State));
 

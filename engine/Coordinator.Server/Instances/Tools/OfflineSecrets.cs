@@ -34,6 +34,16 @@ internal sealed record OfflineSecrets(IReadOnlyList<ReadOnlyMemory<byte>> Keys, 
             encrypted.Add(records.Key);
             keyIds.Add(SecretKey.IdOf(records.Current.ValueSpan));
         }
+        // A repair might remove a secret and then write it again, so recently deleted secrets count too.
+        bool hasCurrentSecrets = keyIds.Count > 0;
+        foreach (ConfigChange change in state.Config.History.Copy())
+        {
+            if (change is not { After: null, Before: { } deleted } || !SecretKey.IsEncrypted(deleted.ValueSpan) || state.Config.Find(change.Key) is not null)
+                continue;
+            encrypted.Add(change.Key);
+            if (!hasCurrentSecrets)
+                keyIds.Add(SecretKey.IdOf(deleted.ValueSpan));
+        }
         // A value that is encrypted with an unknown key would prevent the application from starting.
         if (Keys.Count > 0 && keyIds.Count > 0 && !keyIds.Overlaps(SecretKey.IdsOf(Keys)))
             throw new ArgumentException("No key in --key-file has encrypted a value in this database. Pass the application's key file.");
