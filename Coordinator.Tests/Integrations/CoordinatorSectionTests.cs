@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Coordinator.Client;
 using Coordinator.InApplication;
 using Coordinator.Server.Instances;
 using Coordinator.Tests.Postgres;
@@ -51,6 +52,20 @@ public sealed class CoordinatorSectionTests(PostgresServer server) : InApplicati
         await PutAsync(await StartAsync(second), "2");
 
         Assert.False(await IsThroughDatabaseAsync());
+    }
+
+    [Theory]
+    [InlineData("Coordinator:SessionTtl=00:00:02")]
+    [InlineData("Coordinator:DriftMargin=00:00:01")]
+    public void A_configured_value_that_conflicts_with_code_causes_only_a_warning(string setting)
+    {
+        using NotedLogs logs = new();
+        CoordinatorClientOptions options = new() { SessionTtl = TimeSpan.FromSeconds(2), DriftMargin = TimeSpan.FromSeconds(1) };
+
+        new CoordinatorSection(new ConfigurationBuilder().AddCommandLine([setting]).Build()).ResolveConflicts(options, logs);
+
+        Assert.InRange(options.DriftMargin, TimeSpan.Zero, options.SessionTtl / 4);
+        Assert.Equal(1, logs.CountOf(Ignored));
     }
 
     [Fact]

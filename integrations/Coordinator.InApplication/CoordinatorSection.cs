@@ -45,6 +45,25 @@ internal sealed class CoordinatorSection(IConfiguration configuration)
         }
     }
 
+    /// <summary>Restores the default of a configured value that conflicts with a value from code.</summary>
+    public void ResolveConflicts(CoordinatorClientOptions options, ILogger log)
+    {
+        if (options.DriftMargin <= options.SessionTtl / 4)
+            return;
+        CoordinatorClientOptions defaults = new(), configured = new();
+        BindClient(configured);
+        if (options.DriftMargin == configured.DriftMargin && configured.DriftMargin != defaults.DriftMargin)
+        {
+            options.DriftMargin = defaults.DriftMargin;
+            InstanceLog.SettingIgnored(log, $"{Name}:DriftMargin must be at most a quarter of the SessionTtl that is set in code.");
+        }
+        else if (options.SessionTtl == configured.SessionTtl && configured.SessionTtl != defaults.SessionTtl)
+        {
+            options.SessionTtl = defaults.SessionTtl;
+            InstanceLog.SettingIgnored(log, $"{Name}:SessionTtl must be at least four times the DriftMargin that is set in code.");
+        }
+    }
+
     public void BindStorage(InstanceOptions options, IHostEnvironment? environment)
     {
         options.AllowFsyncOff = Reader.Flag(nameof(options.AllowFsyncOff), environment.IsDevelopmentOrTest());

@@ -34,6 +34,8 @@ internal static class LocalHosting
         // Bind first, so that code takes precedence regardless of the order of the calls.
         services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<CoordinatorClientOptions>>(provider => new ConfigureOptions<CoordinatorClientOptions>(
             options => new CoordinatorSection(provider.GetRequiredService<IConfiguration>()).BindClient(options))));
+        services.AddOptions<CoordinatorClientOptions>().PostConfigure<IConfiguration, IServiceProvider>(
+            (options, built, provider) => new CoordinatorSection(built).ResolveConflicts(options, LogOf(provider)));
     }
 
     public static ILogger LogOf(IServiceProvider services) => services.GetRequiredService<ILoggerFactory>().CreateLogger(InstanceLog.Category);
