@@ -1,3 +1,4 @@
+using System.Runtime.Versioning;
 using Coordinator.Peers.Startup;
 
 namespace Coordinator.Tests.Installation;
@@ -42,12 +43,10 @@ public sealed class FileLockTests : IDisposable
         Assert.False(shared.CanWrite);
     }
 
-    [Fact]
+    [UnprivilegedFact]
+    [UnsupportedOSPlatform("windows")]
     public void A_read_only_file_can_still_be_locked()
     {
-        // Root can write regardless of the file mode.
-        if (OperatingSystem.IsWindows() || Environment.IsPrivilegedProcess)
-            return;
         string path = Path.Combine(_folder, "lock");
         File.WriteAllText(path, "");
         File.SetUnixFileMode(path, UnixFileMode.UserRead);
