@@ -246,7 +246,7 @@ public sealed class GrainApiTests(GrainApiTests.Application application) : IClas
                 .UseCoordinatorMembership()
                 .UseCoordinator("shop", options => options with { WitnessFolder = null, Peers = 1, BalanceDelay = TimeSpan.FromHours(1) })
                 .AddOutgoingGrainCallFilter(RequireTenantAsync));
-            builder.ConfigureClient(client => client.UseCoordinator().AddOutgoingGrainCallFilter(RequireTenantAsync));
+            builder.ConfigureClient(client => client.UseCoordinator());
             Cluster = builder.Build();
             await Cluster.DeployAsync();
             using CancellationTokenSource timeout = new(Long);

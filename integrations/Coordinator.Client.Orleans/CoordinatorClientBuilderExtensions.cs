@@ -17,7 +17,6 @@ public static class CoordinatorClientBuilderExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         SharedClientOptions.AddTo(builder.Services);
-        TransportCalls.BypassFilters(builder.Services);
         builder.Services.AddSingleton(services => services.GetRequiredService<IClusterClient>().GetCoordinator());
         builder.Services.AddSingleton<ILifecycleParticipant<IClusterClientLifecycle>, CoordinatorClientEnd>();
         return builder;

@@ -83,6 +83,6 @@ public static class CoordinatorSiloHostingExtensions
             return builder;
         services.AddSingleton(provider => reader.Read(provider.GetRequiredService<IConfiguration>(), LocalHosting.LogOf(provider)));
         services.AddHostedService(provider => provider.GetRequiredService<ApplicationSilo>());
-        return CoordinatorSiloBuilderExtensions.AddToApplication(builder);
+        return CoordinatorSiloBuilderExtensions.AddToApplication(builder, bypassesFilters: true);
     }
 }

@@ -39,14 +39,16 @@ public static class CoordinatorSiloBuilderExtensions
             builder.Services.AddSingleton<SiloClientMarker>();
             builder.Services.AddSingleton(services => services.GetRequiredService<IClusterClient>().GetCoordinator());
         }
-        return options.OwnsMembership ? AddGrains(builder, options.Tables, options.Membership) : AddToApplication(builder);
+        return options.OwnsMembership ? AddGrains(builder, options.Tables, options.Membership) : AddToApplication(builder, bypassesFilters: false);
     }
 
     /// <summary>Adds the grains to an application's silo, whose services supply the options of the groups.</summary>
-    internal static ISiloBuilder AddToApplication(ISiloBuilder builder)
+    /// <param name="bypassesFilters">False for released overloads, whose callers may authorize in a filter.</param>
+    internal static ISiloBuilder AddToApplication(ISiloBuilder builder, bool bypassesFilters)
     {
         SharedClientOptions.AddTo(builder.Services);
-        TransportCalls.BypassFilters(builder.Services);
+        if (bypassesFilters)
+            TransportCalls.BypassFilters(builder.Services);
         return AddGrains(builder, tables: null, membership: null);
     }
 
