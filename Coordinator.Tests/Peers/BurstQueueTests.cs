@@ -59,6 +59,16 @@ public sealed class BurstQueueTests
         Assert.DoesNotContain(true, await Task.WhenAll(requests).WaitAsync(WaitTimeout));
     }
 
+    [Fact]
+    public async Task An_exception_in_a_round_trip_does_not_block_the_queue()
+    {
+        Task<bool> request = Send(session: 1, count: 1)[0];
+
+        (await NextRoundTripAsync()).SetException(new IOException());
+
+        Assert.True(await request.WaitAsync(WaitTimeout));
+    }
+
     private Task<bool>[] Send(long session, int count, int first = 0, CancellationToken abandoned = default) =>
     [
         .. Enumerable.Range(first, count).Select(number => _queue.RunAsync(

@@ -84,7 +84,10 @@ internal sealed class BurstQueue(Func<Task<bool>> reachLeader, Action<Task> runI
     {
         while (true)
         {
-            bool hasLeader = await reachLeader().ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            // After an exception, the next batch starts anyway, and its requests report the error.
+            Task<bool> roundTrip = reachLeader();
+            await ((Task)roundTrip).ConfigureAwait(ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.SuppressThrowing);
+            bool hasLeader = !roundTrip.IsCompletedSuccessfully || await roundTrip;
             for (int started = 0; started < BatchSize || !hasLeader;)
             {
                 if (Dequeue() is not { } turn)

@@ -17,15 +17,7 @@ public partial class GroupGateway
     internal async Task<bool> ReachLeaderAsync()
     {
         Query query = new() { GetSession = new GetSession { SessionId = 1 }, Identity = new Identity { Operator = true } };
-        try
-        {
-            return (await QueryAsync(query, NewOrigin(), _stopping.Token)).Error is not (ErrorCode.NoQuorum or ErrorCode.Stopping);
-        }
-        catch (Exception) when (_stopping.IsCancellationRequested)
-        {
-            // A stopping silo fails its calls with various exceptions.
-            return false;
-        }
+        return (await QueryAsync(query, NewOrigin(), _stopping.Token)).Error is not (ErrorCode.NoQuorum or ErrorCode.Stopping);
     }
 
     private async Task<QueryAnswer> QueryAsync(Query query, RequestOrigin origin, CancellationToken abandoned)
