@@ -43,11 +43,11 @@ internal static class LinuxFiles
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     public static extern uint GetUser();
 
-    [DllImport("libc", EntryPoint = "mkdir")]
+    [DllImport("libc", EntryPoint = "mkdir", BestFitMapping = false)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     public static extern int CreateDirectory([MarshalAs(UnmanagedType.LPUTF8Str)] string path, UnixFileMode mode);
 
-    [DllImport("libc", EntryPoint = "open")]
+    [DllImport("libc", EntryPoint = "open", BestFitMapping = false)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     public static extern int Open([MarshalAs(UnmanagedType.LPUTF8Str)] string path, int flags, UnixFileMode mode);
 
@@ -67,7 +67,7 @@ internal static class LinuxFiles
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     public static extern int Truncate(int descriptor, long length);
 
-    [DllImport("libc", EntryPoint = "unlink")]
+    [DllImport("libc", EntryPoint = "unlink", BestFitMapping = false)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     public static extern int Delete([MarshalAs(UnmanagedType.LPUTF8Str)] string path);
 
@@ -89,11 +89,11 @@ internal static class LinuxFiles
         }
     }
 
-    [DllImport("libc", EntryPoint = "statx")]
+    [DllImport("libc", EntryPoint = "statx", BestFitMapping = false)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static extern int GetStatus(int descriptor, [MarshalAs(UnmanagedType.LPUTF8Str)] string path, int flags, uint mask, [Out] byte[] status);
 
-    [DllImport("libc", EntryPoint = "statfs")]
+    [DllImport("libc", EntryPoint = "statfs", BestFitMapping = false)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static extern int GetFileSystem([MarshalAs(UnmanagedType.LPUTF8Str)] string path, [Out] byte[] status);
 

@@ -3,7 +3,6 @@ using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
 using Coordinator.Raft;
-using Coordinator.Replica;
 using Coordinator.Replica.Storage;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;

@@ -51,7 +51,7 @@ internal sealed class ActivationTable(NpgsqlDataSource tables, string cluster) :
         await using NpgsqlDataReader row = await command.ExecuteReaderAsync();
         return !await row.ReadAsync() ? null : new GrainAddress
         {
-            GrainId = GrainId.Parse(row.GetString(0)),
+            GrainId = GrainId.Parse(row.GetString(0), provider: null),
             SiloAddress = SiloAddress.FromParsableString(row.GetString(1)),
             ActivationId = ActivationId.FromParsableString(row.GetString(2)),
         };

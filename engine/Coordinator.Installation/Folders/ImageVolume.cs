@@ -34,7 +34,7 @@ internal static class ImageVolume
         MayAccess(folder, Write | Enter) == 0
         && (!FolderLock.WasTaken(folder) || MayAccess(Path.Combine(folder, FolderLock.LockName), Write) == 0);
 
-    [DllImport("libc", EntryPoint = "access")]
+    [DllImport("libc", EntryPoint = "access", BestFitMapping = false)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static extern int MayAccess([MarshalAs(UnmanagedType.LPUTF8Str)] string path, int mode);
 }

@@ -42,7 +42,7 @@ internal static class FileBirth
             $"{BitConverter.ToUInt64(status, 32)}.{BitConverter.ToInt64(status, 80)}.{BitConverter.ToUInt32(status, 88)}");
     }
 
-    [DllImport("libc", EntryPoint = "statx")]
+    [DllImport("libc", EntryPoint = "statx", BestFitMapping = false)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static extern int GetStatus(int folder, [MarshalAs(UnmanagedType.LPUTF8Str)] string path, int flags, uint mask, [Out] byte[] status);
 }

@@ -44,7 +44,7 @@ public static class FolderFlush
     private static IOException Failure(string folder) =>
         new($"Failed to flush the directory {folder} to disk: {new Win32Exception(Marshal.GetLastPInvokeError()).Message}.");
 
-    [DllImport("libc", EntryPoint = "open", SetLastError = true)]
+    [DllImport("libc", EntryPoint = "open", SetLastError = true, BestFitMapping = false)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static extern int Open([MarshalAs(UnmanagedType.LPUTF8Str)] string path, int flags);
 

@@ -100,7 +100,7 @@ internal static class ProcessExits
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static extern int CreateInstance(int flags);
 
-    [DllImport("libc", EntryPoint = "inotify_add_watch")]
+    [DllImport("libc", EntryPoint = "inotify_add_watch", BestFitMapping = false)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static extern int AddWatch(int instance, [MarshalAs(UnmanagedType.LPUTF8Str)] string path, uint mask);
 

@@ -12,7 +12,7 @@ internal sealed record ReminderRow(string Grain, string Name, DateTime StartAt, 
 
     public ReminderEntry ToEntry(long revision) => new()
     {
-        GrainId = GrainId.Parse(Grain),
+        GrainId = GrainId.Parse(Grain, provider: null),
         ReminderName = Name,
         StartAt = StartAt,
         Period = Period,
