@@ -92,8 +92,9 @@ public class ConfigTransaction
 
     /// <summary>Executes the transaction and returns the server's whole response.</summary>
     /// <param name="basis">The basis of the caller's own validation, or null to leave validation to the server.</param>
-    internal Task<CommandAnswer> SendAsync(ValidationBasis? basis, CancellationToken cancellationToken) =>
-        SendAsync(_transaction.Clone(), basis, cancellationToken);
+    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    internal async Task<CommandAnswer> SendAsync(ValidationBasis? basis, CancellationToken cancellationToken) =>
+        await SendAsync(_transaction.Clone(), basis, cancellationToken).ConfigureAwait(false);
 
     private Task<CommandAnswer> SendAsync(Transaction transaction, ValidationBasis? basis, CancellationToken cancellationToken)
     {

@@ -179,7 +179,11 @@ public partial class CoordinatorConfiguration
         await ReadAsync(query, Scope.Of(key), cancellationToken, isProbe: true).ConfigureAwait(false);
     }
 
-    internal async Task<QueryAnswer> ReadAsync(Query query, Scope scope, CancellationToken cancellationToken, bool isProbe = false) =>
+    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    internal async Task<QueryAnswer> QueryAsync(Query query, Scope scope, CancellationToken cancellationToken) =>
+        await ReadAsync(query, scope, cancellationToken).ConfigureAwait(false);
+
+    private async Task<QueryAnswer> ReadAsync(Query query, Scope scope, CancellationToken cancellationToken, bool isProbe = false) =>
         (await AskAsync(query, scope, cancellationToken, isProbe).ConfigureAwait(false)).Response;
 
     private async Task<Completion.Read> AskAsync(Query query, Scope scope, CancellationToken cancellationToken, bool isProbe = false)

@@ -50,7 +50,7 @@ internal static class HttpBadInputTable
         ($$"""{"sessionId":"7","also":[{{Several(Limits.ResourcesPerRequestMax)}}]}""", ErrorCode.TooManyResources));
 
     /// <summary>The routes for which one HTTP request causes more than one request to the Raft group.</summary>
-    public static readonly IReadOnlyList<string> AskSeveralTimes = ["POST /v1/releases", "GET /v1/instances"];
+    public static readonly IReadOnlyList<string> AskSeveralTimes = ["POST /v1/releases", "POST /v1/releases/drop", "GET /v1/instances"];
 
     public static readonly IReadOnlyDictionary<string, RouteInput> Routes = new Dictionary<string, RouteInput>
     {

@@ -193,7 +193,7 @@ internal static class HistoryCommands
         do
         {
             Contracts.Query query = new() { GetConfig = new() { Key = key, ArchivedAfter = changes.LastOrDefault()?.Revision ?? 0 } };
-            page = await configuration.ReadAsync(query, Scope.Of(key), cancelled);
+            page = await configuration.QueryAsync(query, Scope.Of(key), cancelled);
             changes.AddRange(page.Entries.Select(entry => ConfigEntry.Of(entry, page.Position)).Select(entry => entry.Version == 0
                 ? new ShownChange(ConfigChangeKind.Deleted, key, null, null, entry.ModifyRevision, entry.ModifiedAt)
                 : new ShownChange(ConfigChangeKind.Put, key, null, ShownEntry.Of(entry), entry.ModifyRevision, entry.ModifiedAt)));
