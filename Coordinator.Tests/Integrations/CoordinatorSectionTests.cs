@@ -69,6 +69,19 @@ public sealed class CoordinatorSectionTests(PostgresServer server) : InApplicati
     }
 
     [Fact]
+    public void A_marker_outside_the_chosen_folder_causes_a_warning()
+    {
+        string chosen = Path.Combine(Folder, "chosen"), previous = Path.Combine(Folder, "previous");
+        Directory.CreateDirectory(Path.Combine(previous, "witness"));
+        using NotedLogs logs = new();
+
+        Assert.Equal(previous, InstanceFolder.Choose(new(), [previous, chosen], logs));
+        Assert.Equal(0, logs.CountOf(4526));
+        Assert.Equal(chosen, InstanceFolder.Choose(new(), [chosen, previous], logs));
+        Assert.Equal(1, logs.CountOf(4526));
+    }
+
+    [Fact]
     public void A_configured_folder_is_used_unless_it_is_unwritable_or_would_abandon_a_marker()
     {
         string standard = Path.Combine(Folder, "standard"), wanted = Path.Combine(Folder, "wanted"), file = Path.Combine(Folder, "file");

@@ -20,21 +20,31 @@ internal static class InstanceFolder
     /// <param name="defaults">The default folders, in order of preference.</param>
     public static string? Choose(InstanceOptions options, string[] defaults, ILogger log)
     {
-        if (options.DataFolder is { } wanted)
-        {
-            if (!options.IsDataFolderFromConfiguration)
-                return IsWritable(wanted) ? wanted : throw new IOException($"The folder {wanted} is not writable. Change or remove the DataFolder option.");
-            if (FindProblem(wanted, defaults) is not { } problem)
-                return wanted;
-            InstanceLog.SettingIgnored(log, $"Coordinator:DataFolder is {wanted}, but {problem}.");
-        }
-        string? folder = Array.Find(defaults, IsWritable);
+        if (options is { DataFolder: { } wanted, IsDataFolderFromConfiguration: false })
+            return IsWritable(wanted) ? wanted : throw new IOException($"The folder {wanted} is not writable. Change or remove the DataFolder option.");
+        string? folder = FindWritable(options.DataFolder, defaults, log);
+        // A marker that cannot be updated is not enforced, because TrustStorage could never replace it.
+        if (!HasMarkers(folder) && Array.Find(defaults, other => other != folder && HasMarkers(other)) is { } previous)
+            InstanceLog.MarkerNotUsed(log, previous);
         if (folder is null)
             InstanceLog.KeepsNoFiles(log);
         return folder;
     }
 
     public static string? MarkersIn(string? folder) => folder is null ? null : Path.GetFullPath(Path.Combine(folder, "witness"));
+
+    private static bool HasMarkers(string? folder) => Directory.Exists(MarkersIn(folder));
+
+    private static string? FindWritable(string? wanted, string[] defaults, ILogger log)
+    {
+        if (wanted is not null)
+        {
+            if (FindProblem(wanted, defaults) is not { } problem)
+                return wanted;
+            InstanceLog.SettingIgnored(log, $"Coordinator:DataFolder is {wanted}, but {problem}.");
+        }
+        return Array.Find(defaults, IsWritable);
+    }
 
     private static string? FindProblem(string wanted, string[] defaults)
     {
@@ -43,7 +53,7 @@ internal static class InstanceFolder
         if (!IsWritable(wanted))
             return "that folder is not writable";
         string target = MarkersIn(wanted)!;
-        return MarkersIn(Array.Find(defaults, folder => Directory.Exists(MarkersIn(folder)) && IsWritable(folder))) is { } used && used != target
+        return MarkersIn(Array.Find(defaults, folder => HasMarkers(folder) && IsWritable(folder))) is { } used && used != target
             && (KnownCluster.Read(target) is not { } cluster || cluster != KnownCluster.Read(used))
                 ? $"the durability marker is in {used}. To switch, stop the instances on this machine and move that folder to {target}"
                 : null;

@@ -87,6 +87,11 @@ internal static partial class InstanceLog
         "No local folder is writable, so the durability marker is kept only in memory and in the database. To keep a file too, set Coordinator:DataFolder")]
     public static partial void KeepsNoFiles(ILogger log);
 
+    [LoggerMessage(4526, LogLevel.Warning,
+        "The durability marker in {Folder} is not used, so this start might not detect a restored or replaced database. "
+        + "To use the marker, make that folder writable and set the DataFolder option to it")]
+    public static partial void MarkerNotUsed(ILogger log, string folder);
+
     [LoggerMessage(4506, LogLevel.Information, "This instance is still stopping. It is waiting to release its locks and to notify the other instances")]
     public static partial void StillStops(ILogger log);
 }
