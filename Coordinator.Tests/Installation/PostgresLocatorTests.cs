@@ -68,10 +68,14 @@ public sealed class PostgresLocatorTests : IDisposable
     }
 
     [Fact]
-    public void Only_PostgreSQL_and_its_missing_libraries_are_unpacked() => Assert.Equal(
-        ["postgresql-15", "postgresql-client-15", "libpq5", "libxml2"],
+    public void Only_PostgreSQL_and_its_missing_or_outdated_libraries_are_unpacked() => Assert.Equal(
+        ["postgresql-15", "postgresql-client-15", "libpq5", "libssl3", "libxml2"],
         AptPackageManager.SelectPackages("""
             Inst libc6 [2.36-9] (2.36-10 Debian:12 [amd64])
+            Inst libc-bin [2.36-9] (2.36-10 Debian:12 [amd64])
+            Inst libssl-dev [3.0.9] (3.0.15 Debian:12 [amd64])
+            Inst libssl3 [3.0.9] (3.0.15 Debian:12 [amd64])
+            Inst libssl3:i386 [3.0.9] (3.0.15 Debian:12 [i386])
             Inst libjson-perl (4.1 Debian:12 [all])
             Inst postgresql-common (248 Debian:12 [all])
             Inst libxml2 (2.9 Debian:12 [amd64])

@@ -82,14 +82,14 @@ internal sealed partial class AptPackageManager : IPackageManager
     /// Selects the packages to unpack from the output of a simulated installation, or none if it includes no server.
     /// </summary>
     internal static string[] SelectPackages(string plan) => Server().Match(plan) is { Success: true, Groups: [_, var major] }
-        ? [$"postgresql-{major}", $"postgresql-client-{major}", "libpq5", .. MissingLibrary().Matches(plan).Select(match => match.Groups[1].Value)]
+        ? [$"postgresql-{major}", $"postgresql-client-{major}", "libpq5", .. RequiredLibrary().Matches(plan).Select(match => match.Groups[1].Value)]
         : [];
 
     [GeneratedRegex(@"^Inst postgresql-(\d+) ", RegexOptions.Multiline)]
     private static partial Regex Server();
 
-    // An upgrade has "[old version]" after the name, and is left out: a newer libc would not match the system's loader.
+    // Upgrades are included, except for libc, which must match the system's loader. A colon marks another architecture.
     // Only JIT compilation needs LLVM and Z3, and only Debian's cluster scripts need Perl and the translations.
-    [GeneratedRegex(@"^Inst (lib(?!pq5|llvm|z3|c-l10n|\S*perl)\S+) \(", RegexOptions.Multiline)]
-    private static partial Regex MissingLibrary();
+    [GeneratedRegex(@"^Inst (lib(?!pq5|llvm|z3|c6|c-|\S*perl|\S*-dev )[^\s:]+) ", RegexOptions.Multiline)]
+    private static partial Regex RequiredLibrary();
 }
