@@ -28,6 +28,9 @@ internal static partial class OrleansLog
     [LoggerMessage(3162, LogLevel.Debug, "Failed to read or write which Orleans cluster uses the database: {Why}")]
     public static partial void OwnershipNotChecked(ILogger log, string why);
 
+    [LoggerMessage(3163, LogLevel.Warning, "Repeatedly failed to read or write which Orleans cluster uses the database: {Why}")]
+    public static partial void OwnershipCheckKeepsFailing(ILogger log, string why);
+
     [LoggerMessage(3102, LogLevel.Critical,
         "Database {Place} has lost its peers, because its storage ID differs from the one in the membership. "
         + "Those peers cannot restart from an empty database")]

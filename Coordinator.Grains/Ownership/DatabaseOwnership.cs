@@ -19,6 +19,9 @@ internal sealed class DatabaseOwnership(OwnershipTable table, OrleansGroupOption
     /// <summary>The time without a sign of life after which another cluster counts as stopped.</summary>
     public static readonly TimeSpan OwnerTimeout = TimeSpan.FromSeconds(15);
 
+    /// <summary>The number of consecutive failed checks after which the failure is reported.</summary>
+    private const int FailureThreshold = 3;
+
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
 
     private volatile TaskCompletionSource _owned = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -31,20 +34,24 @@ internal sealed class DatabaseOwnership(OwnershipTable table, OrleansGroupOption
     /// <summary>Completes when this silo is allowed to activate peers.</summary>
     public Task Owned => _owned.Task;
 
-    /// <summary>The reason why this silo waits for another cluster, or null.</summary>
+    /// <summary>The reason why this silo waits for the ownership, or null.</summary>
     public string? Problem { get; private set; }
 
     /// <summary>Acquires the ownership, and keeps it until the token is canceled.</summary>
     /// <param name="notice">Receives the reason for waiting, or null when the wait ends.</param>
     public async Task RunAsync(Action<string?> notice, CancellationToken stopping)
     {
+        string? conflict = null;
+        int failures = 0;
         while (!stopping.IsCancellationRequested && !(options.OwnsMembership && Owned.IsCompleted))
         {
             try
             {
                 string? problem = await CheckAsync().WaitAsync(stopping);
-                if (problem != Problem)
-                    Report(Problem = problem, notice);
+                SetProblem(problem, notice);
+                if (problem != conflict)
+                    LogConflict(problem);
+                (conflict, failures) = (problem, 0);
                 if (problem is null)
                     _owned.TrySetResult();
                 else if (Owned.IsCompleted)
@@ -54,7 +61,15 @@ internal sealed class DatabaseOwnership(OwnershipTable table, OrleansGroupOption
             {
                 // The other cluster might be unable to write, so its timeout restarts.
                 _observed = null;
-                OrleansLog.OwnershipNotChecked(log, e.Message);
+                if (stopping.IsCancellationRequested)
+                    break;
+                if (++failures == FailureThreshold)
+                    OrleansLog.OwnershipCheckKeepsFailing(log, e.Message);
+                else
+                    OrleansLog.OwnershipNotChecked(log, e.Message);
+                // An owner keeps running its peers, which report their own database failures.
+                if (failures >= FailureThreshold && !Owned.IsCompleted)
+                    SetProblem($"This silo cannot determine which Orleans cluster uses the database: {e.Message}", notice);
             }
             await Polling.DelayAsync(Interval, Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
@@ -110,9 +125,14 @@ internal sealed class DatabaseOwnership(OwnershipTable table, OrleansGroupOption
         return true;
     }
 
-    private void Report(string? problem, Action<string?> notice)
+    private void SetProblem(string? problem, Action<string?> notice)
     {
-        notice(problem);
+        if (problem != Problem)
+            notice(Problem = problem);
+    }
+
+    private void LogConflict(string? problem)
+    {
         if (problem is null)
             OrleansLog.DatabaseTakenOver(log);
         else

@@ -75,5 +75,28 @@ public sealed class DatabaseOwnershipTests(PostgresServer server) : SiloScenario
         Assert.NotNull(await blue.CheckAsync());
     }
 
+    [Fact]
+    public async Task A_check_that_keeps_failing_is_reported_until_it_succeeds()
+    {
+        await using NpgsqlDataSource tables = OrleansTables.Source(Server.ConnectionString(await CreateDatabaseAsync()), application: null);
+        ISiloStatusOracle silos = Running[0].Get<ISiloStatusOracle>();
+        DatabaseOwnership ownership = new(new(tables, "blue", silos.SiloAddress), Options(), silos, NullLogger.Instance);
+        using CancellationTokenSource stopping = new();
+        Task running = ownership.RunAsync(_ => { }, stopping.Token);
+        try
+        {
+            await UntilAsync(() => Task.FromResult(ownership.Problem?.Contains("coordinator_orleans") == true), "the problem names the missing table");
+            await OrleansTables.InstallAsync(tables, CancellationToken.None);
+            await UntilAsync(() => Task.FromResult(ownership.Owned.IsCompleted), "the silo owns the database");
+
+            Assert.Null(ownership.Problem);
+        }
+        finally
+        {
+            await stopping.CancelAsync();
+            await running;
+        }
+    }
+
     protected override void Configure(ISiloBuilder silo) => silo.Configure<ClusterOptions>(options => options.ClusterId = _cluster);
 }
