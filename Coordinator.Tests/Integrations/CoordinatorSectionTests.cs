@@ -81,6 +81,22 @@ public sealed class CoordinatorSectionTests(PostgresServer server) : InApplicati
         Assert.Equal(1, logs.CountOf(4526));
     }
 
+    [Theory]
+    [InlineData("203.0.113.77")]
+    [InlineData("127.0.0.1")]
+    public void A_configured_address_that_might_be_unreachable_is_ignored_unless_code_sets_it(string address)
+    {
+        CoordinatorSection section = new(new ConfigurationBuilder().AddCommandLine([$"Coordinator:Address={address}"]).Build());
+        section.BindNetwork(new() { Address = IPAddress.Parse(address) });
+        Assert.Empty(section.Reader.Problems);
+        InstanceOptions options = new();
+
+        section.BindNetwork(options);
+
+        Assert.Null(options.Address);
+        Assert.Contains(address, Assert.Single(section.Reader.Problems), StringComparison.Ordinal);
+    }
+
     [Fact]
     public void A_configured_folder_is_used_unless_it_is_unwritable_or_would_abandon_a_marker()
     {

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.NetworkInformation;
 using Coordinator.Client;
 using Coordinator.Client.Settings;
 using Coordinator.Server.Instances;
@@ -80,10 +81,11 @@ internal sealed class CoordinatorSection(IConfiguration configuration)
         options.InitialConnections = Enum.IsDefined(connections) ? connections : null;
         if (Reader.OptionalText(nameof(options.Address)) is not { } text)
             return;
-        if (IPAddress.TryParse(text, out IPAddress? address) && !address.Equals(IPAddress.Any) && !address.Equals(IPAddress.IPv6Any))
+        // A stale value would make this instance unreachable, and a forwarded address is indistinguishable from one.
+        if (IPAddress.TryParse(text, out IPAddress? address) && (address.Equals(options.Address) || IsOwnNetworkAddress(address)))
             options.Address ??= address;
         else
-            Reader.AddProblem($"{Name}:Address is \"{text}\", which is not valid. Expected the IP address at which other instances reach this one.");
+            Reader.AddProblem($"{Name}:Address is \"{text}\", which is not a non-loopback IP address of this machine. Set any other address in code.");
     }
 
     /// <summary>Logs the invalid values, and the keys that match no client option or bound option.</summary>
@@ -93,5 +95,19 @@ internal sealed class CoordinatorSection(IConfiguration configuration)
         Reader.CheckForUnknownKeys();
         foreach (string problem in Reader.Problems)
             InstanceLog.SettingIgnored(log, problem);
+    }
+
+    private static bool IsOwnNetworkAddress(IPAddress address)
+    {
+        try
+        {
+            return !IPAddress.IsLoopback(address) && NetworkInterface.GetAllNetworkInterfaces()
+                .SelectMany(adapter => adapter.GetIPProperties().UnicastAddresses).Any(own => own.Address.Equals(address));
+        }
+        catch (NetworkInformationException)
+        {
+            // Some sandboxes hide the network interfaces. The caller logs that the address is ignored.
+            return false;
+        }
     }
 }

@@ -94,7 +94,7 @@ internal sealed class InstanceSilo(
         }
         CoordinatorSection section = new(services.GetRequiredService<IConfiguration>());
         section.BindStorage(new(), environment: null);
-        section.BindNetwork(new());
+        section.BindNetwork(new() { Address = options.Value.Address });
         section.LogProblems(_log);
         Start();
         await availability.WaitForStartAsync(cancellationToken);
