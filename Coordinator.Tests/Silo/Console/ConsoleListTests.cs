@@ -43,6 +43,8 @@ public sealed class ConsoleListTests(ChromiumFixture chromium) : IClassFixture<C
 
         await SendAsync("POST", "/v1/config/rollback", """{"prefix":"app/","revision":1}""");
         await GoAsync(page, "#/log");
+        await Expect(page.Locator(".action")).ToHaveTextAsync(["rollback", "put", "put", "put", "put"]);
+        await page.GetByLabel("Include partitions").CheckAsync();
         await Expect(page.Locator(".action")).ToHaveTextAsync(["rollback", "put", "put", "put", "put", "put"]);
         await Expect(rows.First).ToContainTextAsync("delete app/b");
         await Expect(rows.First).ToContainTextAsync("to revision 1");
