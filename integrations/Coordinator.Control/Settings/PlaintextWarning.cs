@@ -14,10 +14,12 @@ internal static class PlaintextWarning
         {
             foreach (Step[] steps in puts.Chunk(Limits.TransactionOperationsMax - 1))
             {
-                if ((await SettingsImport.ProbeAsync(client.Configuration, steps, cancelled)).Encrypted)
+                CommandAnswer response = await SettingsImport.ProbeAsync(client.Configuration, steps, cancelled);
+                if (response.Encrypted)
                     continue;
-                await Console.Error.WriteLineAsync(Output.Printable(
-                    $"coordctl: the Secret's values are stored unencrypted under {prefix}. Configure an encryption key, and use one of the SecretPrefixes."));
+                await Console.Error.WriteLineAsync(Output.Printable(!response.HasEncrypted
+                    ? "coordctl: this server version does not report whether it encrypts the Secret's values."
+                    : $"coordctl: the Secret's values are stored unencrypted under {prefix}. Configure an encryption key, and use one of the SecretPrefixes."));
                 return;
             }
         }
