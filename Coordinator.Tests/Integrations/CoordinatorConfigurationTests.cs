@@ -249,6 +249,8 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         await Stored.PutAsync("switch/FeatureManagement/Beta", "false");
         await Stored.PutAsync("switch/FeatureManagement/Old", "false");
 
+        // The library reads a flag key by key, and throws if any configuration source removes a filter in between.
+        await UntilAsync(() => builder.Configuration["FeatureManagement:Old"] == "false");
         await UntilAsync(() => !features.IsEnabledAsync("Beta").AsTask().Result && !features.IsEnabledAsync("Old").AsTask().Result);
     }
 
