@@ -7,6 +7,7 @@ using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 using Npgsql;
+using Orleans.Runtime;
 
 namespace Coordinator.Grains;
 
@@ -14,22 +15,37 @@ namespace Coordinator.Grains;
 /// Gives a peer grain its log and its HardState (term, vote and commit index) in PostgreSQL. Invariant: each load
 /// increments the peer's epoch, which makes the writes of earlier activations fail (safety rule 2).
 /// </summary>
-/// <param name="owner">The name that identifies this silo in the rows of its peers.</param>
 [SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed class PeerStorage(
-    PeerDatabases databases, PeerStorageLocations locations, OrleansBootstrap bootstrap, Task bootstrapped, DatabaseOwnership ownership,
-    WitnessOptions marker, string owner, TimeProvider time, ILogger log)
+    PeerDatabases databases, PeerStorageLocations locations, OrleansBootstrap bootstrap, ClusterIdentity cluster, DatabaseOwnership ownership,
+    WitnessOptions marker, ILocalSiloDetails silo, TimeProvider time, ILogger log)
 {
     private static readonly TimeSpan SearchInterval = TimeSpan.FromSeconds(1);
 
     private readonly ConcurrentDictionary<PeerDatabase, SemaphoreSlim> _loads = new();
     private readonly SemaphoreSlim _adding = new(1, 1);
 
+    /// <summary>The name that identifies this silo in the rows of the peers that it runs.</summary>
+    public string Owner { get; } = $"{silo.Name} {silo.SiloAddress.ToParsableString()}";
+
+    /// <summary>
+    /// Returns the database at the location, or <see langword="null"/> if the database does not belong to this cluster
+    /// or this silo has not connected to it yet.
+    /// </summary>
+    public PeerDatabase? DatabaseAt(string location) => bootstrap.IsSettled(location) ? databases.Find(location) : null;
+
+    /// <summary>Searches the databases for a peer whose location is unknown.</summary>
+    public async Task SearchDatabasesAsync(PeerKey key)
+    {
+        await cluster.Known;
+        await bootstrap.LearnStoredAsync(key, databases.Closing);
+    }
+
     /// <summary>Opens the database that stores the peer, waiting indefinitely for it.</summary>
     /// <exception cref="GroupStartException">None of the databases contains the peer.</exception>
     public async Task<PeerDatabase> OpenDatabaseAsync(PeerKey key, CancellationToken cancellationToken)
     {
-        await bootstrapped.WaitAsync(cancellationToken);
+        await cluster.Known.WaitAsync(cancellationToken);
         await ownership.Owned.WaitAsync(cancellationToken);
         while (locations.Find(key) is null)
         {
@@ -56,7 +72,7 @@ internal sealed class PeerStorage(
         {
             Guid? storageId = await databases.StorageIdAsync(key, database, cancellationToken);
             ActivatedPeer activated = await PeerActivation.ActivateAsync(
-                key, storageId ?? Guid.Empty, database, marker, owner, TimeSpan.MaxValue, time, log, cancellationToken);
+                key, storageId ?? Guid.Empty, database, marker, Owner, TimeSpan.MaxValue, time, log, cancellationToken);
             IReadOnlyList<PeerAddition> additions = await database.ReadAdditionsAsync(key.Group, cancellationToken);
             return (activated, additions.FirstOrDefault(
                 one => one.Key == key && one.StorageId == activated.Loaded.StorageId));
@@ -102,4 +118,8 @@ internal sealed class PeerStorage(
     /// <summary>Creates the durability marker of a new peer.</summary>
     public Task PrepareAsync(PeerKey key, Guid storageId, PeerDatabase database, CancellationToken cancellationToken) =>
         PeerActivation.PrepareAsync(key, storageId, database, marker, cancellationToken);
+
+    /// <summary>Deletes the durability marker of a peer that has left.</summary>
+    public Task ForgetAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken) =>
+        PeerActivation.ForgetAsync(key, storageId, marker, log, cancellationToken);
 }

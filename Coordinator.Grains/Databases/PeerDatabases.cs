@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Coordinator.Contracts;
 using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
@@ -18,9 +19,9 @@ namespace Coordinator.Grains;
 /// waiting peers. An unavailable database does not delay other databases.
 /// </remarks>
 /// <param name="shared">An existing pool for the shared database, or <see langword="null"/> to open new pools.</param>
+[SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class PeerDatabases(
     OrleansGroupOptions options, PeerStorageLocations locations, DatabaseConnections? shared, TimeProvider time, ILoggerFactory logs, ILogger log)
-    : IAsyncDisposable
 {
     private static readonly TimeSpan MinRetry = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan MaxRetry = TimeSpan.FromSeconds(1);
@@ -28,6 +29,12 @@ internal sealed class PeerDatabases(
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _stopping = new();
     private readonly Dictionary<string, Task<PeerDatabase>> _open = [];
+
+    /// <summary>The connections to the shared database, or null if each peer has its own database.</summary>
+    public DatabaseConnections? SharedConnections => shared;
+
+    /// <summary>Canceled when the databases are closed.</summary>
+    public CancellationToken Closing => _stopping.Token;
 
     /// <summary>Returns the database of a location, or <see langword="null"/> if it is not open yet.</summary>
     public PeerDatabase? Find(string location)
@@ -112,7 +119,8 @@ internal sealed class PeerDatabases(
         };
     }
 
-    public async ValueTask DisposeAsync()
+    /// <summary>Closes the databases. Call this method once, after the peers have stopped.</summary>
+    public async Task CloseAsync()
     {
         await _stopping.CancelAsync();
         Task<PeerDatabase>[] all;

@@ -38,29 +38,29 @@ internal sealed partial class OrleansGroup
     /// the silo can serve requests even if one peer cannot start. For example, that peer's database might be
     /// unavailable.
     /// </summary>
-    public bool AwaitsPeers(GroupView view) => !view.AllCaughtUp && _silo.Time.GetElapsedTime(_startedAt) < PeersTimeout;
+    public bool AwaitsPeers(GroupView view) => !view.AllCaughtUp && Time.GetElapsedTime(_startedAt) < PeersTimeout;
 
     public FailureTolerance GetTolerance(GroupView view) =>
         FailureTolerance.Of(view, member => DependenciesOf(view, new PeerId(member.PeerId))).CappedBy(GetMembershipTolerance());
 
-    public DatabaseHealth GetDatabaseHealth() => _silo.Health();
+    public DatabaseHealth GetDatabaseHealth() => _databases.Health();
 
-    private string DurabilityMarkers => _silo.Locations.IsShared
-        ? (_silo.DurabilityMarker.Folder is not null ? "the durability marker file and the clients" : "the clients")
+    private string DurabilityMarkers => _locations.IsShared
+        ? (Options.WitnessFolder is not null ? "the durability marker file and the clients" : "the clients")
         : "the durability markers outside it and the clients";
 
     private (int, string?) GetMembershipTolerance() => Options.Membership?.GetTolerance()
-        ?? (_silo.Locations.IsShared ? (int.MaxValue, null) : (0, "No peer can start or move without the database of the grain directory."));
+        ?? (_locations.IsShared ? (int.MaxValue, null) : (0, "No peer can start or move without the database of the grain directory."));
 
     /// <summary>Lists a voter's dependencies. A peer that runs away from its database needs two machines.</summary>
     private IEnumerable<Dependency> DependenciesOf(GroupView view, PeerId voter)
     {
         SiloAddress? host = FindSilo(voter);
-        return _silo.RemotePeers.Silos().Select(other => (other.Address, other.Facts.Machine)).Append((_silo.Address, Machine: ProcessMark.MachineId))
-            .Where(one => one.Address.Equals(host) || _silo.Abilities.IsNextToDatabase(one.Address, new(Group, voter)))
+        return _reports.Silos().Select(other => (other.Address, other.Facts.Machine)).Append((Address: _address, Machine: ProcessMark.MachineId))
+            .Where(one => one.Address.Equals(host) || _abilities.IsNextToDatabase(one.Address, new(Group, voter)))
             .Select(one => Dependency.Machine(one.Machine))
             .Prepend(Dependency.Server(host?.ToString()))
-            .Prepend(_silo.Locations.IsShared ? Dependency.SharedDatabase : Dependency.PostgreSql(ServerOf(view, voter)));
+            .Prepend(_locations.IsShared ? Dependency.SharedDatabase : Dependency.PostgreSql(ServerOf(view, voter)));
     }
 
     private static PeerId[] IdsOf(GroupView view, Func<MemberFact, bool> isWanted) =>
@@ -73,6 +73,6 @@ internal sealed partial class OrleansGroup
     private string? ServerOf(GroupView view, PeerId voter) =>
         view.Members.FirstOrDefault(member => member.PeerId == voter.Value) is { } member
         && view.FactOf(member) is { } fact && PeerStatusReport.Runs(fact)
-            ? OtherSilos.NameOf(_silo.DatabaseAt(member.Silo)?.Health.System ?? 0)
+            ? OtherSilos.NameOf(_storage.DatabaseAt(member.Silo)?.Health.System ?? 0)
             : null;
 }

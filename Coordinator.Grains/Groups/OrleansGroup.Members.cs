@@ -24,26 +24,26 @@ internal sealed partial class OrleansGroup : IPeerHost
     /// </summary>
     private readonly ConcurrentDictionary<PeerId, bool> _left = [];
 
-    public Guid ClusterId => _silo.ClusterId;
+    public Guid ClusterId => _cluster.Id;
 
-    public string Caller => _silo.Owner;
+    public string Caller => _storage.Owner;
 
     public bool IsAlone => false;
 
     public TimeSpan LeaderTimeout => Options.LeaderTimeout;
 
-    public TimeSpan? ReplaceLostAfter => _silo.Locations.IsShared ? TimeSpan.Zero : Options.ReplaceLostPeersAfter;
+    public TimeSpan? ReplaceLostAfter => _locations.IsShared ? TimeSpan.Zero : Options.ReplaceLostPeersAfter;
 
-    public IReadOnlyList<SiloLevel> GetSupportedLevels() => _silo.Names.SupportedLevels();
+    public IReadOnlyList<SiloLevel> GetSupportedLevels() => _names.SupportedLevels();
 
-    public IReadOnlyList<SiloSecretKey> GetSecretKeys() => _silo.Names.SecretKeys();
+    public IReadOnlyList<SiloSecretKey> GetSecretKeys() => _names.SecretKeys();
 
     /// <summary>Records where a peer is stored.</summary>
     /// <param name="isListed">Whether the location comes from the membership.</param>
     public void Learn(PeerId peer, string location, bool isListed = false)
     {
         string before = LocationOf(peer);
-        if (!_silo.Locations.Learn(new(Group, peer), location, isListed))
+        if (!_locations.Learn(new(Group, peer), location, isListed))
             return;
         Publish(location);
         Publish(before);
@@ -52,11 +52,11 @@ internal sealed partial class OrleansGroup : IPeerHost
     /// <summary>Returns whether the peer has left the group, regardless of what is stored under its ID.</summary>
     public bool HasLeft(PeerId peer) => HasLeft(peer, Hosted.View());
 
-    public string LocationOf(PeerId peer) => _silo.Locations.Find(new(Group, peer)) ?? "";
+    public string LocationOf(PeerId peer) => _locations.Find(new(Group, peer)) ?? "";
 
-    public string TitleOf(string location) => _silo.Locations.IsShared ? "The database" : $"Database {location}";
+    public string TitleOf(string location) => _locations.IsShared ? "The database" : $"Database {location}";
 
-    public string DefaultLocation(GroupMembership membership, PeerId replaced) => _silo.Locations.IsShared
+    public string DefaultLocation(GroupMembership membership, PeerId replaced) => _locations.IsShared
         ? PeerStorageLocations.SharedLocation(membership.NextPeerId)
         : membership.Find(replaced)?.Silo ?? "";
 
@@ -64,23 +64,23 @@ internal sealed partial class OrleansGroup : IPeerHost
     {
         if (location.Length == 0)
             return PeerAdministrator.Rejected(ErrorCode.SiloNotFound, "Specify the database for the new peer in \"silo\".");
-        if (!_silo.Locations.IsShared && !_silo.Locations.Databases.Contains(location))
+        if (!_locations.IsShared && !_locations.Databases.Contains(location))
         {
             return PeerAdministrator.Rejected(
-                ErrorCode.SiloNotFound, $"Database {location} is not listed in Coordinator:Orleans:Databases on the leader's silo {_silo.Owner}.");
+                ErrorCode.SiloNotFound, $"Database {location} is not listed in Coordinator:Orleans:Databases on the leader's silo {_storage.Owner}.");
         }
-        return _silo.DatabaseAt(location) is null
+        return _storage.DatabaseAt(location) is null
             ? PeerAdministrator.Rejected(ErrorCode.SiloUnreachable, $"Database {location} is unreachable or has not been read yet.")
             : null;
     }
 
     public async Task<PeerMade> MakeAsync(string location, PeerId id, PeerPurpose purpose, CancellationToken cancellationToken)
     {
-        if (_silo.DatabaseAt(location) is not { } database)
+        if (_storage.DatabaseAt(location) is not { } database)
             return PeerMaker.Rejected(ErrorCode.SiloUnreachable, $"Database {location} is unreachable.");
-        var maker = new PeerMaker(new DatabaseStorageLocation(this, _silo.Locations, _storage, _grains, location, database), _log);
+        var maker = new PeerMaker(new DatabaseStorageLocation(this, _locations, _storage, _grains, location, database), _log);
         PeerMade made = await MakeInTimeAsync(maker, id, purpose, cancellationToken);
-        if (_silo.Locations.IsShared && made.PeerId != 0)
+        if (_locations.IsShared && made.PeerId != 0)
             made.Silo = PeerStorageLocations.SharedLocation(new PeerId(made.PeerId));
         return made;
     }
@@ -109,7 +109,7 @@ internal sealed partial class OrleansGroup : IPeerHost
     {
         if (_gone.TryGetValue(peer.Id, out (long At, bool IsGone) known) && Time.GetElapsedTime(known.At) < PresenceCacheDuration)
             return known.IsGone;
-        if (_silo.DatabaseAt(peer.Silo) is not { } database)
+        if (_storage.DatabaseAt(peer.Silo) is not { } database)
             return null;
         try
         {
@@ -131,10 +131,12 @@ internal sealed partial class OrleansGroup : IPeerHost
     {
         string database = TitleOf(member.Silo);
         return _gone.TryGetValue(new PeerId(member.PeerId), out (long At, bool IsGone) known) && known.IsGone
-            ? AbsentPeer.Lost(_silo.Locations.IsShared
+            ? AbsentPeer.Lost(_locations.IsShared
                 ? $"{database} no longer contains the peer. The peer is being replaced."
                 : $"{database} no longer contains the peer. Replace the peer.")
-            : AbsentPeer.Unknown(_silo.DatabaseAt(member.Silo) is null ? $"{database} is unreachable or corrupt." : "No silo is currently running the peer.");
+            : AbsentPeer.Unknown(_storage.DatabaseAt(member.Silo) is null
+                ? $"{database} is unreachable or corrupt."
+                : "No silo is currently running the peer.");
     }
 
     public async Task ReleasePeerAsync(PeerLoop peer, CancellationToken cancellationToken)
@@ -144,7 +146,7 @@ internal sealed partial class OrleansGroup : IPeerHost
             await hosted.LeaveAsync(PeerLoop.HasLeft);
         if (hasLeft)
             Forget(peer.Peer);
-        await PeerActivation.ForgetAsync(peer.Key, peer.StorageId, _silo.DurabilityMarker, _log, cancellationToken);
+        await _storage.ForgetAsync(peer.Key, peer.StorageId, cancellationToken);
     }
 
     /// <summary>Updates the known peers and their locations from the membership.</summary>
@@ -152,7 +154,7 @@ internal sealed partial class OrleansGroup : IPeerHost
     {
         foreach (MemberFact member in view.Members)
             Learn(new PeerId(member.PeerId), member.Silo, isListed: true);
-        foreach (PeerId left in _silo.Locations.PeersOf(Group).Where(peer => HasLeft(peer, view)))
+        foreach (PeerId left in _locations.PeersOf(Group).Where(peer => HasLeft(peer, view)))
         {
             if (FindHosted(left) is not { } hosted)
                 Forget(left);
@@ -169,7 +171,7 @@ internal sealed partial class OrleansGroup : IPeerHost
     private void Forget(PeerId peer)
     {
         string location = LocationOf(peer);
-        _silo.Locations.Forget(new(Group, peer));
+        _locations.Forget(new(Group, peer));
         lock (_publishing)
         {
             _remotePeers.Remove(peer);
@@ -180,5 +182,5 @@ internal sealed partial class OrleansGroup : IPeerHost
         Publish(location);
     }
 
-    private ClusterMember[] Members() => [.. _silo.Locations.LocationsOf(Group).Select(location => new ClusterMember(location, ""))];
+    private ClusterMember[] Members() => [.. _locations.LocationsOf(Group).Select(location => new ClusterMember(location, ""))];
 }

@@ -44,7 +44,7 @@ internal sealed partial class OrleansGroup
     public SiloAddress? FindSilo(PeerId peer)
     {
         if (_hostedPeers.ContainsKey(peer))
-            return _silo.Address;
+            return _address;
         lock (_publishing)
             return _remotePeers.GetValueOrDefault(peer)?.Silo;
     }
@@ -159,7 +159,7 @@ internal sealed partial class OrleansGroup
     private ClusterTransport Transport() => new()
     {
         Send = (_, envelope) => _grains.Send(envelope),
-        IsUp = location => _silo.Locations.PeersAt(Group, location).Any(IsUp),
+        IsUp = location => _locations.PeersAt(Group, location).Any(IsUp),
         AskAsync = ForwardAsync,
         Tell = _ => { },
         ClusterKnown = _ => { },
@@ -187,10 +187,10 @@ internal sealed partial class OrleansGroup
     {
         lock (_publishing)
         {
-            IReadOnlyList<PeerId> there = _silo.Locations.PeersAt(Group, location);
+            IReadOnlyList<PeerId> there = _locations.PeersAt(Group, location);
             RemotePeer[] reported = [.. there.Where(one => !_hostedPeers.ContainsKey(one))
                 .Select(one => _remotePeers.GetValueOrDefault(one)).OfType<RemotePeer>()];
-            bool isStopping = reported.Any(one => one.IsStopping) || (_silo.IsStopping && there.Any(_hostedPeers.ContainsKey));
+            bool isStopping = reported.Any(one => one.IsStopping) || (_grains.IsStopping && there.Any(_hostedPeers.ContainsKey));
             if (there.Count > 0 && !_others.IsListed(location))
                 _others.List(Members());
             // Clients are referred to this URL, so it must belong to the silo that receives forwarded requests.
@@ -208,7 +208,7 @@ internal sealed partial class OrleansGroup
         PeerId found = default;
         lock (_publishing)
         {
-            foreach (PeerId peer in _silo.Locations.PeersAt(Group, location))
+            foreach (PeerId peer in _locations.PeersAt(Group, location))
             {
                 if (found.IsNone || (_remotePeers.GetValueOrDefault(peer) is { } reported && PeerStatusReport.Leads(reported.Fact)))
                     found = peer;
@@ -226,16 +226,16 @@ internal sealed partial class OrleansGroup
         {
             PeerId peer = PeerAt(location);
             IRaftPeerGrain leader = _grains.GrainOf(new(Group, peer));
-            byte[] response = await _silo.Forwarded.SendAsync(
+            byte[] response = await _forwarded.SendAsync(
                 request, FindSilo(peer), (numbered, ended) => leader.ServeForwardedAsync(numbered.ToByteArray(), ended), abandoned);
             ForwardedAnswer parsed = ForwardedAnswer.Parser.ParseFrom(response);
             if (parsed.Failure is not null || parsed.Command?.Result?.Error is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown)
-                _silo.Hurry();
+                _pace.Hurry();
             return parsed;
         }
         catch (Exception e) when (!abandoned.IsCancellationRequested)
         {
-            _silo.Hurry();
+            _pace.Hurry();
             return ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, $"The leader's silo did not respond: {e.Message}");
         }
     }

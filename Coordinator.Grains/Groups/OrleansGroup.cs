@@ -21,23 +21,33 @@ namespace Coordinator.Grains;
 /// </remarks>
 internal sealed partial class OrleansGroup : IAsyncDisposable
 {
-    private readonly OrleansGroups _silo;
+    private readonly OrleansGroupList _groups;
+    private readonly ClusterIdentity _cluster;
+    private readonly SiloAddress _address;
+    private readonly SiloNames _names;
+    private readonly SiloAbilities _abilities;
+    private readonly RemotePeerReports _reports;
+    private readonly PollingPace _pace;
+    private readonly ForwardedCalls _forwarded;
+    private readonly PeerStorageLocations _locations;
+    private readonly PeerDatabases _databases;
     private readonly PeerGrains _grains;
     private readonly PeerStorage _storage;
     private readonly OtherSilos _others;
     private readonly ILogger _log;
     private readonly ConcurrentDictionary<PeerId, HostedPeer> _hostedPeers = [];
 
-    public OrleansGroup(int group, OrleansGroups silo, PeerGrains grains, PeerStorage storage, ILogger log)
+    public OrleansGroup(
+        int group, HostedGroups hosted, OrleansGroupList groups, OrleansGroupOptions options, ClusterIdentity cluster, ILocalSiloDetails silo,
+        SiloNames names, SiloAbilities abilities, RemotePeerReports reports, PollingPace pace, PeerGrains grains, ForwardedCalls forwarded,
+        PeerTombstones tombstones, PeerStorage storage, PeerStorageLocations locations, PeerDatabases databases, ILogger log)
     {
-        Group = group;
-        _silo = silo;
-        _grains = grains;
-        _storage = storage;
-        _log = log;
+        (Group, Options, Tombstones, _groups, _cluster, _log) = (group, options, tombstones, groups, cluster, log);
+        (_address, _names, _abilities, _reports, _pace) = (silo.SiloAddress, names, abilities, reports, pace);
+        (_grains, _forwarded, _storage, _locations, _databases) = (grains, forwarded, storage, locations, databases);
         _others = new OtherSilos(own: "", Members(), group, Transport(), member => LocationOf(member.Id));
-        Hosted = new HostedGroup(group, silo.Hosted, this, _others, Time, log);
-        Gateway.AddSilos = status => silo.Names.AddSilos(group, status);
+        Hosted = new HostedGroup(group, hosted, this, _others, Time, log);
+        Gateway.AddSilos = status => names.AddSilos(group, status);
     }
 
     /// <summary>The group number.</summary>
@@ -49,11 +59,11 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
     /// <summary>The host-independent part of the group.</summary>
     public HostedGroup Hosted { get; }
 
-    public OrleansGroupOptions Options => _silo.Options;
+    public OrleansGroupOptions Options { get; }
 
-    public TimeProvider Time => _silo.Time;
+    public TimeProvider Time { get; } = TimeProvider.System;
 
-    public PeerTombstones Tombstones => _silo.Tombstones;
+    public PeerTombstones Tombstones { get; }
 
     /// <summary>The peers whose grains are active on this silo, including those that are not running yet.</summary>
     public IEnumerable<HostedPeer> HostedPeers => _hostedPeers.Values;
@@ -88,14 +98,17 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
             Moved(hosted.Key.Peer);
     }
 
-    /// <inheritdoc cref="OrleansGroups.CloseIdleConnectionsAsync"/>
-    public Task CloseIdleConnectionsAsync() => _silo.CloseIdleConnectionsAsync();
+    /// <summary>Closes the connections that only peers need, if this silo is compact and runs no peer.</summary>
+    public Task CloseIdleConnectionsAsync() =>
+        Options.IsCompact && !_grains.IsStopping && _groups.All(group => group.Peers.Count == 0) && _databases.Find("") is { } database
+            ? database.CloseIdleAsync()
+            : Task.CompletedTask;
 
     public PeerLoop Run(HostedPeer hosted, ActivatedPeer activated, PeerAddition? addition, PeerDatabase database)
     {
         OrleansLog.PeerActive(_log, hosted.Key.ToString(), activated.Loaded.Epoch);
         return new PeerLoop(
-            PeerActivation.Seeded(Options.Replica, _silo.Locations.IsShared), activated, database, _silo.Owner, _grains.Send,
+            PeerActivation.Seeded(Options.Replica, _locations.IsShared), activated, database, _storage.Owner, _grains.Send,
             Gateway.SessionEnded, () => Changed(hosted), Time, _log)
         {
             Addition = addition,
@@ -110,7 +123,7 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
         Hosted.Attach(() => _hostedPeers.Values.Select(one => one.Loop).OfType<PeerLoop>());
         Publish(hosted.Key.Peer);
         // If all peers are local, as on a silo that starts alone, start the election immediately.
-        if (Hosted.Peers.Count == _silo.Locations.PeersOf(Group).Count)
+        if (Hosted.Peers.Count == _locations.PeersOf(Group).Count)
             Hosted.BeginElection();
     }
 
@@ -141,6 +154,6 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
     {
         Hosted.Changed();
         Publish(peer);
-        _silo.Hurry();
+        _pace.Hurry();
     }
 }

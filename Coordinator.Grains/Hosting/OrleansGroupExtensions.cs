@@ -1,4 +1,5 @@
 using Coordinator.Grains.Orleans;
+using Coordinator.Peers;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
@@ -29,8 +30,8 @@ internal static class OrleansGroupExtensions
             builder.Services.AddKeyedSingleton(OrleansGroups.ProviderName, (services, _) => OpenTables(services.GetRequiredService<OrleansGroupOptions>()));
         if (store is not null)
         {
-            builder.AddGrainDirectory(
-                OrleansGroups.ProviderName, (services, _) => new PeerDatabaseDirectory(store, new(services.GetRequiredService<OrleansGroups>)));
+            builder.AddGrainDirectory(OrleansGroups.ProviderName, (services, _) =>
+                Create<PeerDatabaseDirectory>(services, store, new Lazy<PeerStorage>(services.GetRequiredService<PeerStorage>)));
             DeferredGrainStorage.Add(builder.Services, OrleansGroups.ProviderName, () => AddStorage(builder));
         }
         else
@@ -44,18 +45,8 @@ internal static class OrleansGroupExtensions
             OrleansTables.SourceOf(services), services.GetRequiredService<ILocalSiloDetails>().ClusterId,
             services.GetRequiredService<ILocalSiloDetails>().SiloAddress));
         builder.Services.AddSingleton(CreateWithLogger<DatabaseOwnership>);
-        builder.Services.AddSingleton<PeerStorageLocations>();
-        builder.Services.AddSingleton(services => new OrleansGroups(
-            services.GetRequiredService<OrleansGroupOptions>(), services.GetRequiredService<DatabaseOwnership>(),
-            services.GetRequiredService<PeerStorageLocations>(), services.GetRequiredService<IGrainFactory>(),
-            services.GetRequiredService<ILocalSiloDetails>(), services.GetRequiredService<ILoggerFactory>()));
-        builder.Services.AddSingleton(services => services.GetRequiredService<OrleansGroups>().Gateways);
-        builder.Services.AddSingleton(services => services.GetRequiredService<OrleansGroups>().Groups);
-        builder.Services.AddSingleton(services => services.GetRequiredService<OrleansGroups>().Abilities);
-        builder.Services.AddSingleton(services => services.GetRequiredService<OrleansGroups>().PeerGrains);
-        builder.Services.AddSingleton(services => services.GetRequiredService<OrleansGroups>().Forwarded);
-        builder.Services.AddSingleton(services => services.GetRequiredService<OrleansGroups>().LocalPeers);
-        builder.Services.AddSingleton(services => services.GetRequiredService<OrleansGroups>().RemotePeers);
+        AddPeerStorage(builder.Services);
+        AddGroups(builder.Services);
         builder.Services.AddSingleton<PeerDirectory>();
         builder.AddGrainService<PeersHereService>();
         builder.Services.AddSingleton<PeersHereClient>();
@@ -75,6 +66,58 @@ internal static class OrleansGroupExtensions
         return builder;
     }
 
+    private static void AddPeerStorage(IServiceCollection collection) => collection
+        .AddSingleton<PeerStorageLocations>()
+        .AddSingleton<ClusterIdentity>()
+        .AddSingleton(CreateWithLogger<RemoteClusterQuery>)
+        .AddSingleton(CreateWithGroupLogger<DurabilityMarkerStores>)
+        .AddSingleton(services => new PeerDatabases(
+            services.GetRequiredService<OrleansGroupOptions>(), services.GetRequiredService<PeerStorageLocations>(),
+            services.GetRequiredService<DurabilityMarkerStores>().Connections, TimeProvider.System, services.GetRequiredService<ILoggerFactory>(),
+            GroupLogger(services)))
+        .AddSingleton(CreateBootstrap)
+        .AddSingleton(services => Create<PeerStorage>(services, MarkersOf(services), TimeProvider.System, GroupLogger(services)));
+
+    private static void AddGroups(IServiceCollection collection) => collection
+        .AddSingleton(CreateGroupList)
+        .AddSingleton<IReadOnlyList<OrleansGroup>>(services => services.GetRequiredService<OrleansGroupList>())
+        .AddSingleton(services => services.GetRequiredService<OrleansGroupList>().Gateways)
+        .AddSingleton(CreateWithGroupLogger<PeerGrains>)
+        .AddSingleton(_ => new PeerTombstones(TimeProvider.System))
+        .AddSingleton<ForwardedCalls>()
+        .AddSingleton<PollingPace>()
+        .AddSingleton<OwnSiloLimits>()
+        .AddSingleton<SiloNames>()
+        .AddSingleton<LocalPeerReports>()
+        .AddSingleton(CreateWithGroupLogger<RemotePeerReports>)
+        .AddSingleton(services => Create<SiloAbilities>(
+            services, services.GetRequiredService<ILocalSiloDetails>().SiloAddress, (Delegate)services.GetRequiredService<OwnSiloLimits>().Read))
+        .AddSingleton(CreateWithGroupLogger<OrleansGroupRunner>)
+        .AddSingleton(services => new OrleansGroups(
+            services.GetRequiredService<OrleansGroupList>(), services.GetRequiredService<ClusterIdentity>(),
+            services.GetRequiredService<OrleansGroupRunner>()));
+
+    private static OrleansGroupList CreateGroupList(IServiceProvider services)
+    {
+        int count = services.GetRequiredService<OrleansGroupOptions>().Groups;
+        ILogger log = GroupLogger(services);
+        return new OrleansGroupList(
+            count, services.GetRequiredService<ClusterIdentity>(), new HostedGroups(count, TimeProvider.System, log),
+            (group, hosted) => Create<OrleansGroup>(services, group, hosted, log));
+    }
+
+    private static OrleansBootstrap CreateBootstrap(IServiceProvider services)
+    {
+        OrleansGroupList groups = services.GetRequiredService<OrleansGroupList>();
+        RemoteClusterQuery others = services.GetRequiredService<RemoteClusterQuery>();
+        BootstrapNotice notice = new(text => groups.Hosted.Notice(text), GroupLogger(services));
+        return Create<OrleansBootstrap>(
+            services, new OrleansRestore(services.GetRequiredService<OrleansGroupOptions>().Restore, others.AskOthersAsync, notice),
+            new OneCluster(others.AskOthersAsync, notice, TimeProvider.System), MarkersOf(services), TimeProvider.System, GroupLogger(services));
+    }
+
+    private static WitnessOptions MarkersOf(IServiceProvider services) => services.GetRequiredService<DurabilityMarkerStores>().Options;
+
     private static NpgsqlDataSource OpenTables(OrleansGroupOptions options) => OrleansTables.Source(options.ConnectionString, options.DataSource);
 
     private static void AddStorage(ISiloBuilder builder) =>
@@ -84,7 +127,13 @@ internal static class OrleansGroupExtensions
             storage.DataSource = OrleansTables.ProviderSourceOf(services);
         }));
 
-    private static T CreateWithLogger<T>(IServiceProvider services) => ActivatorUtilities.CreateInstance<T>(services, OrleansLog.For<T>(services));
+    private static T CreateWithLogger<T>(IServiceProvider services) => Create<T>(services, OrleansLog.For<T>(services));
+
+    private static T CreateWithGroupLogger<T>(IServiceProvider services) => Create<T>(services, GroupLogger(services));
+
+    private static ILogger GroupLogger(IServiceProvider services) => OrleansLog.For<OrleansGroups>(services);
+
+    private static T Create<T>(IServiceProvider services, params object[] arguments) => ActivatorUtilities.CreateInstance<T>(services, arguments);
 }
 
 /// <summary>
@@ -96,7 +145,7 @@ internal static class OrleansGroupExtensions
 /// peers. The groups are disposed last, when no grain can use them anymore.
 /// </remarks>
 internal sealed class OrleansGroupLifecycle(
-    OrleansGroups groups, OwnMembershipMonitor standing, PeerSupervisor supervisor, PeerBalancer balancer,
+    OrleansGroupRunner groups, IReadOnlyList<GroupGateway> gateways, OrleansGroupOptions options, OwnMembershipMonitor standing,
     IServiceProvider services, ILogger<OrleansGroups> log)
     : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
@@ -107,7 +156,7 @@ internal sealed class OrleansGroupLifecycle(
     {
         observer.Subscribe(
             "Coordinator.Tables", ServiceLifecycleStage.First,
-            stopping => groups.Options.Membership is { HasMoved: true } store
+            stopping => options.Membership is { HasMoved: true } store
                 ? store.OpenAsync(log, stopping)
                 : OrleansTables.InstallAsync(OrleansTables.SourceOf(services), stopping, log));
         observer.Subscribe("Coordinator", ServiceLifecycleStage.Active, Start, _ => StopAsync());
@@ -120,12 +169,12 @@ internal sealed class OrleansGroupLifecycle(
 
     private Task Start(CancellationToken cancellationToken)
     {
-        if (!groups.Options.OwnsMembership)
+        if (!options.OwnsMembership)
             MembershipSettings.WarnAboutDifferences(services, log);
-        foreach (GroupGateway gateway in groups.Gateways)
+        foreach (GroupGateway gateway in gateways)
             gateway.Doubt = standing.Doubt;
         _standing = Task.Run(() => standing.RunAsync(_stopping.Token), cancellationToken);
-        groups.Start(supervisor, balancer);
+        groups.Start();
         return Task.CompletedTask;
     }
 

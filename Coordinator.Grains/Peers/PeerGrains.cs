@@ -14,17 +14,17 @@ internal sealed class PeerGrains
     private readonly ConcurrentDictionary<PeerKey, IRaftPeerGrain> _peerGrains = new();
     private readonly OpenCalls _calls = new();
     private readonly IGrainFactory _grains;
-    private readonly Func<PeerKey, bool> _canAddress;
+    private readonly OrleansGroupList _groups;
+    private readonly PeerStorageLocations _locations;
+    private readonly MembershipStore? _membership;
     private readonly PeerSender _sender;
     private readonly ILogger _log;
     private volatile bool _isStopping;
 
-    /// <param name="findLocal">Returns the peer if it runs on this silo.</param>
-    /// <param name="canAddress">Returns whether a call to the peer can succeed.</param>
-    public PeerGrains(IGrainFactory grains, Func<PeerKey, PeerLoop?> findLocal, Func<PeerKey, bool> canAddress, ILogger log)
+    public PeerGrains(IGrainFactory grains, OrleansGroupList groups, PeerStorageLocations locations, OrleansGroupOptions options, ILogger log)
     {
-        (_grains, _canAddress, _log) = (grains, canAddress, log);
-        _sender = new PeerSender(GrainOf, findLocal, canAddress, log);
+        (_grains, _groups, _locations, _membership, _log) = (grains, groups, locations, options.Membership, log);
+        _sender = new PeerSender(GrainOf, key => groups.FindHosted(key)?.Loop, CanAddress, log);
     }
 
     public bool IsStopping => _isStopping;
@@ -39,7 +39,7 @@ internal sealed class PeerGrains
     {
         try
         {
-            if (_canAddress(key))
+            if (CanAddress(key))
                 await UnlessStoppingAsync(GrainOf(key).EnsureRunningAsync).WaitAsync(cancellationToken);
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
@@ -68,4 +68,11 @@ internal sealed class PeerGrains
         _isStopping = true;
         return _calls.DrainAsync(OpenCalls.WaitTimeout);
     }
+
+    /// <summary>
+    /// Returns whether a call to the peer can succeed. An inactive peer cannot be activated while the database with its
+    /// directory row is unavailable, and Orleans would log every attempt.
+    /// </summary>
+    private bool CanAddress(PeerKey key) =>
+        _membership is not { HasMoved: true } store || _groups[key.Group].RunsElsewhere(key.Peer) || store.Find(_locations.Find(key))?.Problem is null;
 }

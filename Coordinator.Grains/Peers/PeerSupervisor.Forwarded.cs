@@ -11,8 +11,8 @@ internal sealed partial class PeerSupervisor
     {
         while (!stopping.IsCancellationRequested)
         {
-            await Polling.DelayAsync(ForwardedCheckInterval, silo.Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await silo.Forwarded.CheckAsync(numbers => FindOpenAsync(numbers, stopping));
+            await Polling.DelayAsync(ForwardedCheckInterval, TimeProvider.System, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await forwarded.CheckAsync(numbers => FindOpenAsync(numbers, stopping));
         }
     }
 

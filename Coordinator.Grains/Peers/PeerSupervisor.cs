@@ -14,8 +14,8 @@ namespace Coordinator.Grains;
 /// <remarks>Invariant: idle groups add no data to a call.</remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed partial class PeerSupervisor(
-    OrleansGroups silo, PeerDirectory whereabouts, PeersHereClient others, SiloConnections connections, SiloPoller poller,
-    PeerGrains peers, SiloAbilities abilities, IClusterMembershipService membership, ILogger log)
+    OrleansGroupList groups, PeerDirectory whereabouts, PeersHereClient others, SiloConnections connections, SiloPoller poller, PollingPace pace,
+    RemotePeerReports reports, ForwardedCalls forwarded, PeerGrains peers, SiloAbilities abilities, IClusterMembershipService membership, ILogger log)
 {
     /// <summary>
     /// The time for which only one designated silo tries to activate an inactive peer. Each peer has its own designated
@@ -33,7 +33,7 @@ internal sealed partial class PeerSupervisor(
         bool mayBeDead = false;
         while (!stopping.IsCancellationRequested)
         {
-            Task connectionEnded = connections.NextEnd, disturbed = _nextDisturbance.Task;
+            Task connectionEnded = connections.NextEnd, disturbed = pace.NextDisturbance;
             try
             {
                 if (mayBeDead)
@@ -50,23 +50,41 @@ internal sealed partial class PeerSupervisor(
             {
                 // This silo is stopping.
             }
-            await Task.WhenAny(connectionEnded, disturbed, Polling.DelayAsync(NextInterval(), silo.Time, stopping));
+            if (!groups.IsReady)
+                pace.Hurry();
+            await Task.WhenAny(connectionEnded, disturbed, Polling.DelayAsync(pace.Interval, TimeProvider.System, stopping));
             mayBeDead = connectionEnded.IsCompleted;
             if (mayBeDead)
-                Hurry();
+                pace.Hurry();
         }
         await Task.WhenAll(_asked.Values.Concat(_begun.Values));
     }
 
+    public async Task FollowMembershipAsync(CancellationToken stopping)
+    {
+        MembershipVersion known = MembershipVersion.MinValue;
+        await foreach (ClusterMembershipSnapshot snapshot in membership.MembershipUpdates.WithCancellation(stopping))
+        {
+            // Orleans also publishes a snapshot in which only the heartbeats are newer.
+            if (snapshot.Version != known)
+            {
+                pace.Hurry();
+                // The peers of a silo that has left can be activated now.
+                pace.PollNow();
+            }
+            known = snapshot.Version;
+        }
+    }
+
     private SiloAddress[] Live() => [.. whereabouts.PeerSilos().Select(host => host.Silo)];
 
-    private SiloAddress[] OthersOf(SiloAddress[] live) => [.. live.Where(other => !other.Equals(silo.Address))];
+    private SiloAddress[] OthersOf(SiloAddress[] live) => [.. live.Where(other => !other.Equals(whereabouts.Own))];
 
     private void Supervise(CancellationToken stopping)
     {
         SiloAddress[] live = Live();
         SiloAddress[] elsewhere = OthersOf(live);
-        silo.RemotePeers.RetainOnly(elsewhere);
+        reports.RetainOnly(elsewhere);
         RemoveEnded(_asked);
         foreach (SiloAddress other in elsewhere)
         {
@@ -74,32 +92,32 @@ internal sealed partial class PeerSupervisor(
             if (!_asked.ContainsKey(other))
                 _asked[other] = PollAsync(other, stopping);
         }
-        foreach (OrleansGroup group in silo.Groups)
+        foreach (OrleansGroup group in groups)
             group.LookForLeader();
-        if (silo.RemotePeers.FindInactive(elsewhere) is { } nowhere)
+        if (reports.FindInactive(elsewhere) is { } nowhere)
             ActivateMissing(nowhere, [.. live.Where(abilities.IsOfCluster)], stopping);
     }
 
     private async Task PollAsync(SiloAddress other, CancellationToken stopping)
     {
         await poller.PollAsync(other, stopping);
-        if (!silo.IsReady)
-            Hurry();
+        if (!groups.IsReady)
+            pace.Hurry();
     }
 
     private void ActivateMissing(IReadOnlyList<PeerKey> nowhere, SiloAddress[] live, CancellationToken stopping)
     {
         RemoveEnded(_begun);
-        int own = Array.IndexOf(live, silo.Address);
+        int own = Array.IndexOf(live, whereabouts.Own);
         // This silo is stopping or has not joined the cluster yet.
         if (own < 0)
             return;
-        long now = silo.Time.GetTimestamp();
+        long now = TimeProvider.System.GetTimestamp();
         _inactiveSince = nowhere.ToDictionary(key => key, key => _inactiveSince.GetValueOrDefault(key, now));
         foreach ((PeerKey key, long since) in _inactiveSince)
         {
             bool isOwnTurn = (key.Group + key.Peer.Value) % live.Length == own;
-            if (!_begun.ContainsKey(key) && (isOwnTurn || silo.Time.GetElapsedTime(since, now) > DesignatedSiloTimeout))
+            if (!_begun.ContainsKey(key) && (isOwnTurn || TimeProvider.System.GetElapsedTime(since, now) > DesignatedSiloTimeout))
                 _begun[key] = ActivateAsync(key, stopping);
         }
     }

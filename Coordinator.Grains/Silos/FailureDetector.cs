@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
-using Coordinator.Grains.Orleans;
 using Coordinator.Peers;
 using Coordinator.Replica.Failover;
 using Microsoft.Extensions.Logging;
@@ -16,7 +15,7 @@ namespace Coordinator.Grains;
 /// <remarks>Invariant: each read leads to at most one write of a verdict, which is never retried.</remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class FailureDetector(
-    IHeartbeats heartbeats, SiloProbes probes, OrleansGroups groups, IClusterMembershipService membership, ISiloStatusOracle silos, ILogger log)
+    IHeartbeats heartbeats, SiloProbes probes, SiloNames names, IClusterMembershipService membership, ISiloStatusOracle silos, ILogger log)
     : ILifecycleParticipant<ISiloLifecycle>
 {
     /// <summary>The stage in which the silo is listening, but Orleans has not read the membership table yet.</summary>
@@ -76,7 +75,7 @@ internal sealed class FailureDetector(
         HeartbeatReading reading = await heartbeats.ExchangeAsync(stopping);
         SiloAddress[] listed = [.. reading.Others.Select(other => other.Member)];
         foreach (SiloAddress failed in probes.Unresponsive.Union(_marked).Except(listed))
-            groups.Names.RecordFailure(failed);
+            names.RecordFailure(failed);
         probes.RetainOnly(listed);
         _marked.IntersectWith(listed);
         FailoverDecision<SiloAddress> decision = _policy.OnRead(startedAt, Now, [.. reading.Others.Select(WithProbes)], reading.IsPrimary);

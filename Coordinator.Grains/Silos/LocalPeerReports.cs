@@ -1,5 +1,4 @@
 using Coordinator.Contracts;
-using Coordinator.Grains.Orleans;
 using Coordinator.Peers;
 
 namespace Coordinator.Grains;
@@ -9,13 +8,13 @@ namespace Coordinator.Grains;
 /// type is thread-safe.
 /// </summary>
 /// <remarks>Invariant: a silo that has applied a response knows all changes up to that response's version.</remarks>
-internal sealed class LocalPeerReports(OrleansGroups silo)
+internal sealed class LocalPeerReports(OrleansGroupList groups, SiloNames names, OwnSiloLimits limits, PeerGrains peers, OrleansBootstrap bootstrap)
 {
     private readonly Lock _gate = new();
     private readonly GroupChangeDetector[] _detectors =
-        [.. silo.Groups.Select(group => new GroupChangeDetector(group.Hosted))];
-    private readonly GroupFact[][] _facts = [.. silo.Groups.Select(_ => Array.Empty<GroupFact>())];
-    private readonly long[] _changedAt = new long[silo.Groups.Count];
+        [.. groups.Select(group => new GroupChangeDetector(group.Hosted))];
+    private readonly GroupFact[][] _facts = [.. groups.Select(_ => Array.Empty<GroupFact>())];
+    private readonly long[] _changedAt = new long[groups.Count];
     private long _version = 1;
 
     /// <summary>Returns the changes since an earlier response.</summary>
@@ -26,10 +25,10 @@ internal sealed class LocalPeerReports(OrleansGroups silo)
         {
             Renew();
             bool isPartial = since > 0 && since <= _version;
-            var facts = new SiloFacts { Stopping = silo.IsStopping, Partial = isPartial, Version = _version };
-            silo.Names.Introduce(facts);
-            silo.AddLimits(facts);
-            if (!isPartial && silo.FoundCluster is { } found)
+            var facts = new SiloFacts { Stopping = peers.IsStopping, Partial = isPartial, Version = _version };
+            names.Introduce(facts);
+            limits.AddTo(facts);
+            if (!isPartial && bootstrap.Found is { } found)
                 facts.ClusterId = found;
             for (int group = 0; group < _facts.Length; group++)
             {
@@ -50,7 +49,7 @@ internal sealed class LocalPeerReports(OrleansGroups silo)
         {
             if (!_detectors[group].DetectChange())
                 continue;
-            GroupFact[] facts = silo.Groups[group].Facts();
+            GroupFact[] facts = groups[group].Facts();
             if (!facts.SequenceEqual(_facts[group]))
                 (_facts[group], _changedAt[group], _version) = (facts, next, next);
         }

@@ -1,9 +1,9 @@
 using Coordinator.Contracts;
-using Coordinator.Grains.Orleans;
 using Coordinator.Peers;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Google.Protobuf;
+using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
 
 namespace Coordinator.Grains;
@@ -16,7 +16,7 @@ namespace Coordinator.Grains;
 /// cluster. If two silos report the same peer, the later activation wins. Peers of another Coordinator cluster are
 /// ignored, even though they use the same peer IDs.
 /// </remarks>
-internal sealed class RemotePeerReports(OrleansGroups silo)
+internal sealed class RemotePeerReports(OrleansGroupList groups, PeerStorageLocations locations, ClusterIdentity own, ILocalSiloDetails silo, ILogger log)
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<SiloAddress, View> _views = [];
@@ -63,8 +63,8 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
             {
                 // Log the conflict. Two clusters can exist if two silos started at the same time and neither saw the
                 // other's cluster.
-                if (!facts.Partial && view.ClusterId != cluster && silo.Founded.IsCompletedSuccessfully)
-                    silo.LogOtherCluster(other, new Guid(cluster.Span));
+                if (!facts.Partial && view.ClusterId != cluster && own.IsKnown)
+                    OrleansLog.OtherClusterRuns(log, other.ToString(), new Guid(cluster.Span), own.Id);
                 facts.Groups.Clear();
                 facts.Emptied.Clear();
             }
@@ -74,7 +74,7 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
             if (facts is not null)
                 changed.UnionWith(view.Take(facts));
             foreach (GroupFact fact in facts?.Groups ?? [])
-                silo.Groups[fact.Group].Learn(PeerStatusReport.IdOf(fact), fact.Place);
+                groups[fact.Group].Learn(PeerStatusReport.IdOf(fact), fact.Place);
             foreach (int group in changed)
                 Publish(group);
         }
@@ -119,7 +119,7 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
         lock (_gate)
         {
             return others.All(_views.ContainsKey)
-                ? [.. silo.Locations.Keys.Where(key => !silo.IsHere(key) && !_views.Values.Any(view => view.Has(key)))]
+                ? [.. locations.Keys.Where(key => groups.FindHosted(key) is null && !_views.Values.Any(view => view.Has(key)))]
                 : null;
         }
     }
@@ -130,10 +130,10 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
         var placed = new Dictionary<PeerKey, SiloAddress>();
         lock (_gate)
         {
-            foreach (PeerKey key in silo.Locations.Keys)
+            foreach (PeerKey key in locations.Keys)
             {
-                if (silo.IsHere(key))
-                    placed[key] = silo.Address;
+                if (groups.FindHosted(key) is not null)
+                    placed[key] = silo.SiloAddress;
                 else if (_views.FirstOrDefault(view => view.Value.Has(key)).Key is { } other)
                     placed[key] = other;
             }
@@ -142,12 +142,12 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
     }
 
     private bool IsOwn(ByteString cluster) =>
-        silo.Founded.IsCompletedSuccessfully && cluster.Span.SequenceEqual(silo.ClusterId.ToByteArray());
+        own.IsKnown && cluster.Span.SequenceEqual(own.Id.ToByteArray());
 
     private void Publish(int group)
     {
-        foreach (PeerId peer in silo.Locations.PeersOf(group))
-            silo.Groups[group].UpdateRemotePeer(peer, Best(new PeerKey(group, peer)));
+        foreach (PeerId peer in locations.PeersOf(group))
+            groups[group].UpdateRemotePeer(peer, Best(new PeerKey(group, peer)));
     }
 
     private RemotePeer? Best(PeerKey key) => _views

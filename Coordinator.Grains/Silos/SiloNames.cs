@@ -10,9 +10,9 @@ namespace Coordinator.Grains;
 /// Adds silo names and addresses to the status that operators see, because a group's membership lists only databases.
 /// </summary>
 /// <remarks>Invariant: a listed silo is a cluster member, or an application instance that failed recently.</remarks>
-internal sealed class SiloNames(OrleansGroups silo, string name)
+internal sealed class SiloNames(OrleansGroupList groups, OrleansGroupOptions options, RemotePeerReports reports, ILocalSiloDetails silo)
 {
-    private readonly FailedInstances _failed = new(silo.Time);
+    private readonly FailedInstances _failed = new(TimeProvider.System);
 
     /// <summary>
     /// The information about this silo that is shown to operators. An instance is never modified after it is assigned.
@@ -23,36 +23,36 @@ internal sealed class SiloNames(OrleansGroups silo, string name)
     public void Introduce(SiloFacts facts)
     {
         facts.Report = Report;
-        facts.Silo = name;
+        facts.Silo = silo.Name;
         facts.Machine = ProcessMark.MachineId;
-        facts.Url = silo.Options.Url ?? "";
+        facts.Url = options.Url ?? "";
     }
 
     /// <summary>Keeps a failed application instance listed. Do not call this method concurrently.</summary>
     public void RecordFailure(SiloAddress failed)
     {
-        if (silo.Options.IsCompact)
+        if (options.IsCompact)
             _failed.Record(AddressOf(failed));
     }
 
     /// <summary>Returns the feature level that each other reachable silo supports.</summary>
     public IReadOnlyList<SiloLevel> SupportedLevels() =>
-        [.. silo.RemotePeers.Silos().Where(other => other.IsReached)
+        [.. reports.Silos().Where(other => other.IsReached)
             .Select(other => new SiloLevel(NameOf(other.Address, other.Facts), other.Facts.SupportedLevel))];
 
     /// <inheritdoc cref="IPeerHost.GetSecretKeys"/>
     public IReadOnlyList<SiloSecretKey> SecretKeys() =>
     [
-        .. silo.RemotePeers.Silos().Where(other => other is { IsReached: true, Facts.SecretKey: not 0 })
+        .. reports.Silos().Where(other => other is { IsReached: true, Facts.SecretKey: not 0 })
             .Select(other => new SiloSecretKey(NameOf(other.Address, other.Facts), other.Facts.SecretKey)),
     ];
 
     /// <summary>Adds the list of silos to a group's status, and records on which silo each peer is active.</summary>
     public GroupStatus AddSilos(int group, GroupStatus status)
     {
-        IReadOnlyList<(SiloAddress Address, SiloFacts Facts, bool IsReached)> others = silo.RemotePeers.Silos();
-        var own = new SiloStatus(name, silo.Options.Url ?? "", "self") { Address = AddressOf(silo.Address) };
-        IEnumerable<SiloStatus> failed = _failed.Except(others.Select(other => other.Address).Append(silo.Address).Select(AddressOf));
+        IReadOnlyList<(SiloAddress Address, SiloFacts Facts, bool IsReached)> others = reports.Silos();
+        var own = new SiloStatus(silo.Name, options.Url ?? "", "self") { Address = AddressOf(silo.SiloAddress) };
+        IEnumerable<SiloStatus> failed = _failed.Except(others.Select(other => other.Address).Append(silo.SiloAddress).Select(AddressOf));
         return status with
         {
             Silos = [.. others
@@ -67,9 +67,9 @@ internal sealed class SiloNames(OrleansGroups silo, string name)
 
         string? SiloOf(PeerStatus peer)
         {
-            SiloAddress? location = silo.Groups[group].FindSilo(new PeerId(peer.PeerId));
+            SiloAddress? location = groups[group].FindSilo(new PeerId(peer.PeerId));
             return location is null ? null
-                : location.Equals(silo.Address) ? name
+                : location.Equals(silo.SiloAddress) ? silo.Name
                 : NameOf(location, others.FirstOrDefault(other => other.Address.Equals(location)).Facts);
         }
     }

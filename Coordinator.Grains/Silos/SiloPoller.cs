@@ -13,7 +13,8 @@ namespace Coordinator.Grains;
 /// </summary>
 /// <remarks>Invariant: probes are counted instead of timed, so a pause of this process counts only once.</remarks>
 internal sealed class SiloPoller(
-    OrleansGroups silo, PeerDirectory directory, PeersHereClient others, SiloProbes probes, SiloSigns signs, IServiceProvider services, ILogger log)
+    OrleansGroupList groups, OrleansGroupOptions options, RemotePeerReports reports, OwnSiloLimits limits, ForwardedCalls forwarded,
+    PeerDirectory directory, PeersHereClient others, SiloProbes probes, SiloSigns signs, IServiceProvider services, ILogger log)
 {
     /// <summary>The number of probes during one poll after which its connection counts as broken.</summary>
     private const int ProbesOfLostPoll = 5;
@@ -32,7 +33,7 @@ internal sealed class SiloPoller(
         {
             SiloFacts facts = SiloFacts.Parser.ParseFrom(await AskAsync(other, stopping));
             probes.Report(other, MemberContact.Responsive, PortState.Open);
-            silo.RemotePeers.Update(other, facts);
+            reports.Update(other, facts);
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
@@ -42,7 +43,7 @@ internal sealed class SiloPoller(
         {
             OrleansLog.SiloNotReached(log, other.ToString(), e.Message);
             if (!MightServeStreams(other, probes.PortOf(other)))
-                silo.RemotePeers.Update(other, facts: null);
+                reports.Update(other, facts: null);
         }
     }
 
@@ -55,24 +56,24 @@ internal sealed class SiloPoller(
 
     private async Task<byte[]> AskAsync(SiloAddress other, CancellationToken stopping)
     {
-        Task<byte[]> response = others.AskAsync(other, silo.RemotePeers.VersionOf(other));
+        Task<byte[]> response = others.AskAsync(other, reports.VersionOf(other));
         response.Ignore();
         PortState port = PortState.Open;
         for (int probe = 1; ; probe++)
         {
             if (port != PortState.Unreachable)
-                await ((Task)response).WaitAsync(MaxResponse, silo.Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await ((Task)response).WaitAsync(MaxResponse, TimeProvider.System, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (!response.IsCompletedSuccessfully)
                 port = await SiloEndpoint.ProbeAsync(other.Endpoint, stopping);
             if (response.IsCompletedSuccessfully)
                 return await response;
-            bool hasReturned = probes.PortOf(other) == PortState.Unreachable && !silo.RemotePeers.IsReached(other);
+            bool hasReturned = probes.PortOf(other) == PortState.Unreachable && !reports.IsReached(other);
             await ReportAsync(other, port, isLost: probe >= ProbesOfLostPoll, stopping);
             // TCP would retransmit only after a delay as long as the outage, and never notices a dropped connection.
-            if (silo.Options.OwnsMembership && port == PortState.Open && !response.IsCompletedSuccessfully
+            if (options.OwnsMembership && port == PortState.Open && !response.IsCompletedSuccessfully
                 && (hasReturned || (response.IsFaulted && probe >= ProbesOfLostPoll)) && SiloConnections.TryClose(services, other))
             {
-                silo.Forwarded.Fail(other);
+                forwarded.Fail(other);
                 throw new TimeoutException("The silo accepts connections, but did not respond on the existing ones. They were closed.");
             }
             if (response.IsCompleted)
@@ -85,9 +86,9 @@ internal sealed class SiloPoller(
         // Elections and retries need not wait for a verdict, which a cut link never causes.
         if (port == PortState.Closed || (port == PortState.Unreachable && probes.PortOf(other) == port))
         {
-            silo.RemotePeers.Update(other, facts: null);
+            reports.Update(other, facts: null);
             if (port == PortState.Unreachable)
-                silo.Forwarded.Fail(other);
+                forwarded.Fail(other);
         }
         MemberContact contact = port == PortState.Closed && await HasExitedAsync(other, stopping) ? MemberContact.Exited
             : await IsIsolatedAsync(other, port, isLost, stopping) ? MemberContact.Isolated
@@ -97,28 +98,28 @@ internal sealed class SiloPoller(
 
     /// <summary>A primary instance whose thread pool is starved misses its polls, but still serves streams.</summary>
     private bool MightServeStreams(SiloAddress other, PortState port) =>
-        silo.Options.IsCompact && port == PortState.Open && other.Equals(silo.Groups[0].FindServingSilo());
+        options.IsCompact && port == PortState.Open && other.Equals(groups[0].FindServingSilo());
 
     /// <summary>A firewall also closes a port, so the process table or a second silo must confirm the exit.</summary>
     private async Task<bool> HasExitedAsync(SiloAddress other, CancellationToken stopping)
     {
         for (int check = 0; check < ExitChecks && signs.HasEnded(other) == false; check++)
-            await Task.Delay(ExitCheckInterval, silo.Time, stopping);
+            await Task.Delay(ExitCheckInterval, TimeProvider.System, stopping);
         return signs.HasEnded(other) ?? (await AskThirdSilosAsync(other, others.IsDesertedAsync, stopping)).Contains(true);
     }
 
     private async Task<bool> IsIsolatedAsync(SiloAddress other, PortState port, bool isLost, CancellationToken stopping)
     {
-        if (!silo.Options.OwnsMembership)
+        if (!options.OwnsMembership)
             return false;
         // An instance that cannot use a stream would lose its sessions while a starved primary instance is kept.
-        if (silo.Options.IsCompact && port == PortState.Open)
+        if (options.IsCompact && port == PortState.Open)
         {
             return (isLost || probes.ContactOf(other) == MemberContact.Isolated)
-                && MightServeStreams(other, port) && silo.RemotePeers.FactsOf(other)?.StreamGreeting != silo.StreamGreeting;
+                && MightServeStreams(other, port) && reports.FactsOf(other)?.StreamGreeting != limits.StreamGreeting;
         }
         // A silo that responds to every poll, however late, is only slow.
-        if (port == PortState.Open && silo.RemotePeers.IsReached(other))
+        if (port == PortState.Open && reports.IsReached(other))
             return false;
         bool?[] confirmations = await AskThirdSilosAsync(other, others.IsUnresponsiveAsync, stopping);
         // Require a majority of all silos, so that the two sides of a partition do not remove each other.
@@ -135,7 +136,7 @@ internal sealed class SiloPoller(
             {
                 Task<bool> response = ask(third, other);
                 response.Ignore();
-                return await response.WaitAsync(MaxResponse, silo.Time, stopping);
+                return await response.WaitAsync(MaxResponse, TimeProvider.System, stopping);
             }
             catch (Exception e) when (!stopping.IsCancellationRequested)
             {

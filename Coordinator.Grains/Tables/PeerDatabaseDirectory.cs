@@ -1,4 +1,3 @@
-using Coordinator.Grains.Orleans;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 using Orleans.GrainDirectory;
@@ -10,8 +9,9 @@ namespace Coordinator.Grains;
 /// The grain directory of servers that have a database per peer. A peer's row is in the peer's own database.
 /// </summary>
 /// <remarks>Invariant: an unavailable database affects only the peers that it stores.</remarks>
-/// <param name="groups">The groups, which are resolved late because they depend on the directory.</param>
-internal sealed class PeerDatabaseDirectory(MembershipStore store, Lazy<OrleansGroups> groups) : IGrainDirectory
+/// <param name="storage">The storage, which is resolved late because it depends on the directory.</param>
+internal sealed class PeerDatabaseDirectory(MembershipStore store, OrleansGroupList groups, PeerStorageLocations locations, Lazy<PeerStorage> storage)
+    : IGrainDirectory
 {
     /// <summary>How long an operation that can do without a database waits for that database.</summary>
     private static readonly TimeSpan OptionalTimeout = TimeSpan.FromSeconds(1);
@@ -44,7 +44,7 @@ internal sealed class PeerDatabaseDirectory(MembershipStore store, Lazy<OrleansG
             // The status reports the database's failure. A wrong result is harmless, because the registration decides.
         }
         // Another silo may still reach the database and run the peer.
-        return KeyOf(grain) is { } key && groups.Value.Groups[key.Group].FindSilo(key.Peer) is { } silo
+        return KeyOf(grain) is { } key && groups[key.Group].FindSilo(key.Peer) is { } silo
             ? new GrainAddress { GrainId = grain, SiloAddress = silo }
             : null;
     }
@@ -67,13 +67,13 @@ internal sealed class PeerDatabaseDirectory(MembershipStore store, Lazy<OrleansG
     private async Task<MembershipDatabase> DatabaseOfAsync(GrainId grain)
     {
         if (LocationOf(grain) is null && KeyOf(grain) is { } key)
-            await groups.Value.SearchDatabasesAsync(key);
+            await storage.Value.SearchDatabasesAsync(key);
         // A late message can address a peer that has left. Any database can register it, and its grain then
         // deactivates.
         return store.Find(LocationOf(grain)) ?? store.Peers.MinBy(one => one.Problem is not null)!;
     }
 
-    private string? LocationOf(GrainId grain) => KeyOf(grain) is { } key ? groups.Value.Locations.Find(key) : null;
+    private string? LocationOf(GrainId grain) => KeyOf(grain) is { } key ? locations.Find(key) : null;
 
-    private PeerKey? KeyOf(GrainId grain) => PeerStorageLocations.ParseKey(grain.Key.ToString()!) is { } key && groups.Value.Find(key) is not null ? key : null;
+    private PeerKey? KeyOf(GrainId grain) => PeerStorageLocations.ParseKey(grain.Key.ToString()!) is { } key && groups.Find(key) is not null ? key : null;
 }

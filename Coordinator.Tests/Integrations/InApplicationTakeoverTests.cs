@@ -11,6 +11,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Npgsql;
+using ILocalSiloDetails = Orleans.Runtime.ILocalSiloDetails;
 
 namespace Coordinator.Tests.Integrations;
 
@@ -123,7 +124,7 @@ public sealed class InApplicationTakeoverTests(PostgresServer server) : InApplic
 
         Assert.True(await IsTrueAsync($"SELECT status = 3 AND suspicions IS NULL FROM coordinator_orleans.member WHERE port = {port}"));
         Assert.True(SiloConnections.TryClose(
-            ((OrleansHost)HostOf(joined)!).Services, ((OrleansHost)HostOf(primary)!).Services.GetRequiredService<OrleansGroups>().Address));
+            ((OrleansHost)HostOf(joined)!).Services, ((OrleansHost)HostOf(primary)!).Services.GetRequiredService<ILocalSiloDetails>().SiloAddress));
         await PutAsync(joined, "1");
         await ExecuteAsync($"UPDATE coordinator_orleans.member SET status = 6 WHERE port = {port}");
         await UntilAsync(() => Task.FromResult(ListsFailure(joined)));

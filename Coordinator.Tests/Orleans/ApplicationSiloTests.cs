@@ -102,7 +102,7 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     {
         await ReadyAsync();
         TestSilo other = await StartAsync(Options());
-        Assert.True(await other.Get<IClusterMembershipService>().TryKill(Silo.Groups.Address).WaitAsync(WaitTimeout));
+        Assert.True(await other.Get<IClusterMembershipService>().TryKill(Silo.Address).WaitAsync(WaitTimeout));
         await _failure.Reported.Task.WaitAsync(WaitTimeout);
         // Orleans calls the fatal error handler before it updates the silo's own status.
         await UntilAsync(() => Task.FromResult(Silo.Get<ISiloStatusOracle>().CurrentStatus == global::Orleans.Runtime.SiloStatus.Dead), "it knows");

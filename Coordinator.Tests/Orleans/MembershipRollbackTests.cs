@@ -10,7 +10,7 @@ public sealed class MembershipRollbackTests(PostgresServer server) : SiloScenari
 {
     private IClusterMembershipService Membership => Running[0].Get<IClusterMembershipService>();
 
-    private SiloStatus OwnStatus => Membership.CurrentSnapshot.GetSiloStatus(Running[0].Groups.Address);
+    private SiloStatus OwnStatus => Membership.CurrentSnapshot.GetSiloStatus(Running[0].Address);
 
     [Theory]
     [InlineData(2)]

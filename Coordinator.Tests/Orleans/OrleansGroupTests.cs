@@ -106,7 +106,7 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
     {
         await ReadyAsync();
         var leader = new GroupFact { PeerId = 4, LeaderPeerId = 4, State = "leader", Place = "peer 4", NextPeerId = 5, DeparturesKnown = true };
-        Running[0].Groups.RemotePeers.Update(
+        Running[0].Get<RemotePeerReports>().Update(
             SiloAddress.New(new IPEndPoint(IPAddress.Loopback, 1), 1),
             new SiloFacts { ClusterId = ByteString.CopyFrom(Guid.NewGuid().ToByteArray()), Groups = { leader } });
         Assert.False(Running[0].Group.HasLeft(new PeerId(1)));

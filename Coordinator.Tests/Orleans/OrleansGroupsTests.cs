@@ -18,7 +18,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     private static readonly string[] Keys = [.. Enumerable.Range(0, Count).Select(group =>
         Enumerable.Range(0, int.MaxValue).Select(i => $"space{i}/key").First(key => GroupOfName.Of(key, Count) == group))];
 
-    private OrleansGroups First => Running[0].Groups;
+    private TestSilo First => Running[0];
 
     protected override OrleansGroupOptions Options() => base.Options() with
     {
@@ -68,16 +68,16 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
         await UntilApartAsync(silos: 2);
         await UntilLedEvenlyAsync();
         await SleepAsync();
-        SiloFacts all = First.LocalPeers.ChangesSince(since: 0);
+        SiloFacts all = First.Get<LocalPeerReports>().ChangesSince(since: 0);
         Assert.False(all.Partial);
-        Assert.Equal(First.Groups.Sum(group => group.Peers.Count), all.Groups.Count);
-        SiloFacts nothing = First.LocalPeers.ChangesSince(all.Version);
+        Assert.Equal(First.GroupList.Sum(group => group.Peers.Count), all.Groups.Count);
+        SiloFacts nothing = First.Get<LocalPeerReports>().ChangesSince(all.Version);
         Assert.True(nothing.Partial);
         Assert.Equal((0, all.Version), (nothing.Groups.Count, nothing.Version));
 
         await PutAsync(Running[1], 2);
-        await UntilAsync(() => Task.FromResult(First.LocalPeers.ChangesSince(all.Version).Groups.Count > 0), "the group reports a change");
-        Assert.All(First.LocalPeers.ChangesSince(all.Version).Groups, fact => Assert.Equal(2, fact.Group));
+        await UntilAsync(() => Task.FromResult(First.Get<LocalPeerReports>().ChangesSince(all.Version).Groups.Count > 0), "the group reports a change");
+        Assert.All(First.Get<LocalPeerReports>().ChangesSince(all.Version).Groups, fact => Assert.Equal(2, fact.Group));
         await SleepAsync();
     }
 
@@ -85,11 +85,11 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     [Trait("Category", "Long")]
     public async Task Idle_followers_wake_up_when_no_silo_reports_their_leader()
     {
-        OrleansGroups second = (await StartAsync(Options())).Groups;
+        TestSilo second = await StartAsync(Options());
         await UntilApartAsync(silos: 2);
         await UntilLedEvenlyAsync();
         await SleepAsync();
-        OrleansGroup group = First.Groups.First(one => one.Gateway.Leader() is null);
+        OrleansGroup group = First.GroupList.First(one => one.Gateway.Leader() is null);
         PeerId leader = group.Hosted.View().Leader;
         await UntilAsync(
             () =>
@@ -100,7 +100,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
                 return Task.FromResult(group.Peers.All(peer => !peer.Status.IsQuiesced));
             },
             "the followers are awake");
-        First.RemotePeers.Update(second.Address, second.LocalPeers.ChangesSince(since: 0));
+        First.Get<RemotePeerReports>().Update(second.Address, second.Get<LocalPeerReports>().ChangesSince(since: 0));
         await PutAsync(Running[0], group.Group);
         await PutAsync(Running[1], group.Group);
         await SleepAsync();
@@ -109,7 +109,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     [Fact]
     public async Task A_different_group_count_is_rejected_and_the_error_names_the_stored_count()
     {
-        await First.Founded.WaitAsync(WaitTimeout);
+        await First.Groups.Founded.WaitAsync(WaitTimeout);
         TestSilo other = await StartAsync(Options() with { Groups = 4 });
         GroupStartException rejected = await Assert.ThrowsAsync<GroupStartException>(() => other.Groups.Founded.WaitAsync(WaitTimeout));
         Assert.Contains($"created with {Count} groups, but Coordinator:Groups is 4", rejected.Message, StringComparison.Ordinal);
@@ -167,7 +167,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
             async () =>
             {
                 placed = await Task.WhenAll(Enumerable.Range(0, Count).Select(Running[0].Get<PeerDirectory>().ReadAsync));
-                return Running.All(silo => silo.Groups.Groups.All(group => group.AllRun))
+                return Running.All(silo => silo.GroupList.All(group => group.AllRun))
                     && placed.All(of => of.Count == 3 && of.Values.Distinct().Count() == silos)
                     && placed.SelectMany(of => of.Values).CountBy(silo => silo).All(one => one.Value == 3 * Count / silos);
             },
@@ -176,8 +176,8 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     }
 
     private static string KnownTo(TestSilo silo) =>
-        $"{silo.Groups.Address} knows of {string.Join(' ', silo.Groups.RemotePeers.ActivePeers())}, "
-        + $"and misses peers of groups [{string.Join(' ', silo.Groups.Groups.Where(group => !group.AllRun).Select(group => group.Group))}].";
+        $"{silo.Address} knows of {string.Join(' ', silo.Get<RemotePeerReports>().ActivePeers())}, "
+        + $"and misses peers of groups [{string.Join(' ', silo.GroupList.Where(group => !group.AllRun).Select(group => group.Group))}].";
 
     private Task UntilLedEvenlyAsync() => UntilAsync(
         () => Task.FromResult(Running.All(
@@ -185,7 +185,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
         "each silo leads the same number of groups");
 
     private Task SleepAsync() => UntilAsync(
-        () => Task.FromResult(Running.SelectMany(silo => silo.Groups.Groups).SelectMany(group => group.Peers)
+        () => Task.FromResult(Running.SelectMany(silo => silo.GroupList).SelectMany(group => group.Peers)
             .All(peer => peer.Status.IsQuiesced)),
         "all groups rest");
 }

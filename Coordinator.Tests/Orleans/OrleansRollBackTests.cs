@@ -142,8 +142,8 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
         var places = new PeerStorageLocations(options);
         await OrleansTables.InstallAsync(options.ConnectionString, CancellationToken.None);
         await using (var table = new DurabilityMarkerTable(options.ConnectionString, TimeProvider.System, NullLogger.Instance))
-        await using (var databases = new PeerDatabases(options, places, shared: null, TimeProvider.System, NullLoggerFactory.Instance, NullLogger.Instance))
         {
+            var databases = new PeerDatabases(options, places, shared: null, TimeProvider.System, NullLoggerFactory.Instance, NullLogger.Instance);
             Task<IReadOnlyList<RemoteClusterReport>> Alone(CancellationToken _) => Task.FromResult<IReadOnlyList<RemoteClusterReport>>([]);
             var notice = new BootstrapNotice(_ => { }, NullLogger.Instance);
             var bootstrap = new OrleansBootstrap(
@@ -151,6 +151,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
                 new OneCluster(Alone, notice, TimeProvider.System), new WitnessOptions { Rows = table.Of },
                 TimeProvider.System, NullLogger.Instance);
             await bootstrap.SettleAsync(CancellationToken.None).WaitAsync(WaitTimeout);
+            await databases.CloseAsync();
         }
         Assert.Equal(12, await CountRowsAsync(options));
         await EmptyDatabaseAsync(options.Databases["east"]);

@@ -168,7 +168,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         TestSilo silo = await StartAsync(options);
         await PutAsync(silo, "left");
         await UntilAsync(
-            () => Task.FromResult(silo.Groups.Groups.All(group => group.Peers.Count == Places.Length
+            () => Task.FromResult(silo.GroupList.All(group => group.Peers.Count == Places.Length
                 && group.Peers.Select(peer => peer.Status.AppliedIndex).Distinct().Count() == 1)),
             "all peers have applied all entries");
         await StopAsync(silo);

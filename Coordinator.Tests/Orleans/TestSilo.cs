@@ -28,8 +28,12 @@ internal sealed class TestSilo : IAsyncDisposable
 
     public OrleansGroups Groups => _host.Services.GetRequiredService<OrleansGroups>();
 
+    public OrleansGroupList GroupList => Get<OrleansGroupList>();
+
+    public SiloAddress Address => Get<ILocalSiloDetails>().SiloAddress;
+
     /// <summary>Gets the first group.</summary>
-    public OrleansGroup Group => Groups.Groups[0];
+    public OrleansGroup Group => GroupList[0];
 
     public T Get<T>() where T : notnull => _host.Services.GetRequiredService<T>();
 
@@ -74,11 +78,12 @@ internal sealed class TestSilo : IAsyncDisposable
     /// <summary>Describes the status of the silo's peers.</summary>
     public override string ToString()
     {
-        IEnumerable<string> peers = Groups.Groups.SelectMany(group => group.HostedPeers).Select(hosted => hosted.Loop is { Status: var status }
+        IEnumerable<string> peers = GroupList.SelectMany(group => group.HostedPeers).Select(hosted => hosted.Loop is { Status: var status }
             ? $"{hosted.Key} is {status.Service} as {status.Role} of {status.Leader.Value}, term {status.Term.Value}. {status.Detail}"
             : $"{hosted.Key} is not running yet.");
-        IEnumerable<string> tombstones = Groups.Tombstones.Standing().Select(key => $"{key} has a tombstone for another {Groups.Tombstones.LeftOf(key)}.");
-        return string.Join(' ', [$"Silo {Groups.Address}, ready: {Groups.IsReady}.", .. peers, .. tombstones]);
+        PeerTombstones blocked = Get<PeerTombstones>();
+        IEnumerable<string> tombstones = blocked.Standing().Select(key => $"{key} has a tombstone for another {blocked.LeftOf(key)}.");
+        return string.Join(' ', [$"Silo {Address}, ready: {Groups.IsReady}.", .. peers, .. tombstones]);
     }
 
     public async ValueTask DisposeAsync()

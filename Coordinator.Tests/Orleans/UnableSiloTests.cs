@@ -46,7 +46,7 @@ public sealed class UnableSiloTests(PostgresServer server) : SiloScenario(server
         await UntilAsync(() => Task.FromResult(first.FindHosted(failed.Key.Peer) is { } again && again != failed), "the first silo hosts the peer again");
         Assert.Empty(earlier.Group.HostedPeers);
         // A tombstone on the older silo would show that a peer was started there and then failed.
-        Assert.Empty(earlier.Groups.Tombstones.Standing());
+        Assert.Empty(earlier.Get<PeerTombstones>().Standing());
     }
 
     /// <summary>

@@ -31,6 +31,7 @@ internal sealed class OrleansHost : SiloHost
     private readonly IHost _host;
     private readonly OrleansHostOptions _options;
     private readonly OrleansGroups _groups;
+    private readonly SiloNames _names;
     private readonly OutageLoggers _loggers;
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task _following = Task.CompletedTask;
@@ -43,6 +44,7 @@ internal sealed class OrleansHost : SiloHost
         _options = options;
         _loggers = host.Services.GetRequiredService<OutageLoggers>();
         _groups = host.Services.GetRequiredService<OrleansGroups>();
+        _names = host.Services.GetRequiredService<SiloNames>();
         Failed = Task.WhenAny(_failed.Task, host.Services.GetRequiredService<OrleansFatalErrorHandler>().Failed).Unwrap();
         if (host.Services.GetRequiredService<IMembershipTable>() is ObservedMembershipTable membership)
         {
@@ -80,7 +82,7 @@ internal sealed class OrleansHost : SiloHost
 
     public override void RenewSecretKeys(IReadOnlyList<ReadOnlyMemory<byte>> keys)
     {
-        _groups.SecretKey = SecretKey.IdOfFirst(keys);
+        _host.Services.GetRequiredService<OwnSiloLimits>().SecretKey = SecretKey.IdOfFirst(keys);
         _host.Services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.SecretKeys = keys;
     }
 
@@ -156,7 +158,7 @@ internal sealed class OrleansHost : SiloHost
         host.Services.GetRequiredService<global::Orleans.Runtime.Silo>();
     }
 
-    public override void Notify(SiloReport report) => _groups.Names.Report = report;
+    public override void Notify(SiloReport report) => _names.Report = report;
 
     public override async ValueTask DisposeAsync()
     {

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Coordinator.Grains;
-using Coordinator.Grains.Orleans;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica;
 using Npgsql;
@@ -14,7 +13,8 @@ namespace Coordinator.Server.Instances;
 /// primary serves its streams also while the thread pool is starved.
 /// </summary>
 /// <remarks>Invariant: only the activation that has the peer's epoch can write a heartbeat.</remarks>
-internal sealed class WriterHeartbeat(TimeSpan interval, OrleansGroups groups, ILoggerFactory loggers) : ILifecycleParticipant<ISiloLifecycle>
+internal sealed class WriterHeartbeat(TimeSpan interval, OrleansGroupList groups, ILocalSiloDetails silo, ILoggerFactory loggers)
+    : ILifecycleParticipant<ISiloLifecycle>
 {
     /// <summary>The heartbeat of the <c>member</c> row <c>m</c>, or null if it has never been the primary.</summary>
     public const string TimeSql =
@@ -37,7 +37,7 @@ internal sealed class WriterHeartbeat(TimeSpan interval, OrleansGroups groups, I
         """;
 
     private readonly string _key =
-        FormattableString.Invariant($"primary {groups.Address.Endpoint.Address} {groups.Address.Endpoint.Port} {groups.Address.Generation}");
+        FormattableString.Invariant($"primary {silo.SiloAddress.Endpoint.Address} {silo.SiloAddress.Endpoint.Port} {silo.SiloAddress.Generation}");
     private readonly ILogger _log = new GuardedLogger(loggers.CreateLogger<WriterHeartbeat>());
     private readonly TaskCompletionSource _stopping = new();
     private long _writtenAt;
@@ -46,7 +46,7 @@ internal sealed class WriterHeartbeat(TimeSpan interval, OrleansGroups groups, I
     public bool IsOnTime => Leader is not null && Stopwatch.GetElapsedTime(Volatile.Read(ref _writtenAt)) < 1.25 * interval;
 
     /// <summary>Whether this instance's peer has lost its storage. No other heartbeat must hide that.</summary>
-    public bool IsSuspended => groups.Groups[0].Peers.Any(peer => peer.Status.Service == ServiceState.Suspended);
+    public bool IsSuspended => groups[0].Peers.Any(peer => peer.Status.Service == ServiceState.Suspended);
 
     private PeerLoop? Leader => groups.Gateways[0].Leader();
 

@@ -1,4 +1,4 @@
-using Coordinator.Grains.Orleans;
+using Coordinator.Grains;
 using Coordinator.Server.Sessions;
 using Orleans;
 using Orleans.Runtime;
@@ -6,7 +6,8 @@ using Orleans.Runtime;
 namespace Coordinator.Server.Orleans;
 
 /// <summary>Runs <see cref="AbandonedSessions"/> while the silo is active.</summary>
-internal sealed class AbandonedSessionsLifecycle(OrleansGroups groups, ILoggerFactory loggers) : ILifecycleParticipant<ISiloLifecycle>
+internal sealed class AbandonedSessionsLifecycle(IReadOnlyList<GroupGateway> gateways, ClusterIdentity cluster, ILoggerFactory loggers)
+    : ILifecycleParticipant<ISiloLifecycle>
 {
     public void Participate(ISiloLifecycle lifecycle)
     {
@@ -15,7 +16,7 @@ internal sealed class AbandonedSessionsLifecycle(OrleansGroups groups, ILoggerFa
             nameof(AbandonedSessions), ServiceLifecycleStage.Active,
             _ =>
             {
-                sessions = new AbandonedSessions(groups.Gateways, groups.Founded, loggers);
+                sessions = new AbandonedSessions(gateways, cluster.Known, loggers);
                 return Task.CompletedTask;
             },
             _ => sessions?.DisposeAsync().AsTask() ?? Task.CompletedTask);

@@ -3,7 +3,7 @@ using System.Net.WebSockets;
 using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Orleans;
-using Coordinator.Grains.Orleans;
+using Coordinator.Grains;
 using Coordinator.Server.Access;
 using Coordinator.Server.Wire;
 using Coordinator.Silo.Http;
@@ -29,8 +29,7 @@ namespace Coordinator.Server.Orleans;
 [PreferLocalPlacement]
 [GrainType("coordinator.connection")]
 internal sealed class ConnectionGrain(
-    OrleansGroups groups, IOptions<HttpInterfaceOptions> options, SiloEnding ending,
-    ILoggerFactory logs)
+    IReadOnlyList<GroupGateway> gateways, ClusterIdentity cluster, IOptions<HttpInterfaceOptions> options, SiloEnding ending, ILoggerFactory logs)
     : Grain, IConnectionGrain
 {
     private static readonly TimeSpan PollTimeout = TimeSpan.FromSeconds(10);
@@ -124,15 +123,15 @@ internal sealed class ConnectionGrain(
         ILogger logger = logs.CreateLogger("Coordinator.Silo.Orleans");
         try
         {
-            Guid clusterId = await groups.Founded.WaitAsync(_stopping.Token);
+            Guid clusterId = await cluster.Known.WaitAsync(_stopping.Token);
             var welcome = new Welcome
             {
                 ClusterId = clusterId.ToString(),
-                Groups = groups.Gateways.Count,
+                Groups = gateways.Count,
                 SiloId = id,
                 ProtocolVersion = Limits.ProtocolVersion,
             };
-            WireSettings settings = new(new CheckedGateway(groups.Gateways, options.Value, logger), welcome, options.Value, _time, logger);
+            WireSettings settings = new(new CheckedGateway(gateways, options.Value, logger), welcome, options.Value, _time, logger);
             using WireConnection connection = new(_channel.OtherEnd, settings, id, Caller.Orleans);
             await connection.RunAsync(_stopping.Token);
         }

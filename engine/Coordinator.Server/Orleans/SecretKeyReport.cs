@@ -1,4 +1,4 @@
-using Coordinator.Grains.Orleans;
+using Coordinator.Grains;
 using Coordinator.Server.Access;
 using Coordinator.Silo.Http;
 using Microsoft.Extensions.Options;
@@ -11,7 +11,7 @@ namespace Coordinator.Server.Orleans;
 /// Sets the id of this silo's encryption key before the silo publishes anything, so that its first report to the other
 /// silos includes the id.
 /// </summary>
-internal sealed class SecretKeyReport(OrleansGroups groups, IOptions<HttpInterfaceOptions> options) : ILifecycleParticipant<ISiloLifecycle>
+internal sealed class SecretKeyReport(OwnSiloLimits limits, IOptions<HttpInterfaceOptions> options) : ILifecycleParticipant<ISiloLifecycle>
 {
-    public void Participate(ISiloLifecycle lifecycle) => groups.SecretKey = SecretKey.IdOfFirst(options.Value.SecretKeys);
+    public void Participate(ISiloLifecycle lifecycle) => limits.SecretKey = SecretKey.IdOfFirst(options.Value.SecretKeys);
 }

@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using Coordinator.Grains.Orleans;
+using Coordinator.Grains;
 using Coordinator.Peers.Threads;
 using Coordinator.Replica;
 using Orleans;
@@ -12,7 +12,9 @@ namespace Coordinator.Server.Instances.Streams;
 /// silos' reports. It has a thread of its own, and only supplies the <see cref="PrimaryRoute"/>.
 /// </summary>
 /// <remarks>Invariant: it runs no statement while the silo is ready and its heartbeats are on time.</remarks>
-internal sealed class PrimaryLookup(PrimaryRoute route, InstanceHeartbeat heartbeat, OrleansGroups groups, ILoggerFactory loggers)
+internal sealed class PrimaryLookup(
+    PrimaryRoute route, InstanceHeartbeat heartbeat, OrleansGroupList groups, RemotePeerReports reports, OwnSiloLimits limits, PeerDatabases databases,
+    ILocalSiloDetails silo, ILoggerFactory loggers)
     : ILifecycleParticipant<ISiloLifecycle>
 {
     /// <summary>How long a silo waits for the first report of the primary instance.</summary>
@@ -22,7 +24,7 @@ internal sealed class PrimaryLookup(PrimaryRoute route, InstanceHeartbeat heartb
     private readonly TaskCompletionSource _stopping = new();
 
     // A reactivation needs the same connection, and must not wait for a lookup.
-    private bool RunsPeer => groups.Groups[0].Peers.Any(peer => peer.Status.Service != ServiceState.Stopped);
+    private bool RunsPeer => groups[0].Peers.Any(peer => peer.Status.Service != ServiceState.Stopped);
 
     public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
         nameof(PrimaryLookup), ServiceLifecycleStage.Active,
@@ -59,14 +61,14 @@ internal sealed class PrimaryLookup(PrimaryRoute route, InstanceHeartbeat heartb
     /// <summary>Returns the primary instance, or null if there is none or the silos' reports should decide.</summary>
     private SiloAddress? Find()
     {
-        List<ListedInstance> listed = groups.SharedConnections!.UseBlocking(connection => InstanceReach.ReadAsync(connection, CancellationToken.None));
+        List<ListedInstance> listed = databases.SharedConnections!.UseBlocking(connection => InstanceReach.ReadAsync(connection, CancellationToken.None));
         if (listed.Find(one => one.IsPrimary) is not { } found)
             return null;
         SiloAddress primary = SiloAddress.New(found.Place, found.Generation);
-        if (primary.Equals(groups.Address) || !(found.HasServed || heartbeat.IsLate))
+        if (primary.Equals(silo.SiloAddress) || !(found.HasServed || heartbeat.IsLate))
             return null;
-        if (groups.RemotePeers.FactsOf(primary) is { } facts)
-            return heartbeat.IsLate && facts.StreamGreeting == groups.StreamGreeting ? primary : null;
+        if (reports.FactsOf(primary) is { } facts)
+            return heartbeat.IsLate && facts.StreamGreeting == limits.StreamGreeting ? primary : null;
         if (heartbeat.IsLate && primary.Equals(route.Primary))
             return primary;
         // Without a report, only a handshake shows that the instance is reachable and has the same options.

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Coordinator.Client.Connection;
 using Coordinator.Grains;
-using Coordinator.Grains.Orleans;
 using Coordinator.Server.Orleans;
 using Orleans.Runtime;
 using SiloStatus = Orleans.Runtime.SiloStatus;
@@ -18,17 +17,21 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
     public const string Host = "primary-instance";
 
     private readonly InstanceKeys _keys;
-    private readonly OrleansGroups _groups;
+    private readonly OrleansGroup _group;
+    private readonly RemotePeerReports _reports;
+    private readonly OwnSiloLimits _limits;
+    private readonly PeerDatabases _databases;
     private readonly ISiloStatusOracle _silos;
     private volatile ConcurrentDictionary<ClientStream, SiloAddress> _open = [];
     private volatile Route _route = new(Changes: -1, Endpoint: null, Primary: null);
     private volatile Route? _override;
     private volatile bool _isDisposed;
 
-    public PrimaryRoute(InstanceKeys keys, OrleansGroups groups, ISiloStatusOracle silos)
+    public PrimaryRoute(
+        InstanceKeys keys, OrleansGroupList groups, RemotePeerReports reports, OwnSiloLimits limits, PeerDatabases databases, ISiloStatusOracle silos)
     {
         _keys = keys;
-        _groups = groups;
+        (_group, _reports, _limits, _databases) = (groups[0], reports, limits, databases);
         _silos = silos;
         silos.SubscribeToSiloStatusEvents(this);
     }
@@ -88,7 +91,7 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
             _open[stream] = primary;
             if (_isDisposed || _silos.IsDeadSilo(primary))
                 throw new IOException("This instance or the primary instance has left the cluster.");
-            stream.Connect(primary.Endpoint, _keys, _groups.StreamGreeting.Span, aborted, _groups.SharedConnections);
+            stream.Connect(primary.Endpoint, _keys, _limits.StreamGreeting.Span, aborted, _databases.SharedConnections);
             return stream;
         }
         catch
@@ -110,18 +113,17 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
     // The client asks before each batch of requests, so the route is cached until the leader may have changed.
     private Route Find()
     {
-        OrleansGroup group = _groups.Groups[0];
-        if (_override is { } found && group.Gateway.Leader() is null)
+        if (_override is { } found && _group.Gateway.Leader() is null)
             return _route = found;
-        long changes = group.Gateway.Changes;
+        long changes = _group.Gateway.Changes;
         if (_route is var known && known.Changes == changes)
             return known;
-        if (group.Gateway.Leader() is not null)
+        if (_group.Gateway.Leader() is not null)
             return _route = new Route(changes, "", null);
         // A primary instance with a starved thread pool sends no reports, but still accepts streams.
-        if (group.FindServingSilo() is not { } primary || _groups.RemotePeers.FactsOf(primary) is not { } facts)
+        if (_group.FindServingSilo() is not { } primary || _reports.FactsOf(primary) is not { } facts)
             return _route = known.Primary is { } last && !_silos.IsDeadSilo(last) ? known with { Changes = changes } : new Route(changes, null, null);
-        return _route = facts.StreamGreeting is { IsEmpty: false } greeting && greeting == _groups.StreamGreeting
+        return _route = facts.StreamGreeting is { IsEmpty: false } greeting && greeting == _limits.StreamGreeting
             ? RouteTo(primary, changes)
             : new Route(changes, "", null);
     }

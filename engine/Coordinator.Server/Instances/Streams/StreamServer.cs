@@ -4,7 +4,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using Coordinator.Client.Connection;
-using Coordinator.Grains.Orleans;
+using Coordinator.Grains;
 using Coordinator.Peers.Threads;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
@@ -21,7 +21,9 @@ namespace Coordinator.Server.Instances.Streams;
 /// certificate and the same <see cref="StreamProtocol.Greeting"/>. A rejected client uses grain calls instead.
 /// </summary>
 [SuppressMessage("Reliability", "CA2213", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
-internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions options, IServiceProvider services, ILogger log)
+internal sealed class StreamServer(
+    InstanceKeys keys, HttpInterfaceOptions options, OrleansGroupList groups, ClusterIdentity cluster, OwnSiloLimits limits, PeerDatabases databases,
+    ILogger log)
     : IConnectionListenerFactory, ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
     private const int MaxHandshakes = 16;
@@ -40,13 +42,10 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
     private int _handshakes;
     private SharedSiloPort? _port;
 
-    // The groups are resolved on use, because they depend on Orleans services that depend on this listener.
-    private OrleansGroups Groups => services.GetRequiredService<OrleansGroups>();
-
     /// <summary>Makes a silo serve streams, and registers its <see cref="PrimaryRoute"/>.</summary>
     public static void AddTo(ISiloBuilder silo, InstanceKeys keys, HttpInterfaceOptions options, ILogger log)
     {
-        silo.Services.AddSingleton(services => new StreamServer(keys, options, services, log));
+        silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<StreamServer>(services, keys, options, log));
         silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<PrimaryRoute>(services, keys));
         silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, PrimaryLookup>();
         silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<StreamServer>());
@@ -59,7 +58,7 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
     public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
     {
         _port = SharedSiloPort.Bind((IPEndPoint)endpoint, Accept);
-        Groups.StreamGreeting = _greeting;
+        limits.StreamGreeting = _greeting;
         return new ValueTask<IConnectionListener>(_port);
     }
 
@@ -112,7 +111,7 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
         {
             using SslStream tls = Authenticate(socket);
             using ServedStream stream = new(socket, tls);
-            stream.Run(served => OwnConnection.ServeAsync(served, Groups.Gateways, options, Groups.Founded.Result, log, _stopping.Token));
+            stream.Run(served => OwnConnection.ServeAsync(served, groups.Gateways, options, cluster.Id, log, _stopping.Token));
         }
         // Anyone who reaches the port can cause a failure, which must not end the process.
         catch (Exception e)
@@ -136,12 +135,12 @@ internal sealed class StreamServer(InstanceKeys keys, HttpInterfaceOptions optio
             tls = new SslStream(plain);
             plain.LimitStalls();
             plain.ReadByte();
-            keys.AuthenticateAsServer(tls, Groups.SharedConnections);
+            keys.AuthenticateAsServer(tls, databases.SharedConnections);
             Span<byte> greeting = stackalloc byte[MaxGreetingBytes];
             greeting = greeting[..StreamProtocol.Read(tls, greeting)];
             if (!greeting.StartsWith(_greeting.Span))
                 throw new IOException("The instances differ in their secret keys, secret prefixes or checked prefixes.");
-            if (_stopping.IsCancellationRequested || !Groups.Founded.IsCompletedSuccessfully)
+            if (_stopping.IsCancellationRequested || !cluster.IsKnown)
                 throw new IOException("This instance is starting or stopping.");
             StreamProtocol.WriteCopy(tls, _greeting.Span);
             return tls;

@@ -1,9 +1,8 @@
 using Coordinator.Contracts.Orleans;
-using Microsoft.Extensions.DependencyInjection;
 using Orleans;
 using Orleans.Runtime;
 
-namespace Coordinator.Client.Orleans;
+namespace Coordinator.Server.Orleans;
 
 /// <summary>
 /// Exempts the grain calls that carry Raft messages, polls and client connections from the application's call filters,

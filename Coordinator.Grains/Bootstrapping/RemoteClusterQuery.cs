@@ -1,25 +1,21 @@
 using Coordinator.Contracts;
+using Coordinator.Grains.Orleans;
 using Google.Protobuf;
+using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
 
 namespace Coordinator.Grains;
 
-/// <summary>
-/// The part of the supervisor that runs while this silo is starting. It queries the other silos for their Coordinator
-/// cluster IDs.
-/// </summary>
-internal sealed partial class PeerSupervisor
+/// <summary>Queries the other silos for their Coordinator cluster IDs while this silo is starting.</summary>
+internal sealed class RemoteClusterQuery(PeerDirectory directory, PeersHereClient others, ILogger log)
 {
-    /// <summary>
-    /// Queries all other live silos for the ID of the cluster that they run, and returns the results sorted by silo
-    /// address.
-    /// </summary>
+    /// <summary>Returns the response of each other live silo, sorted by silo address.</summary>
     public async Task<IReadOnlyList<RemoteClusterReport>> AskOthersAsync(CancellationToken cancellationToken) => await Task.WhenAll(
-        whereabouts.OtherPossibleSilos().Order().Select(other => AskOtherAsync(other, cancellationToken)));
+        directory.OtherPossibleSilos().Order().Select(other => AskOtherAsync(other, cancellationToken)));
 
     private async Task<RemoteClusterReport> AskOtherAsync(SiloAddress other, CancellationToken cancellationToken)
     {
-        bool isBefore = other.CompareTo(silo.Address) < 0;
+        bool isBefore = other.CompareTo(directory.Own) < 0;
         try
         {
             ByteString found = SiloFacts.Parser.ParseFrom(await others.AskAsync(other, since: 0).WaitAsync(cancellationToken)).ClusterId;

@@ -1,0 +1,65 @@
+using System.Diagnostics.CodeAnalysis;
+using Coordinator.Grains.Orleans;
+using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
+using Coordinator.Replica.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// Chooses where the durability markers are stored. If possible, every silo can reach that location, because peers move
+/// between silos.
+/// </summary>
+[SuppressMessage("Reliability", "CA1001", Justification = "The runner closes the stores after the peers have stopped.")]
+internal sealed class DurabilityMarkerStores
+{
+    private readonly DurabilityMarkerTable? _table;
+    private readonly DurabilityMarkerCopies? _copies;
+
+    public DurabilityMarkerStores(OrleansGroupOptions options, PeerStorageLocations locations, ILogger log)
+    {
+        PeerDatabaseOptions database = new()
+        {
+            ConnectionString = options.ConnectionString,
+            DataSource = options.DataSource,
+            AllowFsyncOff = options.AllowFsyncOff,
+            IsCompact = options.IsCompact,
+        };
+        if (locations.IsShared)
+            _table = new DurabilityMarkerTable(database, isOnSameServer: true, TimeProvider.System, log);
+        else
+            _copies = new DurabilityMarkerCopies(options, TimeProvider.System, log);
+        Options = new WitnessOptions
+        {
+            TrustStorage = options.TrustStorage,
+            AcceptsReset = options.AcceptsReset,
+            IsShared = locations.IsShared,
+            Renews = options.RenewsStorage,
+            Memory = options.StorageMemory ?? new(),
+            Folder = options.WitnessFolder,
+            Rows = _copies is not null ? _copies.Of : SharedMarker,
+            HasPromisesAsync = _copies is null ? null : _copies.HasPromisesAsync,
+        };
+        if (options.TrustStorage)
+            HostLog.StorageTrusted(log);
+
+        IDurabilityMarker SharedMarker(PeerKey key, Guid storageId) => options.RenewsStorage
+            ? new RenewableDurabilityMarker(_table!, key, storageId, options.WitnessFolder, log)
+            : new OriginDurabilityMarker(_table!, key, storageId, options.WitnessFolder, log);
+    }
+
+    public WitnessOptions Options { get; }
+
+    /// <summary>The connections to the shared database, or null if each peer has its own database.</summary>
+    public DatabaseConnections? Connections => _table?.Connections;
+
+    public async Task CloseAsync()
+    {
+        if (_table is not null)
+            await _table.DisposeAsync();
+        if (_copies is not null)
+            await _copies.DisposeAsync();
+    }
+}

@@ -1,0 +1,93 @@
+using System.Diagnostics.CodeAnalysis;
+using Coordinator.Grains.Orleans;
+using Coordinator.Peers;
+using Coordinator.Raft;
+using Microsoft.Extensions.Logging;
+using Orleans;
+using Orleans.Runtime;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// Starts and stops the groups and their background work. Invariant: periodic work is done once for all groups.
+/// </summary>
+[SuppressMessage("Reliability", "CA2213", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
+internal sealed class OrleansGroupRunner(
+    OrleansGroupList groups, OrleansGroupOptions options, ClusterIdentity cluster, DatabaseOwnership ownership, OrleansBootstrap bootstrap,
+    PeerStorage storage, PeerDatabases databases, DurabilityMarkerStores markers, PeerGrains peers, RemotePeerReports reports, PeerSupervisor supervisor,
+    PeerBalancer balancer, IGrainFactory grains, ILocalSiloDetails silo, ILogger log) : IAsyncDisposable
+{
+    private readonly HostedGroups _hosted = groups.Hosted;
+    private readonly CancellationTokenSource _stopping = new();
+    private Task _running = Task.CompletedTask;
+    private int _isDisposed;
+
+    /// <summary>
+    /// Loads the existing groups or bootstraps new ones, and keeps their peers running until the silo stops.
+    /// </summary>
+    public void Start() => _running = Task.Run(RunAsync);
+
+    /// <summary>
+    /// Transfers the leadership of all groups that this silo leads, and stops the local peers. Call this method while
+    /// the other silos are still reachable (safety rule 26).
+    /// </summary>
+    public async Task StopPeersAsync()
+    {
+        Task drained = peers.StopAsync();
+        foreach (OrleansGroup group in groups)
+            group.PublishStopping();
+        await Task.WhenAll(groups.Select(group => group.StopPeersAsync()).Append(drained));
+        // Stop the peers again, because the grain calls that just completed may have activated more of them.
+        await Task.WhenAll(groups.Select(group => group.StopPeersAsync()));
+    }
+
+    /// <summary>Stops the remaining local peers and then closes the databases.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
+            return;
+        await _stopping.CancelAsync();
+        await _running;
+        cluster.Cancel();
+        await _hosted.DisposeAsync();
+        await Task.WhenAll(groups.Select(group => group.DisposeAsync().AsTask()));
+        await databases.CloseAsync();
+        await markers.CloseAsync();
+    }
+
+    private async Task RunAsync()
+    {
+        using CancellationTokenSource ended = new();
+        Task owning = ownership.RunAsync(_hosted.Notice, ended.Token);
+        try
+        {
+            await ownership.Owned.WaitAsync(_stopping.Token);
+            cluster.Set(await bootstrap.SettleAsync(_stopping.Token));
+            var catalogue = new GroupCataloguePublisher(groups, peers, options.Membership, grains, TimeProvider.System, log);
+            _hosted.StartReconciling();
+            _hosted.StartBalancing(new LeaderBalancerContext(
+                silo.SiloAddress.ToString(), options.SpreadInterval,
+                () => reports.AvailableSilos().Append(silo.SiloAddress).Select(one => one.ToString()),
+                (group, member) => groups[group.Number].FindSilo(new PeerId(member.PeerId))?.ToString()));
+            await Task.WhenAll(
+                supervisor.RunAsync(_stopping.Token), supervisor.CheckForwardedAsync(_stopping.Token), supervisor.FollowMembershipAsync(_stopping.Token),
+                balancer.RunAsync(_stopping.Token), catalogue.RunAsync(_stopping.Token),
+                bootstrap.FollowAsync(_stopping.Token),
+                options.Membership is { } store
+                    ? new MembershipMaintenance(store, groups.Gateways[0], storage.DatabaseAt, log).RunAsync(_stopping.Token)
+                    : Task.CompletedTask);
+        }
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        {
+            // The silo is stopping.
+        }
+        catch (Exception e)
+        {
+            OrleansLog.GroupNotOpened(log, e.Message, e is GroupStartException ? null : e);
+            _hosted.Notice(e.Message);
+            cluster.Fail(e);
+        }
+        await ended.CancelAsync();
+        await owning;
+    }
+}
