@@ -8,15 +8,13 @@ using ErrorCode = Coordinator.Contracts.ErrorCode;
 
 namespace Coordinator.Grains;
 
-/// <summary>The configuration API. Each write has its own session, which stores the result for retries.</summary>
+/// <summary>The configuration API. A retried write returns the result of the first attempt.</summary>
 [StatelessWorker(1)]
 [Reentrant]
 [Immovable]
 [GrainType("coordinator.configuration")]
 internal sealed class ConfigurationGrain(IGrainGateway gateway) : Grain, IConfigurationGrain
 {
-    private static readonly TimeSpan RetryWindow = TimeSpan.FromMinutes(1);
-
     private string Name => this.GetPrimaryKeyString();
 
     private GrainRequests Requests => new(gateway, Name);
@@ -85,8 +83,7 @@ internal sealed class ConfigurationGrain(IGrainGateway gateway) : Grain, IConfig
 
     private async Task<long?> WriteAsync(Command write, Guid nonce)
     {
-        await Requests.OpenSessionAsync(write, nonce, RetryWindow);
-        CommandResult result = await Requests.ExecuteAsync(write, ErrorCode.ConditionFailed, ErrorCode.KeyNotFound);
+        CommandResult result = await SharedWriteSessions.ExecuteAsync(Requests, write, nonce, ErrorCode.ConditionFailed, ErrorCode.KeyNotFound);
         return result.Error == ErrorCode.Ok ? result.Revision : null;
     }
 }

@@ -12,7 +12,7 @@ namespace Coordinator.Grains;
 /// </summary>
 internal sealed class GrainRequests(IGrainGateway gateway, string name)
 {
-    /// <summary>The ID of the only request in a session from <see cref="OpenSessionAsync"/>.</summary>
+    /// <summary>The ID of the only request in the session of a lock grant.</summary>
     public const long RequestId = 1;
 
     public static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
@@ -33,6 +33,14 @@ internal sealed class GrainRequests(IGrainGateway gateway, string name)
             throw Failure(ErrorCode.InvalidWait, $"The wait is {wait}, but must be from zero to one day.");
     }
 
+    /// <summary>Validates a command with a placeholder session, so that an invalid request creates none.</summary>
+    public static void Validate(Command command)
+    {
+        (command.SessionId, command.RequestId) = (1, RequestId);
+        if (CommandRules.CheckFromClient(command) is var (code, message))
+            throw Failure(code, message);
+    }
+
     /// <summary>Combines a nonce with the request's content, because a modified copy is not a retry.</summary>
     public static ByteString NonceOf(Guid nonce, IMessage content) => nonce == Guid.Empty
         ? throw Failure(ErrorCode.InvalidRequest, "The nonce is empty. Omit it, or use a value that is unique to the request.")
@@ -47,12 +55,15 @@ internal sealed class GrainRequests(IGrainGateway gateway, string name)
     /// <summary>Assigns a command to its own session, which a retry finds again by the nonce.</summary>
     public async Task OpenSessionAsync(Command command, Guid nonce, TimeSpan ttl)
     {
-        // Validate with a placeholder first, so that an invalid request creates no session.
-        (command.SessionId, command.RequestId) = (1, RequestId);
-        if (CommandRules.CheckFromClient(command) is var (code, message))
-            throw Failure(code, message);
-        CreateSession create = new() { Nonce = NonceOf(nonce, command), TtlUs = ttl.Ticks / TimeSpan.TicksPerMicrosecond, Metadata = "grain request" };
-        command.SessionId = (await ExecuteAsync(new Command { CreateSession = create })).SessionId;
+        Validate(command);
+        command.SessionId = await OpenSessionAsync(NonceOf(nonce, command), ttl);
+    }
+
+    /// <summary>Creates the session with the given nonce, or renews it if it exists.</summary>
+    public async Task<long> OpenSessionAsync(ByteString nonce, TimeSpan ttl)
+    {
+        CreateSession create = new() { Nonce = nonce, TtlUs = ttl.Ticks / TimeSpan.TicksPerMicrosecond, Metadata = "grain request" };
+        return (await ExecuteAsync(new Command { CreateSession = create })).SessionId;
     }
 
     public Task CloseSessionAsync(long sessionId) => ExecuteAsync(new Command { SessionId = sessionId, EndSession = new() }, ErrorCode.SessionNotFound);

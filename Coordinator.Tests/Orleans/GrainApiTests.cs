@@ -139,6 +139,25 @@ public sealed class GrainApiTests(GrainApiTests.Application application) : IClas
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
+    public async Task Writes_share_sessions_and_execute_once_also_after_a_session_is_full()
+    {
+        IConfigurationGrain key = Get<IConfigurationGrain>();
+        DateTimeOffset created = DateTimeOffset.UnixEpoch.AddYears(50);
+        PutRequest[] writes = [.. Enumerable.Range(0, 1100).Select(_ => PutRequest.FromText("EUR") with { Nonce = Guid.CreateVersion7(created) })];
+        var group = application.Cluster.Silos[0].ServiceProvider.GetRequiredService<OrleansGroups>().Gateways[GroupOfName.Of(_name, 2)];
+        Query sessions = new() { ListSessions = new() { Limit = 100 } };
+        List<long?> revisions = [];
+
+        foreach (PutRequest[] batch in writes.Chunk(50))
+            revisions.AddRange(await Task.WhenAll(batch.Select(key.PutAsync)));
+
+        Assert.Distinct(revisions);
+        Assert.Equal((revisions[0], revisions[^1]), (await key.PutAsync(writes[0]), await key.PutAsync(writes[^1])));
+        Assert.InRange((await group.QueryAsync(sessions, CancellationToken.None)).Sessions.Count, 2, 60);
+    }
+
+    [Fact]
     public async Task Secrets_are_encrypted_and_the_access_policy_applies()
     {
         const string Name = "secrets/password";
@@ -172,6 +191,7 @@ public sealed class GrainApiTests(GrainApiTests.Application application) : IClas
         await AssertRejectedAsync(ErrorCode.InvalidWait, Get<ILockGrain>().TryAcquireAsync(new(Long, TimeSpan.MaxValue)));
         await AssertRejectedAsync(ErrorCode.InvalidRequest, Get<ILockGrain>().TryAcquireAsync(new(Long) { Nonce = Guid.Empty }));
         await AssertRejectedAsync(ErrorCode.InvalidRequest, Get<ILockGrain>().ReleaseAsync(new("other", 1, Long, 1)));
+        await AssertRejectedAsync(ErrorCode.InvalidRequest, Get<IConfigurationGrain>().DeleteAsync(new() { Nonce = Guid.NewGuid() }));
         await AssertRejectedAsync(ErrorCode.ValueTooLarge, Get<IConfigurationGrain>().PutAsync(new(new byte[Limits.ValueBytesMax + 1])));
     }
 

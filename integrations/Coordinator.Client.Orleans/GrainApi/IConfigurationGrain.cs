@@ -69,9 +69,9 @@ public sealed record PutRequest(
     [property: Id(2)] string ContentType = "application/octet-stream")
 {
     /// <summary>Gets the value that identifies retries of this request for one minute.</summary>
-    /// <value>The default is a new random value.</value>
+    /// <value>A value from <see cref="Guid.CreateVersion7()"/>. The default is a new one.</value>
     [Id(3)]
-    public Guid Nonce { get; init; } = Guid.NewGuid();
+    public Guid Nonce { get; init; } = Guid.CreateVersion7();
 
     /// <summary>Creates a request to write text in UTF-8.</summary>
     /// <param name="text">The text.</param>
@@ -88,7 +88,7 @@ public sealed record PutRequest(
 public sealed record DeleteRequest([property: Id(0)] long? ExpectedRevision = null)
 {
     /// <summary>Gets the value that identifies retries of this request for one minute.</summary>
-    /// <value>The default is a new random value.</value>
+    /// <value>A value from <see cref="Guid.CreateVersion7()"/>. The default is a new one.</value>
     [Id(1)]
-    public Guid Nonce { get; init; } = Guid.NewGuid();
+    public Guid Nonce { get; init; } = Guid.CreateVersion7();
 }
