@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Coordinator.Client.Orleans;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans;
 using Orleans.Serialization;
@@ -58,6 +59,30 @@ public sealed class UnfencedStateTests
         }
     }
 
+    [Theory]
+    [InlineData("binary")]
+    [InlineData("Newtonsoft without type names")]
+    [InlineData("System.Text.Json")]
+    public void A_record_that_fits_both_kinds_is_fenced_only_if_its_number_is_a_recent_token(string format)
+    {
+        const long OneDay = 86_400_000_000;
+        IGrainStorageSerializer serializer = SerializerOf(format);
+        IFencedState state = format == "binary" ? Read(new Pair<string> { Token = Token }) : Read(new Ticket<long> { Token = Token });
+        FakeLogger log = new();
+
+        foreach (long current in (long[])[Token - 1, Token + OneDay])
+        {
+            Exception failure = Assert.Throws<InvalidOperationException>(() => StoredStateCheck.Check(state, current, "grain/a", log));
+            Assert.Matches("1790000000000007 .* To migrate", failure.Message);
+        }
+        StoredStateCheck.Check(Read(new Pair<string> { Token = Token, Other = "owner" }), Token + OneDay, "grain/a", log);
+        StoredStateCheck.Check(state, Token + 1000, "grain/a", log);
+
+        Assert.Contains("1790000000000007", Assert.Single(log.Messages), StringComparison.Ordinal);
+
+        IFencedState Read<T>(T unfenced) => serializer.Deserialize<FencedState<T>>(serializer.Serialize(unfenced))!;
+    }
+
     [Fact]
     public void A_value_that_would_lose_precision_is_rejected() =>
         AssertUnreadable(SerializerOf("Newtonsoft without type names"), new Ticket<decimal> { Token = 0.1234567890123456789m });
@@ -79,6 +104,18 @@ public sealed class UnfencedStateTests
             "System.Text.Json" => new SystemTextJsonGrainStorageSerializer(Options.Create(text)),
             _ => new JsonGrainStorageSerializer(new OrleansJsonSerializer(Options.Create(json))),
         };
+    }
+
+    private sealed class FakeLogger : ILogger
+    {
+        public List<string> Messages { get; } = [];
+
+        public IDisposable? BeginScope<TState>(TState state) where TState : notnull => null;
+
+        public bool IsEnabled(LogLevel logLevel) => true;
+
+        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
+            Messages.Add(formatter(state, exception));
     }
 
     [GenerateSerializer]

@@ -19,6 +19,9 @@ public sealed class FencedState<T> : IFencedState
     [NonSerialized]
     private bool _isAssigned;
 
+    [NonSerialized]
+    private bool _isAmbiguous;
+
     /// <summary>Gets or sets the fencing token of the activation that last wrote the state.</summary>
     [Id(0)]
     public long Token { get; set; }
@@ -31,7 +34,15 @@ public sealed class FencedState<T> : IFencedState
         set => (field, _isAssigned) = (value, true);
     }
 
-    bool IFencedState.IsBlank => !_isAssigned && Token == 0 && EqualityComparer<T>.Default.Equals(Value, default);
+    bool IFencedState.IsBlank => !_isAssigned && Token == 0 && ((IFencedState)this).HasDefaultValue;
+
+    bool IFencedState.HasDefaultValue => EqualityComparer<T>.Default.Equals(Value, default);
+
+    bool IFencedState.IsAmbiguous
+    {
+        get => _isAmbiguous;
+        set => _isAmbiguous = value;
+    }
 
     void IFencedState.Assign(object? value) => Value = value is null ? default : (T)value;
 }

@@ -15,7 +15,7 @@ namespace Coordinator.Client.Orleans;
 
 /// <summary>
 /// Reads both fenced and unfenced state in Orleans' binary format, which does not store the state's type. Invariant: a
-/// record that could be either kind is fenced if it begins with a possible token.
+/// record that could be either kind is fenced, and marked as ambiguous, if it begins with a possible token.
 /// </summary>
 /// <remarks>
 /// Fenced state has the fields 0 (token) and 1 (value). This codec adds a marker field, which earlier versions skip and
@@ -64,7 +64,9 @@ internal sealed class FencedStateCodec<T>(ICodecProvider codecs, Serializer seri
         FencedState<T> state = ReadFenced(record);
         // The correct interpretation reproduces the record, possibly with more fields before the end tag.
         ReadOnlySpan<byte> content = record.AsSpan(..^1);
-        return (fenced.AsSpan().StartsWith(content), unfenced.AsSpan().StartsWith(content)) switch
+        bool fitsUnfenced = unfenced.AsSpan().StartsWith(content);
+        ((IFencedState)state).IsAmbiguous = fitsUnfenced && state.Token != 0;
+        return (fenced.AsSpan().StartsWith(content), fitsUnfenced) switch
         {
             (true, false) => state,
             (false, true) => ReadUnfenced(record),

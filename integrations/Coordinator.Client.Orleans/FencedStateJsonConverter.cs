@@ -16,6 +16,9 @@ internal sealed class FencedStateJsonConverter : JsonConverterFactory
 
     private static bool IsNamed(string name, string expected) => name.Equals(expected, StringComparison.OrdinalIgnoreCase);
 
+    private static bool HasProperty(JsonTypeInfo type, string name) =>
+        type.Kind == JsonTypeInfoKind.Dictionary || type.Properties.Any(property => IsNamed(property.Name, name));
+
     private sealed class Converter<T> : JsonConverter<FencedState<T>>
     {
         public override FencedState<T> Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
@@ -31,6 +34,7 @@ internal sealed class FencedStateJsonConverter : JsonConverterFactory
                 else if (IsNamed(property.Name, "Value"))
                     state.Value = property.Value.Deserialize<T>(options);
             }
+            ((IFencedState)state).IsAmbiguous = state.Token != 0 && ((IFencedState)state).HasDefaultValue && FitsUnfenced(stored, options);
             return state;
         }
 
@@ -43,13 +47,15 @@ internal sealed class FencedStateJsonConverter : JsonConverterFactory
             writer.WriteEndObject();
         }
 
+        private static bool FitsUnfenced(JsonElement stored, JsonSerializerOptions options) =>
+            stored.EnumerateObject().All(one => one.Name == "$id" || HasProperty(options.GetTypeInfo(typeof(T)), one.Name));
+
         private static bool IsFenced(JsonElement stored, JsonSerializerOptions options)
         {
             string[] names = stored.ValueKind == JsonValueKind.Object ? [.. stored.EnumerateObject().Select(one => one.Name).Where(name => name != "$id")] : [];
             if (names.Length == 0 || !names.All(name => IsNamed(name, "Token") || IsNamed(name, "Value")))
                 return false;
-            JsonTypeInfo own = options.GetTypeInfo(typeof(T));
-            if (own.Kind != JsonTypeInfoKind.Dictionary && !names.All(name => own.Properties.Any(property => IsNamed(property.Name, name))))
+            if (!FitsUnfenced(stored, options))
                 return true;
             // The properties fit both kinds. A grain that calls WriteStateAsync directly stores the token 0.
             return Array.Find(names, name => IsNamed(name, "Token")) is { } token

@@ -31,9 +31,10 @@ internal sealed class FencedStateNewtonsoftConverter : JsonConverter
             replay.ReadAhead();
             first = replay.ReadAhead();
         }
+        JsonContract own = serializer.ContractResolver.ResolveContract(valueType);
         replay.IsFenced = first == "$type"
             ? replay.ReadAhead()!.Split('[')[0].Contains("FencedState`1", StringComparison.Ordinal)
-            : IsFenced(first, replay, serializer.ContractResolver.ResolveContract(valueType));
+            : IsFenced(first, replay, own);
         var state = (IFencedState)Activator.CreateInstance(objectType)!;
         state.Assign(replay.IsFenced ? null : serializer.Deserialize(replay, valueType));
         if (!replay.IsFenced)
@@ -41,6 +42,7 @@ internal sealed class FencedStateNewtonsoftConverter : JsonConverter
         if (first == "$type")
             replay.DropLastProperty();
         serializer.Populate(replay, state);
+        state.IsAmbiguous = first != "$type" && state is { Token: not 0, HasDefaultValue: true } && FitsToken(own);
         return state;
     }
 
@@ -49,12 +51,14 @@ internal sealed class FencedStateNewtonsoftConverter : JsonConverter
     private static bool HasProperty(JsonContract contract, string name) =>
         (contract as JsonObjectContract)?.Properties.GetClosestMatchProperty(name) is not null;
 
+    private static bool FitsToken(JsonContract own) => own is JsonDictionaryContract || HasProperty(own, "Token");
+
     /// <summary>Classifies an object without a type name, of which only the first property name was read.</summary>
     private static bool IsFenced(string? first, ReplayingReader replay, JsonContract own)
     {
         if (!IsNamed(first, "Token"))
             return IsNamed(first, "Value") && !HasProperty(own, "Value");
-        if (own is not JsonDictionaryContract && !HasProperty(own, "Token"))
+        if (!FitsToken(own))
             return true;
         replay.ReadAhead();
         if (replay.LastValue is double or DateTime)

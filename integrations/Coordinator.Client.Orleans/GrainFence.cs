@@ -1,4 +1,6 @@
 using System.Reflection;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Orleans;
 using Orleans.Core;
 using Orleans.Runtime;
@@ -132,8 +134,8 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
             if (_hasMigrated)
                 await storage.ReadStateAsync(cancellationToken).ConfigureAwait(true);
             Type? typed = storage.GetType().GetInterface(typeof(IStorage<>).Name);
-            if (typed?.GetProperty(nameof(IStorage<>.State))!.GetValue(storage) is IFencedState { IsBlank: true } state && storage.RecordExists)
-                throw IFencedState.Unreadable(state.GetType().GenericTypeArguments[0], "the storage serializer found neither a fencing token nor a value");
+            if (typed?.GetProperty(nameof(IStorage<>.State))!.GetValue(storage) is IFencedState state && storage.RecordExists)
+                StoredStateCheck.Check(state, Token, _name(), _grain.GrainContext.ActivationServices.GetRequiredService<ILogger<FencedGrain>>());
         }
     }
 

@@ -6,6 +6,13 @@ internal interface IFencedState
     /// <summary>Whether the serializer found neither a token nor a value.</summary>
     bool IsBlank { get; }
 
+    long Token { get; }
+
+    bool HasDefaultValue { get; }
+
+    /// <summary>Whether the record is also valid as an unfenced value, of which the token would be a field.</summary>
+    bool IsAmbiguous { get; set; }
+
     /// <summary>Sets the value. Null selects the default value.</summary>
     void Assign(object? value);
 
