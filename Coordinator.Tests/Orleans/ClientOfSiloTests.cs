@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Configuration;
 using Coordinator.Grains.Orleans;
 using Coordinator.Hosting;
 using Coordinator.Silo.Orleans;
@@ -43,6 +44,19 @@ public sealed class ClientOfSiloTests
         using IHost host = builder.Build();
         InvalidOperationException fault = await Assert.ThrowsAsync<InvalidOperationException>(() => host.StartAsync());
         Assert.Contains("Call AddStartupTask after UseOrleans", fault.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void The_configuration_source_names_the_overload_that_it_needs()
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+        UseSilo(builder);
+        Exception failure = Assert.Throws<InvalidOperationException>(() => builder.Configuration.AddCoordinator("app/", options =>
+        {
+            options.StartTimeout = TimeSpan.FromMilliseconds(100);
+            options.ConfigureClient = client => client.OpenSocket = (_, _, _) => throw new IOException("Connection refused.");
+        }));
+        Assert.Contains("UseCoordinator(\"connection name\")", failure.Message, StringComparison.Ordinal);
     }
 
     private static void UseSilo(HostApplicationBuilder builder) => builder.UseOrleans(silo => silo

@@ -3,6 +3,7 @@ using Coordinator.Client.Connection;
 using Coordinator.Contracts.Orleans;
 using Coordinator.Grains;
 using Orleans;
+using Orleans.Runtime;
 
 namespace Coordinator.Client.Orleans;
 
@@ -69,15 +70,40 @@ internal sealed class GrainChannel : IMessageChannel
     {
         using OpenCalls.Scope call = _calls.Open();
         ThrowIfEnded();
-        await _grain.SendAsync(_sent++, message).ConfigureAwait(false);
+        long number = _sent++;
+        try
+        {
+            await _grain.SendAsync(number, message).ConfigureAwait(false);
+        }
+        catch (Exception e) when (number == 0 && MightComeFromFilter(e))
+        {
+            throw FilterRejection(e);
+        }
     }
 
     private async Task<byte[]?> ReceiveCountedAsync()
     {
         using OpenCalls.Scope call = _calls.Open();
         ThrowIfEnded();
-        return await _grain.ReceiveAsync(_received).ConfigureAwait(false);
+        try
+        {
+            return await _grain.ReceiveAsync(_received).ConfigureAwait(false);
+        }
+        catch (Exception e) when (_received == 0 && MightComeFromFilter(e))
+        {
+            throw FilterRejection(e);
+        }
     }
+
+    /// <summary>The grain accepts a connection's first calls, and Orleans fails them only with these types.</summary>
+    private static bool MightComeFromFilter(Exception e) =>
+        e is not (OrleansException or TimeoutException or OperationCanceledException or ObjectDisposedException or IOException);
+
+    private static IOException FilterRejection(Exception cause) => new(
+        "A grain call filter probably rejected the connection. Let your filters pass the interfaces in Coordinator.Contracts.Orleans and "
+        + "Coordinator.Grains.Orleans, or call UseCoordinator(\"connection name\") of the package Coordinator.Hosting.Orleans, which bypasses the "
+        + "silo's filters. The error was:",
+        cause);
 
     private void ThrowIfEnded()
     {

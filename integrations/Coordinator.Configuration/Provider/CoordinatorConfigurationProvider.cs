@@ -211,8 +211,11 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         if (!_options.Optional)
         {
             _timeout.Renew(_endpoints);
+            string hint = _clientOptions.Endpoints.Count > 0 ? ""
+                : "That is the default endpoint. If this application hosts Coordinator, add this source after AddCoordinator(\"connection name\") "
+                + "or the silo's UseCoordinator(\"connection name\"). ";
             throw new InvalidOperationException(
-                $"The settings under \"{_prefix}\" could not be read from {_endpoints} within {_options.StartTimeout}. "
+                $"The settings under \"{_prefix}\" could not be read from {_endpoints} within {_options.StartTimeout}. {hint}"
                 + $"{reason.Message}{noCopy} To start the application without them, set {nameof(CoordinatorConfigurationOptions.Optional)} to true.",
                 reason);
         }
