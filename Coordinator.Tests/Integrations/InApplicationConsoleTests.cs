@@ -24,7 +24,7 @@ namespace Coordinator.Tests.Integrations;
 /// </summary>
 [Trait("Category", "Slow")]
 [SuppressMessage("Reliability", "CA1001", Justification = "NotedLogs holds no resources.")]
-public sealed class InApplicationConsoleTests(PostgresServer server) : InApplicationTest(server)
+public class InApplicationConsoleTests(PostgresServer server) : InApplicationTest(server)
 {
     private const string UserHeader = "X-User";
 
@@ -150,7 +150,7 @@ public sealed class InApplicationConsoleTests(PostgresServer server) : InApplica
         builder.Services.AddSingleton(_revoked);
         builder.WebHost.UseUrls("http://127.0.0.1:0");
         builder.Configuration["ConnectionStrings:shop"] = ConnectionString;
-        builder.AddCoordinator("shop", options => options.DataFolder = Folder);
+        Register(builder, Folder);
         builder.Services.AddAuthentication("test").AddScheme<AuthenticationSchemeOptions, ByHeader>("test", null).AddCookie("employees");
         builder.Services.AddHttpContextAccessor().AddDataProtection().UseEphemeralDataProtectionProvider();
         builder.Services.AddAuthorizationBuilder()

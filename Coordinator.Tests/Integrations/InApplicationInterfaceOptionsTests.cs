@@ -15,7 +15,7 @@ namespace Coordinator.Tests.Integrations;
 /// Tests that the client of an application that hosts Coordinator honors <c>SecretKeys</c> and <c>CheckedPrefixes</c>.
 /// </summary>
 [Trait("Category", "Slow")]
-public sealed class InApplicationInterfaceOptionsTests(PostgresServer server) : InApplicationTest(server)
+public class InApplicationInterfaceOptionsTests(PostgresServer server) : InApplicationTest(server)
 {
     private const string Key = "secrets/Shop/Password";
 
@@ -32,7 +32,7 @@ public sealed class InApplicationInterfaceOptionsTests(PostgresServer server) : 
 
         await Of(instance).Configuration.PutAsync(Key, "swordfish");
 
-        QueryAnswer stored = await instance.Services.GetRequiredService<InstanceSilo>().Running!.Groups[0]
+        QueryAnswer stored = await instance.Services.GetRequiredService<ILocalSilo>().Running!.Groups[0]
             .QueryAsync(new Query { GetConfig = new GetConfig { Key = Key } }, CancellationToken.None);
         Assert.True(SecretKey.IsEncrypted(Assert.Single(stored.Entries).Value.Span));
         Assert.Equal("swordfish", (await Of(instance).Configuration.GetAsync(Key))?.GetString());
@@ -49,7 +49,7 @@ public sealed class InApplicationInterfaceOptionsTests(PostgresServer server) : 
         // The client retries a rejected secret until its request times out.
         builder.Services.Configure<CoordinatorClientOptions>(options => options.RequestTimeout = TimeSpan.FromSeconds(1));
         IHost withoutKey = await StartAsync(builder);
-        InstanceSilo silo = withoutKey.Services.GetRequiredService<InstanceSilo>();
+        ILocalSilo silo = withoutKey.Services.GetRequiredService<ILocalSilo>();
 
         using CancellationTokenSource timeout = new(WaitTimeout);
         while (silo.Running?.FindOtherSecretKey([]) is null)

@@ -11,7 +11,7 @@ namespace Coordinator.Tests.Integrations;
 /// <summary>
 /// Tests loading an application's configuration from the Coordinator cluster that the application itself hosts.
 /// </summary>
-public sealed class InApplicationSettingsTests(PostgresServer server) : InApplicationTest(server)
+public class InApplicationSettingsTests(PostgresServer server) : InApplicationTest(server)
 {
     [Fact]
     public async Task Settings_are_available_before_the_host_is_built_and_update_while_it_runs()

@@ -111,9 +111,12 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
         HostApplicationBuilder builder = Empty();
         builder.Environment.EnvironmentName = environment ?? Environments.Production;
         builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", connectionString ?? ConnectionString)]);
-        builder.AddCoordinator("shop", options => options.DataFolder = folder ?? Folder);
+        Register(builder, folder ?? Folder);
         return builder;
     }
+
+    /// <summary>Hosts Coordinator on the connection string "shop". A derived class can use another host.</summary>
+    protected virtual void Register(IHostApplicationBuilder builder, string folder) => builder.AddCoordinator("shop", options => options.DataFolder = folder);
 
     /// <summary>Creates the builder of an application that has not configured its database yet.</summary>
     protected static HostApplicationBuilder Empty()

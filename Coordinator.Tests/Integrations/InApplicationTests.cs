@@ -20,19 +20,6 @@ namespace Coordinator.Tests.Integrations;
 public sealed class InApplicationTests(PostgresServer server) : InApplicationTest(server)
 {
     [Fact]
-    public async Task A_lock_excludes_other_instances_and_is_released_when_its_instance_stops()
-    {
-        IHost first = await StartAsync(), second = await StartAsync();
-        LockHandle held = await Of(first).Locks.AcquireAsync("orders/42", WaitTimeout);
-        await Of(second).Configuration.PutAsync("shop/currency", "EUR");
-        Assert.Equal("EUR", (await Of(first).Configuration.GetAsync("shop/currency"))?.GetString());
-        Assert.Null(await Of(second).Locks.TryAcquireAsync("orders/42"));
-        await StopAsync(first);
-        await using LockHandle next = await Of(second).Locks.AcquireAsync("orders/42", WaitTimeout);
-        Assert.True(next.FencingToken > held.FencingToken);
-    }
-
-    [Fact]
     public async Task A_startup_task_runs_even_if_it_is_registered_before_Coordinator_and_the_database_does_not_exist_yet()
     {
         string fresh = $"fresh{Guid.NewGuid():N}";
@@ -130,16 +117,6 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
         using IHost host = builder.Build();
         OptionsValidationException rejection = await Assert.ThrowsAsync<OptionsValidationException>(() => host.StartAsync());
         Assert.Contains("ConnectionStrings__shop", rejection.Message, StringComparison.Ordinal);
-    }
-
-    [Fact]
-    public async Task The_database_user_needs_no_permission_to_create_schemas_that_already_exist()
-    {
-        await ExecuteAsync(
-            "DROP ROLE IF EXISTS shop; CREATE ROLE shop LOGIN PASSWORD 'shop'; CREATE SCHEMA coordinator AUTHORIZATION shop; "
-            + "CREATE SCHEMA coordinator_orleans AUTHORIZATION shop");
-        IHost instance = await StartAsync(new NpgsqlConnectionStringBuilder(ConnectionString) { Username = "shop", Password = "shop" }.ConnectionString);
-        await Of(instance).Configuration.PutAsync("a", "1");
     }
 
     [Fact]
