@@ -190,11 +190,4 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
         Assert.Equal(HttpStatusCode.OK, response.StatusCode);
         return (await response.Content.ReadFromJsonAsync<JsonNode>(cancellationToken))!;
     }
-
-    private static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        while (!await condition())
-            await Task.Delay(20, timeout.Token);
-    }
 }

@@ -50,7 +50,7 @@ public sealed partial class ClusterTests
         await cluster.AwaitVotersAsync(3, 1, "a", "b", "c");
         foreach (int silo in (int[])[3, 4])
         {
-            await RunningCluster.UntilAsync(async () => await StoredAsync(silo) == 0, $"server {silo} has deleted its peer");
+            await UntilAsync(async () => await StoredAsync(silo) == 0, $"server {silo} has deleted its peer");
             await using CoordinatorClient through = cluster.Client(silo);
             await through.Configuration.PutAsync("through", RunningCluster.IdOf(silo));
         }

@@ -326,11 +326,4 @@ public sealed class HoldingClientTests(RunningSilo running)
         await using (token.Register(cancelled.SetResult))
             await cancelled.Task.WaitAsync(WaitTimeout, CancellationToken.None);
     }
-
-    private static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        while (!await condition())
-            await Task.Delay(20, timeout.Token);
-    }
 }

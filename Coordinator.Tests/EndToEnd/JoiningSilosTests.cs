@@ -60,12 +60,12 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         await using (CoordinatorClient through = new(ReadyAt().Match(b.Output).Groups[1].Value))
             Assert.Equal("EUR", (await through.Configuration.GetAsync("orders/currency"))!.GetString());
         Assert.True(Directory.Exists(Path.Combine(home.DataFolder, "silos", "2")));
-        await RunningCluster.UntilAsync(
+        await UntilAsync(
             async () => (await SilosOfPeersAsync(third)).Distinct().Count() == 3, "each server has a peer");
         await a.StopAsync();
         await b.StopAsync();
         await c.ReadyAsync();
-        await RunningCluster.UntilAsync(
+        await UntilAsync(
             async () => (await SilosOfPeersAsync(third)) is [var one, var two, var last] && one == two && two == last && one is not null,
             "the last server has all peers");
         await ending.CancelAsync();

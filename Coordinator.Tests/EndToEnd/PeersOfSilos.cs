@@ -24,7 +24,7 @@ internal sealed class PeersOfSilos(RunningCluster cluster, CoordinatorClient cli
     public static async Task<long> AddAsync(CoordinatorClient client, Guid nonce, string? silo = null, long? replaces = null)
     {
         long added = 0;
-        await RunningCluster.UntilAsync(
+        await UntilAsync(
             async () =>
             {
                 try
@@ -87,7 +87,7 @@ internal sealed class PeersOfSilos(RunningCluster cluster, CoordinatorClient cli
             "SELECT (SELECT count(*) FROM coordinator.peer) + (SELECT count(*) FROM coordinator.cluster)", connection);
         Assert.Equal(0L, await count.ExecuteScalarAsync());
         JsonElement lost = default;
-        await RunningCluster.UntilAsync(
+        await UntilAsync(
             async () =>
             {
                 lost = RunningCluster.Peers(await cluster.StatusAsync((silo + 1) % 3)).Single(one => one.GetProperty("peer").GetInt64() == peer);

@@ -47,7 +47,7 @@ public sealed class ReleasesUnderFaultsTests(RunningCluster cluster, ITestOutput
                 Assert.Equal(isPublished ? (items, items, before + 1) : (live, live, before), (count.GetString(), name.GetString(), count.Version));
                 Assert.False(isPublished && items == Ill);
                 live = count.GetString();
-                await RunningCluster.UntilAsync(
+                await UntilAsync(
                     () => Task.FromResult(Array.TrueForAll(applications, application => $"{application.Shop.Items}" == live && application.Shop.Name == live)),
                     "all instances have the same settings");
             }

@@ -52,7 +52,7 @@ public sealed class RestoredClusterTests : IDisposable
                     () => client.Locks.TryAcquireAsync(Spaces[0] + "/lock"));
                 Assert.Equal(ErrorCode.GrantsHeldBack, heldBack.Code);
                 await using var waiting = new NpgsqlCommand("SELECT count(*) FROM pg_locks WHERE NOT granted", connection);
-                await RunningCluster.UntilAsync(async () => await waiting.ExecuteScalarAsync() is > 0L, "the second server is storing its peers");
+                await UntilAsync(async () => await waiting.ExecuteScalarAsync() is > 0L, "the second server is storing its peers");
                 await cluster.KillAsync(1);
             }
             await cluster.Start(1).ReadyAsync();

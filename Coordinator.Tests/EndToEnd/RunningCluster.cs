@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text.Json;
 using Coordinator.Client;
 using Npgsql;
@@ -183,16 +182,6 @@ public sealed class RunningCluster : IAsyncLifetime
     }
 
     internal static IEnumerable<JsonElement> Peers(JsonElement status) => status.GetProperty("peers").EnumerateArray();
-
-    internal static async Task UntilAsync(Func<Task<bool>> holds, string what)
-    {
-        long startedAt = Stopwatch.GetTimestamp();
-        while (!await holds())
-        {
-            Assert.True(Stopwatch.GetElapsedTime(startedAt) < WaitTimeout, $"Timed out waiting for this condition: {what}.");
-            await Task.Delay(20);
-        }
-    }
 
     /// <summary>Returns the index of the leader's server, or -1 if the queried server knows no leader.</summary>
     internal async Task<int> TryLeaderAsync(int asked) =>

@@ -68,7 +68,7 @@ public abstract class ServingSilosScenario(ITestOutputHelper output)
         await (await first).ReleaseAsync();
         await (await second).ReleaseAsync();
 
-        Task UntilWaitingAsync(int waiters) => RunningCluster.UntilAsync(
+        Task UntilWaitingAsync(int waiters) => UntilAsync(
             async () => (await holder.Locks.DescribeAsync(name))?.Waiters.Count == waiters, $"{waiters} requests wait");
     }
 

@@ -193,17 +193,14 @@ public sealed class WatchRunTests(ITestOutputHelper output)
         return moves;
     }
 
-    private static async Task UntilAsync(Func<bool> condition, Task[] watchers)
-    {
-        using var hangs = new CancellationTokenSource(HangAfter);
-        while (!condition())
+    private static Task UntilAsync(Func<bool> condition, Task[] watchers) => TestWaits.UntilAsync(
+        async () =>
         {
             if (watchers.FirstOrDefault(watcher => watcher.IsFaulted) is { } faulted)
                 await faulted;
-            Assert.False(hangs.IsCancellationRequested, "A watcher hangs.");
-            await Task.Delay(10, CancellationToken.None);
-        }
-    }
+            return condition();
+        },
+        "no watcher hangs");
 
     private static string Describe(ConfigUpdate update) => $"{update.Revision}: " + string.Join(", ", update.Changes.Select(change =>
         $"{change.Key} {change.Kind} v{change.Entry?.Version} {change.Entry?.GetString()} after {change.Previous?.GetString()}"));

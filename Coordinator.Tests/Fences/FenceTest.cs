@@ -85,10 +85,5 @@ public abstract class FenceTest(PostgresServer server) : IClassFixture<PostgresS
     protected Task WaitersAsync(int count) =>
         UntilAsync("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'", count);
 
-    protected async Task UntilAsync(string sql, long count)
-    {
-        using CancellationTokenSource timeout = new(WaitTimeout);
-        while (await QueryAsync<long>(sql) != count)
-            await Task.Delay(10, timeout.Token);
-    }
+    protected Task UntilAsync(string sql, long count) => TestWaits.UntilAsync(async () => await QueryAsync<long>(sql) == count, $"{sql} returns {count}");
 }

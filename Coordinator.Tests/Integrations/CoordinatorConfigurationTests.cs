@@ -678,16 +678,6 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
             })
             .Build());
 
-    private static async Task UntilAsync(Func<bool> holds)
-    {
-        long began = Stopwatch.GetTimestamp();
-        while (!holds())
-        {
-            Assert.True(Stopwatch.GetElapsedTime(began) < WaitTimeout);
-            await Task.Yield();
-        }
-    }
-
     /// <summary>Wraps a built configuration so that tests can wait for it to change.</summary>
     private sealed class Built(IConfigurationRoot root) : IDisposable
     {

@@ -196,13 +196,6 @@ public sealed class InApplicationResetTests(PostgresServer server) : InApplicati
         }
     }
 
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        using CancellationTokenSource timeout = new(WaitTimeout);
-        while (!condition())
-            await Task.Delay(10, timeout.Token);
-    }
-
     private async Task<string> RejectionAsync(string folder)
     {
         using NotedLogs logs = new();

@@ -134,13 +134,6 @@ public sealed class InApplicationTakeoverTests(PostgresServer server) : InApplic
 
     private static bool ListsFailure(IHost instance) => HostOf(instance)!.Groups[0].GetStatus().Silos.Any(silo => silo.Link == "down");
 
-    private static async Task UntilAsync(Func<Task<bool>> holds)
-    {
-        using CancellationTokenSource timeout = new(WaitTimeout);
-        while (!await holds())
-            await Task.Delay(100, timeout.Token);
-    }
-
     /// <summary>Lists an active instance whose port is closed, and whose heartbeat timeout outlasts the test.</summary>
     private async Task<int> ListUnreachableAsync()
     {

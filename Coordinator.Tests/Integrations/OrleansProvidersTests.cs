@@ -70,11 +70,4 @@ public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<Ser
     /// <summary>Returns the number of grains that the directory has registered for a silo.</summary>
     private Task<long> RegisteredAsync(string name, SiloAddress silo) => group.Client.Configuration.CountAsync(
         $"orleans/{name}/clusters/{name}/directories/default/silos/{silo.ToParsableString()}/whereabouts");
-
-    private static async Task UntilAsync(Func<Task<bool>> holds)
-    {
-        using CancellationTokenSource timeout = new(WaitTimeout);
-        while (!await holds())
-            await Task.Delay(20, timeout.Token);
-    }
 }

@@ -1,5 +1,4 @@
 using System.Data.Common;
-using System.Diagnostics;
 using Coordinator.Client;
 using Coordinator.Client.Releases;
 using Coordinator.Configuration;
@@ -190,16 +189,6 @@ public sealed class RolloutCheckTests(ServedGroup group) : IClassFixture<ServedG
 
         ShopOptions bound = await binding;
         Assert.Equal(("old", "old"), (bound.Name, bound.City));
-    }
-
-    private static async Task UntilAsync(Func<Task<bool>> holds)
-    {
-        long began = Stopwatch.GetTimestamp();
-        while (!await holds())
-        {
-            Assert.True(Stopwatch.GetElapsedTime(began) < WaitTimeout);
-            await Task.Delay(20);
-        }
     }
 
     private Task UntilListedAsync(string prefix, int count) =>

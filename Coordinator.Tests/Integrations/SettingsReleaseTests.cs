@@ -467,16 +467,4 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         public Task<InstanceReports> FindInstancesAsync(FindInstances find, CancellationToken cancellationToken) =>
             store.FindInstancesAsync(find, cancellationToken);
     }
-
-    private static Task UntilAsync(Func<bool> holds) => UntilAsync(() => Task.FromResult(holds()));
-
-    private static async Task UntilAsync(Func<Task<bool>> holds)
-    {
-        long began = Stopwatch.GetTimestamp();
-        while (!await holds())
-        {
-            Assert.True(Stopwatch.GetElapsedTime(began) < WaitTimeout);
-            await Task.Delay(20);
-        }
-    }
 }

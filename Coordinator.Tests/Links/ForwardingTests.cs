@@ -158,7 +158,7 @@ public sealed class ForwardingTests
             .ForwardAsync("b", new ForwardedRequest { Watch = new Watch() }, CancellationToken.None).GetAsyncEnumerator();
         Assert.True(await slow.MoveNextAsync());
         long before = b.Links.StatusOf("a").MessagesSent;
-        await LinkedCluster.UntilAsync(() => b.Links.StatusOf("a").MessagesSent >= before + 3);
+        await UntilAsync(() => b.Links.StatusOf("a").MessagesSent >= before + 3);
         ForwardedAnswer last = slow.Current;
         while (await slow.MoveNextAsync())
             last = slow.Current;

@@ -31,7 +31,7 @@ public sealed class LinkFuzzTests
                 || (isText && response is null), $"{i}: {response}");
         }
         silos[0].Links.Send("b", EnvelopeSource.Small(1, 5));
-        await LinkedCluster.UntilAsync(() => silos[1].Received.Count == 1);
+        await UntilAsync(() => silos[1].Received.Count == 1);
         Assert.Equal(["up a"], silos[1].Events);
         Assert.DoesNotContain(silos[1].Log, line => line.Contains("failed with an internal error", StringComparison.Ordinal));
     }
@@ -54,7 +54,7 @@ public sealed class LinkFuzzTests
             Interlocked.Increment(ref changed);
         };
         long index = 0;
-        await LinkedCluster.UntilAsync(() =>
+        await UntilAsync(() =>
         {
             silos[0].Links.Send("b", EnvelopeSource.Append(1, ++index, 500));
             return Volatile.Read(ref changed) >= 20 && silos[1].Events.Count > 10;
@@ -62,7 +62,7 @@ public sealed class LinkFuzzTests
         cluster.Relay("a", "b").Tamper = null;
         cluster.Relay("a", "b").Cut();
         long last = index;
-        await LinkedCluster.UntilAsync(() =>
+        await UntilAsync(() =>
         {
             silos[0].Links.Send("b", EnvelopeSource.Append(1, ++index, 500));
             return silos[1].Received.LastOrDefault().Envelope?.Message.Index > last;

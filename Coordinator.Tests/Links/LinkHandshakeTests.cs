@@ -20,7 +20,7 @@ public sealed class LinkHandshakeTests
         LinkedSilo a = await cluster.StartAsync("a"), c = await cluster.StartAsync("c");
         LinkedSilo b = await cluster.StartAsync("b", options => options with { Secret = Encoding.UTF8.GetBytes("another secret, as long") });
         await LinkedCluster.UntilLinkedAsync(a, c);
-        await LinkedCluster.UntilAsync(() => a.Logged("claims to be server b (WrongSecret)")
+        await UntilAsync(() => a.Logged("claims to be server b (WrongSecret)")
             && b.Logged("claims to be server a (WrongSecret)") && b.Logged("Server c rejected this server (WrongSecret)"));
         Assert.False(b.IsUp("a") || b.IsUp("c"));
         // Without a shared secret, silo b cannot authenticate the rejection. The rejection must therefore not reach the
@@ -34,7 +34,7 @@ public sealed class LinkHandshakeTests
     {
         await using LinkedCluster cluster = new("a", "b", "c");
         LinkedSilo a = await cluster.StartAsync("a"), b = await cluster.StartAsync("b", options => options with { ClusterName = "other" });
-        await LinkedCluster.UntilAsync(() => b.Logged("(WrongCluster)") && a.Logged("(WrongCluster)"));
+        await UntilAsync(() => b.Logged("(WrongCluster)") && a.Logged("(WrongCluster)"));
         Assert.False(a.IsUp("b"));
 
         a.Links.ClusterId = Guid.NewGuid();
@@ -42,7 +42,7 @@ public sealed class LinkHandshakeTests
         await LinkedCluster.UntilLinkedAsync(a, c);
         c.Links.ClusterId = Guid.NewGuid();
         cluster.Relay("a", "c").Cut();
-        await LinkedCluster.UntilAsync(() => c.Logged("Two different clusters are named") && a.Events.Contains("lost c"));
+        await UntilAsync(() => c.Logged("Two different clusters are named") && a.Events.Contains("lost c"));
         Assert.False(a.IsUp("c"));
         c.Links.ClusterId = a.Links.ClusterId;
         await LinkedCluster.UntilLinkedAsync(a, c);
@@ -123,7 +123,7 @@ public sealed class LinkHandshakeTests
         LinkedSilo same = await StartAsync("c", secrets[0]), earlier = await StartAsync("0", secrets[0] with { Exact = default });
         await LinkedCluster.UntilLinkedAsync(b, same);
         await LinkedCluster.UntilLinkedAsync(b, earlier);
-        await LinkedCluster.UntilAsync(() => b.Logged("The secrets of server a and server b differ in bytes that are not valid UTF-8"));
+        await UntilAsync(() => b.Logged("The secrets of server a and server b differ in bytes that are not valid UTF-8"));
         Assert.False(other.IsUp("b"));
 
         Task<LinkedSilo> StartAsync(string id, ClusterSecret secret) =>
@@ -184,7 +184,7 @@ public sealed class LinkHandshakeTests
         using TcpClient replay = new();
         await replay.ConnectAsync(silos[1].Links.Address);
         await replay.GetStream().WriteAsync(said);
-        await LinkedCluster.UntilAsync(() => silos[1].Logged("claims to be server a (WrongSecret)"));
+        await UntilAsync(() => silos[1].Logged("claims to be server a (WrongSecret)"));
 
         Assert.Equal(["up a"], silos[1].Events);
         Assert.True(said.AsSpan().IndexOf(Encoding.UTF8.GetBytes(Secret)) < 0);
@@ -215,8 +215,8 @@ public sealed class LinkHandshakeTests
         });
         cluster.Relay("a", "b").Target = mirror.Address;
         LinkedSilo a = await cluster.StartAsync("a");
-        await LinkedCluster.UntilAsync(() => Volatile.Read(ref reflected) > 2);
-        await LinkedCluster.UntilAsync(() => a.Logged("does not know the cluster secret"));
+        await UntilAsync(() => Volatile.Read(ref reflected) > 2);
+        await UntilAsync(() => a.Logged("does not know the cluster secret"));
         Assert.Empty(a.Events);
     }
 
@@ -238,7 +238,7 @@ public sealed class LinkHandshakeTests
         });
         a = await cluster.StartAsync("a");
         cluster.Relay("a", "b").Target = between.Address;
-        await LinkedCluster.UntilAsync(() => Volatile.Read(ref tried) > 0);
+        await UntilAsync(() => Volatile.Read(ref tried) > 0);
     }
 
     [Fact]
@@ -255,7 +255,7 @@ public sealed class LinkHandshakeTests
         });
         cluster.Relay("a", "b").Target = stranger.Address;
         LinkedSilo a = await cluster.StartAsync("a");
-        await LinkedCluster.UntilAsync(() => a.Logged("SiloIdTaken"));
+        await UntilAsync(() => a.Logged("SiloIdTaken"));
         Assert.Empty(a.Rejected);
     }
 

@@ -9,8 +9,6 @@ namespace Coordinator.Tests.Links;
 /// </summary>
 internal sealed class LinkedCluster : IAsyncDisposable
 {
-    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
-
     private readonly string[] _ids;
     private readonly List<LinkedSilo> _silos = [];
     private readonly Dictionary<(string From, string To), LinkRelay> _relays = [];
@@ -76,19 +74,6 @@ internal sealed class LinkedCluster : IAsyncDisposable
 
     public static Task UntilLinkedAsync(params LinkedSilo[] silos) => UntilAsync(() => silos.All(silo =>
         silos.Where(other => other != silo).All(other => silo.IsUp(other.Id))));
-
-    /// <summary>Waits until a condition is true.</summary>
-    /// <param name="what">A function that describes the condition. The function is called only after a timeout.</param>
-    public static async Task UntilAsync(Func<bool> holds, Func<string>? what = null)
-    {
-        long since = Environment.TickCount64;
-        while (!holds())
-        {
-            if (Environment.TickCount64 - since > WaitTimeout.TotalMilliseconds)
-                Assert.Fail($"Timed out waiting for this condition: {what?.Invoke()}");
-            await Task.Delay(5);
-        }
-    }
 
     public async ValueTask DisposeAsync()
     {

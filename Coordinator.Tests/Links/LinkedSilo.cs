@@ -67,7 +67,7 @@ internal sealed class LinkedSilo : IAsyncDisposable
     /// Waits until the log contains the text. The wait is needed because an event handler can run before the event is
     /// logged.
     /// </summary>
-    public Task LoggedAsync(string text) => LinkedCluster.UntilAsync(() => Logged(text), () => $"\"{text}\" in {string.Join('\n', Log)}");
+    public Task LoggedAsync(string text) => UntilAsync(() => Logged(text), () => $"\"{text}\" in {string.Join('\n', Log)}");
 
     public async ValueTask DisposeAsync()
     {

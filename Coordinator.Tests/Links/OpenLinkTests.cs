@@ -34,10 +34,10 @@ public sealed class OpenLinkTests : IAsyncLifetime
     {
         using RawLink a = await RawLink.ConnectAsync(_b.Links.Address);
         await a.SendSealedAsync(await OpenAsync(a), frames);
-        await LinkedCluster.UntilAsync(() => _b.Events.Contains("lost a"));
+        await UntilAsync(() => _b.Events.Contains("lost a"));
         await _b.LoggedAsync(because);
         _b.Links.Send("c", EnvelopeSource.Small(1, 1));
-        await LinkedCluster.UntilAsync(() => _c.Received.Count == 1);
+        await UntilAsync(() => _c.Received.Count == 1);
         Assert.DoesNotContain("lost c", _b.Events);
     }
 
@@ -51,9 +51,9 @@ public sealed class OpenLinkTests : IAsyncLifetime
         FrameLane.WriteFrame(frame, frame.CalculateSize(), message);
         seal.Write(message.AsSpan(0, message.Length - LinkHmac.Bytes), message.AsSpan(message.Length - LinkHmac.Bytes));
         await a.SendBytesAsync(message);
-        await LinkedCluster.UntilAsync(() => _b.Received.Count == 1);
+        await UntilAsync(() => _b.Received.Count == 1);
         await a.SendBytesAsync(message);
-        await LinkedCluster.UntilAsync(() => _b.Events.Contains("lost a"));
+        await UntilAsync(() => _b.Events.Contains("lost a"));
         await _b.LoggedAsync("failed HMAC verification");
         Assert.Single(_b.Received);
     }
@@ -66,7 +66,7 @@ public sealed class OpenLinkTests : IAsyncLifetime
         byte[] said = await a.ReceiveBytesAsync();
         Assert.NotEmpty(said);
         await a.SendBytesAsync(said);
-        await LinkedCluster.UntilAsync(() => _b.Events.Contains("lost a"));
+        await UntilAsync(() => _b.Events.Contains("lost a"));
         await _b.LoggedAsync("failed HMAC verification");
     }
 

@@ -30,7 +30,7 @@ public sealed class SecuredLinksTests : IDisposable
             a.Links.Send("b", EnvelopeSource.Append(2, i, 20_000));
             c.Links.Send("b", EnvelopeSource.Small(2, i));
         }
-        await LinkedCluster.UntilAsync(() => b.Received.Count == 200);
+        await UntilAsync(() => b.Received.Count == 200);
     }
 
     [Fact]
@@ -41,7 +41,7 @@ public sealed class SecuredLinksTests : IDisposable
         LinkedSilo a = await cluster.StartAsync("a", options => Secured(options, certificate, calls: false, acceptsPlaintext: false));
         LinkedSilo b = await cluster.StartAsync(
             "b", options => Secured(options, certificate, calls: true, acceptsPlaintext: false) with { SecureDialer = null });
-        await LinkedCluster.UntilAsync(() => cluster.Relay("a", "b").Calls > 1 && cluster.Relay("b", "a").Calls > 1);
+        await UntilAsync(() => cluster.Relay("a", "b").Calls > 1 && cluster.Relay("b", "a").Calls > 1);
         Assert.False(a.IsUp("b"));
         Assert.False(b.IsUp("a"));
     }

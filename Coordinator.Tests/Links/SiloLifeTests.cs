@@ -16,7 +16,7 @@ public sealed class SiloLifeTests
         LinkedSilo holder = silos.Single(silo => silo.Id == id), marker = silos.Single(silo => silo.Id == other);
 
         LinkedSilo second = await cluster.StartAsideAsync(id, Direct(marker));
-        await LinkedCluster.UntilAsync(() => second.Rejected.Count > 2);
+        await UntilAsync(() => second.Rejected.Count > 2);
         Assert.All(second.Rejected, rejected => Assert.Equal((other, LinkRefusal.SiloIdTaken), rejected));
         await second.LoggedAsync("Another process is already running as server");
         Assert.False(second.IsUp(other));
@@ -41,17 +41,17 @@ public sealed class SiloLifeTests
         cluster.Relay("a", "b").Target = null;
 
         LinkedSilo successor = await cluster.StartAsideAsync(id, Direct(marker));
-        await LinkedCluster.UntilAsync(() => marker.Events.Contains($"lost {id}"));
+        await UntilAsync(() => marker.Events.Contains($"lost {id}"));
         if (id == "b")
         {
             cluster.Relay("a", "b").Target = successor.Links.Address;
             cluster.Relay("a", "b").Speak();
         }
-        await LinkedCluster.UntilAsync(() => marker.Events.Count == 3);
+        await UntilAsync(() => marker.Events.Count == 3);
         Assert.Equal([$"up {id}", $"lost {id}", $"up {id}"], marker.Events);
-        await LinkedCluster.UntilAsync(() => successor.IsUp(other));
+        await UntilAsync(() => successor.IsUp(other));
         successor.Links.Send(other, EnvelopeSource.Small(1, 77));
-        await LinkedCluster.UntilAsync(() => marker.Received.Any(item => item.Envelope.Message.Index == 77));
+        await UntilAsync(() => marker.Received.Any(item => item.Envelope.Message.Index == 77));
     }
 
     [Fact]
@@ -71,7 +71,7 @@ public sealed class SiloLifeTests
         await using LinkedCluster cluster = new("a", "b");
         TimeSpan never = TimeSpan.FromHours(1);
         LinkedSilo a = await cluster.StartAsync("a", options => options with { BackoffMin = never, BackoffMax = never });
-        await LinkedCluster.UntilAsync(() => a.Logged("Cannot reach server"));
+        await UntilAsync(() => a.Logged("Cannot reach server"));
         LinkedSilo b = await cluster.StartAsync("b");
         await LinkedCluster.UntilLinkedAsync(a, b);
     }
@@ -85,7 +85,7 @@ public sealed class SiloLifeTests
             LinkedSilo[] silos = await Task.WhenAll(cluster.StartAsync("a"), cluster.StartAsync("b"), cluster.StartAsync("c"));
             await LinkedCluster.UntilLinkedAsync(silos);
             // The LinkUp event is raised shortly after the link status changes, so wait for it.
-            await LinkedCluster.UntilAsync(() => silos.All(silo => silo.Events.Count >= 2));
+            await UntilAsync(() => silos.All(silo => silo.Events.Count >= 2));
             Assert.All(silos, silo => Assert.Equal(2, silo.Events.Count));
             Assert.All(silos, silo => Assert.Empty(silo.Rejected));
         }

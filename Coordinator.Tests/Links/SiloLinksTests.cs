@@ -16,7 +16,7 @@ public sealed class SiloLinksTests
             silos[1].Links.Send("a", EnvelopeSource.Small(1, i));
             silos[1].Links.Send("c", EnvelopeSource.Append(2, i, i % 100 == 0 ? 200_000 : 20));
         }
-        await LinkedCluster.UntilAsync(() => silos[0].Received.Count == 2000 && silos[2].Received.Count == 2000);
+        await UntilAsync(() => silos[0].Received.Count == 2000 && silos[2].Received.Count == 2000);
         Assert.Equal(Enumerable.Range(1, 2000).Select(i => ("b", (long)i)),
             silos[0].Received.Select(item => (item.Silo, item.Envelope.Message.Index)));
         Assert.Equal(Enumerable.Range(1, 2000).Select(i => ("b", (long)i)),
@@ -32,7 +32,7 @@ public sealed class SiloLinksTests
         ahead.JumpWall(TimeSpan.FromHours(1));
         LinkedSilo[] silos = [await cluster.StartAsync("a"), await cluster.StartAsync("b", time: ahead)];
         await LinkedCluster.UntilLinkedAsync(silos);
-        await LinkedCluster.UntilAsync(() => silos[0].Links.StatusOf("b").ClockOffset is not null);
+        await UntilAsync(() => silos[0].Links.StatusOf("b").ClockOffset is not null);
         Assert.InRange(silos[0].Links.StatusOf("b").ClockOffset!.Value, TimeSpan.FromMinutes(50), TimeSpan.FromHours(1));
     }
 
@@ -48,7 +48,7 @@ public sealed class SiloLinksTests
         for (int i = 1; i <= 10_000; i++)
             silos[0].Links.Send("b", EnvelopeSource.Small(1, i));
         cluster.Relay("a", "b").Speak();
-        await LinkedCluster.UntilAsync(() => silos[1].Received.Count == 10_001);
+        await UntilAsync(() => silos[1].Received.Count == 10_001);
         Assert.InRange(silos[0].Links.StatusOf("b").MessagesSent - before, 1, 2_500);
     }
 
@@ -82,7 +82,7 @@ public sealed class SiloLinksTests
         silos[0].Links.Send("b", EnvelopeSource.Snapshot(1, data));
         silos[0].Links.Send("b", EnvelopeSource.Small(1, 1));
 
-        await LinkedCluster.UntilAsync(() => Volatile.Read(ref arrived) is not null);
+        await UntilAsync(() => Volatile.Read(ref arrived) is not null);
         Assert.Equal(data, arrived!.Message.Snapshot!.Data.ToArray());
         // At least three heartbeat round trips completed before the snapshot arrived, so the snapshot did not block the
         // heartbeats.
@@ -106,9 +106,9 @@ public sealed class SiloLinksTests
         Assert.InRange(silos[0].Links.StatusOf("b").PeerMessagesDropped, 1, 400);
 
         cluster.Relay("a", "b").Speak();
-        await LinkedCluster.UntilAsync(() => silos[1].Received.Count + silos[0].Links.StatusOf("b").PeerMessagesDropped == 400);
+        await UntilAsync(() => silos[1].Received.Count + silos[0].Links.StatusOf("b").PeerMessagesDropped == 400);
         silos[0].Links.Send("b", EnvelopeSource.Small(1, 999));
-        await LinkedCluster.UntilAsync(() => silos[1].Received.Any(item => item.Envelope.Message.Index == 999));
+        await UntilAsync(() => silos[1].Received.Any(item => item.Envelope.Message.Index == 999));
     }
 
     [Fact]
@@ -154,7 +154,7 @@ public sealed class SiloLinksTests
 
         a.Links.Send("b", EnvelopeSource.Snapshot(1, new byte[1001]));
 
-        await LinkedCluster.UntilAsync(() => a.SnapshotsFailed.Count == 1);
+        await UntilAsync(() => a.SnapshotsFailed.Count == 1);
         await a.LoggedAsync("exceeds the limit of 1000");
     }
 
@@ -170,12 +170,12 @@ public sealed class SiloLinksTests
         sender.Links.Send(to, EnvelopeSource.Snapshot(1, new byte[32 << 20]));
         sender.Links.Send(to, EnvelopeSource.Snapshot(2, new byte[10]));
         cluster.Relay("a", "b").Cut();
-        await LinkedCluster.UntilAsync(() => sender.SnapshotsFailed.Count == 2);
+        await UntilAsync(() => sender.SnapshotsFailed.Count == 2);
 
         cluster.Relay("a", "b").Speak();
-        await LinkedCluster.UntilAsync(() => sender.Events.Count(happened => happened == $"up {to}") == 2);
+        await UntilAsync(() => sender.Events.Count(happened => happened == $"up {to}") == 2);
         sender.Links.Send(to, EnvelopeSource.Snapshot(1, new byte[1000]));
-        await LinkedCluster.UntilAsync(() => !receiver.Received.IsEmpty);
+        await UntilAsync(() => !receiver.Received.IsEmpty);
         Assert.Equal(1000, Assert.Single(receiver.Received).Envelope.Message.Snapshot!.Data.Length);
     }
 
@@ -185,11 +185,11 @@ public sealed class SiloLinksTests
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
         cluster.Relay("a", "b").Cut();
-        await LinkedCluster.UntilAsync(() => silos.All(silo => silo.Events.Count == 3));
+        await UntilAsync(() => silos.All(silo => silo.Events.Count == 3));
         Assert.Equal(["up b", "lost b", "up b"], silos[0].Events);
         Assert.Equal(["up a", "lost a", "up a"], silos[1].Events);
         silos[1].Links.Send("a", EnvelopeSource.Small(1, 5));
-        await LinkedCluster.UntilAsync(() => silos[0].Received.Count == 1);
+        await UntilAsync(() => silos[0].Received.Count == 1);
     }
 
     [Fact]
@@ -199,9 +199,9 @@ public sealed class SiloLinksTests
         await using LinkedCluster cluster = new("a", "b", "c");
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with { DeadAfter = TimeSpan.FromSeconds(2) });
         cluster.Relay("a", "b").StopResponding();
-        await LinkedCluster.UntilAsync(() => silos[0].Events.Contains("lost b") && silos[1].Events.Contains("lost a"));
+        await UntilAsync(() => silos[0].Events.Contains("lost b") && silos[1].Events.Contains("lost a"));
         await Task.WhenAll(silos[..2].Select(silo => silo.LoggedAsync("No data was received")));
-        await LinkedCluster.UntilAsync(() =>
+        await UntilAsync(() =>
         {
             // Send repeatedly, because on a busy machine the links of silo c may also have timed out.
             silos[2].Links.Send("a", EnvelopeSource.Small(1, 1));
@@ -221,7 +221,7 @@ public sealed class SiloLinksTests
         for (int i = 1; i <= 100; i++)
             silos[1].Links.Send("a", EnvelopeSource.Small(1, i));
         await silos[1].Links.StopAsync();
-        await LinkedCluster.UntilAsync(() => silos[0].Events.Contains("lost b"));
+        await UntilAsync(() => silos[0].Events.Contains("lost b"));
         Assert.Equal(100, silos[0].Received.Count);
     }
 
@@ -232,10 +232,10 @@ public sealed class SiloLinksTests
         LinkedSilo a = await cluster.StartAsync("a");
         a.Links.Tell(new SiloFacts { Groups = { new GroupFact { Group = 1, LeaderPeerId = 3, Term = 4 } } });
         LinkedSilo b = await cluster.StartAsync("b");
-        await LinkedCluster.UntilAsync(() => b.Facts.Count == 1);
+        await UntilAsync(() => b.Facts.Count == 1);
         Assert.Equal(3, b.Facts.Single().Facts.Groups[0].LeaderPeerId);
         a.Links.Tell(new SiloFacts { Stopping = true });
-        await LinkedCluster.UntilAsync(() => b.Facts.Count == 2);
+        await UntilAsync(() => b.Facts.Count == 2);
         Assert.Equal(("a", true), (b.Facts.Last().Silo, b.Facts.Last().Facts.Stopping));
     }
 
@@ -247,7 +247,7 @@ public sealed class SiloLinksTests
         Envelope bad = EnvelopeSource.Small(1, 1) with { Epoch = -1 };
         silos[0].Links.Send("b", bad);
         silos[0].Links.Send("b", EnvelopeSource.Small(1, 2));
-        await LinkedCluster.UntilAsync(() => silos[1].Received.Count == 1);
+        await UntilAsync(() => silos[1].Received.Count == 1);
         Assert.Equal(2, silos[1].Received.Single().Envelope.Message.Index);
         await silos[1].LoggedAsync("negative number");
         Assert.Equal(["up a"], silos[1].Events);

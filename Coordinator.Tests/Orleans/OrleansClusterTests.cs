@@ -206,7 +206,7 @@ public class OrleansCluster : IAsyncLifetime
     /// </summary>
     internal async Task UntilSpreadAsync(int silos)
     {
-        await RunningCluster.UntilAsync(
+        await UntilAsync(
             async () =>
             {
                 Revive();
@@ -222,14 +222,14 @@ public class OrleansCluster : IAsyncLifetime
     {
         await using CoordinatorClient client = Client();
         long? leader = null;
-        await RunningCluster.UntilAsync(
+        await UntilAsync(
             async () => (leader = (await client.Cluster.DescribeAsync()).LeaderPeerId) is not null, "a leader is elected");
         int port = (await PlacedAsync())[leader!.Value];
         return All.First(silo => _ports[silo].Port == port);
     }
 
     /// <summary>Waits until all peers are registered on silos other than the given ones.</summary>
-    internal Task UntilElsewhereAsync(params int[] silos) => RunningCluster.UntilAsync(
+    internal Task UntilElsewhereAsync(params int[] silos) => UntilAsync(
         async () =>
         {
             Revive();
@@ -292,7 +292,7 @@ public class OrleansCluster : IAsyncLifetime
     internal async Task<NpgsqlConnection> ConnectAsync()
     {
         NpgsqlConnection? connection = null;
-        await RunningCluster.UntilAsync(
+        await UntilAsync(
             async () =>
             {
                 try

@@ -65,7 +65,7 @@ public sealed class OrleansGroupsClusterTests(OrleansGroupsCluster cluster, ITes
             "SELECT coalesce(seq_scan, 0) + coalesce(idx_scan, 0) FROM pg_stat_user_tables WHERE schemaname = 'coordinator' AND relname = 'peer'",
             connection);
         (long Reads, long Since) last = (-1, 0);
-        await RunningCluster.UntilAsync(
+        await UntilAsync(
             async () =>
             {
                 long reads = (long)(await command.ExecuteScalarAsync())!;

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Coordinator.Client;
 using Coordinator.Grains.Orleans;
 using Coordinator.Tests.Postgres;
@@ -141,17 +140,8 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
     /// The condition. A timeout or an unknown outcome, which can occur on a busy machine, counts as not yet met.
     /// </param>
     /// <param name="what">Describes the condition. It is called only if the wait times out.</param>
-    protected async Task UntilAsync(Func<Task<bool>> holds, Func<string> what)
-    {
-        long startedAt = Stopwatch.GetTimestamp();
-        while (!await HoldsAsync())
-        {
-            if (Stopwatch.GetElapsedTime(startedAt) > WaitTimeout)
-                Assert.Fail($"Timed out waiting for this condition: {what()}. {string.Join(' ', _silos)}");
-            await Task.Delay(20);
-        }
-
-        async Task<bool> HoldsAsync()
+    protected Task UntilAsync(Func<Task<bool>> holds, Func<string> what) => TestWaits.UntilAsync(
+        async () =>
         {
             try
             {
@@ -162,6 +152,6 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
             {
                 return false;
             }
-        }
-    }
+        },
+        () => $"{what()}. {string.Join(' ', _silos)}");
 }

@@ -242,11 +242,4 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     {
         PutConfig = new PutConfig { Key = GroupNames.In(group, Groups), Value = ByteString.CopyFromUtf8(value) },
     };
-
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        using var limit = new CancellationTokenSource(WaitTimeout);
-        while (!condition())
-            await Task.Delay(20, limit.Token);
-    }
 }

@@ -63,11 +63,4 @@ public sealed class ClusterRestTests(PostgresServer server) : IClassFixture<Post
             _silos[silo].Gateway, new Command { PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8(key) } });
         Assert.Equal(ErrorCode.Ok, response.Result.Error);
     }
-
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        using var timeout = new CancellationTokenSource(WaitTimeout);
-        while (!condition())
-            await Task.Delay(10, timeout.Token);
-    }
 }

@@ -133,13 +133,6 @@ public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixtu
         return (await DoneAsync(() => Gateway.ExecuteAsync(create, CancellationToken.None))).Result.SessionId;
     }
 
-    protected static async Task UntilAsync(Func<bool> condition)
-    {
-        using var timeout = new CancellationTokenSource(WaitTimeout);
-        while (!condition())
-            await Task.Delay(10, timeout.Token);
-    }
-
     protected Task<NpgsqlConnection> ConnectAsync() => server.ConnectAsync(_database);
 
     protected async Task ExecuteAsync(string sql)

@@ -104,11 +104,4 @@ public sealed class LeaderBalancerTests(PostgresServer server) : IClassFixture<P
         GroupStatus status = gateway.GetStatus();
         return status.Peers.FirstOrDefault(peer => peer.PeerId == status.LeaderId)?.Silo;
     }
-
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        using var limit = new CancellationTokenSource(WaitTimeout);
-        while (!condition())
-            await Task.Delay(20, limit.Token);
-    }
 }

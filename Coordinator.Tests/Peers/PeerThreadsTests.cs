@@ -102,11 +102,4 @@ public sealed class PeerThreadsTests : IDisposable
     }
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        using var timeout = new CancellationTokenSource(WaitTimeout);
-        while (!condition())
-            await Task.Delay(5, timeout.Token);
-    }
 }

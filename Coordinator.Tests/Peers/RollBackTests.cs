@@ -279,16 +279,4 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         await using NpgsqlConnection connection = await server.ConnectAsync(await _silos.DatabaseOfAsync(silo));
         await RowsPutBack.PutBackAsync(connection, name);
     }
-
-    private static Task UntilAsync(Func<bool> condition, string what) => UntilAsync(condition, () => what);
-
-    private static async Task UntilAsync(Func<bool> condition, Func<string> what)
-    {
-        long startedAt = TimeProvider.System.GetTimestamp();
-        while (!condition())
-        {
-            Assert.True(TimeProvider.System.GetElapsedTime(startedAt) < WaitTimeout, $"Timed out waiting until {what()}.");
-            await Task.Delay(10);
-        }
-    }
 }

@@ -194,16 +194,8 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
             && status.Peers.Select(peer => peer.PeerId).SequenceEqual(voters),
         $"the voters are {string.Join(", ", voters)}");
 
-    private protected async Task UntilAsync(Func<bool> holds, string what)
-    {
-        long startedAt = TimeProvider.System.GetTimestamp();
-        while (!holds())
-        {
-            if (TimeProvider.System.GetElapsedTime(startedAt) > WaitTimeout)
-                Assert.Fail($"Timed out waiting until {what}. Peers: {string.Join("; ", Peers.Select(peer => peer.Status))}");
-            await Task.Delay(20);
-        }
-    }
+    private protected Task UntilAsync(Func<bool> holds, string what) =>
+        TestWaits.UntilAsync(holds, () => $"{what}. Peers: {string.Join("; ", Peers.Select(peer => peer.Status))}");
 
     private Task DeleteRowAsync(long peer) => ExecuteAsync($"DELETE FROM coordinator.peer WHERE peer_id = {peer}");
 

@@ -201,16 +201,6 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
             : Silos[silo].Gateway.GetStatus().Notice?.Contains(text, StringComparison.Ordinal) == true),
         () => $"the notice of {silo} contains {text ?? "nothing"}: {Silos[silo].Gateway.GetStatus().Notice}");
 
-    private protected static async Task UntilAsync(Func<Task<bool>> holds, Func<string> what)
-    {
-        using var limit = new CancellationTokenSource(WaitTimeout);
-        while (!await holds())
-        {
-            Assert.False(limit.IsCancellationRequested, $"Timed out waiting for this condition: {what()}");
-            await Task.Delay(20);
-        }
-    }
-
     private string Describe() => string.Join("; ", Five.Where(Silos.IsUp).Select(silo =>
         $"{silo}: " + string.Join(", ", Silos[silo].Peers.Select(peer =>
             $"{peer.Peer} {GroupDescriptions.StateOf(peer.Status)} of {string.Join(' ', peer.Status.Membership.Peers.Select(one => one.Id))} "

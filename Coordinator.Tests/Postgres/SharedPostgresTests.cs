@@ -223,14 +223,6 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
         return await command.ExecuteScalarAsync();
     }
 
-    private async Task UntilAsync(Func<bool> isSo)
-    {
-        while (!isSo())
-        {
-            await Task.Delay(5, _timeout.Token);
-        }
-    }
-
     private void AssertNothingIsLeft(string address)
     {
         Assert.Null(_home.FindPostmaster());

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Storage;
@@ -191,13 +190,5 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
     /// <summary>Waits until <paramref name="sql"/> returns true, and fails the test on timeout.</summary>
     protected Task UntilAsync(string sql) => UntilAsync(() => QueryAsync<bool>(sql), sql);
 
-    protected static async Task UntilAsync(Func<Task<bool>> condition, string what)
-    {
-        long started = Stopwatch.GetTimestamp();
-        while (!await condition())
-        {
-            Assert.True(Stopwatch.GetElapsedTime(started) < WaitTimeout, $"Timed out after {WaitTimeout} waiting for: {what}");
-            await Task.Delay(5);
-        }
-    }
+    protected static Task UntilAsync(Func<Task<bool>> condition, string what) => TestWaits.UntilAsync(condition, what);
 }

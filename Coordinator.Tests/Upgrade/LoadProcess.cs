@@ -77,18 +77,19 @@ internal sealed class LoadProcess : IDisposable
         Assert.True(_process.ExitCode == 0, Describe($"exited with code {_process.ExitCode}"));
     }
 
-    public async Task UntilAsync(Func<bool> condition, string expected)
-    {
-        long startedAt = Stopwatch.GetTimestamp();
-        while (!condition())
+    public Task UntilAsync(Func<bool> condition, string expected) => TestWaits.UntilAsync(
+        async () =>
         {
+            if (condition())
+                return true;
             if (_process.HasExited)
+            {
                 await StopAsync();
-            if (_process.HasExited || Stopwatch.GetElapsedTime(startedAt) > Timeout)
                 Assert.Fail(Describe($"has not {expected}"));
-            await Task.Delay(20);
-        }
-    }
+            }
+            return false;
+        },
+        () => Describe($"has not {expected}"));
 
     public void Dispose()
     {

@@ -45,7 +45,7 @@ internal sealed class MixedLoad(string previousAssembly) : IDisposable
     {
         // Retry the confirmation, which is idempotent. The leader rejects the confirmation until every restarted member
         // has contacted the leader. Other servers also report the new feature level only after a delay.
-        await RunningCluster.UntilAsync(
+        await UntilAsync(
             async () => await _running[^1].RunAsync($"confirm {FeatureLevels.Known}") == (FeatureLevels.Known, FeatureLevels.Known, false),
             "the upgrade is confirmed");
         await ProgressAsync();

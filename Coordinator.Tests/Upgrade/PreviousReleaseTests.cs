@@ -87,7 +87,7 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
                 cluster.Start(silo);
                 await cluster.AwaitAllAsync();
             });
-            await RunningCluster.UntilAsync(() => Task.FromResult(HasMoved()), "the membership has moved");
+            await UntilAsync(() => Task.FromResult(HasMoved()), "the membership has moved");
         }
         finally
         {

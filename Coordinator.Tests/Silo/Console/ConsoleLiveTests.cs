@@ -75,11 +75,4 @@ public sealed class ConsoleLiveTests(ChromiumFixture chromium) : IClassFixture<C
           document.dispatchEvent(new Event('visibilitychange'));
         }
         """, isHidden);
-
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        using var timeout = new CancellationTokenSource(HttpTestSilo.WaitTimeout);
-        while (!condition())
-            await Task.Delay(10, timeout.Token);
-    }
 }

@@ -95,7 +95,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
         Assert.Equal(("change", "6"), await NextAsync(reader));
         // A keep-alive comment in the middle of an event is harmless.
         Task<StreamEvent?> whole = reader.NextAsync();
-        await WireConnectionTests.WaitUntilAsync(() => reader.Comments > 0);
+        await UntilAsync(() => reader.Comments > 0);
         Assert.False(whole.IsCompleted);
         watches.Write(ScriptedWatches.Page(9, ScriptedWatches.Put("d", 7), ScriptedWatches.Put("a", 8)));
 
@@ -132,7 +132,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
         EventReader.AssertProblem(error, ErrorCode.Compacted);
         Assert.Equal((410, "Gone."), (error.Json.GetProperty("status").GetInt32(), error.Json.GetProperty("detail").GetString()));
         Assert.Null(await reader.NextAsync());
-        await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
+        await UntilAsync(() => watches.Open == 0);
     }
 
     [Fact]
@@ -145,7 +145,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
         using EventReader reader = await EventReader.OpenAsync(_silo.Client, Path);
         Assert.Equal(("progress", "6"), await NextAsync(reader));
         Assert.Null(await reader.NextAsync());
-        await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
+        await UntilAsync(() => watches.Open == 0);
     }
 
     [Theory]
@@ -160,7 +160,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
         HttpReply response = await _silo.SendAsync("GET", Path);
         response.AssertProblem(code);
         Assert.Equal(status, (int)response.Status);
-        await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
+        await UntilAsync(() => watches.Open == 0);
     }
 
     [Fact]
@@ -173,7 +173,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
             Assert.Equal((HttpStatusCode.OK, "text/event-stream"), (response.Status, response.Headers["Content-Type"]));
             Assert.Empty(response.Body);
         }
-        await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
+        await UntilAsync(() => watches.Open == 0);
     }
 
     [Theory]
@@ -266,7 +266,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     {
         ScriptedWatches watches = new(_silo.Group);
         Task<EventReader> opening = EventReader.OpenAsync(_silo.Client, "/v1/elections/jobs/nightly?observe=true", "90");
-        await WireConnectionTests.WaitUntilAsync(() => watches.Opened == 1);
+        await UntilAsync(() => watches.Opened == 1);
         watches.Write(Leader(103, new ElectionState { Token = 95, SessionId = 91, Value = "host-1" }));
         watches.Write(new WatchPage { Position = new Position { Index = 104 } });
         watches.Write(Leader(107, new ElectionState()));
@@ -292,7 +292,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
         Assert.Equal(HttpStatusCode.OK, (await _silo.SendAsync("GET", "/v1/config")).Status);
 
         readers[0].Dispose();
-        await WireConnectionTests.WaitUntilAsync(() => watches.Open == 2);
+        await UntilAsync(() => watches.Open == 2);
         // Poll until a new stream is accepted, because the closed stream counts against the limit for a moment after
         // its watch ends.
         using CancellationTokenSource timeout = new(HttpTestSilo.WaitTimeout);
@@ -311,7 +311,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
         using EventReader reader = await EventReader.OpenAsync(_silo.Client, Path);
         Assert.Equal(("progress", "6"), await NextAsync(reader));
         Task<StreamEvent?> next = reader.NextAsync();
-        await WireConnectionTests.WaitUntilAsync(() => reader.Comments >= 3);
+        await UntilAsync(() => reader.Comments >= 3);
         watches.Write(ScriptedWatches.Page(8, ScriptedWatches.Put("a", 7)));
         Assert.Equal("7", (await next)!.Id);
     }
@@ -329,10 +329,10 @@ public sealed class HttpWatchTests : IAsyncLifetime
         await tcp.ConnectAsync(IPAddress.Loopback, _silo.Address.Port);
         await tcp.GetStream().WriteAsync(Encoding.ASCII.GetBytes(
             $"GET {Path} HTTP/1.1\r\nHost: 127.0.0.1:{_silo.Address.Port}\r\n\r\n"));
-        await WireConnectionTests.WaitUntilAsync(() => watches.Opened == 1);
+        await UntilAsync(() => watches.Opened == 1);
         Assert.Equal(HttpStatusCode.OK, (await _silo.SendAsync("GET", "/v1/config")).Status);
 
-        await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
+        await UntilAsync(() => watches.Open == 0);
 
         // The server reads only as many batches of events as the connection can buffer, not all 500 MB.
         Assert.InRange(watches.Asked, 1, 100);
@@ -349,7 +349,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
                 await Task.WhenAll(Enumerable.Range(0, 20).Select(_ => EventReader.OpenAsync(silo.Client, Path)));
             foreach (EventReader reader in readers)
                 reader.Dispose();
-            await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
+            await UntilAsync(() => watches.Open == 0);
         }
         Assert.Equal(1_000, watches.Opened);
     }

@@ -72,7 +72,7 @@ public sealed class SiloPortsTests : IDisposable
         Assert.False(ports.TryOthers());
         stranger.Dispose();
         // Retry until the port is free. A child process of another test can briefly inherit the listening socket.
-        await WireConnectionTests.WaitUntilAsync(ports.TryOthers);
+        await UntilAsync(ports.TryOthers);
         ports.EndReservations();
         Assert.Equal(taken, isSilo ? ports.Silo : ports.Gateway);
     }

@@ -106,7 +106,7 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
         Task[] following = [.. Enumerable.Range(0, Many).Select(_ => audience.FollowAsync(new Identity()))];
         Assert.Single(audience.Asked).Pages.TryWrite(new WatchPage { Error = ErrorCode.NoQuorum });
 
-        await WireConnectionTests.WaitUntilAsync(() => audience.Asked.Count == 2);
+        await UntilAsync(() => audience.Asked.Count == 2);
         Assert.DoesNotContain(following, task => task.IsCompleted);
     }
 

@@ -105,7 +105,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
             client.Socket.Abort();
 
         Assert.True(await _silo.Group.Abandoned.WaitAsync(HttpTestSilo.WaitTimeout));
-        await WaitUntilAsync(() => _silo.Group.Watchers == 0);
+        await UntilAsync(() => _silo.Group.Watchers == 0);
         client.Dispose();
     }
 
@@ -135,7 +135,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
         silo.Group.Executing = (_, _) => gate.Task;
         using WireTestClient client = await silo.ConnectAsync();
         await client.SendAsync(Put(1, [1]));
-        await WaitUntilAsync(() => silo.Group.Proposed.Count == 1);
+        await UntilAsync(() => silo.Group.Proposed.Count == 1);
 
         Task stopped = silo.StopAsync();
 
@@ -159,7 +159,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
         using WireTestClient client = await silo.ConnectAsync();
         Transaction transaction = new() { Then = { new ConfigOperation { Put = new PutConfig { Key = "k" } } } };
         await client.SendAsync(new ClientFrame { CorrelationId = 1, Command = new Command { Transaction = transaction } });
-        await WaitUntilAsync(() => silo.Group.Proposed.Count == 1);
+        await UntilAsync(() => silo.Group.Proposed.Count == 1);
 
         Task stopped = silo.StopAsync();
         while ((await client.AskAsync(Get(2))).Query.Error != ErrorCode.Stopping)
@@ -259,14 +259,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
 
     internal static async Task EndGraceAsync(PatientTime time)
     {
-        await WaitUntilAsync(() => time.Asked.Contains(ResponseGrace));
+        await UntilAsync(() => time.Asked.Contains(ResponseGrace));
         time.EndLimits();
-    }
-
-    internal static async Task WaitUntilAsync(Func<bool> condition)
-    {
-        using CancellationTokenSource timeout = new(HttpTestSilo.WaitTimeout);
-        while (!condition())
-            await Task.Delay(5, timeout.Token);
     }
 }

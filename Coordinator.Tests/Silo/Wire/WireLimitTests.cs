@@ -249,7 +249,7 @@ public sealed class WireLimitTests : IAsyncLifetime
         await client.AskAsync(WireConnectionTests.Put(2, new byte[Limits.ValueBytesMax]));
 
         await client.SendAsync([.. Enumerable.Range(10, 48).Select(i => WireConnectionTests.Get(i)), WireConnectionTests.KeepAlive(3, session)]);
-        await WireConnectionTests.WaitUntilAsync(() => silo.Group.KeptAlive == 1);
+        await UntilAsync(() => silo.Group.KeptAlive == 1);
 
         HashSet<long> responded = [];
         while (responded.Count < 49)

@@ -18,7 +18,7 @@ public sealed class WireWatchTests : IAsyncLifetime
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
         await client.SendAsync(Config(5));
-        await WireConnectionTests.WaitUntilAsync(() => watches.Opened == 1);
+        await UntilAsync(() => watches.Opened == 1);
         WatchPage[] pages =
         [
             ScriptedWatches.Page(7),
@@ -31,7 +31,7 @@ public sealed class WireWatchTests : IAsyncLifetime
             watches.Write(page);
         foreach (WatchPage page in pages)
             Assert.Equal(new ServerFrame { CorrelationId = 5, WatchPage = page }, await client.ReceiveAsync());
-        await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
+        await UntilAsync(() => watches.Open == 0);
 
         // The watch has ended, so its ID can be reused.
         Assert.Equal(5, (await client.AskAsync(WireConnectionTests.Get(5))).CorrelationId);
@@ -44,7 +44,7 @@ public sealed class WireWatchTests : IAsyncLifetime
         using WireTestClient client = await _silo.ConnectAsync();
         Watch watch = new() { Session = new ObserveSession { SessionId = 101, SeenNotice = 7 } };
         await client.SendAsync(new ClientFrame { CorrelationId = 1, Watch = watch });
-        await WireConnectionTests.WaitUntilAsync(() => watches.Opened == 1);
+        await UntilAsync(() => watches.Opened == 1);
         Assert.Equal(watch, Assert.Single(_silo.Group.Watched));
         WatchPage page = new() { Session = new SessionNotices { SessionId = 101, Notice = 9 } };
         watches.Write(page);
@@ -65,7 +65,7 @@ public sealed class WireWatchTests : IAsyncLifetime
                 Assert.Equal(ErrorCode.Ok, (await client.ReceiveAsync())!.WatchPage.Error);
             await client.SendAsync(Abandon(1), Abandon(2), Abandon(3));
         }
-        await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
+        await UntilAsync(() => watches.Open == 0);
         Assert.Equal(150, watches.Opened);
         Assert.Equal(4, (await client.AskAsync(WireConnectionTests.Get(4))).CorrelationId);
     }
@@ -76,7 +76,7 @@ public sealed class WireWatchTests : IAsyncLifetime
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
         await client.SendAsync(Config(1), Config(2), Config(3));
-        await WireConnectionTests.WaitUntilAsync(() => watches.Opened == 3);
+        await UntilAsync(() => watches.Opened == 3);
 
         ServerFrame rejected = await client.AskAsync(Config(4));
         Assert.Equal((4, ErrorCode.TooManyWatches), (rejected.CorrelationId, rejected.WatchPage.Error));
@@ -85,7 +85,7 @@ public sealed class WireWatchTests : IAsyncLifetime
 
         await client.SendAsync(Abandon(2), Config(6));
         // The abandoned watch frees its slot immediately and is disposed shortly afterward.
-        await WireConnectionTests.WaitUntilAsync(() => watches.Opened == 4 && watches.Open == 3);
+        await UntilAsync(() => watches.Opened == 4 && watches.Open == 3);
         Assert.Equal(ErrorCode.TooManyWatches, (await client.AskAsync(Config(7))).WatchPage.Error);
         Assert.Equal(3, watches.Open);
     }
@@ -99,7 +99,7 @@ public sealed class WireWatchTests : IAsyncLifetime
         await client.SendAsync(Config(5), WireConnectionTests.Get(5));
         ServerFrame failure = await client.AssertRejectedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
         Assert.Equal(5, failure.CorrelationId);
-        await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
+        await UntilAsync(() => watches.Open == 0);
     }
 
     public static TheoryData<string, Watch, ErrorCode> BadWatches => new()
@@ -151,12 +151,12 @@ public sealed class WireWatchTests : IAsyncLifetime
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
         await client.SendAsync(Config(1));
-        await WireConnectionTests.WaitUntilAsync(() => watches.Opened == 1);
+        await UntilAsync(() => watches.Opened == 1);
         watches.Break();
         Assert.Equal(ErrorCode.Internal, (await client.ReceiveAsync())!.WatchPage.Error);
 
         await client.SendAsync(Config(2));
-        await WireConnectionTests.WaitUntilAsync(() => watches.Opened == 2);
+        await UntilAsync(() => watches.Opened == 2);
         watches.Break(1, new InvalidOperationException("It broke."));
         Assert.Equal(ErrorCode.Internal, (await client.ReceiveAsync())!.WatchPage.Error);
         Assert.Equal(3, (await client.AskAsync(WireConnectionTests.Get(3))).CorrelationId);
@@ -174,10 +174,10 @@ public sealed class WireWatchTests : IAsyncLifetime
         using WireTestClient other = await silo.ConnectAsync();
         using WireTestClient client = await silo.ConnectAsync();
         await client.SendAsync(Config(1), Config(2), Config(3));
-        await WireConnectionTests.WaitUntilAsync(() => watches.Opened > 0);
+        await UntilAsync(() => watches.Opened > 0);
 
         Assert.Equal(1, (await other.AskAsync(WireConnectionTests.Get(1))).CorrelationId);
-        await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
+        await UntilAsync(() => watches.Open == 0);
 
         // The silo fetches only enough events to fill the socket buffers and its 1 MiB send queue, plus one batch per
         // watch. It does not fetch all 160 MB of each watch.
@@ -208,7 +208,7 @@ public sealed class WireWatchTests : IAsyncLifetime
         await client.SendAsync(WireConnectionTests.KeepAlive(3, session), WireConnectionTests.Get(4));
         // Wait until the silo has processed the read that follows the keep-alive. The keep-alive response is then in
         // the send queue.
-        await WireConnectionTests.WaitUntilAsync(() => _silo.Group.Asked.Any(query => query.GetConfig is not null));
+        await UntilAsync(() => _silo.Group.Asked.Any(query => query.GetConfig is not null));
 
         // Watch events that were already in the socket buffers arrive first. Of the 1 MiB of events in the silo's send
         // queue, at most one or two messages may arrive before the keep-alive response.
@@ -239,12 +239,12 @@ public sealed class WireWatchTests : IAsyncLifetime
         ScriptedWatches watches = new(_silo.Group);
         WireTestClient client = await _silo.ConnectAsync();
         await client.SendAsync(Config(1), Config(2));
-        await WireConnectionTests.WaitUntilAsync(() => watches.Open == 2);
+        await UntilAsync(() => watches.Open == 2);
         if (closes)
             await client.Socket.CloseAsync(WebSocketCloseStatus.NormalClosure, null, CancellationToken.None);
         else
             client.Socket.Abort();
-        await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
+        await UntilAsync(() => watches.Open == 0);
         client.Dispose();
     }
 
@@ -256,7 +256,7 @@ public sealed class WireWatchTests : IAsyncLifetime
         ScriptedWatches watches = new(silo.Group);
         using WireTestClient client = await silo.ConnectAsync();
         await client.SendAsync(Config(1), Config(2));
-        await WireConnectionTests.WaitUntilAsync(() => watches.Open == 2);
+        await UntilAsync(() => watches.Open == 2);
 
         Task stopped = silo.StopAsync();
 

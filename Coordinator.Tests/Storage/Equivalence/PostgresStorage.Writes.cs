@@ -136,7 +136,7 @@ internal sealed partial class PostgresStorage
         await UntilWaitsAsync(client, waiting, taken);
         await steered.ReleaseAsync();
         StepResult result = await taken;
-        await ScriptClient.UntilAsync(async () => await steered.ActiveAsync(client.Name) == 0);
+        await UntilAsync(async () => await steered.ActiveAsync(client.Name) == 0);
         await response;
         client.Forget();
         return outcome.And(result);

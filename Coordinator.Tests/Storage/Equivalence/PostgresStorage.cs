@@ -191,7 +191,7 @@ internal sealed partial class PostgresStorage(
     /// <paramref name="end"/> completes.
     /// </summary>
     private Task UntilWaitsAsync(ScriptClient client, long before, Task end) =>
-        ScriptClient.UntilAsync(async () => end.IsCompleted || await steered.WaitingAsync(client.Name) > before);
+        UntilAsync(async () => end.IsCompleted || await steered.WaitingAsync(client.Name) > before);
 
     private static StepResult Epoch((bool IsAvailable, long? Epoch) read) =>
         new(read.IsAvailable ? $"epoch {read.Epoch}" : "unavailable");

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Coordinator.Grains.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
@@ -20,7 +19,6 @@ internal enum Held
 /// </summary>
 internal sealed class ScriptClient(string name, PeerDatabase database, PostgresProxy proxy)
 {
-    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
     private static readonly PeerKey Nobody = new(int.MaxValue, new PeerId(1));
 
     // The maximum number of idle connections in the client's connection pool. The pool uses its connections in
@@ -177,19 +175,6 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
             _ => () => Task.CompletedTask,
         };
     }
-
-    /// <summary>Waits for a condition, and fails the test on timeout.</summary>
-    public static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        long started = Stopwatch.GetTimestamp();
-        while (!await condition())
-        {
-            Assert.True(Stopwatch.GetElapsedTime(started) < WaitTimeout, $"The condition was not met within {WaitTimeout}.");
-            await Task.Delay(1);
-        }
-    }
-
-    private static Task UntilAsync(Func<bool> condition) => UntilAsync(() => Task.FromResult(condition()));
 
     private Task<WriteOutcome> WriteToMissingPeerAsync() => database.WriteAsync(
         new PeerWrite { Key = Nobody, Epoch = 1, WriteSeq = 1, HardState = default });
