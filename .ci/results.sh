@@ -25,11 +25,16 @@ failure_of() {
     sed 's/<[^>]*>//g; s/&#x[DA];//g; s/&lt;/</g; s/&gt;/>/g; s/&quot;/"/g; s/&amp;/\&/g; /^ *$/d; s/^/    /'
 }
 
-# Prints the failed tests from standard input, except those whose error reports a safety violation.
-without_safety_violations() {
-  local test
+# Prints the failed tests from standard input that a slow machine can explain: a wait timed out, or a request or a
+# server failed with an exception. Any other failure can be a safety violation. That includes every failed assertion,
+# and the null reference that a lost key causes.
+retryable() {
+  local test failure violation='Safety violation:|Assert\.[A-Za-z]+\(\) Failure|NullReferenceException : '
   while read -r test; do
-    [[ $(failure_of "$test" "$@") == *"Safety violation:"* ]] || printf '%s\n' "$test"
+    failure=$(failure_of "$test" "$@")
+    if [[ $failure =~ 'Exception : '|'Timed out waiting' && ! $failure =~ $violation ]]; then
+      printf '%s\n' "$test"
+    fi
   done
 }
 

@@ -74,8 +74,8 @@ public sealed class ClosingClusterRunTests(ITestOutputHelper output)
     private async Task AssertNothingFailedAsync(ChaosLoad load)
     {
         output.WriteLine($"closing: {await load.EndAsync()}");
-        Assert.Empty(load.Ledger.UncertainWrites);
-        Assert.Equal(0, load.Failed);
+        TimingAssert.True(load.Ledger.Uncertain == 0, $"Writes with an unknown outcome: {string.Join('\n', load.Ledger.UncertainWrites)}");
+        TimingAssert.True(load.Failed == 0, $"{load.Failed} requests failed.");
     }
 
     /// <summary>

@@ -60,7 +60,7 @@ public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelp
             cluster.Start(leader);
             await cluster.AwaitAllAsync();
         }
-        Assert.Equal(1, terms);
+        TimingAssert.True(terms == 1, $"The handover took {terms} elections.");
     }
 
     [Fact]

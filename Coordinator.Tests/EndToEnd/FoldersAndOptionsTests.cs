@@ -50,21 +50,27 @@ public sealed class FoldersAndOptionsTests
         Assert.Contains("Adopted the private PostgreSQL", second.Output, StringComparison.Ordinal);
         await second.StopAsync();
         Assert.False(left.IsAlive);
+    }
 
-        // Only a server that runs as root records the location of the PostgreSQL data.
-        if (!Environment.IsPrivilegedProcess)
-            return;
-        // A power failure can leave small files empty.
+    // Only a server that runs as root records the location of the PostgreSQL data.
+    [FactAsRoot]
+    public async Task Files_that_a_power_failure_left_empty_are_written_again()
+    {
+        using SiloHome home = new(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        await using SiloProcess first = SiloProcess.Start(home);
+        await first.ReadyAsync();
+        await first.StopAsync();
+
         string note = Path.Combine(home.DataFolder, "postgres.location"), token = Path.Combine(home.DataFolder, "operator.token");
         string noted = File.ReadAllText(note);
         File.WriteAllText(note, "");
         File.WriteAllText(token, "");
-        await using SiloProcess third = SiloProcess.Start(home, start, args);
-        await third.ReadyAsync();
-        Assert.DoesNotContain("Creating", third.Output, StringComparison.Ordinal);
+        await using SiloProcess second = SiloProcess.Start(home);
+        await second.ReadyAsync();
+        Assert.DoesNotContain("Creating", second.Output, StringComparison.Ordinal);
         Assert.Equal(noted, File.ReadAllText(note));
         Assert.NotEmpty(File.ReadAllText(token));
-        await third.StopAsync();
+        await second.StopAsync();
     }
 
     [Fact]

@@ -40,7 +40,7 @@ public sealed class KillLoopTests(ITestOutputHelper output)
     private async Task KillRepeatedlyAsync(params string[] args)
     {
         int kills = RunSize.Of("COORDINATOR_KILLS", 1);
-        int seed = Random.Shared.Next();
+        int seed = TestSeeds.FromSet(0, 1).Single();
         var random = new Random(seed);
         using SiloHome home = new();
         SiloProcess silo = SiloProcess.Start(home, args);

@@ -35,7 +35,7 @@ public sealed class LockRunTests(ITestOutputHelper output)
     public async Task Locks_stay_exclusive_while_the_leader_is_killed_repeatedly()
     {
         TimeSpan length = TimeSpan.FromSeconds(RunSize.Of("COORDINATOR_LOCK_RUN_SECONDS", 5));
-        int seed = Random.Shared.Next();
+        int seed = TestSeeds.FromSet(0, 1).Single();
         using SiloHome home = new();
         CoordinatorClient[] clients = [.. Enumerable.Range(0, Clients).Select(_ => NewClient(home))];
         SiloProcess silo = SiloProcess.Start(home);

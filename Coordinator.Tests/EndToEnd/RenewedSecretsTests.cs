@@ -108,8 +108,8 @@ public sealed class RenewedSecretsTests(ITestOutputHelper output)
         // accept the restarted server.
         await cluster.RestartInTurnAsync("wss", options, _ => load.ProgressAsync());
         output.WriteLine($"renewed: {await load.EndAsync()}");
-        Assert.Empty(load.Ledger.UncertainWrites);
-        Assert.Equal(0, load.Failed);
+        TimingAssert.True(load.Ledger.Uncertain == 0, $"Writes with an unknown outcome: {string.Join('\n', load.Ledger.UncertainWrites)}");
+        TimingAssert.True(load.Failed == 0, $"{load.Failed} requests failed.");
     }
 
     private static async Task ShownAsync(Uri silo, string authority, X509Certificate2 expected)

@@ -203,8 +203,8 @@ internal sealed class SiloProcess : IAsyncDisposable
         int code = await ExitAsync();
         // If the machine stalled, the server's shutdown timeout may have expired.
         bool isExcused = code == (int)SiloExit.Forced && stall.Longest > TimeSpan.FromSeconds(1);
-        Assert.True(code == 0 || isExcused, $"The server exited with code {code}. Output:\n{Output}");
-        Assert.True(Stopwatch.GetElapsedTime(from) < MaxStopTime, $"Stopping took {Stopwatch.GetElapsedTime(from)}.");
+        TimingAssert.True(code == 0 || isExcused, $"The server exited with code {code}. Output:\n{Output}");
+        TimingAssert.True(Stopwatch.GetElapsedTime(from) < MaxStopTime, $"Stopping took {Stopwatch.GetElapsedTime(from)}.");
         using Postmaster? left = Home.FindPostmaster();
         Assert.True(SharesPostgres || left is null);
     }

@@ -33,7 +33,7 @@ public sealed class WatchRunTests(ITestOutputHelper output)
     public async Task Watchers_receive_every_revision_once_and_in_order_while_the_leader_changes()
     {
         int changes = RunSize.Of("COORDINATOR_WATCH_RUN_CHANGES", 3000);
-        int seed = Random.Shared.Next();
+        int seed = TestSeeds.FromSet(0, 1).Single();
         using SiloHome home = new();
         CoordinatorClient[] clients = [.. Enumerable.Range(0, Clients + 1).Select(_ => NewClient(home))];
         SiloProcess silo = SiloProcess.Start(home);

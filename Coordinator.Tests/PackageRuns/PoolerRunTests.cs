@@ -108,7 +108,7 @@ public sealed class PoolerRunTests(PostgresServer server, ITestOutputHelper outp
         while (_running.Exists(instance => _lastReportAt.GetValueOrDefault(instance.Process.Pid) <= since))
         {
             Assert.False(_running.Exists(instance => instance.Output.IsCompleted), "An instance exited unexpectedly.");
-            Assert.True(Stopwatch.GetElapsedTime(since) < WaitTimeout, $"An instance did not hold the lock within {WaitTimeout}.");
+            TimingAssert.True(Stopwatch.GetElapsedTime(since) < WaitTimeout, $"An instance did not hold the lock within {WaitTimeout}.");
             await Task.Delay(20);
         }
     }

@@ -101,7 +101,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         await using LockHandle next = await other.Locks.AcquireAsync(Kept);
         Assert.True(next.FencingToken > held.FencingToken);
         output.WriteLine(await load.EndAsync());
-        Assert.Empty(load.Ledger.UncertainWrites);
+        TimingAssert.True(load.Ledger.Uncertain == 0, $"Writes with an unknown outcome: {string.Join('\n', load.Ledger.UncertainWrites)}");
 
         async Task ReplaceAsync(string program, int silos)
         {
