@@ -15,7 +15,6 @@ namespace Coordinator.Tests.Orleans;
 public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(server)
 {
     private const string Prefix = "shop/";
-    private const int MaxTries = 5;
 
     private readonly List<ShopApplication> _applications = [];
     private readonly List<CoordinatorConfiguration> _releasers = [];
@@ -29,8 +28,7 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
         try
         {
             await ConnectToEachSiloAsync(ends);
-            await UntilListedAsync(withRelease: 0);
-            await AllRejectAsync();
+            await RejectThroughEachSiloAsync();
 
             SettingsRelease ill = await ReleaseToCanariesAsync(_releasers[2], "13");
             await Assert.ThrowsAsync<CoordinatorException>(() => ill.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout));
@@ -88,37 +86,21 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
         }
     }
 
-    /// <summary>
-    /// Submits an invalid rollout repeatedly until one response lists a rejection from every instance. Retries are
-    /// needed because the server stops waiting for other instances after the first rejection.
-    /// </summary>
-    private Task AllRejectAsync() => UntilAsync(
-        async () =>
-        {
-            CoordinatorException rejected =
-                await Assert.ThrowsAnyAsync<CoordinatorException>(() => _releasers[0].ReleaseAsync(Prefix, [new("Shop:Items", "50")]));
-            return rejected is ReleaseRefusedException { Refusals: var all } && all.Count == Silos
-                && all.SelectMany(rejection => rejection.Instances).Order().SequenceEqual(_applications.Select(application => application.Name).Order());
-        },
-        "the instances on all silos have rejected the rollout");
-
-    /// <summary>
-    /// Starts a canary rollout, with retries. Immediately after a leader change, the leader might not know any instance
-    /// yet.
-    /// </summary>
-    private static async Task<SettingsRelease> ReleaseToCanariesAsync(CoordinatorConfiguration releaser, string items)
+    /// <summary>Submits, through each silo, a rollout that only the first instance rejects.</summary>
+    private async Task RejectThroughEachSiloAsync()
     {
-        for (int tries = 1; ; tries++)
+        foreach (CoordinatorConfiguration releaser in _releasers)
         {
-            try
-            {
-                return await releaser.ReleaseAsync(Prefix, [new("Shop:Items", items)], "canary", new ReleaseOptions { CheckTimeout = WaitTimeout });
-            }
-            catch (CoordinatorException e) when (tries < MaxTries && e.Code == ErrorCodes.ReleaseNotChecked)
-            {
-                continue;
-            }
+            ReleaseRefusedException rejected = await Assert.ThrowsAsync<ReleaseRefusedException>(() => ReleaseToCanariesAsync(releaser, "21"));
+            Assert.Equal([_applications[0].Name], Assert.Single(rejected.Refusals).Instances);
         }
+    }
+
+    /// <summary>Starts a canary rollout after the leader knows all instances.</summary>
+    private async Task<SettingsRelease> ReleaseToCanariesAsync(CoordinatorConfiguration releaser, string items)
+    {
+        await UntilListedAsync(withRelease: 0);
+        return await releaser.ReleaseAsync(Prefix, [new("Shop:Items", items)], "canary", new ReleaseOptions { CheckTimeout = WaitTimeout });
     }
 
     private async Task UntilListedAsync(int withRelease)
