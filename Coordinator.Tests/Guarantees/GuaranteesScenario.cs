@@ -1,0 +1,97 @@
+using System.Diagnostics;
+using Coordinator.Client;
+using Coordinator.Contracts;
+
+namespace Coordinator.Tests.Guarantees;
+
+/// <summary>
+/// Checks each guarantee of docs/reference/guarantees.md across one failure, with two clients of any host.
+/// </summary>
+internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorClient second)
+{
+    private const string LockName = "shop/lock";
+    private const string Key = "shop/counter";
+    private const string Job = "shop/job";
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
+
+    private int _writes;
+
+    /// <summary>Lets a client's requests and session outlast the failure.</summary>
+    public static void Configure(CoordinatorClientOptions options) => (options.SessionTtl, options.RequestTimeout) = (WaitTimeout, WaitTimeout);
+
+    /// <param name="failAsync">Interrupts the service. The service must recover afterward.</param>
+    public async Task RunAsync(Func<Task> failAsync)
+    {
+        ConfigRevision start = await WriteAsync();
+        long schedule = await first.Jobs.PutOnceAsync(new PutJob { Name = Job, Schedule = "1h" }, CancellationToken.None);
+        StartRun run = new() { ScheduleVersion = schedule, DueUnixMs = (await first.Jobs.ReadAsync(Job, CancellationToken.None))!.DueAfterUnixMs + 1 };
+        await AssertNoEarlyExpiryAsync();
+        await (await StartAsync(first, run))!.ReleaseAsync();
+        await using CoordinatorSession earlySession = await second.Sessions.CreateAsync(), lateSession = await second.Sessions.CreateAsync();
+        await using LockHandle held = await first.Locks.AcquireAsync(LockName, WaitTimeout);
+        Task<LockHandle> early = earlySession.Locks.AcquireAsync(LockName);
+        await UntilWaitingAsync(1);
+        Task<LockHandle> late = lateSession.Locks.AcquireAsync(LockName);
+        await UntilWaitingAsync(2);
+
+        Task failure = failAsync();
+        while (!failure.IsCompleted)
+            await WriteAsync();
+        await failure;
+        await WriteAsync();
+
+        await AssertEachWriteIsWatchedOnceAsync(start.Revision);
+        Assert.Equal(ErrorCode.RunAlreadyStarted, (await Assert.ThrowsAnyAsync<CoordinatorException>(() => StartAsync(second, run))).Code);
+        Assert.True(held.IsHeld);
+        Assert.Null(await second.Locks.TryAcquireAsync(LockName));
+        await held.ReleaseAsync();
+        Assert.Same(early, await Task.WhenAny(early, late).WaitAsync(WaitTimeout));
+        await using LockHandle next = await early;
+        await next.ReleaseAsync();
+        await using LockHandle last = await late.WaitAsync(WaitTimeout);
+        Assert.True(held.FencingToken < next.FencingToken && next.FencingToken < last.FencingToken);
+    }
+
+    private static Task<JobRun?> StartAsync(CoordinatorClient client, StartRun run) =>
+        client.Jobs.TryStartAsync(Job, run.Clone(), DateTimeOffset.FromUnixTimeMilliseconds(run.DueUnixMs), attempt: 1);
+
+    private Task UntilWaitingAsync(int waiters) => UntilAsync(async () => (await first.Locks.DescribeAsync(LockName))?.Waiters.Count == waiters);
+
+    /// <summary>Writes the next value, and asserts that it was applied once and is visible to both clients.</summary>
+    private async Task<ConfigRevision> WriteAsync()
+    {
+        ConfigRevision written = await first.Configuration.PutAsync(Key, $"{++_writes}");
+        Coordinator.Client.ConfigEntry? read = await second.Configuration.GetAsync(Key);
+        Assert.NotNull(read);
+        Assert.Equal(($"{_writes}", (long)_writes), (read.GetString(), read.Version));
+        return written;
+    }
+
+    private async Task AssertEachWriteIsWatchedOnceAsync(long fromRevision)
+    {
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        int watched = 0;
+        await foreach (ConfigUpdate update in second.Configuration.WatchAsync(Key, new() { FromRevision = fromRevision }, timeout.Token))
+        {
+            Assert.Equal($"{++watched}", Assert.Single(update.Changes).Entry?.GetString());
+            if (watched == _writes)
+                break;
+        }
+        Assert.Equal(_writes, watched);
+    }
+
+    private async Task AssertNoEarlyExpiryAsync()
+    {
+        TimeSpan ttl = TimeSpan.FromSeconds(2);
+        long sentAt = Stopwatch.GetTimestamp();
+        await using LeaseHandle expiring = await first.Leases.AcquireAsync("shop/lease", "first", ttl, renews: false);
+        await UntilAsync(async () =>
+        {
+            await using LeaseHandle? successor = await second.Leases.TryAcquireAsync("shop/lease", "second", WaitTimeout);
+            return successor is not null;
+        });
+        // Servers can disagree by the drift margin of rule 13.
+        Assert.InRange(Stopwatch.GetElapsedTime(sentAt), ttl * 0.97, TimeSpan.MaxValue);
+        Assert.False(expiring.IsHeld);
+    }
+}

@@ -1,0 +1,34 @@
+using Coordinator.Client;
+using Coordinator.InApplication;
+using Coordinator.Tests.Integrations;
+using Coordinator.Tests.Postgres;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+
+namespace Coordinator.Tests.Guarantees;
+
+/// <summary>Checks the guarantees in both connection modes of in-application hosting.</summary>
+[Trait("Category", "Slow")]
+public sealed class InApplicationGuaranteesTests(PostgresServer server) : InApplicationTest(server)
+{
+    [Theory]
+    [InlineData(InstanceConnections.Direct)]
+    [InlineData(InstanceConnections.ThroughDatabase)]
+    public async Task The_guarantees_hold_when_the_primary_instance_is_replaced(InstanceConnections connections)
+    {
+        IHost primary = await StartReadyAsync(connections);
+        GuaranteesScenario scenario = new(Of(await StartReadyAsync(connections)), Of(await StartReadyAsync(connections)));
+
+        await scenario.RunAsync(() => StopAsync(primary));
+    }
+
+    private async Task<IHost> StartReadyAsync(InstanceConnections connections)
+    {
+        HostApplicationBuilder builder = Builder();
+        builder.Services.Configure<InstanceOptions>(options => options.Connections = connections);
+        builder.Services.Configure<CoordinatorClientOptions>(GuaranteesScenario.Configure);
+        IHost instance = await StartAsync(builder);
+        await PutAsync(instance, "ready");
+        return instance;
+    }
+}

@@ -1,0 +1,67 @@
+using Coordinator.Client;
+using Coordinator.Tests.EndToEnd;
+
+namespace Coordinator.Tests.Guarantees;
+
+/// <summary>Checks the guarantees in each host of the standalone server, while all servers are killed.</summary>
+[Collection(SiloProcessesOfClusters.Name)]
+[Trait("Category", "Long")]
+[Trait("Category", "Processes")]
+public sealed class ServerGuaranteesTests
+{
+    [Theory]
+    [InlineData("Embedded")]
+    [InlineData("Orleans")]
+    public async Task The_guarantees_hold_when_a_single_server_is_killed(string host)
+    {
+        using SiloHome home = new();
+        SiloProcess silo = SiloProcess.Start(home, "--Coordinator:Host", host);
+        try
+        {
+            await silo.ReadyAsync();
+            await RunAsync(home.Address.ToString(), home.Address.ToString(), async () =>
+            {
+                await silo.KillAsync();
+                await silo.DisposeAsync();
+                silo = SiloProcess.Start(home, "--Coordinator:Host", host);
+                await silo.ReadyAsync();
+            });
+        }
+        finally
+        {
+            await silo.DisposeAsync();
+        }
+    }
+
+    [Fact]
+    public async Task The_guarantees_hold_when_all_servers_of_the_cluster_host_are_killed()
+    {
+        RunningCluster cluster = new();
+        try
+        {
+            await cluster.InitializeAsync();
+            await RunAsync(cluster.Urls[0], cluster.Urls[1], async () =>
+            {
+                await Task.WhenAll(RunningCluster.All.Select(cluster.KillAsync));
+                await cluster.InitializeAsync();
+            });
+        }
+        finally
+        {
+            await cluster.DisposeAsync();
+        }
+    }
+
+    private static async Task RunAsync(string firstUrl, string secondUrl, Func<Task> failAsync)
+    {
+        await using CoordinatorClient first = Connect(firstUrl), second = Connect(secondUrl);
+        await new GuaranteesScenario(first, second).RunAsync(failAsync);
+    }
+
+    private static CoordinatorClient Connect(string url)
+    {
+        CoordinatorClientOptions options = new() { Endpoints = [url] };
+        GuaranteesScenario.Configure(options);
+        return new CoordinatorClient(options);
+    }
+}
