@@ -109,7 +109,7 @@ internal sealed class GrainRequests(IGrainGateway gateway, string name)
                 if (failingSince is null || (code == ErrorCode.OutcomeUnknown && Stopwatch.GetElapsedTime(sentAt) > RetryTimeout))
                     failingSince = Stopwatch.GetTimestamp();
                 if (Stopwatch.GetElapsedTime(failingSince.Value) > RetryTimeout)
-                    throw Failure(isInDoubt ? ErrorCode.OutcomeUnknown : code, message);
+                    throw Failure(isInDoubt ? ErrorCode.OutcomeUnknown : code, $"{message} {gateway.NoticeOf(Group)}".Trim());
                 await Task.Delay(RetryDelay, gateway.Stopping);
             }
         }

@@ -86,6 +86,16 @@ public sealed class RegistrationTests(PostgresServer server) : InApplicationTest
         Assert.Matches("only one cluster", Assert.Throws<InvalidOperationException>(() => builder.AddCoordinator("shop")).Message);
     }
 
+    [Fact]
+    public async Task A_lock_before_the_silo_has_started_names_the_cause()
+    {
+        await using WebApplication app = Create(inSilo: true, ConnectionString).Build();
+
+        Exception failure = await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => Of(app).Locks.TryAcquireAsync("migrations"));
+
+        Assert.Contains("silo that hosts Coordinator has not started", failure.Message, StringComparison.Ordinal);
+    }
+
     private WebApplicationBuilder Create(bool inSilo, string? connectionString)
     {
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new());

@@ -42,6 +42,9 @@ public static class CoordinatorGrainExtensions
         ArgumentNullException.ThrowIfNull(options);
         CoordinatorClientOptions own = options.Validated();
         own.IsOverGrains = true;
+        // The endpoint appears only in messages, where the default would suggest a network connection.
+        if (options.Endpoints.Count == 0)
+            own.Endpoints[0] = "http://orleans-cluster";
         own.OpenSocket = (_, _, _) => OpenSocketAsync(grains);
         return new CoordinatorClient(own);
     }

@@ -95,9 +95,12 @@ internal sealed class GrainChannel : IMessageChannel
         }
     }
 
-    /// <summary>The grain accepts a connection's first calls, and Orleans fails them only with these types.</summary>
+    /// <summary>
+    /// The grain accepts a connection's first calls, and Orleans fails them only with these types. The last one occurs
+    /// before Orleans has started.
+    /// </summary>
     private static bool MightComeFromFilter(Exception e) =>
-        e is not (OrleansException or TimeoutException or OperationCanceledException or ObjectDisposedException or IOException);
+        e is not (OrleansException or TimeoutException or OperationCanceledException or ObjectDisposedException or IOException or NullReferenceException);
 
     private static IOException FilterRejection(Exception cause) => new(
         "A grain call filter probably rejected the connection. Let your filters pass the interfaces in Coordinator.Contracts.Orleans and "

@@ -46,7 +46,10 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
         }
     }
 
-    public string? Problem => outage.Begun is { IsCompleted: true } begun ? begun.Result : null;
+    /// <summary>The reason why no request can succeed before <see cref="BeginStart"/>, or null.</summary>
+    public string? ProblemBeforeStart { get; set; }
+
+    public string? Problem => outage.Begun is { IsCompleted: true } begun ? begun.Result : ProblemBeforeStart;
 
     public bool IsProblemPermanent => _needsOperator && Problem is not null;
 
@@ -61,7 +64,11 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
         : (_running?.Route ?? throw new IOException("This instance has no direct connections to other instances.")).Open(maxStall, stalled, aborted);
 
     /// <summary>Makes requests wait for a silo that is about to start.</summary>
-    public void BeginStart() => LimitStart(MaxStart);
+    public void BeginStart()
+    {
+        ProblemBeforeStart = null;
+        LimitStart(MaxStart);
+    }
 
     /// <summary>Delays the application's startup until <see cref="Settled"/> or <see cref="MaxStart"/>.</summary>
     public async Task WaitForStartAsync(CancellationToken cancellationToken)

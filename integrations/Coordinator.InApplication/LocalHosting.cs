@@ -23,7 +23,12 @@ internal static class LocalHosting
             settings.Service.AddTo(sources);
         services.AddSingleton(settings);
         services.AddSingleton<KnownOutage>();
-        services.AddSingleton(provider => new InstanceAvailability(provider.GetRequiredService<KnownOutage>(), settings.IsResettable, LogOf(provider)));
+        services.AddSingleton(provider => new InstanceAvailability(provider.GetRequiredService<KnownOutage>(), settings.IsResettable, LogOf(provider))
+        {
+            ProblemBeforeStart = settings.IsInApplicationSilo
+                ? "The Orleans silo that hosts Coordinator has not started yet. Move this work to a startup task that is registered after UseOrleans."
+                : null,
+        });
         services.AddSingleton<TSilo>();
         services.AddSingleton<ILocalSilo>(provider => provider.GetRequiredService<TSilo>());
         // The endpoint of MapCoordinator accepts the host names in the application's own AllowedHosts setting.

@@ -16,6 +16,8 @@ internal sealed class GrainGateway(IReadOnlyList<GroupGateway> groups, IOptions<
 
     public CancellationToken Stopping => ending.Token;
 
+    public string? NoticeOf(int group) => groups[group].GetStatus().Notice;
+
     public Task<CommandAnswer> ExecuteAsync(int group, Command command, CancellationToken cancellationToken) =>
         _gateway.ExecuteAsync(group, command, Caller.Orleans, cancellationToken);
 
