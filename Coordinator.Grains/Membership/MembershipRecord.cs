@@ -11,6 +11,12 @@ namespace Coordinator.Grains;
 /// <param name="UsesAutomaticKeys">Whether the silos secure their connections with generated keys.</param>
 internal sealed record MembershipRecord(int Version, IReadOnlyList<MemberRecord> Members, bool UsesAutomaticKeys)
 {
+    /// <summary>The register's first value, which fixes the voters before the membership moves.</summary>
+    public static MembershipRecord Placeholder { get; } = new(-1, [], UsesAutomaticKeys: false);
+
+    [JsonIgnore]
+    public bool IsPlaceholder => Version < 0;
+
     public MemberRecord? Find(string silo) => Members.FirstOrDefault(member => member.Silo == silo);
 }
 

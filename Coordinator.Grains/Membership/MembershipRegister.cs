@@ -25,7 +25,7 @@ internal sealed class MembershipRegister(IReadOnlyList<MembershipDatabase> datab
     private readonly ConcurrentDictionary<string, IReadOnlyDictionary<string, DateTime>> _heartbeats = new(StringComparer.Ordinal);
     private volatile RegisterValue<MembershipRecord>? _recent;
 
-    /// <summary>The result of a recent operation, or <see langword="null"/> if there is none.</summary>
+    /// <summary>A recently read or written membership, or <see langword="null"/> if there is none.</summary>
     public RegisterValue<MembershipRecord>? Recent => _recent;
 
     /// <summary>The IDs of the copies in the databases that currently respond, by database name.</summary>
@@ -38,16 +38,12 @@ internal sealed class MembershipRegister(IReadOnlyList<MembershipDatabase> datab
     /// <summary>Returns whether the database was last seen with a copy that counts toward the quorum.</summary>
     public bool IsVoter(MembershipDatabase database) => _copyIds.TryGetValue(database.Name, out Guid id) && _recent?.Voters.Contains(id) == true;
 
-    /// <summary>Throws unless every database accepts a write, which the first value requires.</summary>
-    public Task VerifyWritableAsync() =>
-        Task.WhenAll(databases.Select(one => ApplyAsync(one, copy => copy.Promise(new Ballot(copy.Promised.Round + 1, Guid.NewGuid())))));
-
     /// <summary>Returns the silo's latest heartbeat that a read has found in any database.</summary>
     public DateTime HeartbeatOf(string silo) => _heartbeats.Values.Select(known => known.GetValueOrDefault(silo)).DefaultIfEmpty().Max();
 
-    /// <summary>Returns whether any database that responds contains a value, even an unfinished one.</summary>
+    /// <summary>Returns whether any database that responds contains a membership, even an unfinished one.</summary>
     public async Task<bool> ExistsAsync() =>
-        await MembershipDatabase.EachAsync(databases, one => ApplyAsync(one, copy => copy)).AnyAsync(one => one.Result?.Value is not null);
+        await MembershipDatabase.EachAsync(databases, one => ApplyAsync(one, copy => copy)).AnyAsync(one => one.Result?.Value?.Content.IsPlaceholder == false);
 
     /// <summary>Reads or changes the register.</summary>
     /// <param name="change">Returns the new content, or its argument for a read. It can run several times.</param>
@@ -63,7 +59,7 @@ internal sealed class MembershipRegister(IReadOnlyList<MembershipDatabase> datab
             while (attempt.IsRunning)
                 await RunPhaseAsync(attempt).WaitAsync(cancellationToken);
             if (attempt is { Phase: RegisterPhase.Succeeded, Value: { } value })
-                return (_recent = value).Content;
+                return value.Content.IsPlaceholder ? value.Content : (_recent = value).Content;
             TimeSpan elapsed = Stopwatch.GetElapsedTime(startedAt);
             if (attempt.Phase != RegisterPhase.Preempted)
             {

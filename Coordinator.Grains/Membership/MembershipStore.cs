@@ -11,10 +11,13 @@ namespace Coordinator.Grains;
 /// </summary>
 /// <remarks>
 /// Invariant: the move seals the original membership, copies the directory, and then seeds the register. Any silo that
-/// finds the seal completes the move, so the original membership and the register are never both writable.
+/// finds the seal completes the move, so the original membership and the register are never both writable. The only
+/// step that needs all peer databases precedes the seal.
 /// </remarks>
 internal sealed class MembershipStore : IAsyncDisposable
 {
+    private const string ApplicationSiloKey = "CoordinatorApplicationSilo";
+
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan UnresponsiveTimeout = TimeSpan.FromMilliseconds(500);
 
@@ -54,7 +57,8 @@ internal sealed class MembershipStore : IAsyncDisposable
         if (Register.Recent?.Voters is not { } voters)
         {
             return (0, $"No server can start without database {Original.Name}{(Original.Problem is null ? "" : ", which is unavailable")}. "
-                + $"The server membership moves to the peer databases when the upgrade is confirmed and all of them are available.{Register.Problems}");
+                + "The server membership moves to the peer databases when the upgrade is confirmed and all of them are available, "
+                + $"unless event 3131 reports an application silo.{Register.Problems}");
         }
         Dictionary<string, Guid> available = Register.AvailableCopies;
         string missing = string.Join(", ", voters.Current.Except(available).Select(one => one.Key));
@@ -65,10 +69,12 @@ internal sealed class MembershipStore : IAsyncDisposable
     /// <summary>Waits until the membership can be read. A register without a quorum is awaited indefinitely.</summary>
     public async Task OpenAsync(ILogger log, CancellationToken cancellationToken)
     {
+        bool hasRegister = false;
         await DatabaseOpener.WaitAsync(
-            () => FollowMoveAsync(cancellationToken), PeerDatabaseOptions.DefaultOpenTimeout, RetryDelay, TimeProvider.System, log, cancellationToken);
+            async () => hasRegister = await Register.ExistsAsync().WaitAsync(cancellationToken) || await CompleteIfSealedAsync(cancellationToken),
+            PeerDatabaseOptions.DefaultOpenTimeout, RetryDelay, TimeProvider.System, log, cancellationToken);
         await DatabaseOpener.WaitAsync(
-            () => RequireQuorumAsync(cancellationToken), TimeSpan.MaxValue, RetryDelay, TimeProvider.System, log, cancellationToken);
+            () => RequireQuorumAsync(hasRegister, cancellationToken), TimeSpan.MaxValue, RetryDelay, TimeProvider.System, log, cancellationToken);
     }
 
     /// <summary>
@@ -92,28 +98,41 @@ internal sealed class MembershipStore : IAsyncDisposable
     /// <summary>Detects and completes a move that another silo has started.</summary>
     public async Task FollowMoveAsync(CancellationToken cancellationToken)
     {
-        if (HasMoved || await Register.ExistsAsync().WaitAsync(cancellationToken))
+        if (HasMoved)
+            return;
+        // Only a quorum's read counts, because an unfinished write can be lost with its database.
+        if (await Register.ExistsAsync().WaitAsync(cancellationToken)
+            && !(await Register.ChangeAsync(known => known, voters: null, cancellationToken)).IsPlaceholder)
+        {
             _moved.TrySetResult();
-        else
-            await CompleteIfSealedAsync(cancellationToken);
+            return;
+        }
+        await CompleteIfSealedAsync(cancellationToken);
     }
 
-    /// <summary>Moves the membership and the directory to the peer databases, which must all be available.</summary>
+    /// <summary>Moves the membership and the directory to the peer databases.</summary>
     public async Task MoveAsync(CancellationToken cancellationToken)
     {
         await FollowMoveAsync(cancellationToken);
         if (HasMoved)
             return;
+        await SealAsync(cancellationToken);
+        await CompleteIfSealedAsync(cancellationToken);
+    }
+
+    /// <summary>Starts the move, for which all peer databases must be available. A majority can complete it.</summary>
+    public async Task SealAsync(CancellationToken cancellationToken)
+    {
+        if (await FindApplicationSiloAsync() is { } silo)
+        {
+            throw new IOException($"The server membership stays in one database, because the application silo {silo} has been a member. "
+                + $"After you have permanently removed all such silos, run this statement in database {Original.Name}: "
+                + $"DELETE FROM coordinator_orleans.OrleansQuery WHERE QueryKey = '{ApplicationSiloKey}'");
+        }
         if (Register.Problems is { Length: > 0 } problems)
             throw new IOException($"The server membership moves to the peer databases when all of them are available.{problems}");
-        // Only Coordinator's own servers announce a heartbeat timeout, and only they can use the register.
-        List<(string Name, string Host)> active = await Original.QueryAsync(
-            "SELECT name, host FROM coordinator_orleans.member WHERE deployment = $1 AND status = 3", row => (row.GetString(0), row.GetString(1)), Cluster);
-        if (active.Find(silo => SiloSigns.ParseHost(silo.Host).Timeout is null).Name is { } other)
-            throw new IOException($"The server membership stays in one database while the application silo {other} is a member.");
-        await Register.VerifyWritableAsync();
+        await Register.ChangeAsync(known => known ?? MembershipRecord.Placeholder, voters: null, cancellationToken);
         await MemberRows.SealAsync(Original, Cluster);
-        await CompleteIfSealedAsync(cancellationToken);
     }
 
     /// <summary>
@@ -163,9 +182,29 @@ internal sealed class MembershipStore : IAsyncDisposable
             await database.DisposeAsync();
     }
 
-    private async Task RequireQuorumAsync(CancellationToken cancellationToken)
+    /// <summary>
+    /// Returns the name of a member that cannot use the register. The name is stored, because the move would otherwise
+    /// lock out an application that is being restarted.
+    /// </summary>
+    private async Task<string?> FindApplicationSiloAsync()
     {
-        if (!HasMoved && await Original.ExecuteAsync("SELECT FROM coordinator_orleans.membership WHERE deployment = $1 AND version > 0", Cluster) == 0)
+        List<string> stored = await Original.QueryAsync(
+            "SELECT QueryText FROM coordinator_orleans.OrleansQuery WHERE QueryKey = $1", row => row.GetString(0), ApplicationSiloKey);
+        if (stored is [var known])
+            return known;
+        // Only Coordinator's own servers announce a heartbeat timeout.
+        List<(string Name, string Host)> active = await Original.QueryAsync(
+            "SELECT name, host FROM coordinator_orleans.member WHERE deployment = $1 AND status = 3", row => (row.GetString(0), row.GetString(1)), Cluster);
+        if (active.Find(silo => SiloSigns.ParseHost(silo.Host).Timeout is null).Name is not { } name)
+            return null;
+        await Original.ExecuteAsync("INSERT INTO coordinator_orleans.OrleansQuery VALUES ($1, $2) ON CONFLICT DO NOTHING", ApplicationSiloKey, name);
+        return name;
+    }
+
+    private async Task RequireQuorumAsync(bool hasRegister, CancellationToken cancellationToken)
+    {
+        if (hasRegister || HasMoved
+            || await Original.ExecuteAsync("SELECT FROM coordinator_orleans.membership WHERE deployment = $1 AND version > 0", Cluster) == 0)
         {
             // An empty original database can be a replacement. Only the other databases know whether a register exists.
             await FollowMoveAsync(cancellationToken);
@@ -184,11 +223,10 @@ internal sealed class MembershipStore : IAsyncDisposable
     {
         if (await MemberRows.ReadSealedAsync(Original, Cluster) is not { } membership)
             return HasMoved;
+        // An unavailable database misses its directory rows. If a peer is then activated twice, its epoch decides.
         if (!await Register.ExistsAsync())
-        {
-            await ActivationTable.CopyAsync(Original, Peers, Cluster);
-            await Register.ChangeAsync(known => known ?? membership, voters: null, cancellationToken);
-        }
+            await ActivationTable.CopyAsync(Original, Peers.Where(one => one.Problem is null), Cluster);
+        await Register.ChangeAsync(known => known is { IsPlaceholder: false } ? known : membership, voters: null, cancellationToken);
         _moved.TrySetResult();
         return true;
     }

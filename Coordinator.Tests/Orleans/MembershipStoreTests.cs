@@ -53,6 +53,46 @@ public sealed class MembershipStoreTests(PostgresServer server) : IClassFixture<
         Assert.Equal(peer.ActivationId, (await store.Find("b")!.UseAsync(source => new ActivationTable(source, Cluster).Lookup(peer.GrainId)))?.ActivationId);
     }
 
+    [Fact]
+    public async Task A_majority_completes_the_move_if_a_database_fails_after_the_seal()
+    {
+        await (await JoinAsync(1)).Store.SealAsync(default);
+
+        (MembershipStore store, IMembershipTable table) = await JoinAsync(2, without: "c");
+
+        Assert.Equal((true, 2), (store.HasMoved, (await table.ReadAllAsync(default)).Members.Count));
+        Assert.Equal(3, (await (await JoinAsync(3, without: "a")).Table.ReadAllAsync(default)).Members.Count);
+    }
+
+    [Fact]
+    public async Task The_original_membership_stays_in_use_while_a_database_prevents_the_seal()
+    {
+        (MembershipStore store, IMembershipTable table) = await JoinAsync(1, without: "c");
+        await Assert.ThrowsAsync<IOException>(() => store.MoveAsync(default));
+        Assert.True(await TryInsertAsync(table, 2));
+
+        await Create(without: null).MoveAsync(default);
+
+        Assert.Equal((2, true), ((await table.ReadAllAsync(default)).Members.Count, store.HasMoved));
+    }
+
+    [Fact]
+    public async Task A_stopped_application_silo_prevents_the_move_until_an_operator_allows_it()
+    {
+        (MembershipStore store, IMembershipTable table) = await JoinAsync(1);
+        MembershipEntry application = Entry(2);
+        application.HostName = "application";
+        Assert.True(await table.InsertRowAsync(application, (await table.ReadAllAsync(default)).Version.Next(), default));
+        await Assert.ThrowsAsync<IOException>(() => store.MoveAsync(default));
+        await store.Original.ExecuteAsync("UPDATE coordinator_orleans.member SET status = $1 WHERE port = 2", (int)MemberStatus.Dead);
+
+        string message = (await Assert.ThrowsAsync<IOException>(() => store.MoveAsync(default))).Message;
+        await store.Original.ExecuteAsync(message[message.IndexOf("DELETE", StringComparison.Ordinal)..]);
+        await store.MoveAsync(default);
+
+        Assert.True(store.HasMoved);
+    }
+
     [Theory]
     [InlineData("a", "b")]
     [InlineData("c", "a")]
