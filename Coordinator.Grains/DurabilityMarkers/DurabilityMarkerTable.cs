@@ -45,6 +45,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     private readonly Dictionary<(PeerKey, Guid), PendingChange> _queued = [];
     private readonly Task _writing;
     private string? _loggedProblem;
+    private bool _isForbidden;
 
     /// <exception cref="DatabaseRefusedException">The connection string is invalid.</exception>
     public DurabilityMarkerTable(string connectionString, TimeProvider time, ILogger log)
@@ -71,6 +72,12 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
 
     /// <summary>Whether to log outages. The peers log the outages of their own databases.</summary>
     public bool LogsOutages { get; init; } = true;
+
+    /// <summary>
+    /// Whether the host needs no Orleans tables. The first write then creates them, and a role without the permission
+    /// to do so stores no rows.
+    /// </summary>
+    public bool IsOptional { get; init; }
 
     /// <summary>Whether a caller has stopped waiting for this table. The next response clears the value.</summary>
     public bool IsLagging { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
@@ -162,7 +169,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
             List<PendingChange> gathered = Gather();
             try
             {
-                StorageMark[] held = await UntilAsync(() => ApplyAsync(gathered), isWrite: true, _stopping.Token);
+                StorageMark[] held = await UntilAsync(() => ApplyIfPermittedAsync(gathered), isWrite: true, _stopping.Token);
                 int next = 0;
                 gathered.ForEach(change => change.Completion.SetResult(change.Marker is null ? default : held[next++]));
             }
@@ -188,6 +195,21 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
             }
         }
         return gathered;
+    }
+
+    private async Task<StorageMark[]> ApplyIfPermittedAsync(List<PendingChange> changes)
+    {
+        try
+        {
+            if (!_isForbidden)
+                return await ApplyAsync(changes);
+        }
+        catch (PostgresException e) when (IsForbidden(e))
+        {
+            _isForbidden = true;
+            OrleansLog.OriginNotStored(_log, e.MessageText);
+        }
+        return [.. changes.Select(change => change.Marker?.Mark).OfType<StorageMark>()];
     }
 
     private async Task<StorageMark[]> ApplyAsync(List<PendingChange> changes)
@@ -216,7 +238,9 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     /// Returns whether the database is new or was emptied. If the peers are stored in the same database, the host
     /// handles that case.
     /// </summary>
-    private bool IsMissingCopy(PostgresException e) => !_isOnSameServer && e.SqlState == PostgresErrorCodes.UndefinedTable;
+    private bool IsMissingCopy(PostgresException e) => (!_isOnSameServer || IsOptional) && e.SqlState == PostgresErrorCodes.UndefinedTable;
+
+    private bool IsForbidden(PostgresException e) => IsOptional && e.SqlState == PostgresErrorCodes.InsufficientPrivilege;
 
     /// <summary>
     /// Returns the PostgreSQL server's system identifier. The query is skipped when the value is not needed, because
@@ -236,7 +260,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
             {
                 return await UseAsync(command, either.Token);
             }
-            catch (PostgresException e) when (IsMissingCopy(e))
+            catch (PostgresException e) when (IsMissingCopy(e) || IsForbidden(e))
             {
                 return default;
             }

@@ -8,8 +8,8 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// The durability marker of a peer in a shared database. It consists of an optional file on this machine, and a row in
-/// that database with the <see cref="DatabaseMoment.Origin"/>, which reveals a restored dump even without the file.
+/// A durability marker that consists of an optional file on this machine, and a row in the peer's own database with the
+/// <see cref="DatabaseMoment.Origin"/>, which reveals a restored dump even without the file.
 /// </summary>
 /// <remarks>
 /// Invariant: the origin changes only after the peer has verified its storage. The row has peer ID 0 and stores the
@@ -22,14 +22,14 @@ internal sealed class OriginDurabilityMarker(DurabilityMarkerTable table, PeerKe
     private readonly DurabilityMarkerFile? _file = folder is null ? null : new DurabilityMarkerFile(folder, storageId);
     private long _origin;
 
-    /// <returns>The position and verdict of the file, with a moment that contains only the origin.</returns>
+    /// <returns>The contents of the file, with the origin from the row.</returns>
     public async Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken)
     {
         _origin = (await TryReadAsync(_row, cancellationToken))?.Moment.System ?? 0;
         StorageWitness? kept = await TryReadAsync(_file, cancellationToken);
         return kept is null && _origin == 0
             ? null
-            : new StorageWitness(kept?.Mark ?? new StorageMark(storageId, 0, 0), new DatabaseMoment { Origin = _origin }, kept?.Verdict);
+            : new StorageWitness(kept?.Mark ?? new StorageMark(storageId, 0, 0), (kept?.Moment ?? default) with { Origin = _origin }, kept?.Verdict);
     }
 
     public Task PrepareAsync(DatabaseMoment moment, CancellationToken cancellationToken) =>

@@ -97,6 +97,11 @@ internal static partial class OrleansLog
     [LoggerMessage(3150, LogLevel.Warning, "Peer {Peer} cannot use one copy of its durability marker and relies on the other copies: {Why}")]
     public static partial void MarkerCopySkipped(ILogger log, string peer, string why);
 
+    [LoggerMessage(3154, LogLevel.Warning,
+        "This server detects a restored dump only with its data directory, because it cannot use the schema coordinator_orleans ({Why}). "
+        + "Create that schema with the server's role as its owner")]
+    public static partial void OriginNotStored(ILogger log, string why);
+
     [LoggerMessage(3120, LogLevel.Error, "Database {Place} was rejected and will not be used: {Why}")]
     public static partial void PlaceRefused(ILogger log, string place, string why);
 

@@ -25,6 +25,7 @@ internal sealed class ClusterHost : SiloHost
     private readonly TaskCompletionSource<Guid> _clusterKnown = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _stopping = new();
     private readonly ILogger _logger;
+    private OriginCheck? _origin;
     private SiloGroups _groups = null!;
     private SiloLinks _links = null!;
     private AbandonedSessions? _abandoned;
@@ -69,8 +70,8 @@ internal sealed class ClusterHost : SiloHost
         ClusterHost host = new(options.Cluster!, connectionString, loggers.CreateLogger("Coordinator"));
         try
         {
-            host._groups = await SiloGroups.OpenAsync(
-                host.GroupOptions(options.ToServerOptions(), restore), host.Transport(serve), TimeProvider.System, loggers, cancellationToken);
+            host._origin = new OriginCheck(host.GroupOptions(options.ToServerOptions(), restore), loggers);
+            host._groups = await SiloGroups.OpenAsync(host._origin.Options, host.Transport(serve), TimeProvider.System, loggers, cancellationToken);
             host._links = new SiloLinks(host.OptionsOfLinks(options.Certificate, certificate), host.Handlers(), TimeProvider.System, loggers);
             await host._links.StartAsync(cancellationToken);
         }
@@ -105,6 +106,8 @@ internal sealed class ClusterHost : SiloHost
             await _groups.DisposeAsync();
         if (_links is not null)
             await _links.DisposeAsync();
+        if (_origin is not null)
+            await _origin.DisposeAsync();
         _stopping.Dispose();
     }
 

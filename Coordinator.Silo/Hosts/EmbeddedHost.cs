@@ -14,12 +14,14 @@ namespace Coordinator.Silo.Hosts;
 /// </summary>
 internal sealed class EmbeddedHost : SiloHost
 {
+    private readonly OriginCheck _origin;
     private readonly SiloGroups _groups;
     private readonly string _siloId;
     private readonly AbandonedSessions _abandoned;
 
-    private EmbeddedHost(SiloGroups groups, string siloId, ILoggerFactory loggers)
+    private EmbeddedHost(OriginCheck origin, SiloGroups groups, string siloId, ILoggerFactory loggers)
     {
+        _origin = origin;
         _groups = groups;
         _siloId = siloId;
         _abandoned = new AbandonedSessions(groups.Gateways, Task.FromResult(groups.ClusterId), loggers);
@@ -41,15 +43,19 @@ internal sealed class EmbeddedHost : SiloHost
         CancellationToken cancellationToken)
     {
         string siloId = $"{Environment.MachineName}:{Environment.ProcessId}";
+        OriginCheck? origin = null;
         try
         {
-            SiloGroups groups = await SiloGroups.StartAsync(
-                GroupOptions(connectionString, options, restore, siloId), TimeProvider.System, loggers, cancellationToken);
-            return new EmbeddedHost(groups, siloId, loggers);
+            origin = new OriginCheck(GroupOptions(connectionString, options, restore, siloId), loggers);
+            return new EmbeddedHost(origin, await SiloGroups.StartAsync(origin.Options, TimeProvider.System, loggers, cancellationToken), siloId, loggers);
         }
-        catch (Exception e) when (ToStartupException(e, connectionString) is { } explained)
+        catch (Exception e)
         {
-            throw explained;
+            if (origin is not null)
+                await origin.DisposeAsync();
+            if (ToStartupException(e, connectionString) is { } explained)
+                throw explained;
+            throw;
         }
     }
 
@@ -57,6 +63,7 @@ internal sealed class EmbeddedHost : SiloHost
     {
         await _abandoned.DisposeAsync();
         await _groups.DisposeAsync();
+        await _origin.DisposeAsync();
     }
 
     private static SiloGroupOptions GroupOptions(

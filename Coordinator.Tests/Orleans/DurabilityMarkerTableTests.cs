@@ -176,6 +176,23 @@ public sealed class DurabilityMarkerTableTests(PostgresServer server) : StorageT
         Assert.Equal(moved with { Moment = default }, await ReadAsync(table.Of(Key(2), StorageId)));
     }
 
+    [Fact]
+    public async Task A_single_peer_keeps_its_rows_current_if_its_marker_file_cannot_be_written()
+    {
+        PeerDatabaseOptions own = new() { ConnectionString = Server.ConnectionString(Database) };
+        await OrleansTables.InstallAsync(own.ConnectionString, CancellationToken.None);
+        await using DurabilityMarkerTable table = new(own, isOnSameServer: true, TimeProvider.System, new EventLog(_events));
+        string unusable = Path.Combine(typeof(DurabilityMarkerTableTests).Assembly.Location, "witness");
+        RenewableDurabilityMarker marker = new(table, Key(1), StorageId, unusable, new EventLog(_events));
+        StorageWitness written = Known(7, 9) with { Moment = Elsewhere with { Origin = 4 } };
+
+        await marker.PrepareAsync(Elsewhere, CancellationToken.None);
+        await WriteAsync(marker, written);
+
+        Assert.Equal(written, await ReadAsync(marker));
+        Assert.Equal(1, _events[3150]);
+    }
+
     private static StorageWitness Known(long epoch, long writeSeq, string? verdict = null) => Of(StorageId, epoch, writeSeq, verdict);
 
     private static StorageWitness Of(Guid storageId, long epoch, long writeSeq, string? verdict = null) =>

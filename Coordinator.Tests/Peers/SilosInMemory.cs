@@ -85,6 +85,9 @@ internal sealed class SilosInMemory(PostgresServer server)
     /// </summary>
     public int ElectionTicks { get; set; } = 10;
 
+    /// <summary>Changes the options of each silo that is opened.</summary>
+    public Func<SiloGroupOptions, SiloGroupOptions> Configure { get; set; } = options => options;
+
     /// <summary>Gets group 0 on the specified silo.</summary>
     public SiloGroup this[string silo] => _up[silo][0];
 
@@ -115,7 +118,7 @@ internal sealed class SilosInMemory(PostgresServer server)
     }
 
     public async Task<SiloGroups> OpenAsync(string silo) => await SiloGroups.OpenAsync(
-        new SiloGroupOptions
+        Configure(new SiloGroupOptions
         {
             Database = new PeerDatabaseOptions { ConnectionString = server.ConnectionString(await DatabaseOfAsync(silo)) },
             SiloId = silo,
@@ -138,7 +141,7 @@ internal sealed class SilosInMemory(PostgresServer server)
             ReplaceLostPeersAfter = ReplaceLostPeersAfter,
             LeaderTimeout = LeaderTimeout,
             Restore = Restore(silo),
-        },
+        }),
         TransportOf(silo), TimeProvider.System, Logs, CancellationToken.None);
 
     public async Task<string> DatabaseOfAsync(string silo)

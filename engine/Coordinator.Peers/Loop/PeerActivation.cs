@@ -39,9 +39,13 @@ internal static class PeerActivation
         while (true)
         {
             ActivationResult result = await database.ActivateAsync(key, owner, cancellationToken);
-            // A single peer recovers from the copy. The verdict quarantines the peers of a larger group.
+            // A single peer recovers from the copy. The verdict quarantines the peers of a larger group, and any peer
+            // with its own database, whose group might have grown since the copy was made.
             if (!renews && result is ActivationResult.Activated { Peer: var loaded } && StorageRenewal.IsUnverifiedCopy(loaded, evidence))
-                (renews, evidence) = (true, evidence with { File = evidence.File! with { Verdict = StorageRenewal.CopiedWithAdvice } });
+            {
+                string verdict = options.IsShared ? StorageRenewal.CopiedWithAdvice : StorageRenewal.OwnDatabaseCopiedWithAdvice;
+                (renews, evidence) = (options.IsShared, evidence with { File = evidence.File! with { Verdict = verdict } });
+            }
             switch (result)
             {
                 // Recovery from data loss gave the peer a new storage ID, but the response to that write was lost.

@@ -28,6 +28,8 @@ internal static class StorageRenewal
     public const string CopiedWithAdvice = Copied + " Fencing tokens could repeat. Block the clients, start once with Coordinator:TrustStorage = true, "
         + "run \"coordctl snapshot save FOLDER --all\", and start with --restore FOLDER on empty databases. If the copy lost no write, TrustStorage suffices.";
 
+    public const string OwnDatabaseCopiedWithAdvice = CopiedWithAdvice + " If the other peers still have a quorum, replace this peer instead.";
+
     public const string Upgraded = "The server was upgraded with pg_upgrade.";
 
     /// <summary>
