@@ -65,6 +65,17 @@ public sealed class DatabaseOutageTests
     }
 
     [Fact]
+    public void A_port_probe_is_not_logged_as_a_failed_TLS_handshake()
+    {
+        const string Tls = "Orleans.Connections.Security.TlsServerConnectionMiddleware";
+        using RecordedLog log = new();
+        using OutageLoggers loggers = new(log, Tables);
+        Fail(loggers, Tls, 1, new IOException("Received an unexpected EOF or 0 bytes from the transport stream."));
+        Fail(loggers, Tls, 1, new System.Security.Authentication.AuthenticationException());
+        Assert.Equal([1], ShownIds(log));
+    }
+
+    [Fact]
     public void Other_Orleans_errors_are_logged_during_an_outage()
     {
         using RecordedLog log = new();

@@ -84,6 +84,9 @@ internal sealed class OutageLoggers : ILoggerFactory
         // Orleans' probes decide nothing in this host, and fail every second for as long as a link is cut.
         if (category == "Orleans.Runtime.MembershipService.SiloHealthMonitor")
             return true;
+        // A silo that probes this silo's port closes the connection before the TLS handshake.
+        if (category == "Orleans.Connections.Security.TlsServerConnectionMiddleware" && exception is IOException { InnerException: null })
+            return true;
         // A stopping silo cannot route messages any more. Raft and the gateways retry them.
         if (_isStopping && eventId is MessageNotAddressed or RejectionDiscarded)
             return true;
