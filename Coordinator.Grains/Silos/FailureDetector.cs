@@ -75,7 +75,7 @@ internal sealed class FailureDetector(
         HeartbeatReading reading = await heartbeats.ExchangeAsync(stopping);
         SiloAddress[] listed = [.. reading.Others.Select(other => other.Member)];
         foreach (SiloAddress failed in probes.Unresponsive.Union(_marked).Except(listed))
-            names.RecordFailure(failed);
+            names.RecordFailure(failed, listed.Length + 1);
         probes.RetainOnly(listed);
         _marked.IntersectWith(listed);
         FailoverDecision<SiloAddress> decision = _policy.OnRead(startedAt, Now, [.. reading.Others.Select(WithProbes)], reading.IsPrimary);

@@ -9,10 +9,11 @@ namespace Coordinator.Grains;
 /// <summary>
 /// Adds silo names and addresses to the status that operators see, because a group's membership lists only databases.
 /// </summary>
-/// <remarks>Invariant: a listed silo is a cluster member, or an application instance that failed recently.</remarks>
+/// <remarks>Invariant: a listed silo that is no cluster member has failed recently or is still needed.</remarks>
 internal sealed class SiloNames(OrleansGroupList groups, OrleansGroupOptions options, RemotePeerReports reports, ILocalSiloDetails silo)
 {
     private readonly FailedInstances _failed = new(TimeProvider.System);
+    private volatile int _mostSilos;
 
     /// <summary>
     /// The information about this silo that is shown to operators. An instance is never modified after it is assigned.
@@ -28,11 +29,12 @@ internal sealed class SiloNames(OrleansGroupList groups, OrleansGroupOptions opt
         facts.Url = options.Url ?? "";
     }
 
-    /// <summary>Keeps a failed application instance listed. Do not call this method concurrently.</summary>
-    public void RecordFailure(SiloAddress failed)
+    /// <summary>Keeps a failed silo listed. Do not call this method concurrently.</summary>
+    /// <param name="remaining">The number of silos that remain, including this one.</param>
+    public void RecordFailure(SiloAddress failed, int remaining)
     {
-        if (options.IsCompact)
-            _failed.Record(AddressOf(failed));
+        _mostSilos = Math.Max(_mostSilos, remaining + 1);
+        _failed.Record(AddressOf(failed));
     }
 
     /// <summary>Returns the feature level that each other reachable silo supports.</summary>
@@ -52,7 +54,9 @@ internal sealed class SiloNames(OrleansGroupList groups, OrleansGroupOptions opt
     {
         IReadOnlyList<(SiloAddress Address, SiloFacts Facts, bool IsReached)> others = reports.Silos();
         var own = new SiloStatus(silo.Name, options.Url ?? "", "self") { Address = AddressOf(silo.SiloAddress) };
-        IEnumerable<SiloStatus> failed = _failed.Except(others.Select(other => other.Address).Append(silo.SiloAddress).Select(AddressOf));
+        // A failed silo is needed until another one has joined, or until each voter can run on its own silo.
+        int missing = Math.Min(_mostSilos, status.Voters) - others.Count - 1;
+        IEnumerable<SiloStatus> failed = _failed.Except(others.Select(other => other.Address).Append(silo.SiloAddress).Select(AddressOf), missing);
         return status with
         {
             Silos = [.. others

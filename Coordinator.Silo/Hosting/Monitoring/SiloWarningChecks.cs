@@ -10,7 +10,7 @@ namespace Coordinator.Silo.Hosting;
 
 /// <summary>
 /// Checks once a minute for problems with disks, clocks, the certificate, permissions, database settings, configuration
-/// size and backups.
+/// size and backups. A slow database is reported within seconds.
 /// </summary>
 /// <remarks>
 /// This class logs when a problem begins and ends, and maintains the list of warnings for the status page. The checks
@@ -22,6 +22,7 @@ internal sealed class SiloWarningChecks(
     IReadOnlyList<string> folders, ServerCertificate? certificate, SiloWarnings warnings, ILogger logger, TimeProvider time) : IAsyncDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan SlownessInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// A warning is reported when a request has waited this long for a lock. Such a long wait suggests that the request
@@ -39,6 +40,7 @@ internal sealed class SiloWarningChecks(
     private bool _mayAllAdminister;
     private bool _isHeldBack;
     private string? _encryptsOtherwise;
+    private string? _slowness;
     private readonly TaskCompletionSource _serves = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task _running = Task.CompletedTask;
 
@@ -117,17 +119,17 @@ internal sealed class SiloWarningChecks(
 
     private async Task RunAsync()
     {
-        using PeriodicTimer timer = new(Interval, time);
         try
         {
-            await CheckAsync();
-            Task<bool> tick = timer.WaitForNextTickAsync(_stopping.Token).AsTask();
-            if (await Task.WhenAny(tick, _serves.Task) != tick)
-                await CheckAsync();
-            while (await tick)
+            while (true)
             {
+                (long checkedAt, bool served) = (time.GetTimestamp(), _serves.Task.IsCompleted);
                 await CheckAsync();
-                tick = timer.WaitForNextTickAsync(_stopping.Token).AsTask();
+                while (served == _serves.Task.IsCompleted && time.GetElapsedTime(checkedAt) < Interval && Host?.DatabaseHealth?.Slowness == _slowness)
+                {
+                    Task delay = Task.Delay(SlownessInterval, time, _stopping.Token);
+                    await (served ? delay : await Task.WhenAny(delay, _serves.Task));
+                }
             }
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
@@ -292,6 +294,9 @@ internal sealed class SiloWarningChecks(
     // logged them.
     private void CheckDatabase(List<SiloWarning> found)
     {
+        _slowness = Host?.DatabaseHealth?.Slowness;
+        if (_slowness is not null)
+            found.Add(Warning("DatabaseSlow", _slowness));
         if (Host?.DatabaseHealth is not { } health)
             return;
         foreach (string rejection in health.Refusals)

@@ -43,6 +43,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     {
         string connectionString = ConnectionSettings.Build(options);
         Outage = new DatabaseOutage(connectionString, time);
+        SlowWrites = new SlowWrites(Outage.Name, time);
         _source = ConnectionSettings.Source(connectionString, options.DataSource, VerifyAsync);
         _reconnection = new DatabaseReconnectBackoff(options.ReconnectDelayMin, options.ReconnectDelayMax, options.IsCompact ? TimerThread.For(time) : time);
         if (options.IsCompact)
@@ -56,6 +57,8 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     }
 
     public DatabaseOutage Outage { get; }
+
+    public SlowWrites SlowWrites { get; }
 
     public TimeSpan CheckInterval { get; }
 

@@ -36,7 +36,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     public event Action<DatabaseHealth>? HealthChanged;
 
     public DatabaseHealth Health => _connections.RecentRejection is null && Outage.Description is null
-        ? _monitor.Health
+        ? (_connections.SlowWrites.Description is { } slowness ? _monitor.Health with { Slowness = slowness } : _monitor.Health)
         : _monitor.Health with
         {
             RecentRejection = _connections.RecentRejection,

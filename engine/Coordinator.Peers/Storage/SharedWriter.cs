@@ -178,6 +178,7 @@ internal sealed class SharedWriter : IAsyncDisposable
         {
             WriteOutcome[] outcomes = _statement!.Execute(writes, _connections.WriteTimeout + allowance, _connections.Time);
             _connections.Outage.EndByWrite(_log);
+            _connections.SlowWrites.Record(startedAt, allowance);
             return outcomes;
         }
         catch (Exception e)
