@@ -86,8 +86,11 @@ internal sealed partial class OrleansGroup
         Gateway.Leader()?.Post(replica => replica.ReportUnreachable(peer));
         foreach (PeerLoop follower in Peers)
         {
-            if (follower.Status.Leader == peer)
+            PeerId leader = follower.Status.Leader;
+            if (leader == peer)
                 LostLeader.Forget(follower, peer, other => IsUp(other.Id), Time);
+            if (leader == peer || leader.IsNone)
+                LostLeader.RetrySplitVote(follower, peer, other => IsUp(other.Id), Time);
         }
     }
 
