@@ -1,7 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Configuration.Provider;
-using Coordinator.Replica.State;
 using Coordinator.Server.Instances;
 using Coordinator.Silo.Http;
 using Microsoft.Extensions.DependencyInjection;
@@ -20,6 +19,9 @@ namespace Coordinator.InApplication;
 internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceCollection services, IHostEnvironment? environment)
 {
     private readonly TaskCompletionSource<ILocalSilo> _running = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // The sources of a starting application share one read of the database, without keeping the state in memory.
+    private readonly WeakReference<StoredSilo[]> _stored = new(null!);
     private volatile HttpInterfaceOptions _interfaces = new();
 
     /// <summary>Whether the peers run in the application's own Orleans silos.</summary>
@@ -52,9 +54,12 @@ internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceColle
 
     private async Task<IMessageChannel> OpenStoredAsync(CancellationToken cancellationToken)
     {
-        CoordinationState[] groups = await StoredState.ReadGroupsAsync(InstanceDatabase.Of(read()), cancellationToken);
-        return OwnConnection.Open(
-            [.. groups.Select(state => new StoredSilo(state))], _interfaces, groups[0].Membership.ClusterId, NullLogger.Instance, CancellationToken.None);
+        if (_running.Task.IsCompleted || !_stored.TryGetTarget(out StoredSilo[]? groups))
+        {
+            groups = [.. (await StoredState.ReadGroupsAsync(InstanceDatabase.Of(read()), cancellationToken)).Select(state => new StoredSilo(state))];
+            _stored.SetTarget(groups);
+        }
+        return OwnConnection.Open(groups, _interfaces, groups[0].ClusterId, NullLogger.Instance, CancellationToken.None);
     }
 
     private async Task<IMessageChannel> OpenAsync(CancellationToken cancellationToken) =>

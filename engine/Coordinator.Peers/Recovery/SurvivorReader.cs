@@ -30,7 +30,7 @@ public static class SurvivorReader
         await using var connection = new NpgsqlConnection(settings.ConnectionString);
         await connection.OpenAsync(cancellationToken);
         await RequireUnusedAsync(connection, source, cancellationToken);
-        return await ReadInUseAsync(source, connection, cancellationToken)
+        return await ReadInUseAsync(source, connection, verifiesAll: true, cancellationToken)
             ?? throw new RecoveryException($"{source} does not contain a cluster.");
     }
 
@@ -38,17 +38,18 @@ public static class SurvivorReader
     /// Reads a point-in-time view of a database that silos may be using. Concurrent writes are not included.
     /// </summary>
     /// <param name="connection">An open connection, which cannot be reused afterward.</param>
+    /// <param name="verifiesAll">Whether to also read the log entries that the snapshots already contain.</param>
     /// <returns><see langword="null"/> if the database never contained a cluster, even if its tables exist.</returns>
     /// <inheritdoc cref="ReadAsync(string,string,CancellationToken)"/>
     internal static async Task<SurvivingDatabase?> ReadInUseAsync(
-        string source, NpgsqlConnection connection, CancellationToken cancellationToken)
+        string source, NpgsqlConnection connection, bool verifiesAll, CancellationToken cancellationToken)
     {
         await BeginAsync(connection, cancellationToken);
         try
         {
             return await Migrator.ReadVersionAsync(connection, SchemaMigrations.Version) == 0
                 ? null
-                : await ReadAsync(source, connection, cancellationToken);
+                : await ReadAsync(source, connection, verifiesAll, cancellationToken);
         }
         catch (DatabaseRefusedException e)
         {
@@ -62,7 +63,7 @@ public static class SurvivorReader
     }
 
     private static async Task<SurvivingDatabase?> ReadAsync(
-        string source, NpgsqlConnection connection, CancellationToken cancellationToken)
+        string source, NpgsqlConnection connection, bool verifiesAll, CancellationToken cancellationToken)
     {
         if (await ClusterStore.ReadAsync(connection) is not { } cluster)
             return null;
@@ -73,7 +74,7 @@ public static class SurvivorReader
             string? damage;
             try
             {
-                Survivor survivor = await ReadPeerAsync(source, cluster.ClusterId, connection, peer.Key, cancellationToken);
+                Survivor survivor = await ReadPeerAsync(source, cluster.ClusterId, connection, peer.Key, verifiesAll, cancellationToken);
                 damage = survivor.Damage;
                 survivors.Add(survivor);
             }
@@ -124,7 +125,7 @@ public static class SurvivorReader
     /// corruption does not count as a voter, because a silo would not start it.
     /// </summary>
     private static async Task<Survivor> ReadPeerAsync(
-        string source, Guid clusterId, NpgsqlConnection connection, PeerKey key, CancellationToken cancellationToken)
+        string source, Guid clusterId, NpgsqlConnection connection, PeerKey key, bool verifiesAll, CancellationToken cancellationToken)
     {
         // The row exists, because it is read in the same transaction as the list of peers.
         PeerRow row = (await PeerRow.ReadAsync(connection, key))!;
@@ -148,7 +149,8 @@ public static class SurvivorReader
                 entries.Clear();
             entries.RemoveAll(entry => entry.Index > row.LastIndex);
         }
-        damage ??= await TryAsync(() => PeerLoader.ReadLogAsync(connection, row));
+        if (verifiesAll)
+            damage ??= await TryAsync(() => PeerLoader.ReadLogAsync(connection, row));
         return new Survivor(source, clusterId, new LoadedPeer(
             key, row.StorageId, row.Epoch, row.WriteSeq, row.HardState, new StoredSnapshot(row.Snapshot, snapshot), entries))
         {

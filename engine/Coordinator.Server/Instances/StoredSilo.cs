@@ -14,6 +14,8 @@ internal sealed class StoredSilo(CoordinationState state) : GroupGateway
 
     private readonly Lock _gate = new();
 
+    public Guid ClusterId => state.Membership.ClusterId;
+
     private Position Position => new() { Term = state.AppliedTerm.Value, Index = state.AppliedIndex, Revision = state.Revision };
 
     public override Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned)

@@ -29,7 +29,8 @@ internal static class StoredState
         try
         {
             await using NpgsqlConnection connection = await source.OpenConnectionAsync(cancellationToken);
-            SurvivingDatabase? stored = await SurvivorReader.ReadInUseAsync($"database {connection.Database}", connection, cancellationToken);
+            SurvivingDatabase? stored = await SurvivorReader.ReadInUseAsync(
+                $"database {connection.Database}", connection, verifiesAll: false, cancellationToken);
             // Fail if any stored data is corrupt. If this method returned only the intact part of the state, the
             // application would not know that the state is stale.
             if (stored?.Damaged is [var damaged, ..])
