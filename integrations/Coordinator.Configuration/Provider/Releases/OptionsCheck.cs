@@ -29,7 +29,10 @@ internal sealed class OptionsCheck(IServiceProvider services, HostHook hook)
                 // Each type has its own sandbox, so that its reads include the options that its validators inject.
                 using OptionsSandbox sandbox = new(scope.ServiceProvider, _registered, [.. sources.Select(source => source.View)]);
                 var probe = (Probe)Activator.CreateInstance(typeof(Probe<>).MakeGenericType(type))!;
-                Show(next: 0, () => probe.Check(sandbox, hook.NamesOf(type), problems));
+                SortedSet<string> names = new(hook.NamesOf(type), StringComparer.Ordinal) { Options.DefaultName };
+                Show(next: 0, () => probe.AddNames(sandbox, names, problems));
+                foreach (string name in names)
+                    Show(next: 0, () => probe.Check(sandbox, name, problems));
             }
         }
         return problems;
@@ -62,30 +65,35 @@ internal sealed class OptionsCheck(IServiceProvider services, HostHook hook)
 
     private abstract class Probe
     {
-        /// <summary>Creates the options under each name and adds the problems to a list.</summary>
-        /// <param name="used">The names that the application has used, even if no registration has them.</param>
-        /// <returns>Whether the options have a validator.</returns>
-        public abstract bool Check(IServiceProvider sandbox, IEnumerable<string> used, List<(string, string)> problems);
+        /// <summary>Adds the names that the registrations of the options have.</summary>
+        /// <returns>Whether the options have a validator under any name.</returns>
+        public abstract bool AddNames(IServiceProvider sandbox, SortedSet<string> names, List<(string, string)> problems);
+
+        /// <summary>Creates the options under one name and adds the problems to a list.</summary>
+        /// <returns>Whether the options have a validator under that name.</returns>
+        public abstract bool Check(IServiceProvider sandbox, string name, List<(string, string)> problems);
     }
 
     private sealed class Probe<T> : Probe
         where T : class
     {
-        public override bool Check(IServiceProvider sandbox, IEnumerable<string> used, List<(string, string)> problems)
+        private string?[] _validatedNames = [];
+
+        public override bool AddNames(IServiceProvider sandbox, SortedSet<string> names, List<(string, string)> problems)
         {
-            SortedSet<string> names = new(used, StringComparer.Ordinal) { Options.DefaultName };
-            bool hasValidator = false;
             Record(typeof(T).Name, problems, () =>
             {
                 names.UnionWith(RegisteredNames(sandbox));
-                hasValidator = sandbox.GetServices<IValidateOptions<T>>().Any();
+                _validatedNames = [.. sandbox.GetServices<IValidateOptions<T>>().Select(NameOf)];
             });
-            foreach (string name in names)
-            {
-                Record(name.Length == 0 ? typeof(T).Name : $"{typeof(T).Name} \"{name}\"", problems,
-                    () => sandbox.GetRequiredService<IOptionsFactory<T>>().Create(name));
-            }
-            return hasValidator;
+            return _validatedNames.Length > 0;
+        }
+
+        public override bool Check(IServiceProvider sandbox, string name, List<(string, string)> problems)
+        {
+            Record(name.Length == 0 ? typeof(T).Name : $"{typeof(T).Name} \"{name}\"", problems,
+                () => sandbox.GetRequiredService<IOptionsFactory<T>>().Create(name));
+            return Array.Exists(_validatedNames, validated => validated is null || validated == name);
         }
 
         private static void Record(string option, List<(string, string)> problems, Action create)
@@ -121,10 +129,12 @@ internal sealed class OptionsCheck(IServiceProvider services, HostHook hook)
             }
         }
 
-        // The named binders and validators of .NET share no interface, but each has a Name property.
+        // The named binders and validators of .NET share no interface, but each has a Name property. Null means all.
+        private static string? NameOf(object service) => service.GetType().GetProperty("Name", typeof(string))?.GetValue(service) as string;
+
         private static IEnumerable<string> RegisteredNames(IServiceProvider sandbox) => sandbox.GetServices<IConfigureOptions<T>>()
             .Concat<object>(sandbox.GetServices<IPostConfigureOptions<T>>()).Concat(sandbox.GetServices<IValidateOptions<T>>())
-            .Select(service => service.GetType().GetProperty("Name", typeof(string))?.GetValue(service))
+            .Select(NameOf)
             .Concat(sandbox.GetServices<IOptionsChangeTokenSource<T>>().Select(source => source.Name)).OfType<string>();
     }
 }
