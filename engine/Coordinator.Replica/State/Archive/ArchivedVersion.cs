@@ -22,11 +22,14 @@ internal sealed class ArchivedVersion
     /// <summary>The approximate memory for a version's objects, which also limits the number of versions.</summary>
     private const int FixedBytes = 320;
 
-    public ArchivedVersion(ArchivedKind kind, string key, ConfigRecord? record, TimedRevision start, TimedRevision end, long endLogTimeUs)
+    /// <summary>Creates a version.</summary>
+    /// <param name="recordHash">The result of <see cref="ConfigRecord.HashWith"/>, if the caller has it.</param>
+    public ArchivedVersion(
+        ArchivedKind kind, string key, ConfigRecord? record, TimedRevision start, TimedRevision end, long endLogTimeUs, ulong? recordHash = null)
     {
         (Kind, Key, Record, Start, End, EndLogTimeUs) = (kind, key, record, start, end, endLogTimeUs);
         Bytes = FixedBytes + key.Length + (record is null ? 0 : record.ValueSpan.Length + record.ContentType.Length);
-        var hash = new StateHash(record?.HashWith(key) ?? StateHash.Of(key));
+        var hash = new StateHash(recordHash ?? record?.HashWith(key) ?? StateHash.Of(key));
         foreach (long number in (ReadOnlySpan<long>)[(long)kind, start.Revision, start.UnixMs, end.Revision, end.UnixMs, endLogTimeUs])
             hash.Add(number);
         Hash = hash.Value;

@@ -18,6 +18,9 @@ internal sealed class ConfigChange(string key, long revision, long logTimeUs, lo
     /// <summary>The previous record, or <see langword="null"/> if the key was created.</summary>
     public ConfigRecord? Before { get; } = before;
 
+    /// <summary>The hash of the key and the previous record, which is kept so that a value is read once.</summary>
+    public ulong BeforeHash { get; } = before?.HashWith(key) ?? StateHash.Of(key);
+
     /// <summary>The new record, or <see langword="null"/> if the key was deleted.</summary>
     public ConfigRecord? After { get; } = after;
 
@@ -39,7 +42,7 @@ internal sealed class ConfigChange(string key, long revision, long logTimeUs, lo
 
     public ulong Hash()
     {
-        var hash = new StateHash(Before is null ? StateHash.Of(Key) : Before.HashWith(Key));
+        var hash = new StateHash(BeforeHash);
         hash.Add(Revision);
         hash.Add(LogTimeUs);
         if (UnixMs != 0)

@@ -103,11 +103,12 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
         {
             // Reuse the stored key string, so that the history does not keep a copy for each change.
             string key = _records.TryGet(named, out string? kept, out ConfigRecord? before) ? kept : named;
+            var change = new ConfigChange(key, Revision, logTimeUs, draft.UnixMs, before, after);
             if (before is not null)
-                Remove(key, before, isReplaced: after is not null);
+                Remove(key, before, change.BeforeHash, isReplaced: after is not null);
             if (after is not null)
                 Insert(key, after, isNew: before is null);
-            History.Add(new ConfigChange(key, Revision, logTimeUs, draft.UnixMs, before, after));
+            History.Add(change);
         }
     }
 
@@ -182,11 +183,11 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
         keys.Add(key);
     }
 
-    private void Remove(string key, ConfigRecord record, bool isReplaced)
+    private void Remove(string key, ConfigRecord record, ulong hash, bool isReplaced)
     {
         if (!isReplaced)
             _records.Remove(key);
-        _recordsHash -= record.HashWith(key);
+        _recordsHash -= hash;
         _recordBytes -= SizeOf(key, record);
         quotas.Count(key, record, -1);
         if (record.SessionId == 0 || !_bySession.TryGet(record.SessionId, out SortedSet<string>? keys))
