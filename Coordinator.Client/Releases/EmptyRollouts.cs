@@ -11,6 +11,10 @@ namespace Coordinator.Client.Releases;
 /// </remarks>
 internal static class EmptyRollouts
 {
+    private const string MarkerEnd = "~unchanged";
+
+    public static bool IsMarker(string key) => key.EndsWith(MarkerEnd, StringComparison.Ordinal);
+
     public static async Task RecordAsync(IReleaseStore store, string prefix, CancellationToken cancellationToken)
     {
         try
@@ -44,6 +48,6 @@ internal static class EmptyRollouts
         ReleaseNames.FolderOf(prefix, await store.CountGroupsAsync(cancellationToken).ConfigureAwait(false)) is { } folder
         && await store.GetAsync(StoredRelease.KeyOf(folder, prefix), cancellationToken).ConfigureAwait(false) is { } entry
         && StoredRelease.Read(entry) is { State: ReleaseState.Published } published
-            ? (entry, published.Id, folder + prefix + "~unchanged")
+            ? (entry, published.Id, folder + prefix + MarkerEnd)
             : null;
 }

@@ -68,6 +68,9 @@ internal sealed record StoredRelease
     /// </summary>
     public IReadOnlyList<string>? Unhealthy { get; init; }
 
+    /// <summary>The position in a draft that is too large for one value, or null if the draft is whole.</summary>
+    public DraftPiece? Piece { get; init; }
+
     /// <summary>The result of the validation that this process has requested, if any. It is not stored.</summary>
     [JsonIgnore]
     public ReleaseCheck? Check { get; init; }
@@ -110,13 +113,13 @@ internal sealed record StoredRelease
     public static string KeyOf(string folder, string prefix) => folder + prefix + KeyEnd;
 
     /// <summary>Returns the key that stores a draft while instances validate it.</summary>
-    public string CheckKey(string folder) => folder + Prefix + CheckEnd + Id;
+    public string CheckKey(string folder) => folder + Prefix + CheckEnd + Id + Piece?.KeyEnd;
 
     /// <summary>
     /// Returns the key that stores a part of a draft (see <see cref="PostedDraft"/>). Earlier versions ignore this key,
     /// so they cannot mistake the part for the whole draft.
     /// </summary>
-    public string PartKey(string folder) => folder + Prefix + PartEnd + Id;
+    public string PartKey(string folder) => folder + Prefix + PartEnd + Id + Piece?.KeyEnd;
 
     /// <summary>Returns whether this rollout was read from the key of a draft's part.</summary>
     public bool IsPartAt(string key) => State == ReleaseState.Checking && ReleaseNames.SettingsOf(key) == PartKey("");
@@ -139,7 +142,7 @@ internal sealed record StoredRelease
             // Reject a rollout that changes settings outside its own prefix. Otherwise, permission to write this key
             // would allow changing any setting.
             return release is { Id.Length: > 0, Prefix: not null, Changes: not null }
-                && (name == release.Prefix + KeyEnd || name == release.Prefix + CheckEnd + release.Id || release.IsPartAt(key))
+                && (name == release.Prefix + KeyEnd || name == release.CheckKey("") || release.IsPartAt(key))
                 && release.Changes.All(change => change is { Key: not null }) && (release.Secrets ?? []).All(secret => secret is { Key: not null })
                 && release.Keys.All(changed => changed.StartsWith(release.Prefix, StringComparison.Ordinal))
                     ? release
@@ -165,6 +168,10 @@ internal sealed partial class StoredReleaseJsonContext : JsonSerializerContext;
 /// <param name="After">The new value, or <see langword="null"/> to delete the key.</param>
 internal sealed record StoredChange(string Key, long Revision, StoredValue? Before, StoredValue? After)
 {
+    /// <summary>Whether the server withheld the previous value, because it was secret when the rollout began.</summary>
+    [JsonIgnore]
+    public bool LacksPreviousValue => Revision != 0 && Before is null;
+
     /// <summary>Creates a change from the key's current entry.</summary>
     /// <exception cref="CoordinatorException">The key is bound to a session.</exception>
     public static StoredChange Of(string key, ConfigEntry? present, StoredValue? after) => present?.SessionId is null

@@ -30,6 +30,7 @@ internal sealed class HostSupervisor(
     private Task _hostStopped = Task.CompletedTask;
     private BackupSchedule? _backups;
     private SecretFileReloader? _secrets;
+    private SecretPrefixRecorder? _prefixes;
     private bool _wasDeclaredDead;
     private string? _loggedProblem;
 
@@ -79,7 +80,8 @@ internal sealed class HostSupervisor(
     public async Task StopServicesAsync()
     {
         await Task.WhenAll(_backups?.DisposeAsync().AsTask() ?? Task.CompletedTask, _secrets?.DisposeAsync().AsTask() ?? Task.CompletedTask);
-        (_backups, _secrets) = (null, null);
+        await (_prefixes?.DisposeAsync() ?? ValueTask.CompletedTask);
+        (_backups, _secrets, _prefixes) = (null, null, null);
     }
 
     public async ValueTask DisposeAsync()
@@ -130,6 +132,7 @@ internal sealed class HostSupervisor(
         }
         _secrets = new SecretFileReloader(options, renewed => RenewSecrets(host, renewed), logger, time);
         _secrets.Start();
+        _prefixes = new SecretPrefixRecorder(() => host.Groups, options.ToServerOptions().Interfaces, logger);
     }
 
     /// <summary>

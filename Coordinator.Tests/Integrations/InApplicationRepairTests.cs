@@ -38,8 +38,8 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
         await ExpectAsync(0, "(encrypted)", "ls");
         await ExpectAsync(0, "app/Vault/A", "diff", "app", $"{first}");
         await ExpectAsync(1, "stored as plaintext", "put", "app/Vault/B", "new");
-        await ExpectAsync(1, "--key-file", "drop", "app/");
-        await ExpectAsync(0, "was dropped", "drop", "app/", "--key-file", keys);
+        await ExpectAsync(0, "was dropped", "drop", "app/");
+        await ExpectAsync(0, "second", "get", "app/Vault/A", "--key-file", keys);
         await ExpectAsync(0, "1 to write", "rollback", "app", $"{first}");
         await ExpectAsync(0, "first", "get", "app/Vault/A", "--key-file", keys);
         await ExpectAsync(0, "not validated", "put", "app/Vault/B", "new", "--key-file", keys);
@@ -50,6 +50,17 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
             ControlResult result = await ConfigAsync(words);
             Assert.True(result.Code == code && (result.Output + result.Error).Contains(text, StringComparison.Ordinal), $"{words[0]}: {result}");
         }
+    }
+
+    [Fact]
+    public async Task A_starting_instance_records_its_secret_prefixes()
+    {
+        HostApplicationBuilder builder = Builder();
+        builder.Services.Configure<HttpInterfaceOptions>(options => options.SecretPrefixes = ["app/Vault/"]);
+        await StartAsync(builder);
+        InstanceDatabase database = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString });
+
+        await UntilAsync(async () => (await StoredState.ReadAsync(database, CancellationToken.None)).Config.Archive.Secrets.All is ["app/Vault/"]);
     }
 
     [Fact]

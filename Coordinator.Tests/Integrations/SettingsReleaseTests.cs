@@ -343,9 +343,9 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task Rollouts_are_encrypted_when_a_secret_key_is_configured()
+    public async Task A_rollout_of_a_secret_is_stored_encrypted()
     {
-        await using HttpTestSilo silo = await group.ServeAsync(options => options.SecretKeys = [new byte[32]]);
+        await using HttpTestSilo silo = await group.ServeAsync(options => (options.SecretKeys, options.SecretPrefixes) = ([new byte[32]], ["vault/"]));
         await using CoordinatorClient client = new(silo.Address.ToString().TrimEnd('/'));
         await client.Configuration.ReleaseAsync("vault/", [new("Password", "swordfish")], "canary", new ReleaseOptions { WithoutCheck = true });
 

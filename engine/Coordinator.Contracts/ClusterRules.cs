@@ -17,8 +17,8 @@ public static class ClusterRules
     /// <summary>The maximum length of a problem description that an instance reports.</summary>
     public const int ProblemCharactersMax = 2000;
 
-    // A draft is one value, and each of its changes needs more than 16 bytes.
-    private const int MaxKeyUses = Limits.ValueBytesMax / 16;
+    /// <summary>The maximum number of changes in a draft. An instance reports one byte for each.</summary>
+    public const int MaxKeyUses = Limits.ValueBytesMax / 16;
 
     /// <summary>Validates a cluster request.</summary>
     /// <returns>The validation error, or <see langword="null"/> if <paramref name="request"/> is valid.</returns>

@@ -71,8 +71,11 @@ internal static class Connection
             return parsed.GetValue(KeyFile) is null ? null : throw new ArgumentException("--key-file requires --database. A server uses its own keys.");
         if (parsed.GetValue(Endpoints) is { Length: > 0 })
             throw new ArgumentException("--database and --endpoint cannot be combined.");
-        OfflineSecrets secrets = new(
-            ReadKeys(parsed), CopiesCiphertext: parsed.CommandResult.Command.Name is "ls" or "history" or "diff" or "rollback" or "retention");
+        string command = parsed.CommandResult.Command.Name;
+        OfflineSecrets secrets = new(ReadKeys(parsed), CopiesCiphertext: command is "ls" or "history" or "diff" or "rollback" or "retention" or "drop")
+        {
+            ReadsRollouts = command == "drop",
+        };
         ToolConnection database = await ToolConnection.OpenAsync(
             connectionString, secrets, warning => Console.Error.WriteLine($"coordctl: {warning}"), cancelled);
         Databases.Add(parsed, database);

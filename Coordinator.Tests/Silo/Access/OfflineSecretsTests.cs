@@ -45,6 +45,23 @@ public sealed class OfflineSecretsTests
     }
 
     [Fact]
+    public async Task A_first_secret_needs_the_key_that_a_starting_silo_recorded_once()
+    {
+        await using StateGateway gateway = new();
+        PrefixList own = new() { Prefixes = { "vault/" }, KeyId = new SecretKey(new byte[32]).Id };
+        Assert.True(await SecretPrefixRecorder.TryRecordAsync(gateway, own, CancellationToken.None));
+        long index = gateway.Log.State.AppliedIndex;
+        Assert.True(await SecretPrefixRecorder.TryRecordAsync(gateway, own, CancellationToken.None));
+        Group restarted = gateway.Log.Copy();
+
+        SecretValues without = SecretValues.Of(new OfflineSecrets([], CopiesCiphertext: false).OptionsFor(restarted.State), [gateway]);
+
+        Assert.Equal(index, restarted.State.AppliedIndex);
+        Assert.NotNull(without.Check(Put("vault/First", "new"u8)));
+        Assert.Throws<ArgumentException>(() => new OfflineSecrets([new byte[33]], CopiesCiphertext: false).OptionsFor(restarted.State));
+    }
+
+    [Fact]
     public void The_key_of_another_application_is_rejected() =>
         Assert.Throws<ArgumentException>(() => new OfflineSecrets([new byte[33]], CopiesCiphertext: false).OptionsFor(_group.State));
 

@@ -443,7 +443,7 @@ public sealed partial class CoordinationState
         long revisionBefore = Revision;
         OperationResult result = ConfigCommands.Execute(command, session, context);
         if (result.Error == ErrorCode.Ok && command.SecretPrefixes is { } secrets && context.Level >= FeatureLevels.SettingsArchive)
-            Config.Archive.AddSecretPrefixes(secrets.Prefixes);
+            Config.Archive.AddSecretPrefixes(secrets.Prefixes, secrets.KeyId);
         if (result.Error == ErrorCode.Ok && IsRecorded(context))
             RecordConfiguration(command, revisionBefore, context);
         return result;

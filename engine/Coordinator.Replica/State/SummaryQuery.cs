@@ -20,6 +20,8 @@ internal sealed class SummaryQuery(CoordinationState state, Principal who, long 
     private QueryAnswer Respond(QueryAnswer response)
     {
         response.HistoryRetentionUs = state.Config.Archive.RetentionUs;
+        if (who.IsOperator && state.FeatureLevel >= FeatureLevels.SettingsArchive)
+            response.SecretPrefixes = new PrefixList { Prefixes = { state.Config.Archive.Secrets.All }, KeyId = state.Config.Archive.Secrets.KeyId };
         _summary.Locks = CountHeld(HoldingKind.Lock);
         _summary.Semaphores = CountHeld(HoldingKind.Semaphore);
         _summary.Leases = CountHeld(HoldingKind.Lease);

@@ -1,3 +1,4 @@
+using Coordinator.Client.Releases;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Peers;
@@ -49,8 +50,11 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
         bool affectsSecrets = command.CompactConfig is { RetentionUs: > 0 }
             || Overlaps(command.PutConfig?.Key ?? command.DeleteConfig?.Key ?? command.RollBackConfig?.Prefix)
             || (command.Transaction is { } all && all.Then.Concat(all.Else).Any(one => Overlaps(one.Put?.Key ?? one.Delete?.Key ?? one.DeletePrefix?.Prefix)));
-        return affectsSecrets && Offline is null ? new PrefixList { Prefixes = { prefixes } } : null;
+        return affectsSecrets && Offline is null ? Describe() : null;
     }
+
+    /// <summary>Returns the secret prefixes and the ID of the encryption key that this or another silo uses.</summary>
+    public PrefixList Describe() => new() { Prefixes = { prefixes }, KeyId = Keys is [var own, ..] ? own.Id : others() is [var other, ..] ? other.Key : 0 };
 
     private bool Overlaps(string? name)
     {
@@ -102,8 +106,8 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
         {
             return (ErrorCode.InvalidRequest, $"The value of {compared.Key} is secret and cannot be compared. Compare its version instead.");
         }
-        if (Keys.Count == 0 && Offline is { } offline && (offline.HasCiphertext || offline.CopiesCiphertext))
-            return offline.CheckWithoutKey(PutsOf(command).Where(one => MustEncrypt(one) || ReleaseNames.IsRelease(one.Key)));
+        if (Keys.Count == 0 && Offline is { } offline && (offline.IsKeyInUse || offline.CopiesCiphertext))
+            return offline.CheckWithoutKey(PutsOf(command).Where(one => MustEncrypt(one) || RecordMightHaveSecrets(one)));
         if (Keys.Count == 0 && PutsOf(command).FirstOrDefault(MustEncrypt) is { } bare)
             return CheckWithoutKey(bare);
         if (PutsOf(command).FirstOrDefault(put => MustEncrypt(put) && put.Value.Length > Limits.ValueBytesMax - SecretKey.Overhead) is { } put)
@@ -160,11 +164,22 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
         operations.Where(operation => operation.OperationCase == ConfigOperation.OperationOneofCase.Put).Select(operation => operation.Put);
 
     // Plaintext that looks encrypted must be encrypted too. Otherwise, a read would mistake it for a corrupt secret.
-    private bool MustEncrypt(PutConfig put) => IsBelowPrefix(put.Key) || SecretKey.IsEncrypted(put.Value.Span);
+    private bool MustEncrypt(PutConfig put) =>
+        HasPrefix(put.Key) || (IsBelowPrefix(put.Key) && RecordMightHaveSecrets(put)) || SecretKey.IsEncrypted(put.Value.Span);
+
+    /// <summary>
+    /// Returns whether a put writes rollout data that might contain a secret. Other records stay plaintext, so that a
+    /// rollout can be dropped without the key. The reason for an automatic drop can quote any setting.
+    /// </summary>
+    private bool RecordMightHaveSecrets(PutConfig put) => ReleaseNames.IsRelease(put.Key) && !EmptyRollouts.IsMarker(put.Key)
+        && (StoredRelease.IsDraftKey(put.Key) || StoredRelease.Read(put.Key, put.Value.Span) is not { } record
+            || record.Reason?.StartsWith("by ", StringComparison.Ordinal) == false
+            || record.Changes.Any(change => (change.Before ?? change.After) is not null && (change.LacksPreviousValue || HasPrefix(change.Key))));
+
+    private bool HasPrefix(string key) => prefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
 
     // A settings rollout can contain secret values, so it counts as secret whenever any silo has an encryption key.
-    private bool IsBelowPrefix(string key) =>
-        prefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal)) || (ReleaseNames.IsRelease(key) && (Keys.Count > 0 || others().Count > 0));
+    private bool IsBelowPrefix(string key) => HasPrefix(key) || (ReleaseNames.IsRelease(key) && (Keys.Count > 0 || others().Count > 0));
 
     /// <summary>
     /// Validates a write of a secret value on a silo that has no encryption key. If another silo has a key, the result
@@ -187,7 +202,7 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
         if (entries.FirstOrDefault(entry => !TryReveal(entry)) is not { } unreadable)
             return null;
         if (Keys.Count == 0 && Offline is not null)
-            return Offline.CopiesCiphertext ? null : OfflineSecrets.RejectRead(unreadable.Key);
+            return Offline.CheckRead(unreadable.Key);
         uint id = SecretKey.IdOf(unreadable.Value.Span);
         bool isKnownElsewhere = Keys.All(key => key.Id != id) && others().Any(other => other.Key == id);
         return (isKnownElsewhere ? ErrorCode.StorageUnavailable : ErrorCode.Internal,

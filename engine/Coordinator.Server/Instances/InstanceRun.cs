@@ -3,6 +3,7 @@ using Coordinator.InApplication;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica.Failover;
+using Coordinator.Server.Access;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances.Streams;
 using Coordinator.Server.Orleans;
@@ -149,6 +150,7 @@ internal sealed class InstanceRun(
     {
         RunningHost running = _running = new RunningHost(host, _guard!.AcceptAsync(bootstrapped, ending.Token), address, ending.Token);
         Task tools = ToolInvitations.AcceptAsync(database, running, interfaces, _log);
+        await using SecretPrefixRecorder secrets = new(() => running.IsReady ? host.Groups : null, interfaces, _log);
         try
         {
             await serve(running, ending);

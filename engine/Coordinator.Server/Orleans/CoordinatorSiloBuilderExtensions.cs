@@ -47,6 +47,7 @@ public static class CoordinatorSiloBuilderExtensions
     internal static ISiloBuilder AddToApplication(ISiloBuilder builder, bool bypassesFilters)
     {
         SharedClientOptions.AddTo(builder.Services);
+        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SecretPrefixLifecycle>();
         if (bypassesFilters)
             TransportCalls.BypassFilters(builder.Services);
         return AddGrains(builder, tables: null, membership: null);

@@ -47,12 +47,7 @@ internal sealed class ReleaseRecords(CheckedGateway gateway, Caller caller, Canc
         static ReleaseState? StateOf(ConfigOperation operation) => operation.Put is { } put ? StoredRelease.Read(put.Key, put.Value.Span)?.State : null;
     }
 
-    /// <summary>
-    /// Returns whether a change has secret values. A change that lacks the previous value of an existing key was secret
-    /// when the rollout started.
-    /// </summary>
-    public static bool IsSecret(StoredChange change, CheckedGateway gateway) =>
-        change is { Revision: not 0, Before: null } || gateway.HasSecretPrefix(change.Key);
+    public static bool IsSecret(StoredChange change, CheckedGateway gateway) => change.LacksPreviousValue || gateway.HasSecretPrefix(change.Key);
 
     /// <summary>
     /// Returns a corrected copy of the command. The original is not modified, because it may be sent again.

@@ -39,7 +39,7 @@ internal sealed class ConfigArchive
         key.EndsWith("/~partitions/plan", StringComparison.Ordinal) || key.Contains("/~partitions/members/", StringComparison.Ordinal);
 
     /// <summary>Returns whether a key is archived. Records of rollouts are not, because they contain secrets.</summary>
-    public static bool IsSetting(string key) => !IsPartitionRecord(key) && !ReleaseNames.IsRelease(key);
+    public static bool IsSetting(string key) => !key.Contains('~') || (!IsPartitionRecord(key) && !ReleaseNames.IsRelease(key));
 
     public bool Covers(long revision) => IsEnabled && revision >= Oldest.Revision && LastSavedAt(revision) == revision;
 
@@ -54,11 +54,13 @@ internal sealed class ConfigArchive
             return;
         Versions.Add(new ArchivedVersion(
             change.After is null ? ArchivedKind.Deleted : ArchivedKind.Replaced, change.Key, before,
-            new TimedRevision(before.ModifyRevision, before.ModifyUnixMs), new TimedRevision(change.Revision, change.UnixMs), change.LogTimeUs));
+            new TimedRevision(before.ModifyRevision, before.ModifyUnixMs), new TimedRevision(change.Revision, change.UnixMs), change.LogTimeUs,
+            change.BeforeHash));
     }
 
-    public void AddSecretPrefixes(IEnumerable<string> prefixes)
+    public void AddSecretPrefixes(IEnumerable<string> prefixes, uint keyId)
     {
+        Secrets.KeyId = keyId;
         foreach (string prefix in prefixes)
         {
             if (Secrets.TryAdd(prefix))
@@ -96,7 +98,7 @@ internal sealed class ConfigArchive
     public void CopyFrom(ConfigArchive saved)
     {
         (RetentionUs, MaxBytes, Oldest) = (saved.RetentionUs, saved.MaxBytes, saved.Oldest);
-        AddSecretPrefixes(saved.Secrets.All);
+        AddSecretPrefixes(saved.Secrets.All, saved.Secrets.KeyId);
         Restores.AddRange(saved.Restores);
         foreach (ArchivedVersion version in saved.Versions.Copy())
             Versions.Add(version);

@@ -8,12 +8,17 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal sealed class SecretPrefixSet
 {
+    public const string DefaultPrefix = "secrets/";
+
     private readonly List<string> _prefixes = [];
 
     /// <summary>The first bytes of every encrypted value. They are not valid text in any common encoding.</summary>
     public static ReadOnlySpan<byte> CiphertextMark => [0xC1, 0x00, 0xFF, 0x01];
 
     public IReadOnlyList<string> All => _prefixes;
+
+    /// <summary>The ID of the encryption key that was reported last, or 0 if values are stored as plaintext.</summary>
+    public uint KeyId { get; set; }
 
     /// <summary>Adds a prefix, unless it is known or no key can start with it.</summary>
     public bool TryAdd(string prefix)
@@ -27,5 +32,5 @@ internal sealed class SecretPrefixSet
     /// <summary>Returns whether a value is secret. The default prefix applies until a server reports any.</summary>
     public bool IsSecret(string key, ConfigRecord record) =>
         record.ValueSpan.StartsWith(CiphertextMark) || _prefixes.Exists(prefix => key.StartsWith(prefix, StringComparison.Ordinal))
-        || (_prefixes.Count == 0 && key.StartsWith("secrets/", StringComparison.Ordinal));
+        || (_prefixes.Count == 0 && key.StartsWith(DefaultPrefix, StringComparison.Ordinal));
 }

@@ -13,6 +13,7 @@ internal static class SnapshotArchive
         writer.Int64(archive.RetentionUs);
         writer.Int64(archive.MaxBytes);
         Write(archive.Oldest, writer);
+        writer.Int64(archive.Secrets.KeyId);
         writer.Int32(archive.Secrets.All.Count);
         foreach (string prefix in archive.Secrets.All)
             writer.Text(prefix);
@@ -33,6 +34,7 @@ internal static class SnapshotArchive
         archive.RetentionUs = reader.Int64("the history retention", 0, long.MaxValue);
         archive.MaxBytes = reader.Int64("the size limit of the archive", 1, long.MaxValue);
         archive.Oldest = ReadRevision(reader, "the start of the archive", 0, compacted);
+        archive.Secrets.KeyId = (uint)reader.Int64("the ID of the encryption key", 0, uint.MaxValue);
         for (int left = reader.Count("the number of secret prefixes", int.MaxValue); left > 0; left--)
             reader.Require(archive.Secrets.TryAdd(reader.Text("a secret prefix")), "a secret prefix is invalid or repeated.");
         for (int left = reader.Count("the number of restores", int.MaxValue); left > 0; left--)

@@ -15,11 +15,16 @@ internal sealed record OfflineSecrets(IReadOnlyList<ReadOnlyMemory<byte>> Keys, 
 {
     private const string Advice = "Pass the application's encryption keys with --key-file, or start an instance.";
 
-    /// <summary>Whether the database has an encrypted value, which shows that the application has a key.</summary>
-    public bool HasCiphertext { get; private init; }
+    /// <summary>Whether the command parses the records of rollouts, even if it copies other ciphertext.</summary>
+    public bool ReadsRollouts { get; init; }
 
-    public static (ErrorCode Code, string Message) RejectRead(string key) =>
-        (ErrorCode.InvalidRequest, $"{(ReleaseNames.IsRelease(key) ? "The records of rollouts are" : $"The value of {key} is")} encrypted. {Advice}");
+    /// <summary>Whether the database shows that the application has an encryption key.</summary>
+    public bool IsKeyInUse { get; private init; }
+
+    /// <summary>Rejects the read of an encrypted value without a key, unless the command only copies it.</summary>
+    public (ErrorCode Code, string Message)? CheckRead(string key) => CopiesCiphertext && !(ReadsRollouts && ReleaseNames.IsRelease(key))
+        ? null
+        : (ErrorCode.InvalidRequest, $"{(ReleaseNames.IsRelease(key) ? "The record of the rollout" : $"The value of {key}")} is encrypted. {Advice}");
 
     /// <summary>Creates the options for serving a stored state.</summary>
     /// <exception cref="ArgumentException">The keys belong to another application.</exception>
@@ -44,10 +49,12 @@ internal sealed record OfflineSecrets(IReadOnlyList<ReadOnlyMemory<byte>> Keys, 
             if (!hasCurrentSecrets)
                 keyIds.Add(SecretKey.IdOf(deleted.ValueSpan));
         }
+        if (state.Config.Archive.Secrets.KeyId != 0)
+            keyIds.Add(state.Config.Archive.Secrets.KeyId);
         // A value that is encrypted with an unknown key would prevent the application from starting.
         if (Keys.Count > 0 && keyIds.Count > 0 && !keyIds.Overlaps(SecretKey.IdsOf(Keys)))
-            throw new ArgumentException("No key in --key-file has encrypted a value in this database. Pass the application's key file.");
-        HttpInterfaceOptions options = new() { SecretKeys = Keys, Offline = this with { HasCiphertext = keyIds.Count > 0 } };
+            throw new ArgumentException("No key in --key-file is used in this database. Pass the application's key file.");
+        HttpInterfaceOptions options = new() { SecretKeys = Keys, Offline = this with { IsKeyInUse = keyIds.Count > 0 } };
         options.SecretPrefixes = state.Config.Archive.Secrets.All is [_, ..] recorded
             ? recorded
             : [.. options.SecretPrefixes, .. InferPrefixes(state, encrypted)];
@@ -56,7 +63,7 @@ internal sealed record OfflineSecrets(IReadOnlyList<ReadOnlyMemory<byte>> Keys, 
 
     /// <summary>Rejects the writes of secret values that only a process with a key can perform.</summary>
     public (ErrorCode Code, string Message)? CheckWithoutKey(IEnumerable<PutConfig> secrets) =>
-        secrets.FirstOrDefault(put => SecretKey.IsEncrypted(put.Value.Span) ? !CopiesCiphertext : HasCiphertext) is { } rejected
+        secrets.FirstOrDefault(put => SecretKey.IsEncrypted(put.Value.Span) ? !CopiesCiphertext : IsKeyInUse) is { } rejected
             ? (ErrorCode.InvalidRequest, $"{rejected.Key} was not written, because its secret value would be stored as plaintext. {Advice}")
             : null;
 

@@ -112,9 +112,13 @@ internal sealed class ToolConnection : IAsyncDisposable
         if (!hasInstanceTables && state.Membership.ClusterId != Guid.Empty)
             objection = "The database belongs to a standalone server. Change its settings with --endpoint.";
         _offlineOptions = secrets.OptionsFor(state);
-        string caveat = secrets.Keys.Count > 0 ? ""
-            : _offlineOptions.Offline!.HasCiphertext ? " Without --key-file, new values are not encrypted and active rollouts are not detected."
-            : " Without --key-file, new values are not encrypted.";
+        string caveat = (secrets.Keys.Count > 0, _offlineOptions.Offline!.IsKeyInUse) switch
+        {
+            (true, _) when state.Config.Archive.Secrets.All.Count > 0 => "",
+            (true, _) => $" No instance has recorded its secret prefixes, so only {string.Join(", ", _offlineOptions.SecretPrefixes)} counts as secret.",
+            (false, true) => " Without --key-file, secrets cannot be written, and active rollouts of secrets are not detected.",
+            (false, false) => " Without --key-file, new values are not encrypted.",
+        };
         _offline = new OfflineGateway(_database, state, objection, warn) { SecretsWarning = caveat };
     }
 

@@ -1,0 +1,72 @@
+using System.Diagnostics.CodeAnalysis;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Replica.State;
+using Coordinator.Server.Releases;
+using Coordinator.Silo.Http;
+
+namespace Coordinator.Server.Access;
+
+/// <summary>
+/// Records a starting silo's secret prefixes and encryption key ID in each group. The group then discards the old
+/// values under a new prefix, and <c>coordctl</c> knows which keys are secret while no instance runs.
+/// </summary>
+/// <remarks>Nothing is written to a group that already has this information, or that cannot store it yet.</remarks>
+internal sealed class SecretPrefixRecorder : IAsyncDisposable
+{
+    private static readonly TimeSpan ReadyInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
+
+    // The source has no timer or wait handle. It is never disposed, so that the recorder can be stopped twice.
+    [SuppressMessage("Usage", "CA2213", Justification = "The source holds no resources.")]
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _recording;
+
+    /// <summary>Starts to record in the background.</summary>
+    /// <param name="whenReady">Returns the groups, or null while the silo cannot serve requests.</param>
+    public SecretPrefixRecorder(Func<IReadOnlyList<GroupGateway>?> whenReady, HttpInterfaceOptions options, ILogger log) =>
+        _recording = Task.Run(() => RunAsync(whenReady, options, log));
+
+    /// <summary>Returns false if the group is unavailable.</summary>
+    public static async Task<bool> TryRecordAsync(GroupGateway group, PrefixList own, CancellationToken stopping)
+    {
+        Identity identity = FailedReleases.Cluster.Identity;
+        QueryAnswer summary = await group.QueryAsync(new Query { Identity = identity, GetSummary = new GetSummary() }, stopping);
+        if (summary.SecretPrefixes is not { } recorded)
+            return summary.Error is ErrorCode.Ok or ErrorCode.InvalidRequest;
+        IEnumerable<string> known = recorded.Prefixes.DefaultIfEmpty(SecretPrefixSet.DefaultPrefix);
+        if (recorded.KeyId == own.KeyId && !own.Prefixes.Except(known).Any())
+            return true;
+        // A transaction without operations changes nothing else.
+        Transaction nothing = new() { Compares = { new Compare { Key = "secrets", Exists = false } } };
+        CommandAnswer response = await group.ExecuteAsync(new Command { Identity = identity, Transaction = nothing, SecretPrefixes = own }, stopping);
+        return response.Result.Error == ErrorCode.Ok;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _recording;
+    }
+
+    private async Task RunAsync(Func<IReadOnlyList<GroupGateway>?> whenReady, HttpInterfaceOptions options, ILogger log)
+    {
+        try
+        {
+            IReadOnlyList<GroupGateway>? groups;
+            while ((groups = whenReady()) is null)
+                await Task.Delay(ReadyInterval, _stopping.Token);
+            foreach (GroupGateway group in groups)
+            {
+                while (!await TryRecordAsync(group, SecretValues.Of(options, groups).Describe(), _stopping.Token))
+                    await Task.Delay(RetryDelay, _stopping.Token);
+            }
+        }
+        // The next write of a secret records the prefixes too, so a failure must not stop the silo.
+        catch (Exception e)
+        {
+            if (!_stopping.IsCancellationRequested)
+                log.CommandFailed(e, Command.OperationOneofCase.Transaction);
+        }
+    }
+}
