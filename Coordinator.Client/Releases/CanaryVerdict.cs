@@ -13,7 +13,7 @@ internal static class CanaryVerdict
     public static string? Judge(StoredRelease rollout, IReadOnlyList<InstanceSummary> responses, IEnumerable<InstanceSummary> missing, bool isIgnored)
     {
         InstanceSummary[] running = [.. responses.Where(same => same.Checked is not null && rollout.Targets(same))];
-        InstanceSummary[] crashed = [.. missing.Where(same => rollout.Targets(same) && same.Releases.Any(one => one.Id == rollout.Id))];
+        InstanceSummary[] crashed = FindCrashed(rollout, missing);
         string? failure = crashed.Length > 0
             ? $"{ReleaseInstances.Of(crashed)} crashed or stopped reporting with rollout {rollout.Id}."
             : running.Select(same => FindFailure(rollout, same)).FirstOrDefault(found => found is not null);
@@ -22,6 +22,9 @@ internal static class CanaryVerdict
         return isIgnored ? failure : throw Rejection.Of(ErrorCode.ReleaseRefused,
             $"{failure} Nothing was published. Run coordctl config drop {rollout.Prefix}, or publish with --ignore-canaries if the rollout is not the cause.");
     }
+
+    public static InstanceSummary[] FindCrashed(StoredRelease rollout, IEnumerable<InstanceSummary> missing) =>
+        [.. missing.Where(same => rollout.Targets(same) && same.Releases.Any(one => one.Id == rollout.Id))];
 
     private static string? FindFailure(StoredRelease rollout, InstanceSummary same) =>
         same.Releases.FirstOrDefault(one => one.Id == rollout.Id) is not { } used ? null

@@ -22,10 +22,11 @@ internal sealed class ClientReleaseStore(CoordinatorConfiguration configuration)
         (await configuration.SnapshotAsync(prefix, cancellationToken: cancellationToken).ConfigureAwait(false)).Entries;
 
     public async Task<long?> ExecuteAsync(
-        IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ValidationBasis? basis = null)
+        IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ReleaseCheck? validation = null)
     {
         CommandAnswer response = await configuration.Transaction().If([.. checks]).Then([.. steps])
-            .SendAsync(basis, cancellationToken).ConfigureAwait(false);
+            .SendAsync(validation?.Basis, cancellationToken).ConfigureAwait(false);
+        validation?.AddWarning(response.ValidationWarning);
         return response.Result.Outcome == Outcome.DoneElse ? null : response.Result.Revision;
     }
 

@@ -21,6 +21,13 @@ internal sealed class DraftValidation(IReleaseStore store, TimeProvider time, Fu
     public Task PauseAsync(long looked, CancellationToken cancellationToken) =>
         Task.Delay(time.GetElapsedTime(looked) * 4 is var pause && pause > LookInterval ? pause : LookInterval, time, cancellationToken);
 
+    /// <summary>Returns whether all affected instances can receive a draft of this size.</summary>
+    public static bool CanSend(StoredRelease draft, InstanceReports known) => Fits(draft)
+        || (draft.Changes.Count <= ClusterRules.MaxKeyUses && known.Summaries.Where(draft.Concerns).All(same => same.JoinsDrafts)
+            && DraftPiece.Split(draft).All(Fits));
+
+    public static bool Fits(StoredRelease draft) => draft.ToBytes().Length <= MaxStoredBytes;
+
     /// <summary>Sends a draft of a rollout to the affected application instances for validation.</summary>
     /// <exception cref="CoordinatorException">An instance rejected the draft or did not respond in time.</exception>
     public async Task<DraftResponses> CheckAsync(string folder, StoredRelease draft, TimeSpan timeout, TimeSpan atLeast, CancellationToken cancellationToken)
@@ -32,7 +39,7 @@ internal sealed class DraftValidation(IReleaseStore store, TimeProvider time, Fu
             return responses;
         // Instances validate only the new values.
         draft = draft with { Changes = [.. draft.Changes.Select(change => new StoredChange(change.Key, 0, null, change.After))] };
-        if (draft.ToBytes().Length > MaxStoredBytes)
+        if (!CanSend(draft, known))
         {
             throw Rejection.Of(ErrorCode.ReleaseNotChecked,
                 "The change is too large to send to the affected instances for validation. Nothing was rolled out. Split it into smaller changes.");

@@ -226,6 +226,7 @@ internal sealed class FollowerMachine(string prefix, IReadOnlyList<string> label
         Prefix = prefix,
         Labels = { labels.Take(ClusterRules.ReportedLabelsMax) },
         Revision = revision,
+        JoinsDrafts = true,
         Checked = { _verdicts.Values.TakeLast(ClusterRules.ReportedChecksMax) },
         Releases =
         {

@@ -25,10 +25,13 @@ internal interface IReleaseStore
     Task<IReadOnlyList<ConfigEntry>> ListAsync(string prefix, CancellationToken cancellationToken);
 
     /// <summary>Executes a transaction.</summary>
-    /// <param name="basis">The settings that must be unchanged, or the call throws <c>ReleaseNotChecked</c>.</param>
+    /// <param name="validation">
+    /// A result that must still be current, or the call throws <c>ReleaseNotChecked</c>. It receives a warning if the
+    /// server cannot determine that.
+    /// </param>
     /// <returns>The resulting revision, or <see langword="null"/> if a check failed and nothing was changed.</returns>
     Task<long?> ExecuteAsync(
-        IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ValidationBasis? basis = null);
+        IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ReleaseCheck? validation = null);
 
     Task<InstanceReports> FindInstancesAsync(FindInstances find, CancellationToken cancellationToken);
 }

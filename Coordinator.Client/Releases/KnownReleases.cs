@@ -22,6 +22,7 @@ internal sealed class KnownReleases(string prefix, IReadOnlyList<string> labels)
 
     /// <summary>The proposed rollouts (drafts) that this application instance must validate.</summary>
     public IEnumerable<StoredRelease> Drafts => _releases.Values.Select(one => one.Release).Where(release => release.State == ReleaseState.Checking)
+        .GroupBy(release => (release.Id, release.Prefix)).Select(DraftPiece.Join).OfType<StoredRelease>().Where(release => release.Keys.Any(IsHere))
         .DistinctBy(release => release.Id);
 
     /// <summary>
@@ -109,7 +110,10 @@ internal sealed class KnownReleases(string prefix, IReadOnlyList<string> labels)
     {
         _releases.Remove(entry.Key, out (ConfigEntry Entry, StoredRelease Release) earlier);
         // A part of a draft is complete only for the instances with exactly its prefix.
-        if (StoredRelease.Read(entry) is not { } release || !release.Keys.Any(IsHere) || (release.IsPartAt(entry.Key) && release.Prefix != prefix))
+        if (StoredRelease.Read(entry) is not { } release || (release.IsPartAt(entry.Key) && release.Prefix != prefix))
+            return;
+        // Each piece is needed, because the changes for this instance might be in another one.
+        if (release is not { State: ReleaseState.Checking, Piece: not null } && !release.Keys.Any(IsHere))
             return;
         // A published record has no secret values, but a canary needs them until the published settings arrive.
         IReadOnlyList<StoredChange> changes = release is { State: ReleaseState.Published, Secrets: not null } && earlier.Release?.Id == release.Id

@@ -15,13 +15,24 @@ internal sealed class PostedDraft(IReleaseStore store, TimeProvider time, string
     private static readonly TimeSpan RemoveTimeout = TimeSpan.FromSeconds(3);
 
     private readonly List<string> _keys = [];
+    private readonly HashSet<string> _partPrefixes = new(StringComparer.Ordinal);
+    private readonly bool _isSplit = !DraftValidation.Fits(draft);
     private long _postedAt;
 
     public StoredRelease Draft => draft;
 
     public async Task PostAsync(CancellationToken cancellationToken)
     {
-        await store.ExecuteAsync([], [Add(draft.CheckKey(folder), draft)], cancellationToken).ConfigureAwait(false);
+        try
+        {
+            await WriteAsync([draft], posted => posted.CheckKey(folder), cancellationToken).ConfigureAwait(false);
+        }
+        catch (CoordinatorException) when (_isSplit)
+        {
+            // A full store must not keep the pieces that it accepted.
+            await RemoveAsync().ConfigureAwait(false);
+            throw;
+        }
         _postedAt = time.GetTimestamp();
     }
 
@@ -31,25 +42,16 @@ internal sealed class PostedDraft(IReleaseStore store, TimeProvider time, string
     {
         if (time.GetElapsedTime(_postedAt) < PartsAfter)
             return;
-        // Post the parts together if they fit, because a host with several sources combines their parts.
-        List<Step> parts = [];
+        List<StoredRelease> parts = [];
         foreach (string prefix in unresponsive.Select(instances => instances.Prefix).Where(prefix => prefix.Length > draft.Prefix.Length))
         {
             StoredRelease part = draft with { Prefix = prefix };
-            string key = part.PartKey(folder);
-            if (_keys.Contains(key) || ResourceName.Problem(key) is not null)
+            if (!_partPrefixes.Add(prefix) || ResourceName.Problem(part.PartKey(folder)) is not null)
                 continue;
             part.Changes = [.. draft.Changes.Where(change => change.Key.StartsWith(prefix, StringComparison.Ordinal))];
-            Step step = Add(key, part);
-            if (parts.Count == Limits.TransactionOperationsMax || parts.Append(step).Sum(one => one.Operation.Put.Value.Length) > Limits.ValueBytesMax)
-            {
-                await store.ExecuteAsync([], parts, cancellationToken).ConfigureAwait(false);
-                parts = [];
-            }
-            parts.Add(step);
+            parts.Add(part);
         }
-        if (parts.Count > 0)
-            await store.ExecuteAsync([], parts, cancellationToken).ConfigureAwait(false);
+        await WriteAsync(parts, posted => posted.PartKey(folder), cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -67,6 +69,26 @@ internal sealed class PostedDraft(IReleaseStore store, TimeProvider time, string
         {
             return;
         }
+    }
+
+    /// <summary>Completes the drafts together if possible, because a host with several sources combines them.</summary>
+    private async Task WriteAsync(List<StoredRelease> drafts, Func<StoredRelease, string> keyOf, CancellationToken cancellationToken)
+    {
+        StoredRelease[][] pieces = [.. drafts.Select(one => _isSplit ? DraftPiece.Split(one) : [one])];
+        foreach (StoredRelease piece in pieces.SelectMany(all => all.SkipLast(1)))
+            await store.ExecuteAsync([], [Add(keyOf(piece), piece)], cancellationToken).ConfigureAwait(false);
+        List<Step> steps = [];
+        foreach (Step step in pieces.Select(all => Add(keyOf(all[^1]), all[^1])))
+        {
+            if (steps.Count == Limits.TransactionOperationsMax || steps.Append(step).Sum(one => one.Operation.Put.Value.Length) > Limits.ValueBytesMax)
+            {
+                await store.ExecuteAsync([], steps, cancellationToken).ConfigureAwait(false);
+                steps = [];
+            }
+            steps.Add(step);
+        }
+        if (steps.Count > 0)
+            await store.ExecuteAsync([], steps, cancellationToken).ConfigureAwait(false);
     }
 
     private Step Add(string key, StoredRelease posted)

@@ -49,7 +49,7 @@ public sealed class ReleaseCheck
     public IReadOnlyList<string> UnreadKeys { get; }
 
     /// <summary>Gets a problem that did not block the change, or <see langword="null"/> if there is none.</summary>
-    public string? Warning { get; }
+    public string? Warning { get; private set; }
 
     /// <summary>The stored settings that must be unchanged for this result to hold.</summary>
     internal ValidationBasis Basis { get; }
@@ -59,7 +59,15 @@ public sealed class ReleaseCheck
     public override string ToString() => string.Join(' ', Warnings().Prepend(Summary()));
 
     /// <summary>Returns the result that a command's response contains, or null if no instance was asked.</summary>
-    internal static ReleaseCheck? Of(CommandAnswer response) => response.Checks.Count > 0 ? new ReleaseCheck(response.Checks) : null;
+    internal static ReleaseCheck? Of(CommandAnswer response) =>
+        response.Checks.Count > 0 ? new ReleaseCheck(response.Checks, response.ValidationWarning is { Length: > 0 } warning ? warning : null) : null;
+
+    /// <summary>Adds a limit of the validation that became known only when the change was written.</summary>
+    internal void AddWarning(string text)
+    {
+        if (text.Length > 0)
+            Warning = Warning is null ? text : $"{Warning} {text}";
+    }
 
     /// <summary>Returns a sentence that names the instances that validated the change.</summary>
     internal string Summary() => Checked.Count == 0

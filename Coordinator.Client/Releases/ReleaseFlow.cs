@@ -103,7 +103,8 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     }
 
     /// <summary>Returns whether the changes are small enough for <see cref="TryAsync"/>.</summary>
-    public bool FitsInDraft(string prefix, IReadOnlyList<StoredChange> changes) => DraftOf(prefix, changes).ToBytes().Length < DraftValidation.MaxStoredBytes;
+    public async Task<bool> FitsInDraftAsync(string prefix, IReadOnlyList<StoredChange> changes, CancellationToken cancellationToken) =>
+        DraftValidation.CanSend(DraftOf(prefix, changes), await store.FindInstancesAsync(new() { Prefix = prefix }, cancellationToken).ConfigureAwait(false));
 
     /// <summary>
     /// Requests that the affected application instances validate the changes, without applying the changes.
@@ -185,8 +186,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             {
                 StoredRelease draft = DraftOf(prefix, release.Changes) with { First = release.First };
                 DraftResponses responses = await Validation.CheckAsync(folder, draft, limit, atLeast, cancellationToken).ConfigureAwait(false);
-                InstanceReports known = await store
-                    .FindInstancesAsync(new() { Prefix = prefix, Rollout = release.Id }, cancellationToken).ConfigureAwait(false);
+                InstanceReports known = await FindCanariesAsync(release, cancellationToken).ConfigureAwait(false);
                 string? warning = CanaryVerdict.Judge(release, responses.Instances, known.Missing, ignoresCanaries);
                 release = release with { Check = new ReleaseCheck(responses.Instances, warning) };
             }
@@ -309,6 +309,24 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         }
     }
 
+    /// <summary>Lists the instances, after a new leader has had time to hear from all running canaries.</summary>
+    private async Task<InstanceReports> FindCanariesAsync(StoredRelease release, CancellationToken cancellationToken)
+    {
+        long began = time.GetTimestamp();
+        while (true)
+        {
+            long looked = time.GetTimestamp();
+            InstanceReports known = await store
+                .FindInstancesAsync(new() { Prefix = release.Prefix, Rollout = release.Id }, cancellationToken).ConfigureAwait(false);
+            if (CanaryVerdict.FindCrashed(release, known.Missing).Length == 0
+                || Math.Max(known.GatheredMs, time.GetElapsedTime(began).TotalMilliseconds) >= DraftResponses.AllKnownAfter.TotalMilliseconds)
+            {
+                return known;
+            }
+            await Validation.PauseAsync(looked, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
     private StoredRelease DraftOf(string prefix, IReadOnlyList<StoredChange> changes) =>
         new() { Id = NewId(), Prefix = prefix, By = store.Name, At = time.GetUtcNow(), Changes = changes };
 
@@ -361,7 +379,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     private async Task<StoredRelease> ActivateForLabelAsync(string folder, StoredRelease release, long revision, CancellationToken cancellationToken)
     {
         string key = StoredRelease.KeyOf(folder, release.Prefix);
-        if (await store.ExecuteAsync(ChecksOf(key, release, revision), [ToStep(key, release)], cancellationToken, release.Check?.Basis)
+        if (await store.ExecuteAsync(ChecksOf(key, release, revision), [ToStep(key, release)], cancellationToken, release.Check)
             .ConfigureAwait(false) is null)
         {
             throw await FindChangedAsync(release, cancellationToken).ConfigureAwait(false) is { Count: > 0 } changed
@@ -439,7 +457,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     {
         StoredRelease published = release with { State = ReleaseState.Published };
         if (await store.ExecuteAsync(ChecksOf(key, release, revision),
-            [ToStep(key, published), .. release.Changes.Select(change => change.ToStep())], cancellationToken, release.Check?.Basis)
+            [ToStep(key, published), .. release.Changes.Select(change => change.ToStep())], cancellationToken, release.Check)
             .ConfigureAwait(false) is not null)
         {
             return published;

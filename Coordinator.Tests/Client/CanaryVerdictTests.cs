@@ -10,13 +10,10 @@ public sealed class CanaryVerdictTests
 {
     private static readonly StoredRelease Rollout = new() { Id = "r", Prefix = "app/", First = "canary", Changes = [new StoredChange("app/a", 0, null, null)] };
 
-    [Theory]
-    [InlineData(30, true)]
-    [InlineData(3 * 24 * 3600, true)]
-    [InlineData(3600, false)]
-    public void A_killed_canary_prevents_publishing_unless_it_is_ignored(int seconds, bool isPolled)
+    [Fact]
+    public void A_killed_canary_prevents_publishing_unless_it_is_ignored()
     {
-        InstanceReports reports = After(seconds, isOrderly: false, isPolled);
+        InstanceReports reports = After(30, isOrderly: false);
 
         CoordinatorException error = Assert.Throws<CoordinatorException>(() => CanaryVerdict.Judge(Rollout, [], reports.Missing, isIgnored: false));
 
@@ -28,14 +25,14 @@ public sealed class CanaryVerdictTests
     public void An_orderly_stop_causes_only_a_warning() => Assert.StartsWith(
         "No instance with the label", CanaryVerdict.Judge(Rollout, [], After(30, isOrderly: true).Missing, isIgnored: false), StringComparison.Ordinal);
 
-    private static InstanceReports After(int seconds, bool isOrderly, bool isPolled = true)
+    private static InstanceReports After(int seconds, bool isOrderly)
     {
         InstanceTable table = new();
         ReportInstance report = new() { Instance = "1", Name = "web", Prefix = "app/", Labels = { "canary" }, Releases = { new InstanceRelease { Id = "r" } } };
         table.Take(report, term: 1, nowMs: 0);
         table.Take(new ReportInstance(report) { Ended = isOrderly }, term: 1, nowMs: 1);
         FindInstances find = new() { Prefix = "app/", Rollout = "r" };
-        for (int nowMs = 15_000; isPolled && nowMs <= 20_000; nowMs += 5000)
+        for (int nowMs = 15_000; nowMs <= 20_000; nowMs += 5000)
             table.Find(find, term: 1, nowMs);
         return table.Find(find, term: 1, seconds * 1000L);
     }

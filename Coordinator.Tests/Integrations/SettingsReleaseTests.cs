@@ -454,14 +454,14 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
             store.ListAsync(prefix, cancellationToken);
 
         public async Task<long?> ExecuteAsync(
-            IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ValidationBasis? basis = null)
+            IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ReleaseCheck? validation = null)
         {
             if (!_isDone)
             {
                 _isDone = true;
                 await meanwhile();
             }
-            return await store.ExecuteAsync(checks, steps, cancellationToken, basis);
+            return await store.ExecuteAsync(checks, steps, cancellationToken, validation);
         }
 
         public Task<InstanceReports> FindInstancesAsync(FindInstances find, CancellationToken cancellationToken) =>

@@ -103,15 +103,31 @@ public sealed class WholeValidationTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
+    public async Task An_import_above_the_atomic_limit_is_validated_whole_and_its_validated_keys_change_together()
+    {
+        await BuildAsync();
+        Setting[] large = [.. Enumerable.Range(0, 200).Select(i => new Setting($"common:Blob:K{i}", new string('x', 8000)))];
+
+        await Assert.ThrowsAsync<ReleaseRefusedException>(() => Checked.ImportAsync(_app, [Min(60), Max(40), .. large]));
+        Assert.Equal(2, await Unchecked.CountAsync(_app));
+
+        // In key order, Max would be written in the first transaction and Min in the last.
+        ImportResult result = await Checked.ImportAsync(_app, [Min(-20), Max(-10), .. large]);
+        Assert.Equal((202, 2), (result.Written.Count, result.Check!.ValidatedKeys.Count));
+        Assert.Equal((await Unchecked.GetAsync($"{_app}api/Range/Max"))!.ModifyRevision, (await Unchecked.GetAsync($"{_app}common/Range/Min"))!.ModifyRevision);
+    }
+
+    [Fact]
     public async Task The_result_shows_how_each_key_is_used_and_a_dropped_list_item_is_rejected()
     {
         IHost host = await BuildAsync();
         Assert.Null(host.Services.GetRequiredService<IConfiguration>().GetConnectionString("Shop"));
 
-        ReleaseCheck check = (await Checked.RollOutAsync(_app, [Max(50), new("api:Range:Mxa", "1"), new("api:ConnectionStrings:Shop", "Hots=db")])).Check!;
+        ReleaseCheck check = (await Checked.RollOutAsync(
+            _app, [Max(50), new("api:Range:Mxa", "1"), new("api:ConnectionStrings:Shop", "Hots=db"), new("api:Spare:Max", "-1")])).Check!;
 
         Assert.Equal([$"{_app}api/Range/Max"], check.ValidatedKeys);
-        Assert.Equal([$"{_app}api/ConnectionStrings/Shop"], check.UnvalidatedKeys);
+        Assert.Equal([$"{_app}api/ConnectionStrings/Shop", $"{_app}api/Spare/Max"], check.UnvalidatedKeys);
         Assert.Equal([$"{_app}api/Range/Mxa"], check.UnreadKeys);
         ReleaseRefusedException rejected = await Assert.ThrowsAsync<ReleaseRefusedException>(
             () => Checked.RollOutAsync(_app, [new("api:Range:Tiers", """[{"Max":"1O"}]""", IsJson: true)]));
@@ -188,6 +204,7 @@ public sealed class WholeValidationTests(ServedGroup group) : IClassFixture<Serv
             .AddCoordinator($"{_app}common/", options => options.StartTimeout = ServedGroup.WaitTimeout)
             .AddCoordinator($"{_app}api/", options => options.StartTimeout = ServedGroup.WaitTimeout));
         builder.Services.AddOptions<RangeOptions>().BindConfiguration("Range").Validate(range => range.Min <= range.Max, "Min exceeds Max.");
+        builder.Services.AddOptions<RangeOptions>("without a validator").BindConfiguration("Spare");
         builder.Services.AddHealthChecks().AddAsyncCheck("hanging", () => new TaskCompletionSource<HealthCheckResult>().Task)
             .AddCheck("unlucky", () => builder.Configuration["Range:Max"] == "13" ? HealthCheckResult.Unhealthy() : HealthCheckResult.Healthy());
         _host = builder.Build();

@@ -25,6 +25,9 @@ internal sealed class StateGateway(StateSettings? settings = null) : GroupGatewa
     /// <summary>The table for instance reports, or null if the group does not support them.</summary>
     public InstanceTable? Instances { get; init; }
 
+    /// <summary>The term of the instance table. Changing it discards the reports, as a leader change does.</summary>
+    public long LeaderTerm { get; set; } = 1;
+
     public override bool IsReady => true;
 
     public override bool IsCurrentHere => true;
@@ -96,8 +99,8 @@ internal sealed class StateGateway(StateSettings? settings = null) : GroupGatewa
             return Task.FromResult(new ClusterAnswer
             {
                 Group = new GroupDescription(),
-                Instances = request.ReportInstance is { } report ? Instances?.Take(report, term: 1, Environment.TickCount64)
-                    : request.FindInstances is { } find ? Instances?.Find(find, term: 1, Environment.TickCount64)
+                Instances = request.ReportInstance is { } report ? Instances?.Take(report, LeaderTerm, Environment.TickCount64)
+                    : request.FindInstances is { } find ? Instances?.Find(find, LeaderTerm, Environment.TickCount64)
                     : null,
             });
         }

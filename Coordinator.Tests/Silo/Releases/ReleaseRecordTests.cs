@@ -40,6 +40,37 @@ public sealed class ReleaseRecordTests : IAsyncLifetime
         Assert.Equal((0, published.Revision + 1), (reverted.Entries.Count, reverted.Revision));
     }
 
+    [Theory]
+    [InlineData("Items", false)]
+    [InlineData("Secrets:Password", true)]
+    public async Task A_record_is_encrypted_only_while_it_has_a_secret_value(string setting, bool isSecret)
+    {
+        SettingsRelease rollout = await Stored.RollOutAsync("app/", [new(setting, "6")], "canary", RolloutServer.Unchecked);
+        Assert.Equal(isSecret, IsEncrypted());
+
+        await rollout.PublishAsync(RolloutServer.Unchecked, CancellationToken.None);
+        Assert.False(IsEncrypted());
+
+        bool IsEncrypted() => Coordinator.Server.Access.SecretKey.IsEncrypted(_server.Group.Log.State.Config.Find(RecordKey)!.ValueSpan);
+    }
+
+    [Fact]
+    public async Task An_import_that_exceeds_a_quota_reports_how_many_changes_it_wrote()
+    {
+        await _server.SendAsync("PUT", "/v1/access", $$"""
+            {
+              "roles": [{"name":"writer","grants":[{{Writes}}]}], "bindings": [{"role":"writer","identities":["alice"]}],
+              "quotas": [{"prefix":"app/","keys":150}]
+            }
+            """);
+        CoordinatorConfiguration alice = await _server.ConnectAsync("alice");
+
+        QuotaExceededException error = await Assert.ThrowsAsync<QuotaExceededException>(
+            () => alice.ImportAsync("app/", Enumerable.Range(0, 200).Select(i => new Setting($"K{i}", "v"))));
+
+        Assert.StartsWith($"The import stopped after {await Stored.CountAsync("app/")} of 200 changes", error.Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task A_record_names_the_identity_that_created_it()
     {

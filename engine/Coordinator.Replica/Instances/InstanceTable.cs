@@ -39,9 +39,6 @@ public sealed class InstanceTable
     /// </summary>
     private const int MissingKeptMs = 600_000;
 
-    /// <summary>How long a missing canary is kept, so that it prevents its rollout from being published.</summary>
-    private const int MissingCanaryKeptMs = 7 * 24 * 3_600_000;
-
     /// <summary>
     /// How long a canary on trial must be missing before its rollout is dropped. A report of a healthy canary can be
     /// delayed by a busy server, or while the canary switches to another server.
@@ -97,9 +94,9 @@ public sealed class InstanceTable
         ILookup<bool, ReportInstance> byIsRunning = _instances.Values
             .Where(instance => instance.Report.Prefix.StartsWith(find.Prefix, StringComparison.Ordinal)
                 || find.Prefix.StartsWith(instance.Report.Prefix, StringComparison.Ordinal))
-            .Where(instance => nowMs - instance.DueMs < MissingKeptMs || instance.Report.Releases.Any(release => release.Id == find.Rollout))
-            // Without any request, no sweep has marked a long overdue instance as missing.
-            .ToLookup(instance => nowMs - instance.DueMs < (instance.IsMissing ? find.WaitedMs : MissingKeptMs), instance => instance.Report);
+            .Where(instance => nowMs - instance.DueMs < MissingKeptMs)
+            .ToLookup(instance => !instance.IsMissing || nowMs - instance.DueMs < find.WaitedMs, instance => instance.Report);
+        response.Unknown.AddRange(find.Instances.Where(id => !_instances.TryGetValue(id, out Instance? known) || nowMs - known.DueMs >= MissingKeptMs));
         response.Summaries.AddRange(Summarize(byIsRunning[true], find));
         response.Missing.AddRange(Summarize(byIsRunning[false], find));
         return response;
@@ -126,6 +123,7 @@ public sealed class InstanceTable
         Revision = check.Length > 0 ? 0 : report.Revision,
         Releases = { report.Releases },
         InvalidOptions = { report.InvalidOptions },
+        JoinsDrafts = report.JoinsDrafts,
         Checked = check.Length > 0 ? report.Checked.FirstOrDefault(one => one.Id == check) : null,
     };
 
@@ -152,9 +150,8 @@ public sealed class InstanceTable
                     foreach (InstanceRelease begun in late.Report.Releases.Where(release => release.OnTrial))
                         Fail(late.Report, begun, "The instance has not reported since it started to use these settings.", nowMs);
                 }
-                int keptMs = late.Report.Releases.Count > 0 ? MissingCanaryKeptMs : MissingKeptMs;
                 // In a full table, missing instances make room for running ones.
-                if (nowMs - late.DueMs >= keptMs || _instances.Count >= InstancesMax || _full.Contains(late.Report.Identity))
+                if (nowMs - late.DueMs >= MissingKeptMs || _instances.Count >= InstancesMax || _full.Contains(late.Report.Identity))
                     Remove(late.Report.Instance);
             }
             else if (late.MissedSinceMs is not { } since)

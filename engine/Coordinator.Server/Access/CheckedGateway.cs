@@ -315,7 +315,7 @@ internal sealed class CheckedGateway(
     /// </summary>
     private async Task<ClusterAnswer> AskAboutInstancesAsync(GroupGateway group, ClusterRequest request, Caller caller, CancellationToken abandoned)
     {
-        ClusterAnswer response = await new InstanceRequests(group, caller, rejections, abandoned).ExecuteAsync(request);
+        ClusterAnswer response = await new InstanceRequests(this, group, caller, rejections, abandoned).ExecuteAsync(request);
         if (response.Instances is { Failed.Count: > 0 } reports)
         {
             FailedRelease[] failed = [.. reports.Failed];

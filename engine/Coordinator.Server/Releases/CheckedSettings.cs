@@ -50,13 +50,13 @@ internal static class CheckedSettings
         if (command.ValidationBasis is { } claimed)
         {
             // The outcome would otherwise reveal which keys exist under a prefix that the caller cannot read.
-            HashSet<string> readable = [];
-            foreach (string prefix in claimed.Sources.Select(source => source.Prefix).Distinct())
+            SettingsVersion[] sources = [.. claimed.Clone().Sources];
+            foreach (IGrouping<string, SettingsVersion> same in sources.GroupBy(source => source.Prefix))
             {
-                if (await IsAllowedAsync(group, Permission.Read, [prefix], caller, abandoned))
-                    readable.Add(prefix);
+                if (!await IsAllowedAsync(group, Permission.Read, [same.Key], caller, abandoned))
+                    same.ToList().ForEach(GuardedWrite.Withhold);
             }
-            return new CommandAnswer(await ProposeAsync(claimed.Sources.Where(source => readable.Contains(source.Prefix))))
+            return new CommandAnswer(await GuardedWrite.ExecuteAsync(gateway, group, proposed, sources, abandoned))
             {
                 RequiresValidation = BranchesOf(command).Any(branch => branch.Any(operation => IsChecked(operation, prefixes))),
                 Encrypted = SecretValues.PutsOf(command).All(put => gateway.IsSecret(put.Key)),
@@ -68,18 +68,10 @@ internal static class CheckedSettings
             IReadOnlyList<InstanceSummary> checks = await ValidateAsync(gateway, group, prefixes, command, caller, began, abandoned);
             if (checks.Count == 0)
                 return await group.ExecuteAsync(proposed, abandoned);
-            CommandAnswer response = await ProposeAsync(new ReleaseCheck(checks).Basis.Sources);
+            CommandAnswer response = await GuardedWrite.ExecuteAsync(gateway, group, proposed, new ReleaseCheck(checks).Basis.Sources, abandoned);
             if (response.Result.Error != ErrorCode.ReleaseNotChecked || Stopwatch.GetElapsedTime(began) > WaitTimeout - MinRetryTime)
                 return new CommandAnswer(response) { Checks = { checks } };
         }
-
-        // A group can compare only its own keys.
-        Task<CommandAnswer> ProposeAsync(IEnumerable<SettingsVersion> sources) => group.ExecuteAsync(
-            new Command(proposed)
-            {
-                ValidationBasis = new() { Sources = { sources.Where(source => GroupOfName.OfPrefix(source.Prefix, gateway.Groups) == group.Group) } },
-            },
-            abandoned);
     }
 
     /// <summary>Asks the application instances to validate the configuration changes in the command.</summary>

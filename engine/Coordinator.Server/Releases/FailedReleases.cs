@@ -29,14 +29,8 @@ internal static class FailedReleases
             limit.CancelAfter(WaitTimeout);
             try
             {
-                // Do not trust the application instance's report. Cancel the rollout only if it exists, has not been
-                // published to all instances yet, and targets that instance.
-                if (ResourceName.Problem(one.Key) is not null || !ReleaseNames.IsRelease(one.Key)
-                    || await store.GetAsync(one.Key, limit.Token) is not { } entry || StoredRelease.Read(entry) is not { State: ReleaseState.Out } release
-                    || release.Id != one.Id || !Targets(release, one.Reporter))
-                {
+                if (await FindActiveAsync(store, one.Key, one.Id, one.Reporter, limit.Token) is not { } release)
                     continue;
-                }
                 await new ReleaseFlow(store, TimeProvider.System).DropAsync(release.Prefix, release.Id, one.Reason, isPublishedToo: false, limit.Token);
                 log.ReleaseDropped(release.Id, release.Prefix, one.Reason);
             }
@@ -49,11 +43,21 @@ internal static class FailedReleases
         }
     }
 
+    /// <summary>
+    /// Verifies an instance's claim that it uses a rollout. The rollout must exist, must not have been published to all
+    /// instances yet, and must target the instance.
+    /// </summary>
     /// <param name="instance">
     /// The instance, or null if the leader runs an earlier version that does not name it.
     /// </param>
-    private static bool Targets(StoredRelease release, ReportInstance? instance) =>
-        instance is null || (instance.Labels.Contains(release.First) && release.Concerns(instance.Prefix));
+    /// <returns>The rollout, or null if the claim is false.</returns>
+    public static async Task<StoredRelease?> FindActiveAsync(
+        GatewayReleaseStore store, string key, string id, ReportInstance? instance, CancellationToken abandoned) =>
+        ResourceName.Problem(key) is null && ReleaseNames.IsRelease(key) && await store.GetAsync(key, abandoned) is { } entry
+        && StoredRelease.Read(entry) is { State: ReleaseState.Out } release && release.Id == id
+        && (instance is null || (instance.Labels.Contains(release.First) && release.Concerns(instance.Prefix)))
+            ? release
+            : null;
 
     /// <summary>Returns the caller under which the audit log records a drop that an instance caused.</summary>
     private static Caller OnBehalfOf(ReportInstance? instance) => new(new Identity(Cluster.Identity)

@@ -43,11 +43,12 @@ internal sealed class GatewayReleaseStore(CheckedGateway gateway, Caller caller)
     }
 
     public async Task<long?> ExecuteAsync(
-        IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ValidationBasis? basis = null)
+        IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ReleaseCheck? validation = null)
     {
         Transaction transaction = new() { Compares = { checks.Select(check => check.Compare) }, Then = { steps.Select(step => step.Operation) } };
         CommandAnswer response = await gateway.ExecuteAsync(
-            null, new Command { Transaction = transaction, ValidationBasis = basis }, caller, cancellationToken);
+            null, new Command { Transaction = transaction, ValidationBasis = validation?.Basis }, caller, cancellationToken);
+        validation?.AddWarning(response.ValidationWarning);
         return response.Result.Error != ErrorCode.Ok ? throw Rejection.Of(response.Result.Error, response.Message, quota: response.Result.Quota)
             : response.Result.Outcome == Outcome.DoneElse ? null
             : response.Result.Revision;

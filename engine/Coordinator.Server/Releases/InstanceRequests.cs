@@ -12,7 +12,7 @@ namespace Coordinator.Server.Releases;
 /// A report can block, confirm or drop a rollout. The leader therefore receives a report only under the caller's own
 /// identity, and only with the labels and rollouts that the access policy allows the caller to claim.
 /// </remarks>
-internal sealed class InstanceRequests(GroupGateway group, Caller caller, AccessRejections? rejections, CancellationToken abandoned)
+internal sealed class InstanceRequests(CheckedGateway gateway, GroupGateway group, Caller caller, AccessRejections? rejections, CancellationToken abandoned)
 {
     private const int IgnoredNextMs = 5_000;
 
@@ -36,7 +36,7 @@ internal sealed class InstanceRequests(GroupGateway group, Caller caller, Access
                 return new ClusterAnswer { Instances = new InstanceReports { NextMs = IgnoredNextMs } };
             request = new ClusterRequest { Group = request.Group, ReportInstance = report };
         }
-        ClusterAnswer response = await group.AdministerAsync(request, abandoned);
+        ClusterAnswer response = await new RolloutCanaries(gateway, group, abandoned).ForwardAsync(request);
         return response.Instances?.Refusal switch
         {
             null or ErrorCode.Ok => response,
@@ -67,13 +67,12 @@ internal sealed class InstanceRequests(GroupGateway group, Caller caller, Access
             }
         }
         // A version of unreadable settings would let the instance test which keys exist there.
-        foreach (IGrouping<string, (CheckedDraft Draft, SettingsVersion Source)> other in report.Checked
-            .SelectMany(draft => draft.Sources.Select(source => (Draft: draft, Source: source))).ToLookup(one => one.Source.Prefix))
+        foreach (IGrouping<string, SettingsVersion> other in report.Checked.SelectMany(draft => draft.Sources).ToLookup(source => source.Prefix))
         {
             if (other.Key == claimed.Prefix || await IsAllowedAsync(ReadOf(other.Key)))
                 continue;
-            foreach ((CheckedDraft draft, SettingsVersion source) in other)
-                draft.Sources.Remove(source);
+            foreach (SettingsVersion source in other)
+                GuardedWrite.Withhold(source);
         }
         report.Releases.Clear();
         foreach (InstanceRelease release in claimed.Releases)

@@ -23,7 +23,41 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
 
     private readonly long _began = configuration.Time.GetTimestamp();
 
+    // The keys that any attempt has written or deleted, and the keys that the latest attempt has to change.
+    private readonly HashSet<string> _written = new(StringComparer.Ordinal);
+    private IEnumerable<string> _planned = [];
+
     public async Task<ImportResult> RunAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await RepeatUntilWholeAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception e) when (_written.Count > 0 && e is CoordinatorException or CoordinatorTimeoutException)
+        {
+            throw WithProgress(e);
+        }
+    }
+
+    /// <summary>Returns an equivalent exception whose message begins with the number of changes written.</summary>
+    private Exception WithProgress(Exception failure)
+    {
+        string cause = failure.Message.Replace("Nothing was rolled out. ", "", StringComparison.Ordinal)
+            .Replace(" Nothing was changed.", "", StringComparison.Ordinal);
+        string text = $"The import stopped after {_written.Count} of {_written.Union(_planned).Count()} changes were written. {cause}";
+        return failure switch
+        {
+            CoordinatorTimeoutException e => new CoordinatorTimeoutException(text) { Refusal = e.Refusal, WasConnected = e.WasConnected },
+            QuotaExceededException e => new QuotaExceededException(e.Kind, e.Limit, e.Prefix, text),
+            RevisionCompactedException e => new RevisionCompactedException(e.CompactedRevision, text),
+            CoordinatorOutcomeUnknownException => new CoordinatorOutcomeUnknownException(text),
+            ConditionFailedException => new ConditionFailedException(text),
+            TooManyOpenRequestsException => new TooManyOpenRequestsException(text),
+            _ => new CoordinatorException(((CoordinatorException)failure).Code, text, failure),
+        };
+    }
+
+    private async Task<ImportResult> RepeatUntilWholeAsync(CancellationToken cancellationToken)
     {
         ImportResult? done = null;
         for (int tries = 0; tries < MaxTries; tries++)
@@ -34,6 +68,7 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
             ImportResult result = plan.ToResult();
             if (options.IsTrial || plan.IsEmpty)
                 return Join(done, result);
+            _planned = result.Changes.Select(change => change.Key);
             // Build all batches first, so that an invalid setting is not discovered halfway through the import.
             IReadOnlyList<Step[]> batches = plan.Batches();
             if (await ExecuteAsync(batches, plan.Checks, result, cancellationToken).ConfigureAwait(false) is not var (last, written))
@@ -77,23 +112,38 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
         ReleaseFlow flow = new(new ClientReleaseStore(configuration), configuration.Time);
         StoredChange[] changes = [.. result.Changes.Select(change => SettingsReleaseExtensions.ToStored(change with { Before = null }))];
         // The server then validates each batch on top of the previous batches.
-        if (!flow.FitsInDraft(prefix, changes))
+        if (!await flow.FitsInDraftAsync(prefix, changes, cancellationToken).ConfigureAwait(false))
             return await WriteAsync(batches, checks, basis: null, result, cancellationToken).ConfigureAwait(false);
         IReadOnlyList<InstanceSummary> instances = await flow.TryAsync(prefix, changes, ValidationTimeout, cancellationToken).ConfigureAwait(false);
         result = result with { Check = instances.Count > 0 ? new ReleaseCheck(instances) : null };
         ValidationBasis basis = result.Check?.Basis ?? new ValidationBasis();
         Step[] all = [.. batches.SelectMany(steps => steps)];
-        bool isAtomic = all.Length <= ReleaseRules.ChangesMax && all.Sum(step => step.Operation.CalculateSize()) <= MaxAtomicBytes;
-        try
+        // If the import is too large, commit at least the keys that the validation read together. The other keys cannot
+        // make the settings invalid.
+        Step[] first = IsAtomic(all) ? all : Array.FindAll(all, step => WasRead(basis, KeyOf(step)));
+        if (IsAtomic(first))
         {
-            return await WriteAsync(isAtomic ? [all] : batches, checks, basis, result, cancellationToken).ConfigureAwait(false);
+            HashSet<string> taken = [.. first.Select(KeyOf)];
+            Step[][] ordered = [.. batches.Select(steps => Array.FindAll(steps, step => !taken.Contains(KeyOf(step)))).Prepend(first)];
+            try
+            {
+                return await WriteAsync(Array.FindAll(ordered, steps => steps.Length > 0), checks, basis, result, cancellationToken).ConfigureAwait(false);
+            }
+            catch (CoordinatorException e) when (e.Code is ErrorCode.TooManyOperations or ErrorCode.MemberNotUpgraded)
+            {
+                // A cluster whose upgrade is not confirmed accepts only ordinary transactions.
+            }
         }
-        // A cluster whose upgrade is not confirmed accepts only ordinary transactions.
-        catch (CoordinatorException e) when (isAtomic && e.Code is ErrorCode.TooManyOperations or ErrorCode.MemberNotUpgraded)
-        {
-            return await WriteAsync(batches, checks, basis, result, cancellationToken).ConfigureAwait(false);
-        }
+        result.Check?.AddWarning("Only the end result was validated. The states between the import's transactions were not.");
+        return await WriteAsync(batches, checks, basis, result, cancellationToken).ConfigureAwait(false);
     }
+
+    private static bool IsAtomic(Step[] steps) =>
+        steps.Length <= ReleaseRules.ChangesMax && steps.Sum(step => step.Operation.CalculateSize()) <= MaxAtomicBytes;
+
+    /// <summary>Returns whether a validation might have read a key. A withheld version has no sections.</summary>
+    private static bool WasRead(ValidationBasis basis, string key) => basis.Sources.Any(source => key.StartsWith(source.Prefix, StringComparison.Ordinal)
+        && (source.Sections.Count == 0 || ValidationRules.VersionOf(source.Prefix, source.Sections, [(key, 0)]).KeyCount > 0));
 
     /// <summary>Executes each batch as a transaction.</summary>
     /// <inheritdoc cref="ExecuteAsync" path="/returns"/>
@@ -113,17 +163,13 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
                 if (response.Result.Outcome == Outcome.DoneElse)
                     return null;
                 (revision, written) = (response.Result.Revision, written + steps.Length);
+                _written.UnionWith(steps.Select(KeyOf));
+                result.Check?.AddWarning(response.ValidationWarning);
                 if (batches.Count == 1 && basis is null)
                     result = result with { Check = ReleaseCheck.Of(response) };
             }
-            catch (CoordinatorException e) when (written > 0 && e.GetType() == typeof(CoordinatorException))
-            {
-                string cause = e.Message.Replace("Nothing was rolled out. ", "", StringComparison.Ordinal)
-                    .Replace(" Nothing was changed.", "", StringComparison.Ordinal);
-                throw new CoordinatorException(e.Code, $"The import stopped after {written} of {result.Changes.Count} changes were written. {cause}", e);
-            }
             catch (CoordinatorException e) when (e.Code == ErrorCode.ReleaseNotChecked && configuration.Time.GetElapsedTime(_began) < ValidationTimeout
-                && basis is not null)
+                && basis is not null && written == 0)
             {
                 return null;
             }

@@ -32,10 +32,10 @@ public static class SettingsTransferExtensions
     /// Other clients keep changing the settings. Some changes may have been applied.
     /// </exception>
     /// <exception cref="CoordinatorException">
-    /// The cluster rejected a change. In a large import, some changes may have been applied.
+    /// The cluster rejected a change. If some changes were applied, the message begins with their number.
     /// </exception>
     /// <exception cref="TimeoutException">
-    /// The cluster is unreachable. In a large import, some changes may have been applied.
+    /// The cluster is unreachable. If some changes were applied, the message begins with their number.
     /// </exception>
     public static async Task<ImportResult> ImportAsync(
         this CoordinatorConfiguration configuration, string prefix, IEnumerable<Setting> settings,

@@ -26,10 +26,10 @@ internal sealed class SimulatedReleaseStore(World world, AsyncClient client) : I
         (await client.SnapshotAsync(prefix)).Entries;
 
     public async Task<long?> ExecuteAsync(
-        IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ValidationBasis? basis = null)
+        IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ReleaseCheck? validation = null)
     {
         var transaction = new Transaction { Compares = { checks.Select(check => check.Compare) }, Then = { steps.Select(step => step.Operation) } };
-        CommandResult result = await client.WriteAsync(new Command { Transaction = transaction, ValidationBasis = basis });
+        CommandResult result = await client.WriteAsync(new Command { Transaction = transaction, ValidationBasis = validation?.Basis });
         return result.Outcome == Outcome.DoneElse ? null : result.Revision;
     }
 
