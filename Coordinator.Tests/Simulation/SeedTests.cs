@@ -88,6 +88,14 @@ public sealed class SeedTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
+    public void Replicas_agree_on_the_archive_and_its_reads_are_exact_or_rejected()
+    {
+        Happenings total = RunAll(Scenario.ArchiveFrom, 6);
+        Assert.DoesNotContain(0, Happenings.OfArchive.Append(Happening.RolledBack).Select(happening => total[happening]));
+    }
+
+    [Fact]
     public void Partitions_never_have_two_owners_and_are_spread_evenly_after_faults() => RunAll(PartitionWorkload.FirstSeed, 2);
 
     private static Happenings RunAll(ulong first, ulong count)

@@ -20,6 +20,9 @@ internal sealed record Scenario
     /// </summary>
     public const ulong SharedRenewalsFrom = 1_000_000;
 
+    /// <summary>The lowest seed whose group archives old settings. The range ends at the next constant.</summary>
+    public const ulong ArchiveFrom = 400_000_000;
+
     /// <summary>
     /// The lowest seed for which clients request ordered releases (safety rule 32). The range ends at the first seed
     /// that simulates settings rollouts.
@@ -44,6 +47,9 @@ internal sealed record Scenario
     /// The limits of the replicated state. They are small, so that compaction occurs and limits are reached.
     /// </summary>
     public required StateSettings State { get; init; }
+
+    /// <summary>The limits of the archive, or <see langword="null"/> if the group has only its watch buffer.</summary>
+    public ArchiveLimits? Archive { get; init; }
 
     public required NetworkFaults Network { get; init; }
 
@@ -151,6 +157,8 @@ internal sealed record Scenario
             NestsLocks = StreamOf(seed, nameof(NestsLocks)).Chance(0.25),
             HasJobs = StreamOf(seed, nameof(HasJobs)).Chance(0.4),
         };
+        if (seed is >= ArchiveFrom and < OrderedReleasesFrom)
+            return ArchiveLimits.AddTo(drawn);
         return drawn.HasPartitions ? PartitionWorkload.Of(drawn) : drawn.HasReleases ? ReleaseWorkload.Of(drawn) : drawn;
     }
 

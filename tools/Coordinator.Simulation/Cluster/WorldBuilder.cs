@@ -83,6 +83,7 @@ internal static class WorldBuilder
         long index = world.Scenario.BaseIndex;
         var state = CoordinationState.Create(world.Scenario.State, membership, index, FirstTerm, baseRevision: index,
             featureLevel: world.Scenario.FirstLevel);
+        world.Scenario.Archive?.ApplyTo(state);
         var bytes = new ArrayBufferWriter<byte>();
         state.WriteSnapshot(bytes);
         foreach (PeerRecord record in membership.Peers)

@@ -151,6 +151,8 @@ internal enum Happening
     ReadAtRevision,
     ReadCompacted,
     ReadInFuture,
+    ArchiveRead,
+    ArchiveEvicted,
 
     // Access control
     AccessPolicyPut,

@@ -10,6 +10,7 @@ internal sealed class Happenings
     public static readonly Happening[] All = Enum.GetValues<Happening>();
     public static readonly Happening[] OfReleases = [.. All.Where(one => one is >= Happening.ReleasedToAll and <= Happening.InstanceHadTwoReleases)];
     public static readonly Happening[] OfOrderedReleases = [Happening.ReleaseOrdered, Happening.OrderedReleaseLost, Happening.CommandAwaitedRelease];
+    public static readonly Happening[] OfArchive = [Happening.ArchiveRead, Happening.ArchiveEvicted];
     public static readonly FaultKind[] AllFaults = Enum.GetValues<FaultKind>();
 
     private readonly long[] _counts = new long[All.Length];
@@ -34,10 +35,10 @@ internal sealed class Happenings
     /// <summary>Returns the coverage events that never occurred.</summary>
     /// <param name="ofReleases">
     /// <see langword="true"/> to check only the events of settings rollouts, or <see langword="false"/> to check all
-    /// other events except those of ordered releases.
+    /// other events except those of ordered releases and of the archive.
     /// </param>
     public IEnumerable<Happening> Missing(bool ofReleases = false) =>
-        (ofReleases ? OfReleases : All.Except(OfReleases).Except(OfOrderedReleases)).Where(happening => this[happening] == 0);
+        (ofReleases ? OfReleases : All.Except(OfReleases).Except(OfOrderedReleases).Except(OfArchive)).Where(happening => this[happening] == 0);
 
     public IEnumerable<FaultKind> MissingFaults() => AllFaults.Where(kind => this[kind] == 0);
 }

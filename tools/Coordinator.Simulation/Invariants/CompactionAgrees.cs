@@ -20,8 +20,8 @@ internal sealed class CompactionAgrees(CommittedLog log, ConfigLedger ledger) : 
         if (entry.Command!.CompactConfig is not { } compact)
             return;
         ErrorCode expected = compact.Revision > ledger.Revision ? ErrorCode.RevisionInFuture
-            : compact.Revision <= ledger.Compacted ? ErrorCode.Compacted
-            : ErrorCode.Ok;
+            : ledger.IsRetained(compact.Revision - 1, entry.Index - 1) ?? entry.Result.Error != ErrorCode.Compacted ? ErrorCode.Ok
+            : ErrorCode.Compacted;
         Require(entry.Result.Error == expected, () => $"entry {entry.Index} compacts to {compact.Revision}: expected {expected}, but got {entry.Result.Error}");
     }
 

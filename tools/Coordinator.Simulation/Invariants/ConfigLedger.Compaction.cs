@@ -1,4 +1,5 @@
 using Coordinator.Contracts;
+using Coordinator.Simulation.Cluster;
 
 namespace Coordinator.Simulation.Invariants;
 
@@ -9,10 +10,22 @@ namespace Coordinator.Simulation.Invariants;
 internal sealed partial class ConfigLedger
 {
     private readonly Queue<(long Revision, long LogTimeUs, long Bytes)> _kept = new();
+    private readonly List<(long Index, long Revision)> _erased = [];
     private long _keptBytes;
 
-    /// <summary>The oldest revision that can currently be read.</summary>
+    public ArchiveLimits? Archive { get; init; }
+
+    /// <summary>The oldest revision in the watch buffer.</summary>
     public long Compacted { get; private set; } = baseIndex;
+
+    /// <summary>
+    /// Returns whether a revision is retained after an entry, or <see langword="null"/> if that depends on what a small
+    /// archive has evicted.
+    /// </summary>
+    public bool? IsRetained(long revision, long index) => revision >= CompactedAt(index) ? true
+        : Archive is null || revision < _baseIndex || _erased.Exists(command => command.Index <= index && revision < command.Revision) ? false
+        : Archive == ArchiveLimits.Ample ? true
+        : null;
 
     private void Keep(string key, ConfigEntry? before)
     {

@@ -116,6 +116,7 @@ internal sealed partial class ConfigLedger(StateSettings settings, long baseInde
                 break;
             case Command.OperationOneofCase.CompactConfig:
                 Compact(command.CompactConfig.Revision);
+                _erased.Add((_index, command.CompactConfig.Revision));
                 break;
             case Command.OperationOneofCase.RollBackConfig:
                 trial.RollBack(command.RollBackConfig.Prefix, command.RollBackConfig.Revision);

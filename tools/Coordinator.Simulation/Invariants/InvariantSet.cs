@@ -51,6 +51,7 @@ internal sealed partial class InvariantSet
         };
         Config = new ConfigLedger(scenario.State, scenario.BaseIndex)
         {
+            Archive = scenario.Archive,
             Executing = () => Report(invariant => invariant.Configuring(_committing!)),
         };
         _configBranches = new ConfigBranchCounter(Config, happenings);

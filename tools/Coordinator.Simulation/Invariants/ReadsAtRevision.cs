@@ -22,6 +22,11 @@ internal sealed class ReadsAtRevision(ConfigLedger ledger, Happenings happenings
         string asked = $"client {client.Number} reads {query} at {response.Position.Index}";
         CheckFuture(query, revision, floorIndex, response, asked);
         long compacted = ledger.CompactedAt(response.Position.Index);
+        if (revision < compacted && ledger.Archive is not null)
+        {
+            CheckArchived(query, revision, response, asked);
+            return;
+        }
         Require(
             response.Error == ErrorCode.Compacted == revision < compacted,
             () => $"{asked}: got {response.Error}, but the history was compacted up to {compacted}");
@@ -50,12 +55,38 @@ internal sealed class ReadsAtRevision(ConfigLedger ledger, Happenings happenings
         Require(revision > ledger.RevisionAt(floorIndex), () => $"{asked}: reported as a future revision, but it was acknowledged before the read started");
     }
 
+    /// <summary>Checks a read before the watch buffer. The archive omits values that were bound to a session.</summary>
+    private void CheckArchived(Query query, long revision, QueryAnswer response, string asked)
+    {
+        ConfigEntry[] expected = EntriesAt(query, revision), unbound = Array.FindAll(expected, entry => entry.SessionId == 0);
+        bool? isRetained = ledger.IsRetained(revision, response.Position.Index);
+        if (response.Error == ErrorCode.Compacted)
+        {
+            Require(isRetained != true || (query.GetConfig is not null && expected is [{ SessionId: not 0 }]), () => $"{asked}: the archive lost the revision");
+            if (isRetained is null)
+                happenings.Count(Happening.ArchiveEvicted);
+        }
+        else if (response.Error is ErrorCode.Ok or ErrorCode.KeyNotFound)
+        {
+            happenings.Count(Happening.ArchiveRead);
+            Require(isRetained != false, () => $"{asked}: got {response.Error} for a revision that was compacted");
+            Require(
+                query.ListConfig is { CountOnly: true }
+                    ? response.Count >= unbound.Length && response.Count <= expected.Length
+                    : response.Entries.SequenceEqual(expected.Where(entry => entry.SessionId == 0 || response.Entries.Contains(entry))),
+                () => $"{asked}: got {response}, but expected {string.Join(' ', expected.AsEnumerable())}");
+        }
+    }
+
+    private ConfigEntry[] EntriesAt(Query query, long revision) =>
+    [
+        .. (query.GetConfig is { } get ? [get.Key] : ledger.AllKeys(query.ListConfig.Prefix))
+            .Select(key => ledger.AtRevision(key, revision)?.Entry).OfType<ConfigEntry>(),
+    ];
+
     private void CheckContents(Query query, long revision, QueryAnswer response, string asked)
     {
-        ConfigEntry?[] all = query.GetConfig is { } get
-            ? [ledger.AtRevision(get.Key, revision)?.Entry]
-            : [.. ledger.AllKeys(query.ListConfig.Prefix).Select(key => ledger.AtRevision(key, revision)?.Entry)];
-        ConfigEntry[] expected = [.. all.OfType<ConfigEntry>()];
+        ConfigEntry[] expected = EntriesAt(query, revision);
         if (query.ListConfig is { CountOnly: true })
         {
             Require(response.Count == expected.Length, () => $"{asked}: got {response.Count} keys, but expected {expected.Length}");

@@ -28,8 +28,8 @@ internal sealed class RollBackRestores(ConfigLedger ledger) : Invariant
                 _bound.Add(key, bound);
         }
         ErrorCode expected = asked.Revision > ledger.Revision ? ErrorCode.RevisionInFuture
-            : asked.Revision < ledger.Compacted ? ErrorCode.Compacted
-            : ErrorCode.Ok;
+            : ledger.IsRetained(asked.Revision, entry.Index - 1) ?? entry.Result.Error != ErrorCode.Compacted ? ErrorCode.Ok
+            : ErrorCode.Compacted;
         Require(
             entry.Result.Error == expected || (expected == ErrorCode.Ok && entry.Result.Error == ErrorCode.TooManyKeys),
             () => $"entry {entry.Index} rolls back to {asked.Revision}: expected {expected}, but got {entry.Result.Error}");
