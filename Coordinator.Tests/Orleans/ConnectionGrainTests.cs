@@ -13,7 +13,7 @@ public sealed class ConnectionGrainTests
     public async Task A_deactivated_connection_grain_disposes_its_linked_cancellation_token_source()
     {
         using SiloEnding silo = new();
-        ConnectionGrain grain = new([], new(), Options.Create(new HttpInterfaceOptions()), silo, NullLoggerFactory.Instance);
+        ConnectionGrain grain = new([], new(), Options.Create(new HttpInterfaceOptions()), silo, null!, NullLoggerFactory.Instance);
         CancellationTokenSource linked = StoppingOf(grain);
 
         await grain.OnDeactivateAsync(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, ""), CancellationToken.None);

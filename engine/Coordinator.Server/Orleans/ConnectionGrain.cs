@@ -29,10 +29,12 @@ namespace Coordinator.Server.Orleans;
 [PreferLocalPlacement]
 [GrainType("coordinator.connection")]
 internal sealed class ConnectionGrain(
-    IReadOnlyList<GroupGateway> gateways, ClusterIdentity cluster, IOptions<HttpInterfaceOptions> options, SiloEnding ending, ILoggerFactory logs)
+    IReadOnlyList<GroupGateway> gateways, ClusterIdentity cluster, IOptions<HttpInterfaceOptions> options, SiloEnding ending,
+    IClusterMembershipService membership, ILoggerFactory logs)
     : Grain, IConnectionGrain
 {
     private static readonly TimeSpan PollTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ShortPollTimeout = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(20);
 
     private readonly TimeProvider _time = TimeProvider.System;
@@ -49,9 +51,12 @@ internal sealed class ConnectionGrain(
     private long _received;
     private int _polls;
     private long _polledAt;
+    private (MembershipVersion Version, long At)? _membership;
 
     public override async Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken)
     {
+        // No poll can arrive anymore, so do not wait for the client to read a goodbye message.
+        _channel.Abort();
         await _stopping.CancelAsync();
         if (_watch is not null)
             await _watch.DisposeAsync();
@@ -80,16 +85,14 @@ internal sealed class ConnectionGrain(
         {
             // Do not cancel this read when the silo stops. The client must still receive the goodbye message that the
             // connection sends before it closes.
-            _receiving ??= _channel.ReceiveAsync(_message, CancellationToken.None).AsTask();
-            ChannelRead read = await _receiving.WaitAsync(PollTimeout, _time);
+            Task<ChannelRead> receiving = _receiving ??= _channel.ReceiveAsync(_message, CancellationToken.None).AsTask();
+            // After a timeout, the next poll continues the same read.
+            if (!await WaitAsync(receiving))
+                return null;
+            ChannelRead read = await receiving;
             _receiving = null;
             _received++;
             return _message[..Math.Max(0, read.Length)];
-        }
-        catch (TimeoutException)
-        {
-            // The next poll continues the same read.
-            return null;
         }
         finally
         {
@@ -106,6 +109,26 @@ internal sealed class ConnectionGrain(
         if (_running is null)
             _channel.Abort();
         DeactivateOnIdle();
+    }
+
+    /// <summary>
+    /// Waits for a read, but only briefly after a membership change. Orleans deactivates the grains whose directory
+    /// entries a failed silo held, and blocks their new calls until the pending poll has ended.
+    /// </summary>
+    /// <returns>False if the poll has timed out.</returns>
+    private async Task<bool> WaitAsync(Task receiving)
+    {
+        long startedAt = _time.GetTimestamp();
+        _membership ??= (membership.CurrentSnapshot.Version, At: 0);
+        do
+        {
+            await receiving.WaitAsync(ShortPollTimeout, _time)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+            if (membership.CurrentSnapshot.Version is var version && version != _membership.Value.Version)
+                _membership = (version, _time.GetTimestamp());
+        }
+        while (!receiving.IsCompleted && _time.GetElapsedTime(startedAt) < PollTimeout && _time.GetElapsedTime(_membership.Value.At) > PollTimeout);
+        return receiving.IsCompleted;
     }
 
     private Task Open()
