@@ -76,7 +76,7 @@ internal sealed partial class InvariantSet
             new QuiescedPeersHaveNothingPending(world), new PermissionsAreEnforced(Rights, Ledger, happenings),
             new QuotasAreEnforced(Rights, Ledger, Config, happenings), new EachDueRunIsStartedOnce(Ledger, world, happenings),
             new PartitionsHaveOneOwner(), new OrderedReleasesTakeEffect(Ledger, happenings),
-            new InstancesHaveOneVersion(Releases, Config, happenings),
+            new InstancesHaveOneVersion(Releases, Config, happenings), new SupersededPeersConfirmNoReads(),
         ];
     }
 
