@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Integrations;
 /// <summary>Runs the test classes of <c>builder.AddCoordinator</c> against <c>silo.UseCoordinator</c>.</summary>
 public static class InSiloTests
 {
-    private static void UseSilo(IHostApplicationBuilder builder, string folder)
+    internal static void UseSilo(IHostApplicationBuilder builder, string folder)
     {
         string tables = OrleansTables.ConnectionString(builder.Configuration.GetConnectionString("shop")!);
         builder.Configuration["Coordinator:DataFolder"] = folder;
