@@ -27,7 +27,16 @@ internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatche
     // If another transaction has locked the row, the statement skips the row instead of waiting. The statement never
     // needs to delete entries, because the log has no entries beyond last_index and the new entries are above the
     // stored commit index.
-    private const string Lock = "SELECT p.peer_id FROM coordinator.peer p WHERE p.group_id = $1 AND p.peer_id = $2 FOR UPDATE SKIP LOCKED";
+    //
+    // While another transaction holds a snapshot, every write leaves a version of the row that cannot be removed, and
+    // an ordinary lookup visits them all. The newest version is usually the last in the index, so scan backward and
+    // stop there. An equality in place of BETWEEN would let the planner drop the order. If the row changed after the
+    // statement began, the update cannot see the locked version and matches nothing.
+    private const string Lock =
+        """
+        SELECT p.ctid AS place FROM coordinator.peer p WHERE p.group_id = $1 AND p.peer_id BETWEEN $2 AND $2
+        ORDER BY p.peer_id DESC LIMIT 1 FOR UPDATE SKIP LOCKED
+        """;
 
     private const string Update =
         """
@@ -43,13 +52,13 @@ internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatche
     private const string Fence =
         $"""
         /* write */ WITH locked AS MATERIALIZED ({Lock}),
-        updated AS ({Update} AND group_id = $1 AND peer_id = (SELECT l.peer_id FROM locked l) RETURNING group_id, peer_id),
+        updated AS ({Update} AND ctid = (SELECT l.place FROM locked l) RETURNING group_id, peer_id),
         """;
 
     // The write of one peer whose entries fit in one row. It needs no arrays and returns only a row count.
     private const string AppendOneBatch =
         $"""
-        /* write */ WITH updated AS ({Update} AND group_id = $1 AND peer_id = ({Lock}) RETURNING group_id, peer_id)
+        /* write */ WITH updated AS ({Update} AND ctid = ({Lock}) RETURNING group_id, peer_id)
         INSERT INTO coordinator.log_batch (group_id, peer_id, first_index, last_index, entries, data)
         SELECT u.group_id, u.peer_id, $9 - $12 + 1, $9, $12, $13 FROM updated u
         """;

@@ -117,9 +117,9 @@ internal static class DatabaseSession
         """));
 
     // The planner settings make the statements use the primary keys, even if the statistics of a new or emptied table
-    // suggest otherwise. Not every PostgreSQL version has transaction_timeout, and not every operating system supports
-    // client_connection_check_interval. Do not add default_transaction_read_only, because operators use it to freeze a
-    // database that is being replaced.
+    // suggest otherwise. A bitmap scan would visit every old version of a row. Not every PostgreSQL version has
+    // transaction_timeout, and not every operating system supports client_connection_check_interval. Do not add
+    // default_transaction_read_only, because operators use it to freeze a database that is being replaced.
     private static string Settings(string scope) =>
         $"""
         SET {scope} synchronous_commit = on;
@@ -129,6 +129,7 @@ internal static class DatabaseSession
         SET {scope} client_min_messages = warning;
         SET {scope} plan_cache_mode = force_generic_plan;
         SET {scope} enable_seqscan = off;
+        SET {scope} enable_bitmapscan = off;
         SET {scope} enable_hashjoin = off;
         SET {scope} enable_mergejoin = off;
         SET {scope} enable_tidscan = on;
