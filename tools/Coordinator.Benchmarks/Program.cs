@@ -7,6 +7,7 @@ using Coordinator.Benchmarks.Matrix;
 using Coordinator.Benchmarks.Micro;
 using Coordinator.Benchmarks.Partitions;
 using Coordinator.Benchmarks.Rights;
+using Coordinator.Benchmarks.Soak;
 using Coordinator.Benchmarks.Takeover;
 
 return args switch
@@ -36,6 +37,8 @@ return args switch
     ["partitions", .. string[] rest] => await PartitionsBenchmark.RunAsync(rest),
     [PartitionedApplication.Command, .. string[] rest] => await PartitionedApplication.RunAsync(rest),
     ["instances", .. string[] rest] => await InstancesBenchmark.RunAsync(rest),
+    ["soak", .. string[] rest] => await SoakBenchmark.RunAsync(rest),
+    [SoakApplication.Command, .. string[] rest] => await SoakApplication.RunAsync(rest),
     ["micro"] => MicroCommand.Run(),
     _ => Usage(),
 };
@@ -84,6 +87,8 @@ static int Usage()
                                                    rolling deployment, for coordinator and wolverine, with 64 and 10000 partitions
           instances [--seconds N]                  lock latency on an application's second instance, with direct connections and
                                                    through the database
+          soak DEPLOYMENT [--minutes N]            memory, threads, handles, table sizes, WAL rate and latency during N minutes (default 60)
+                                                   of mixed load, for in-application or servers, and the database cost of idling and locks
           micro                                    time and allocations of single core operations in memory, measured with
                                                    BenchmarkDotNet
         """);
