@@ -53,7 +53,7 @@ public class CoordinatorPartitions
         Acquires.CheckName(service);
         string prefix = PartitionKeys.PrefixOf(service);
         ConfigSnapshot keys = await _client.Configuration.SnapshotAsync(prefix, cancellationToken: cancellationToken).ConfigureAwait(false);
-        if (keys.Entries.All(entry => PartitionKeys.IsSourceList(service, entry.Key)))
+        if (keys.Entries.All(entry => PartitionKeys.IsShared(service, entry.Key)))
             return null;
         List<HoldingDescription> locks = await _client.Locks.ListAsync(prefix, cancellationToken).ToListAsync(cancellationToken).ConfigureAwait(false);
         return PartitionedServiceDescription.Of(service, keys.Entries, locks);

@@ -1,3 +1,5 @@
+using Coordinator.Contracts;
+
 namespace Coordinator.Client.Partitions;
 
 /// <summary>
@@ -16,13 +18,12 @@ internal sealed class MemberMachine(string service, string id, string name, Part
     private readonly Dictionary<string, (long Joined, MemberRecord Record)> _members = [];
     private readonly Dictionary<string, ConfigEntry> _entries = [];
     private readonly RemovedPartitions _removed = new(settings.RemovalPeriod);
-    private Dictionary<ulong, string> _plan = [];
+    private StoredPlan _plan = new(service);
     private Dictionary<ulong, string>? _proposal;
     private PartitionSet? _known;
 
     /// <summary>The names in this member's key, or null if the next write must replace that key.</summary>
     private PartitionSet? _written;
-    private long _planRevision;
     private int _rank;
     private bool _isLoaded, _isChanged, _isRecordStale, _isWriting, _isSettled;
     private bool _isStopping, _isExiting, _mightBeListed, _hasTriedToLeave;
@@ -34,13 +35,15 @@ internal sealed class MemberMachine(string service, string id, string name, Part
 
     public bool IsStopped => _isStopping && !MustLeave && !_isWriting && Owner.IsEmpty;
 
-    /// <summary>Whether the member has deleted its key, but the key with its added names remains.</summary>
-    public bool HasLeftAdditions => _hasTriedToLeave && !_mightBeListed && _entries.ContainsKey(AdditionsKey);
+    /// <summary>Whether the member has deleted its key, but the key with its changed names remains.</summary>
+    public bool HasLeftChanges => _hasTriedToLeave && !_mightBeListed && _entries.ContainsKey(ChangesKey);
 
-    public string AdditionsKey => _key + PartitionKeys.AdditionsSuffix;
+    public string ChangesKey => _key + PartitionKeys.ChangesSuffix;
 
     // The other members assign partitions to a key that outlives its member, so a failed deletion is retried.
     private bool MustLeave => _mightBeListed && !(_isExiting && _hasTriedToLeave);
+
+    private bool AllReadChanges => _members.Values.All(member => member.Record.ReadsChanges);
 
     /// <summary>The time at which <see cref="Advance"/> must be called even without an input.</summary>
     public TimeSpan NextDue { get; private set; } = TimeSpan.MaxValue;
@@ -63,7 +66,7 @@ internal sealed class MemberMachine(string service, string id, string name, Part
     {
         _members.Clear();
         _entries.Clear();
-        (_plan, _planRevision, _isLoaded, _isChanged) = ([], 0, true, true);
+        (_plan, _isLoaded, _isChanged) = (new StoredPlan(service), true, true);
         RewriteRecord();
         foreach (ConfigEntry entry in entries)
             Apply(entry.Key, entry, now);
@@ -73,19 +76,18 @@ internal sealed class MemberMachine(string service, string id, string name, Part
     public void Apply(string key, ConfigEntry? entry, TimeSpan now)
     {
         _isChanged = true;
-        if (key == PartitionKeys.PlanOf(service))
+        if (_plan.TryApply(key, entry))
         {
-            (_plan, _planRevision, _proposal) = (entry is null ? [] : PartitionRecords.DecodePlan(entry.Value), entry?.ModifyRevision ?? 0, null);
-            _planWriteAt = now;
+            (_proposal, _planWriteAt) = (null, now);
             return;
         }
-        if (PartitionKeys.IsSourceList(service, key))
+        if (PartitionKeys.IsShared(service, key))
             return;
         if (entry is not null)
             _entries[key] = entry;
-        else if (_entries.Remove(key) && key == AdditionsKey)
+        else if (_entries.Remove(key) && key == ChangesKey)
             RewriteRecord();
-        ReadMember(key.EndsWith(PartitionKeys.AdditionsSuffix, StringComparison.Ordinal) ? key[..^PartitionKeys.AdditionsSuffix.Length] : key, now);
+        ReadMember(key.EndsWith(PartitionKeys.ChangesSuffix, StringComparison.Ordinal) ? key[..^PartitionKeys.ChangesSuffix.Length] : key, now);
     }
 
     public void Written(PartitionStep write, bool hasSucceeded)
@@ -136,11 +138,11 @@ internal sealed class MemberMachine(string service, string id, string name, Part
     private void ReadMember(string key, TimeSpan now)
     {
         bool wasMember = _members.Remove(key, out (long Joined, MemberRecord Record) former);
-        ConfigEntry? entry = _entries.GetValueOrDefault(key), additions = _entries.GetValueOrDefault(key + PartitionKeys.AdditionsSuffix);
-        if (entry is not null && PartitionRecords.DecodeMember(entry, additions) is { } record && key == PartitionKeys.MembersOf(service) + record.Id)
+        ConfigEntry? entry = _entries.GetValueOrDefault(key), changes = _entries.GetValueOrDefault(key + PartitionKeys.ChangesSuffix);
+        if (entry is not null && PartitionRecords.DecodeMember(entry, changes) is { } record && key == PartitionKeys.MembersOf(service) + record.Id)
             _members[key] = (entry.CreateRevision, record);
         bool isMember = _members.TryGetValue(key, out (long Joined, MemberRecord Record) current);
-        if (isMember ? !wasMember && !current.Record.ReadsAdditions : key == _key)
+        if (isMember ? !wasMember && !current.Record.ReadsChanges : key == _key)
             RewriteRecord();
         // Failures and recoveries also wait for the settling period, because a shared cause affects all members.
         if (wasMember != isMember || (isMember && _isSettled && !current.Record.Failing.SetEquals(former.Record.Failing)))
@@ -150,18 +152,20 @@ internal sealed class MemberMachine(string service, string id, string name, Part
     private void Replan(PartitionSet known, TimeSpan now)
     {
         _isChanged = false;
+        Dictionary<ulong, string> plan = _plan.Owners;
         MemberRecord[] members = [.. _members.Values.OrderBy(member => member.Joined).Select(member => member.Record)];
         Dictionary<string, MemberRecord> live = members.ToDictionary(member => member.Id);
         Owner.Observe(Array.FindAll(members, member => member.Id != id));
         _rank = Array.FindIndex(members, member => member.Id == id);
-        _unplanned = known.Ids.Count(one => !_plan.TryGetValue(one, out string? owner) || live.GetValueOrDefault(owner)?.Blocked.Contains(one) != false);
+        _unplanned = known.Ids.Count(one => !plan.TryGetValue(one, out string? owner) || live.GetValueOrDefault(owner)?.Blocked.Contains(one) != false);
         // Without a plan, each partition stays where it is, so that deleting the plan does not stop the work.
         Owner.Assign(known, [.. known.Names.Where((partition, i) =>
-            _plan.TryGetValue(known.Ids[i], out string? owner) ? owner == id : _planRevision == 0 && Owner.Has(partition))]);
-        Dictionary<ulong, string> next = PartitionPlanner.Plan(members, _plan, _isSettled, _removed.Update(members, _plan, now));
+            plan.TryGetValue(known.Ids[i], out string? owner) ? owner == id : !_plan.Exists && Owner.Has(partition))]);
+        Dictionary<ulong, string> next = PartitionPlanner.Plan(members, plan, _isSettled, _removed.Update(members, plan, now));
         if (_proposal is null)
             _proposedAt = now;
-        _proposal = _rank < 0 || (next.Count == _plan.Count && next.All(one => _plan.GetValueOrDefault(one.Key) == one.Value)) ? null : next;
+        bool isStored = next.Count == plan.Count && next.All(one => plan.GetValueOrDefault(one.Key) == one.Value) && (!_plan.HasChanges || AllReadChanges);
+        _proposal = _rank < 0 || isStored ? null : next;
     }
 
     private PartitionStep? NextWrite(TimeSpan now)
@@ -181,15 +185,16 @@ internal sealed class MemberMachine(string service, string id, string name, Part
         if (_proposal is null || !IsDue(_proposedAt + (_rank * WriteDelay), now) || !IsDue(_planWriteAt, now))
             return null;
         _planWriteAt = now + WriteDelay;
-        return new PartitionStep.WritePlan(PartitionKeys.PlanOf(service), PartitionRecords.Encode(_proposal), _planRevision);
+        return _plan.WriteOf(_proposal, AllReadChanges);
     }
 
     private PartitionStep.WriteMember WriteRecord(PartitionSet known)
     {
-        if (_written is not null && _members.Values.All(member => member.Record.ReadsAdditions)
-            && PartitionRecords.EncodeAdditions(_written.Names, known.Names) is { } additions)
+        // A service's name can be so long that only the member's own key is valid.
+        if (_written is not null && AllReadChanges && ResourceName.Problem(ChangesKey) is null
+            && PartitionRecords.EncodeChanges(_written.Names, known.Names) is { } changes)
         {
-            return new PartitionStep.WriteMember(AdditionsKey, additions);
+            return new PartitionStep.WriteMember(ChangesKey, changes);
         }
         _written = known;
         MemberRecord record = new(id, name, settings.MaxPartitions, known, Owner.Failing.Union(Owner.Blocked).ToHashSet())

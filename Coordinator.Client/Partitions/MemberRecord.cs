@@ -15,6 +15,6 @@ internal sealed record MemberRecord(string Id, string Name, int MaxPartitions, P
     /// <inheritdoc cref="PartitionSettings.ServiceIndex"/>
     public int ServiceIndex { get; init; } = -1;
 
-    /// <summary>Whether the member's version reads the keys with <see cref="PartitionKeys.AdditionsSuffix"/>.</summary>
-    public bool ReadsAdditions { get; init; }
+    /// <summary>Whether the member's version reads the keys that hold the changes of names and of the plan.</summary>
+    public bool ReadsChanges { get; init; }
 }

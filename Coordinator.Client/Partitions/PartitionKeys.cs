@@ -8,8 +8,8 @@ internal static class PartitionKeys
 {
     public const string PlanSuffix = Folder + "plan";
 
-    /// <summary>The suffix of the key that holds the names added to a member record or a source list.</summary>
-    public const string AdditionsSuffix = "/added";
+    /// <summary>The suffix of the key that holds the changed names of a member record or a source list.</summary>
+    public const string ChangesSuffix = "/changes";
 
     private const string Folder = "/~partitions/";
 
@@ -27,7 +27,10 @@ internal static class PartitionKeys
 
     public static string JobSourceOf(string job) => MembersOf(job) + "~job-source";
 
-    public static bool IsSourceList(string name, string key) => key.StartsWith(MembersOf(name) + "~", StringComparison.Ordinal);
+    public static string PlanChangesOf(string service) => MembersOf(service) + "~plan-changes";
+
+    /// <summary>Returns whether a key is stored among the members' keys but belongs to no member.</summary>
+    public static bool IsShared(string name, string key) => key.StartsWith(MembersOf(name) + "~", StringComparison.Ordinal);
 
     /// <summary>Returns whether a key is a record of background work, which can be stored among settings.</summary>
     public static bool IsRecord(string key) =>

@@ -75,8 +75,8 @@ internal sealed class PartitionMember
         Input(_ => _machine.Stop());
         await stopping.CancelAsync().ConfigureAwait(false);
         await Task.WhenAll(watch, _stopped.Task).ConfigureAwait(false);
-        if (_machine.HasLeftAdditions)
-            await WriteAsync(new PartitionStep.WriteMember(_machine.AdditionsKey, null)).ConfigureAwait(false);
+        if (_machine.HasLeftChanges)
+            await WriteAsync(new PartitionStep.WriteMember(_machine.ChangesKey, null)).ConfigureAwait(false);
     }
 
     private static bool IsRequestFailure(Exception e) => e is CoordinatorException or TimeoutException or ObjectDisposedException;

@@ -6,7 +6,7 @@ namespace Coordinator.Client.Partitions;
 internal static class PartitionRecords
 {
     private const int MaxDecodedBytes = 4 * 1024 * 1024;
-    private const int NamesPerAddition = 20;
+    private const int MinItemsPerChange = 20;
 
     public static byte[] Encode(MemberRecord member) => Write(writer =>
     {
@@ -20,60 +20,96 @@ internal static class PartitionRecords
         writer.Write(member.ServiceIndex);
     });
 
-    public static byte[] EncodeNames(IEnumerable<string> names) => Write(writer =>
-    {
-        // No string has a negative length, so no version mistakes the value for a member record.
-        writer.Write7BitEncodedInt(-1);
-        WriteList(writer, [.. names.Order(StringComparer.Ordinal)], writer.Write);
-    });
+    public static byte[] EncodeNames(IEnumerable<string> names) => WriteMarked(writer => WriteNames(writer, names));
 
     /// <summary>Returns the names, or <see langword="null"/> if the value is unreadable.</summary>
-    public static List<string>? DecodeNames(ReadOnlyMemory<byte> value) =>
-        Read(value, reader => reader.Read7BitEncodedInt() == -1 ? ReadList(reader, reader.ReadString) : throw new FormatException());
+    public static List<string>? DecodeNames(ReadOnlyMemory<byte> value) => ReadMarked(value, ReadNames);
 
-    /// <summary>Encodes only the new names, so that one new name does not rewrite a long list.</summary>
-    /// <returns>Null if the list must be rewritten, because it has lost a name or has gained many.</returns>
-    public static byte[]? EncodeAdditions(IReadOnlyCollection<string> written, IReadOnlyCollection<string> current)
+    /// <summary>Encodes only the added and removed names, so that one name does not rewrite a long list.</summary>
+    /// <returns>Null if the list must be rewritten, because many names have changed.</returns>
+    public static byte[]? EncodeChanges(IReadOnlyCollection<string> written, IReadOnlyCollection<string> current)
     {
-        string[] added = [.. current.Except(written)];
-        return written.Count + added.Length == current.Count && added.Length * NamesPerAddition < written.Count ? EncodeNames(added) : null;
+        string[] added = [.. current.Except(written)], removed = [.. written.Except(current)];
+        return !AreFew(added.Length + removed.Length, written.Count) ? null : WriteMarked(writer =>
+        {
+            WriteNames(writer, added);
+            WriteNames(writer, removed);
+        });
     }
 
-    /// <summary>Returns the names that were added to a list. Rewriting a list supersedes its additions.</summary>
-    public static List<string> DecodeAdditions(ConfigEntry list, ConfigEntry? additions) =>
-        additions?.ModifyRevision > list.ModifyRevision ? DecodeNames(additions.Value) ?? [] : [];
+    /// <summary>Applies changes to the names of a list. Rewriting a list supersedes its changes.</summary>
+    public static List<string> ApplyChanges(List<string> names, ConfigEntry list, ConfigEntry? changes) =>
+        changes?.ModifyRevision > list.ModifyRevision
+            ? ReadMarked<List<string>>(changes.Value, reader => [.. ReadNames(reader).Union(names).Except(ReadNames(reader))]) ?? names
+            : names;
 
-    public static byte[] Encode(IReadOnlyDictionary<ulong, string> plan) => Write(writer =>
-        WriteList(writer, [.. plan.GroupBy(one => one.Value, one => one.Key).OrderBy(share => share.Key, StringComparer.Ordinal)], share =>
-        {
-            writer.Write(share.Key);
-            WriteList(writer, [.. share.Order()], writer.Write);
-        }));
+    /// <summary>
+    /// Returns whether changes are stored apart from their record. Each write repeats the earlier changes, so the
+    /// average write is smallest if a record of n items is rewritten after the square root of 2n changes.
+    /// </summary>
+    public static bool AreFew(int changes, int items) => changes * MinItemsPerChange < items && (long)changes * changes < 2L * items;
+
+    public static byte[] Encode(IReadOnlyDictionary<ulong, string> plan) => Write(writer => WritePlan(writer, plan));
+
+    /// <param name="planRevision">The revision of the plan to which the changes apply.</param>
+    public static byte[] EncodePlanChanges(IReadOnlyDictionary<ulong, string> changes, long planRevision) => WriteMarked(writer =>
+    {
+        writer.Write(planRevision);
+        WritePlan(writer, changes);
+    });
+
+    /// <summary>Returns the changes, or none if they are unreadable or apply to another revision of the plan.</summary>
+    public static Dictionary<ulong, string> DecodePlanChanges(ReadOnlyMemory<byte> value, long planRevision) =>
+        ReadMarked(value, reader => reader.ReadInt64() == planRevision ? ReadPlan(reader) : []) ?? [];
 
     /// <summary>
     /// Returns the record, or <see langword="null"/> if the key is not a member's. A copied key has no session and
     /// would be a member that never leaves.
     /// </summary>
-    public static MemberRecord? DecodeMember(ConfigEntry entry, ConfigEntry? additions) => entry.SessionId is null ? null : Read(entry.Value, reader =>
+    public static MemberRecord? DecodeMember(ConfigEntry entry, ConfigEntry? changes) => entry.SessionId is null ? null : Read(entry.Value, reader =>
     {
         MemberRecord member = new(
             reader.ReadString(), reader.ReadString(), reader.ReadInt32(),
-            new PartitionSet([.. ReadList(reader, reader.ReadString), .. DecodeAdditions(entry, additions)]), ReadIds());
+            new PartitionSet(ApplyChanges(ReadNames(reader), entry, changes)), ReadIds());
         return reader.BaseStream.Position == reader.BaseStream.Length
             ? member
-            : member with { Unhealthy = ReadIds(), Blocked = ReadIds(), ServiceIndex = reader.ReadInt32(), ReadsAdditions = true };
+            : member with { Unhealthy = ReadIds(), Blocked = ReadIds(), ServiceIndex = reader.ReadInt32(), ReadsChanges = true };
 
         HashSet<ulong> ReadIds() => [.. ReadList(reader, reader.ReadUInt64)];
     });
 
     /// <summary>Returns the member ID for each partition ID. An unreadable plan counts as empty.</summary>
-    public static Dictionary<ulong, string> DecodePlan(ReadOnlyMemory<byte> value) => Read(value, reader =>
+    public static Dictionary<ulong, string> DecodePlan(ReadOnlyMemory<byte> value) => Read(value, ReadPlan) ?? [];
+
+    private static void WritePlan(BinaryWriter writer, IReadOnlyDictionary<ulong, string> plan) =>
+        WriteList(writer, [.. plan.GroupBy(one => one.Value, one => one.Key).OrderBy(share => share.Key, StringComparer.Ordinal)], share =>
+        {
+            writer.Write(share.Key);
+            WriteList(writer, [.. share.Order()], writer.Write);
+        });
+
+    private static Dictionary<ulong, string> ReadPlan(BinaryReader reader)
     {
         Dictionary<ulong, string> plan = [];
         foreach ((string member, List<ulong> ids) in ReadList(reader, () => (reader.ReadString(), ReadList(reader, reader.ReadUInt64))))
             ids.ForEach(id => plan[id] = member);
         return plan;
-    }) ?? [];
+    }
+
+    private static void WriteNames(BinaryWriter writer, IEnumerable<string> names) =>
+        WriteList(writer, [.. names.Order(StringComparer.Ordinal)], writer.Write);
+
+    private static List<string> ReadNames(BinaryReader reader) => ReadList(reader, reader.ReadString);
+
+    /// <summary>Writes a value that no version reads as a member, because no ID has a negative length.</summary>
+    private static byte[] WriteMarked(Action<BinaryWriter> write) => Write(writer =>
+    {
+        writer.Write7BitEncodedInt(-1);
+        write(writer);
+    });
+
+    private static T? ReadMarked<T>(ReadOnlyMemory<byte> value, Func<BinaryReader, T> read) where T : class =>
+        Read(value, reader => reader.Read7BitEncodedInt() == -1 ? read(reader) : throw new FormatException());
 
     private static void WriteList<T>(BinaryWriter writer, IReadOnlyList<T> items, Action<T> write)
     {

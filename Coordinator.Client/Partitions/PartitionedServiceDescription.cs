@@ -24,7 +24,7 @@ public sealed record PartitionedServiceDescription
         Dictionary<string, ConfigEntry> entries = keys.ToDictionary(key => key.Key);
         MemberRecord[] members = [.. entries.Values.Where(key => key.Key.StartsWith(PartitionKeys.MembersOf(service), StringComparison.Ordinal))
             .OrderBy(key => key.CreateRevision)
-            .Select(key => PartitionRecords.DecodeMember(key, entries.GetValueOrDefault(key.Key + PartitionKeys.AdditionsSuffix))).OfType<MemberRecord>()];
+            .Select(key => PartitionRecords.DecodeMember(key, entries.GetValueOrDefault(key.Key + PartitionKeys.ChangesSuffix))).OfType<MemberRecord>()];
         HashSet<(string, ulong)> failing = [.. members.SelectMany(member => member.Unhealthy, (member, id) => (member.Id, id))];
         Dictionary<string, HolderDescription> held = locks.Where(one => one.Holders.Count > 0).ToDictionary(one => one.Name[start..], one => one.Holders[0]);
         return new PartitionedServiceDescription

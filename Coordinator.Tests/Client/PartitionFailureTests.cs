@@ -72,14 +72,12 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
         Assert.InRange(added.Value.Length, 1, 30);
         Assert.Null(PartitionRecords.DecodeMember(added, null));
         Assert.Equal(1001, PartitionRecords.DecodeMember(whole, added)!.Known.Names.Count);
-        Assert.Equal(999, PartitionRecords.DecodeMember(Publish(999), added)!.Known.Names.Count);
-        Assert.Equal(added.Key, Publish(1000).Key);
+        Assert.Equal(PartitionSet.OfCount(999).Names, PartitionRecords.DecodeMember(whole, Publish(999))!.Known.Names);
+        Assert.Equal(900, PartitionRecords.DecodeMember(Publish(900), added)!.Known.Names.Count);
+        Assert.Equal(added.Key, Publish(901).Key);
 
-        // The earlier format has only the ID, the name, the maximum, the partitions and the failures.
-        byte[] earlier = new byte[64];
-        Assert.True(System.IO.Compression.BrotliEncoder.TryCompress([1, (byte)'b', 0, .. new byte[12]], earlier, out _));
-        Store(PartitionKeys.MembersOf(Service) + "b", earlier);
-        Assert.Equal((whole.Key, whole.Key), (Publish(1000).Key, Publish(1001).Key));
+        Store(PartitionKeys.MembersOf(Service) + "b", EarlierMemberRecord());
+        Assert.Equal((whole.Key, whole.Key), (Publish(901).Key, Publish(902).Key));
 
         ConfigEntry Publish(int count)
         {
@@ -95,6 +93,41 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
             machine.Apply(key, entry, TimeSpan.FromSeconds(revision));
             return entry;
         }
+    }
+
+    [Fact]
+    public async Task A_few_changed_names_leave_the_whole_plan_unchanged_until_a_member_of_an_earlier_version_joins()
+    {
+        CoordinatorConfiguration keys = _cluster.CreateClient().Configuration;
+        PartitionMember[] members = await StartAsync(400, "a", "b");
+        long revision = (await ReadPlanAsync()).ModifyRevision;
+        foreach (int count in (int[])[402, 398])
+        {
+            Array.ForEach(members, member => member.SetCount(count));
+            Assert.Equal(count, (await CountsAsync(members, 3)).Sum());
+            Assert.Equal(revision, (await ReadPlanAsync()).ModifyRevision);
+        }
+
+        await keys.PutAsync(PartitionKeys.MembersOf(Service) + "b", EarlierMemberRecord(), new PutOptions { BindToSession = true });
+        Assert.Equal([199, 199], await CountsAsync(members, 5));
+        Assert.Equal(PartitionSet.OfCount(398).Ids.Order(), PartitionRecords.DecodePlan((await ReadPlanAsync()).Value).Keys.Order());
+
+        async Task<ConfigEntry> ReadPlanAsync() => (await keys.GetAsync(PartitionKeys.PlanOf(Service)))!;
+    }
+
+    [Fact]
+    public void Changes_for_a_replaced_plan_are_ignored()
+    {
+        StoredPlan plan = new(Service);
+        Dictionary<ulong, string> first = PartitionSet.OfCount(100).Ids.ToDictionary(id => id, _ => "a");
+        Store(plan.WriteOf(first, allowsChanges: true), 1);
+        PartitionStep.WritePlan late = plan.WriteOf(new Dictionary<ulong, string>(first) { [1] = "b" }, allowsChanges: true);
+        Store(plan.WriteOf(first, allowsChanges: false), 2);
+        Store(late, 3);
+        Assert.Equal(first, plan.Owners);
+
+        void Store(PartitionStep.WritePlan write, long revision) =>
+            Assert.True(plan.TryApply(write.Key, new ConfigEntry { Key = write.Key, Value = write.Value, ModifyRevision = revision }));
     }
 
     [Fact]
@@ -200,6 +233,14 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
         Assert.Equal(new PartitionStep.Acquire("1"), steps[^1]);
         owner.Denied("1", TimeSpan.Zero);
         Assert.Equal(PartitionSet.IdOf("1"), Assert.Single(owner.Failing));
+    }
+
+    /// <summary>Encodes member "b" with only the ID, the name, the maximum, the partitions and the failures.</summary>
+    private static byte[] EarlierMemberRecord()
+    {
+        byte[] record = new byte[64];
+        Assert.True(System.IO.Compression.BrotliEncoder.TryCompress([1, (byte)'b', 0, .. new byte[12]], record, out _));
+        return record;
     }
 
     private async Task<PartitionMember[]> StartAsync(int count, params string[] names)

@@ -75,7 +75,8 @@ internal static class PartitionCommands
                 await Console.Error.WriteLineAsync(Output.Printable($"coordctl: partitioned service {service} {problem}."));
                 return ExitCode.No;
             }
-            foreach (string key in (string[])[source, source + PartitionKeys.AdditionsSuffix, PartitionKeys.PlanOf(service)])
+            string[] keys = [source, source + PartitionKeys.ChangesSuffix, PartitionKeys.PlanChangesOf(service), PartitionKeys.PlanOf(service)];
+            foreach (string key in keys)
                 await client.Configuration.DeleteAsync(key, cancellationToken: cancelled);
             return ExitCode.Done;
         });

@@ -11,7 +11,7 @@ namespace Coordinator.Hosting;
 /// <remarks>Failures are only logged, because work does not need the stored list while its source works.</remarks>
 internal sealed class PartitionSourceStore(CoordinatorConfiguration keys, string name, string key, ILogger log)
 {
-    private readonly string _additionsKey = key + PartitionKeys.AdditionsSuffix;
+    private readonly string _changesKey = key + PartitionKeys.ChangesSuffix;
     private string? _lastError;
 
     /// <returns>The list, or <see langword="null"/> if the request failed.</returns>
@@ -20,11 +20,11 @@ internal sealed class PartitionSourceStore(CoordinatorConfiguration keys, string
         try
         {
             IReadOnlyList<ConfigEntry> entries = (await keys.SnapshotAsync(key, cancellationToken: cancellationToken)).Entries;
-            ConfigEntry? list = entries.FirstOrDefault(entry => entry.Key == key), additions = entries.FirstOrDefault(entry => entry.Key == _additionsKey);
+            ConfigEntry? list = entries.FirstOrDefault(entry => entry.Key == key), changes = entries.FirstOrDefault(entry => entry.Key == _changesKey);
             List<string>? written = list is null ? null : PartitionRecords.DecodeNames(list.Value);
             return new StoredList(
-                written is null ? null : [.. written, .. PartitionRecords.DecodeAdditions(list!, additions)], written ?? [],
-                (list?.ModifyRevision ?? 0, additions?.ModifyRevision ?? 0));
+                written is null ? null : [.. PartitionRecords.ApplyChanges(written, list!, changes)], written ?? [],
+                (list?.ModifyRevision ?? 0, changes?.ModifyRevision ?? 0));
         }
         catch (Exception e) when (IsRequestFailure(e))
         {
@@ -40,10 +40,10 @@ internal sealed class PartitionSourceStore(CoordinatorConfiguration keys, string
         {
             if (loaded.Names?.SetEquals(names) != true)
             {
-                byte[]? additions = PartitionRecords.EncodeAdditions(loaded.Written, names);
+                byte[]? changes = PartitionRecords.EncodeChanges(loaded.Written, names);
                 await keys.Transaction()
-                    .If(Check.ModifyRevision(key).Is(loaded.Revisions.List), Check.ModifyRevision(_additionsKey).Is(loaded.Revisions.Additions))
-                    .Then(additions is null ? Step.Put(key, PartitionRecords.EncodeNames(names)) : Step.Put(_additionsKey, additions))
+                    .If(Check.ModifyRevision(key).Is(loaded.Revisions.List), Check.ModifyRevision(_changesKey).Is(loaded.Revisions.Changes))
+                    .Then(changes is null ? Step.Put(key, PartitionRecords.EncodeNames(names)) : Step.Put(_changesKey, changes))
                     .ExecuteAsync(cancellationToken);
             }
             _lastError = null;
@@ -66,6 +66,6 @@ internal sealed class PartitionSourceStore(CoordinatorConfiguration keys, string
     }
 
     /// <param name="Names">All names, or <see langword="null"/> if no readable list is stored.</param>
-    /// <param name="Written">The names without the additions.</param>
-    public sealed record StoredList(HashSet<string>? Names, List<string> Written, (long List, long Additions) Revisions);
+    /// <param name="Written">The names without the changes.</param>
+    public sealed record StoredList(HashSet<string>? Names, List<string> Written, (long List, long Changes) Revisions);
 }

@@ -76,8 +76,10 @@ const remove = (name, refresh) =>
     confirm: 'Remove service',
     tone: 'danger',
     async run() {
-      const { items } = await searchKeys({ prefix: `${name}/~partitions/members/~source` }, PAGE);
-      for (const key of [...items.map(entry => entry.key), `${name}/~partitions/plan`]) await deleteKey(key);
+      const { items } = await searchKeys({ prefix: `${name}/~partitions/members/~` }, PAGE);
+      // A job of the same name keeps its own names.
+      const keys = items.map(entry => entry.key).filter(key => !key.includes('/members/~job-source'));
+      for (const key of [...keys, `${name}/~partitions/plan`]) await deleteKey(key);
       refresh();
     },
   });

@@ -88,7 +88,7 @@ internal sealed class PartitionResource(CheckedGateway gateway)
             });
             if (!hasRead)
                 return null;
-            if (mustExist && keys.TrueForAll(entry => PartitionKeys.IsSourceList(name, entry.Key)))
+            if (mustExist && keys.TrueForAll(entry => PartitionKeys.IsShared(name, entry.Key)))
             {
                 await Problems.WriteAsync(context, new RequestRejection(ErrorCode.KeyNotFound, $"The partitioned service \"{name}\" does not exist."));
                 return null;
