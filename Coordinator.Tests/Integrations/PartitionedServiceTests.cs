@@ -97,6 +97,26 @@ public sealed class PartitionedServiceTests : JobTest
         Assert.Contains("The previous names stay in effect", await CheckAsync(one), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_source_that_hangs_at_startup_is_replaced_by_the_stored_names_until_it_returns()
+    {
+        Tenants tenants = new("a", "b");
+        TaskCompletionSource<IReadOnlyCollection<string>> late = new();
+        await (await DeployAsync()).DisposeAsync();
+        tenants.Query = _ => late.Task;
+        JobInstance next = await DeployAsync();
+        Assert.Equal(["a", "b"], Names());
+        Assert.Contains("has not returned within 5 s", await CheckAsync(next), StringComparison.Ordinal);
+
+        late.SetResult(["b", "c"]);
+        await Cluster.AdvanceAsync(Settle);
+        Assert.Equal(["b", "c"], Names());
+        Assert.Null(await CheckAsync(next));
+
+        Task<JobInstance> DeployAsync() =>
+            StartServiceAsync("one", options => options.UsePartitionSource<TenantSource>(), services => services.AddSingleton(tenants));
+    }
+
     [Theory]
     [InlineData(20_000, 5, "20000 names. New names that do not run: 1.")]
     [InlineData(1000, 901, "900000 bytes of names. New names that do not run: 2.")]

@@ -20,6 +20,9 @@ internal sealed class PartitionSourcePoller(
     private const int MaxShownLength = 80;
     private static readonly TimeSpan CallTimeout = TimeSpan.FromMinutes(1);
 
+    /// <summary>How long a starting instance waits for its source before it uses the stored list.</summary>
+    private static readonly TimeSpan StartupWait = TimeSpan.FromSeconds(5);
+
     private readonly List<Task> _calls = [];
     private volatile string? _problem;
 
@@ -39,7 +42,13 @@ internal sealed class PartitionSourcePoller(
         while (!cancellationToken.IsCancellationRequested)
         {
             PartitionSourceStore.StoredList? stored = await store.TryLoadAsync(cancellationToken);
-            SourceResult result = await ReadAsync(cancellationToken);
+            Task<SourceResult> read = ReadAsync(cancellationToken);
+            if (known is null && stored?.Names is { } earlier && await IsSlowAsync(read))
+            {
+                Report($"has not returned within {StartupWait.TotalSeconds} s. The previous names stay in effect.", null);
+                Apply(Select([.. earlier], earlier).Names);
+            }
+            SourceResult result = await read;
             if (cancellationToken.IsCancellationRequested)
                 break;
             HashSet<string>? names;
@@ -60,17 +69,27 @@ internal sealed class PartitionSourcePoller(
                 seen = stored ?? seen;
             }
             if (names is not null && known?.SetEquals(names) != true)
-            {
-                int added = names.Count(one => known?.Contains(one) != true);
-                PartitionLog.SourceChanged(log, name, names.Count, added, (known?.Count ?? 0) + added - names.Count);
-                apply(known = names);
-            }
+                Apply(names);
             if (result.Listed is not null && stored is not null)
                 await store.SaveAsync(stored, names!, cancellationToken);
             await Task.Delay(result.Listed is null ? retry.NextDelayWithJitter() : interval, time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         _problem = null;
+
+        void Apply(HashSet<string> next)
+        {
+            int added = next.Count(one => known?.Contains(one) != true);
+            PartitionLog.SourceChanged(log, name, next.Count, added, (known?.Count ?? 0) + added - next.Count);
+            apply(known = next);
+        }
+    }
+
+    private async Task<bool> IsSlowAsync(Task read)
+    {
+        // Canceling the poll ends the read, and with it this wait.
+        await read.WaitAsync(StartupWait, time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return !read.IsCompleted;
     }
 
     private async Task<SourceResult> ReadAsync(CancellationToken cancellationToken)
