@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Coordinator.Client;
 using Coordinator.Fences.EntityFrameworkCore;
 using Coordinator.Fences.Npgsql;
@@ -54,24 +55,57 @@ public sealed class InMemoryFenceTests : JobTest
                 job.UsePartitionSource<TenantSource>();
                 job.FenceWrites<Shop>();
             }));
-        await Cluster.SkipAsync(Minute + TimeSpan.FromSeconds(1));
-        using CancellationTokenSource timeout = new(2 * Minute);
-        while (await one.Client.Jobs.ListAsync().AnyAsync(job => job.Runs.Count == 0))
-            await Task.Delay(10, timeout.Token);
+        await RunAllJobsAsync(one);
 
         Assert.Equal(("a", "b"), ((await a.Orders.SingleAsync()).State, (await b.Orders.SingleAsync()).State));
         Assert.Contains("Call UseFences", (await one.Client.Jobs.GetAsync($"{Name}/unfenced"))!.Runs[0].Message, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_job_that_selects_its_tenant_after_it_has_started_writes_to_that_database()
+    {
+        await using Shop fallback = await CreateAsync(), tenant = await CreateAsync();
+        JobInstance one = await StartWithAsync("one", services => services.AddSingleton(new StrongBox<Shop>(tenant))
+            .AddScoped(_ => new SqliteConnectionStringBuilder(fallback.Database.GetConnectionString()))
+            .AddDbContext<Shop>((scope, options) =>
+                options.UseSqlite(scope.GetRequiredService<SqliteConnectionStringBuilder>().ConnectionString).UseInMemoryFences(_fences))
+            .AddScheduledJob<Selecting>(Name, job =>
+            {
+                job.Schedule = "1m";
+                job.FenceWrites<Shop>();
+            }));
+        await RunAllJobsAsync(one);
+
+        Assert.Equal((0, 1), (await fallback.Orders.CountAsync(), await tenant.Orders.CountAsync()));
+    }
+
+    private async Task RunAllJobsAsync(JobInstance instance)
+    {
+        await Cluster.SkipAsync(Minute + TimeSpan.FromSeconds(1));
+        using CancellationTokenSource timeout = new(2 * Minute);
+        while (await instance.Client.Jobs.ListAsync().AnyAsync(job => job.Runs.Count == 0))
+            await Task.Delay(10, timeout.Token);
+    }
+
     private async Task<Shop> CreateAsync()
     {
-        DbContextOptionsBuilder<Shop> options = new();
-        options.UseSqlite($"Data Source={Guid.NewGuid():N};Mode={SqliteOpenMode.Memory};Cache=Shared").UseInMemoryFences(_fences);
-        Shop shop = new(options.Options);
+        string database = $"Data Source={Guid.NewGuid():N};Mode={SqliteOpenMode.Memory};Cache=Shared";
+        Shop shop = new(new DbContextOptionsBuilder<Shop>().UseSqlite(database).UseInMemoryFences(_fences).Options);
         await shop.Database.OpenConnectionAsync();
         await shop.Database.EnsureCreatedAsync();
         await shop.Database.InstallFencesAsync();
         return shop;
+    }
+
+    private sealed class Selecting(IServiceProvider scope, StrongBox<Shop> tenant) : ScheduledJob
+    {
+        protected override Task RunAsync(JobRun run, CancellationToken stopping)
+        {
+            scope.GetRequiredService<SqliteConnectionStringBuilder>().ConnectionString = tenant.Value!.Database.GetConnectionString();
+            Shop shop = scope.GetRequiredService<Shop>();
+            shop.Add(new Order { Id = 1, State = "selected" });
+            return shop.SaveChangesAsync(stopping);
+        }
     }
 
     private sealed class Saving(Shop shop) : ScheduledJob

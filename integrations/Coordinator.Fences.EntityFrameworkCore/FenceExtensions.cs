@@ -4,6 +4,7 @@ using Coordinator.Fences.Npgsql;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.Extensions.DependencyInjection;
 using Npgsql;
 
 namespace Coordinator.Fences.EntityFrameworkCore;
@@ -53,6 +54,15 @@ public static class FenceExtensions
     {
         ArgumentNullException.ThrowIfNull(fences);
         return options.UseFences().AddInterceptors(new InMemoryFences.Registration(fences));
+    }
+
+    /// <inheritdoc cref="UseInMemoryFences(DbContextOptionsBuilder, InMemoryFences)"/>
+    /// <typeparam name="TContext">The type of the context.</typeparam>
+    public static DbContextOptionsBuilder<TContext> UseInMemoryFences<TContext>(this DbContextOptionsBuilder<TContext> options, InMemoryFences fences)
+        where TContext : DbContext
+    {
+        UseInMemoryFences((DbContextOptionsBuilder)options, fences);
+        return options;
     }
 
     /// <summary>
@@ -132,7 +142,8 @@ public static class FenceExtensions
     /// <typeparam name="TContext">
     /// The type of the context. It must be registered directly or through a factory, and it must be configured with
     /// <see cref="UseFences(DbContextOptionsBuilder)"/>. Otherwise the host does not start. A context that cannot be
-    /// created at startup, for example without a tenant, is checked when the work starts.
+    /// created without a tenant is checked before each execution. It must get its tenant from the <c>WorkContext</c>
+    /// or from a <see cref="IGuardedWorkOptions.BeginEachWith"/> callback.
     /// </typeparam>
     /// <param name="work">The options of the job, task or service.</param>
     /// <example>
@@ -149,30 +160,37 @@ public static class FenceExtensions
     {
         ArgumentNullException.ThrowIfNull(work);
         if (work is IFencedWorkOptions fenced)
-            fenced.FenceEachWith(Begin, CheckAtStartup<TContext>);
+            fenced.FenceEachWith(Begin, services => TryCheck<TContext>(services));
         else
-            work.BeginEachWith(Begin, CheckAtStartup<TContext>);
+            work.BeginEachWith(Begin, services => TryCheck<TContext>(services));
 
         static FenceScope Begin(IServiceProvider services, HoldingHandle held) =>
-            FindProblem<TContext>(services) is { } problem ? throw new InvalidOperationException(problem) : new FenceScope(held, typeof(TContext));
+            TryCheck<TContext>(services) || FindProblem<TContext>(services) is not { } problem
+                ? new FenceScope(held, typeof(TContext))
+                : throw new InvalidOperationException(problem);
     }
 
-    private static void CheckAtStartup<TContext>(IServiceProvider services)
+    /// <summary>
+    /// Checks a context in a scope of its own. Creating the work's context would select its database, although the work
+    /// might set its tenant only after it has started.
+    /// </summary>
+    /// <returns>Whether the context can be created without the state of the work's scope.</returns>
+    private static bool TryCheck<TContext>(IServiceProvider services)
         where TContext : DbContext
     {
         string? problem;
         try
         {
-            problem = FindProblem<TContext>(services);
+            using IServiceScope scope = services.CreateScope();
+            problem = FindProblem<TContext>(scope.ServiceProvider);
         }
-        // The code that selects a tenant's database can throw any exception without a tenant. Each execution repeats
-        // the check, and reports an exception that has another cause.
+        // The code that selects a tenant's database can throw any exception without a tenant. Each execution then
+        // checks its own context, and reports an exception that has another cause.
         catch (Exception)
         {
-            return;
+            return false;
         }
-        if (problem is not null)
-            throw new InvalidOperationException(problem);
+        return problem is null ? true : throw new InvalidOperationException(problem);
     }
 
     private static string? FindProblem<TContext>(IServiceProvider services)

@@ -7,9 +7,8 @@ namespace Coordinator.Fences.EntityFrameworkCore;
 
 /// <summary>Compares fencing tokens in memory, so that tests can run fenced work on SQLite.</summary>
 /// <remarks>
-/// Create one object for each test database, and pass it to <see cref="FenceExtensions.UseInMemoryFences"/> in every
-/// host. The comparison is not atomic with the write and covers only one process, so do not use it in production.
-/// This class is thread-safe.
+/// Create one object for each test database, and pass it to <c>UseInMemoryFences</c> in every host. The comparison is
+/// not atomic with the write and covers only one process, so do not use it in production. This class is thread-safe.
 /// </remarks>
 public sealed class InMemoryFences
 {
