@@ -26,8 +26,7 @@ internal sealed class BackgroundWork : IDisposable
     /// <summary>The limit on the job runs of this instance.</summary>
     public ConcurrencyLimit Runs { get; } = new(1);
 
-    /// <summary>The limit on the partitions of this instance that have only just started.</summary>
-    public ConcurrencyLimit PartitionStarts { get; } = new(10);
+    public PartitionStartPacer PartitionStarts { get; } = new();
 
     /// <summary>Waits until background work is enabled.</summary>
     /// <returns>A token that is canceled when the work is disabled again. Its callbacks must not block.</returns>

@@ -17,10 +17,8 @@ internal sealed class PartitionedServiceRunner<TService>(
     LeadersStopping leaders, BackgroundWork work, TimeProvider time, ILogger log) : BackgroundService, IHostedLifecycleService
     where TService : PartitionedService
 {
-    /// <summary>How long a start counts toward the limit. Work typically opens a connection when it starts.</summary>
-    private static readonly TimeSpan StartDuration = TimeSpan.FromMilliseconds(50);
-
     private readonly Lock _gate = new();
+    private readonly DatabaseConnectionGauge _connections = new();
     private readonly PartitionLogger _partitionLog = new(state.Name, time, log);
     private readonly TaskCompletionSource _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private LiveOptions<PartitionedServiceOptions>? _reloads;
@@ -61,6 +59,7 @@ internal sealed class PartitionedServiceRunner<TService>(
     public override void Dispose()
     {
         _reloads?.Dispose();
+        _connections.Dispose();
         base.Dispose();
     }
 
@@ -147,11 +146,17 @@ internal sealed class PartitionedServiceRunner<TService>(
 
     private string? FindNameProblem(string partition) => ResourceName.Problem(partition) ?? ResourceName.Problem(PartitionKeys.LockOf(state.Name, partition));
 
-    private async Task WorkAsync(PartitionHandle partition, CancellationToken stopping)
+    private Task WorkAsync(PartitionHandle partition, CancellationToken stopping)
     {
-        using IDisposable starting = await work.PartitionStarts.EnterAsync(state.Name, stopping);
-        await using ITimer started = _client!.Locks.Groups.Clock.Time.CreateTimer(_ => starting.Dispose(), null, StartDuration, Timeout.InfiniteTimeSpan);
-        // Safety rule 31: the lock can be lost during the wait.
+        TimeProvider clock = _client!.Locks.Groups.Clock.Time;
+        // Simulated time does not wait for real connections, which can belong to other tests.
+        Func<int> countConnections = clock == TimeProvider.System ? _connections.Read : () => 0;
+        return work.PartitionStarts.RunAsync(state.Name, () => RunPartitionAsync(partition, stopping), countConnections, clock, stopping);
+    }
+
+    private async Task RunPartitionAsync(PartitionHandle partition, CancellationToken stopping)
+    {
+        // Safety rule 31: the lock can be lost during the wait for the start.
         partition.ThrowIfLost();
         using WorkExecution execution = new("partition", state.Name, partition.Name, partition, _partitionLog);
         await execution.RunAsync(

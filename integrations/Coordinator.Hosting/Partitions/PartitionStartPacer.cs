@@ -1,0 +1,81 @@
+namespace Coordinator.Hosting;
+
+/// <summary>
+/// Paces the partition starts of a process, because work typically opens a database connection when it starts. No fixed
+/// rate suits every database, so a start keeps its slot while the starts are still occupying connections. Invariant: a
+/// start frees its slot in bounded time, even if its work blocks or keeps a connection. This class is thread-safe.
+/// </summary>
+internal sealed class PartitionStartPacer
+{
+    private const int MaxConcurrentStarts = 10;
+    private const int MaxAddedConnections = 5;
+    private const int MaxChecks = 40;
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(50);
+
+    private readonly Lock _gate = new();
+    private readonly ConcurrencyLimit _slots = new(MaxConcurrentStarts);
+    private int _pending;
+
+    /// <summary>The fewest connections in use since starts have been pending, which other code accounts for.</summary>
+    private int _baseline;
+
+    /// <summary>Waits for a slot, and then runs the work until it ends.</summary>
+    /// <param name="countConnections">Returns the number of database connections that the process is using.</param>
+    public async Task RunAsync(string service, Func<Task> work, Func<int> countConnections, TimeProvider time, CancellationToken cancellationToken)
+    {
+        lock (_gate)
+            _baseline = _pending++ == 0 ? countConnections() : _baseline;
+        IDisposable slot;
+        try
+        {
+            slot = await _slots.EnterAsync(service, cancellationToken);
+        }
+        catch (OperationCanceledException)
+        {
+            EndPending();
+            throw;
+        }
+        using CancellationTokenSource ended = new();
+        // Until its first await, the work has not requested a connection, for example while it compiles a query.
+        bool hasYielded = false;
+        Task holding = HoldAsync(slot, () => Volatile.Read(ref hasYielded) && !IsCongested(countConnections()), time, ended.Token);
+        try
+        {
+            Task running = work();
+            Volatile.Write(ref hasYielded, true);
+            await running;
+        }
+        finally
+        {
+            await ended.CancelAsync();
+            await holding;
+        }
+    }
+
+    private async Task HoldAsync(IDisposable slot, Func<bool> hasStarted, TimeProvider time, CancellationToken ended)
+    {
+        using (slot)
+        {
+            int checks = 0;
+            do
+                await Task.Delay(CheckInterval, time, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            while (!ended.IsCancellationRequested && ++checks < MaxChecks && !hasStarted());
+            EndPending();
+        }
+    }
+
+    private bool IsCongested(int connections)
+    {
+        lock (_gate)
+        {
+            _baseline = Math.Min(_baseline, connections);
+            return connections - _baseline > MaxAddedConnections;
+        }
+    }
+
+    private void EndPending()
+    {
+        lock (_gate)
+            _pending--;
+    }
+}
