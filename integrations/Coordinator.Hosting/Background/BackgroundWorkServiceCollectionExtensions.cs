@@ -40,8 +40,12 @@ public static class BackgroundWorkServiceCollectionExtensions
         services.AddOptions<BackgroundWorkOptions>().Validate(
             options => options.MaxConcurrentRuns is >= 1 and <= MaxConcurrentRuns,
             $"{nameof(BackgroundWorkOptions)}.{nameof(BackgroundWorkOptions.MaxConcurrentRuns)} must be from 1 to {MaxConcurrentRuns}.");
-        services.TryAddScoped(_ => new WorkContext(null, null, null));
+        // A singleton resolves its services from the root, and would keep the first tenant for all later work.
+        services.AddSingleton(root => new RootScope(root)).TryAddScoped(scope =>
+            scope == scope.GetRequiredService<RootScope>().Services ? new WorkContext(null, null, null) : WorkExecution.CreateContext());
         services.TryAddSingleton<LeadersStopping>();
         return services.AddSingleton(provider => new BackgroundWork(provider, provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderLog.Category)));
     }
+
+    private sealed record RootScope(IServiceProvider Services);
 }

@@ -3,7 +3,8 @@ namespace Coordinator.Hosting;
 /// <summary>Identifies the leader service, partition, job run or startup task that owns a service scope.</summary>
 /// <remarks>
 /// This scoped service is initialized before any other service of the scope is created. A service can therefore use it
-/// to select a tenant's database. In other scopes, such as a web request, all properties are <see langword="null"/>.
+/// to select a tenant's database. A scope that the running work creates, for example for each batch, gets the same
+/// values. In other scopes, such as a web request, all properties are <see langword="null"/>.
 /// </remarks>
 public sealed class WorkContext
 {

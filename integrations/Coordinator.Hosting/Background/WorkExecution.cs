@@ -15,11 +15,14 @@ internal sealed class WorkExecution : IDisposable
     private static readonly Func<ILogger, string, string?, long, IDisposable?> BeginLogScope =
         LoggerMessage.DefineScope<string, string?, long>("Work:{Work} Partition:{Partition} FencingToken:{FencingToken}");
 
+    private static readonly AsyncLocal<WorkExecution> Current = new();
+
     private readonly string _name;
     private readonly string? _partition;
     private readonly HoldingHandle _held;
     private readonly ILogger _log;
     private readonly IDisposable? _logScope;
+    private volatile bool _hasEnded;
 
     /// <param name="kind">The first word of the span's name.</param>
     public WorkExecution(string kind, string name, string? partition, HoldingHandle held, ILogger log)
@@ -33,6 +36,10 @@ internal sealed class WorkExecution : IDisposable
     /// <summary>The span, or <see langword="null"/> if no listener samples the execution.</summary>
     public Activity? Span { get; private set; }
 
+    /// <summary>Creates the context of a service scope, which identifies the calling work, if any.</summary>
+    public static WorkContext CreateContext() =>
+        Current.Value is { _hasEnded: false } work ? new(work._name, work._partition, work._held.FencingToken) : new(null, null, null);
+
     /// <summary>Constructs the work in a new service scope and runs it. A failure is recorded and rethrown.</summary>
     public async Task RunAsync<TWork>(
         IServiceScopeFactory scopes, GuardedWorkScopes guards, Func<IServiceProvider, TWork> create, Func<TWork, Task> run, CancellationToken stopping)
@@ -44,6 +51,8 @@ internal sealed class WorkExecution : IDisposable
             using IDisposable begun = guards.Begin(scope.ServiceProvider, _held, fences: false);
             TWork work = create(scope.ServiceProvider);
             using IDisposable fenced = guards.Begin(scope.ServiceProvider, _held, fences: true);
+            // Like a fence, the context must not flow into the tasks of a singleton that the construction has created.
+            Current.Value = this;
             await run(work);
         }
         catch (Exception e) when (!Endings.IsOrderly(e) || (_held.IsHeld && !stopping.IsCancellationRequested))
@@ -55,6 +64,7 @@ internal sealed class WorkExecution : IDisposable
 
     public void Dispose()
     {
+        _hasEnded = true;
         CallListeners(() => Span?.Dispose());
         _logScope?.Dispose();
     }
