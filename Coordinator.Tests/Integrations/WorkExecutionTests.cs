@@ -51,6 +51,22 @@ public sealed class WorkExecutionTests : JobTest
     }
 
     [Fact]
+    public async Task A_scope_that_running_work_creates_has_its_context_but_the_root_scope_has_none()
+    {
+        ConcurrentQueue<(string? Batch, string? Root)> seen = [];
+        await StartWithAsync("one", services => services
+            .AddSingleton<Func<CancellationToken, Task>>(root => async _ =>
+            {
+                await using AsyncServiceScope batch = root.CreateAsyncScope();
+                seen.Enqueue((batch.ServiceProvider.GetRequiredService<WorkContext>().Partition, root.GetRequiredService<WorkContext>().Partition));
+            })
+            .AddPartitionedService<Partitioned>("batches", options => options.PartitionCount = 2));
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(3));
+
+        Assert.Equal([("0", null), ("1", null)], seen.Order());
+    }
+
+    [Fact]
     public async Task A_failed_run_records_the_root_cause_and_the_trace_within_the_size_limit()
     {
         using ActivityListener listener = Listen();
@@ -95,6 +111,7 @@ public sealed class WorkExecutionTests : JobTest
     [Theory]
     [InlineData(1, 2)]
     [InlineData(2, 1)]
+    [InlineData(2, 3)]
     public async Task Instances_with_a_new_number_of_leaders_wait_for_the_old_leaders(int before, int after)
     {
         JobInstance old = await StartLeaderAsync(before, IdleAsync), next = await StartLeaderAsync(after, IdleAsync);

@@ -26,11 +26,8 @@ internal sealed class LeaderCampaign(LeaderState state, CoordinatorClient client
         {
             try
             {
-                if (await TryAcquireAsync(stopping) is not { } leadership)
-                    continue;
-                if (await KeepOrReleaseAsync(leadership, stopping))
+                if (await TryLeadAsync(stopping) is { } leadership)
                     return leadership;
-                await WaitForOtherFormAsync(stopping);
             }
             catch (Exception e) when (e is CoordinatorException or TimeoutException)
             {
@@ -40,6 +37,23 @@ internal sealed class LeaderCampaign(LeaderState state, CoordinatorClient client
                 await Task.Delay(pause.NextDelayWithJitter(), time, stopping);
             }
         }
+    }
+
+    private async Task<HoldingHandle?> TryLeadAsync(CancellationToken stopping)
+    {
+        try
+        {
+            HoldingHandle? leadership = await TryAcquireAsync(stopping);
+            if (leadership is null || await KeepOrReleaseAsync(leadership, stopping))
+                return leadership;
+        }
+        catch (CoordinatorException e) when (e.Code == ErrorCode.LimitMismatch)
+        {
+            await WaitForOldLeadersAsync(HasOtherLimitAsync, stopping);
+            return null;
+        }
+        await WaitForOldLeadersAsync(IsOtherFormHeldAsync, stopping);
+        return null;
     }
 
     private async Task<HoldingHandle?> TryAcquireAsync(CancellationToken stopping)
@@ -65,7 +79,7 @@ internal sealed class LeaderCampaign(LeaderState state, CoordinatorClient client
         }
     }
 
-    private async Task WaitForOtherFormAsync(CancellationToken stopping)
+    private async Task WaitForOldLeadersAsync(Func<CancellationToken, Task<bool>> areLeading, CancellationToken stopping)
     {
         state.IdleReason = $"Leaders is {_options.Leaders} on this instance, which waits until the instances with another value have stopped.";
         LeaderLog.NotCampaigned(log, LogLevel.Warning, state.Name, state.IdleReason);
@@ -74,13 +88,16 @@ internal sealed class LeaderCampaign(LeaderState state, CoordinatorClient client
             // The random delay separates two instances that have both released their grants.
             do
                 await Task.Delay(PollInterval * (1 + Random.Shared.NextDouble()), time, stopping);
-            while (await IsOtherFormHeldAsync(stopping));
+            while (await areLeading(stopping));
         }
         finally
         {
             state.IdleReason = null;
         }
     }
+
+    private async Task<bool> HasOtherLimitAsync(CancellationToken stopping) =>
+        await client.Semaphores.DescribeAsync(state.Name, stopping) is { Holders.Count: > 0 } semaphore && semaphore.Limit != _options.Leaders;
 
     private async Task<bool> IsOtherFormHeldAsync(CancellationToken stopping)
     {
