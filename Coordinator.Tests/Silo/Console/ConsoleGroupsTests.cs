@@ -57,6 +57,15 @@ public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture
     }
 
     [ChromiumFact]
+    public async Task The_overview_reads_the_services_of_a_group_without_sessions_from_the_local_state()
+    {
+        IPage page = await OpenAsync([Resting(0)]);
+        IResponse response = await page.WaitForResponseAsync("**/v1/partitions?*");
+        Assert.Contains("consistency=serializable", response.Url, StringComparison.Ordinal);
+        Assert.True(response.Ok);
+    }
+
+    [ChromiumFact]
     public async Task With_many_groups_the_overview_queries_waiting_requests_only_when_the_user_asks_for_them()
     {
         IPage page = await OpenAsync([.. Enumerable.Range(0, 33).Select(InUse)]);

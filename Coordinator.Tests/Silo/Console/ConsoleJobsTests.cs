@@ -45,7 +45,7 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
     {
         Schedule(Billing, "0 2 * * * Europe/Berlin", TimeSpan.FromHours(5));
         Run(Billing, hoursAgo: 30, RunOutcome.Succeeded);
-        Run(Billing, hoursAgo: 6, RunOutcome.Failed, "SmtpException: no route to the mail server");
+        Run(Billing, hoursAgo: 6, RunOutcome.Failed, $"IOException: Not sent. ---> SmtpException: no route to the mail server (trace {Guid.Empty:N})");
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs"));
         ILocator row = page.GetByRole(AriaRole.Row, new() { Name = Billing });
         await Expect(row).ToContainTextAsync("0 2 * * * Europe/Berlin");

@@ -39,6 +39,10 @@ export function groupsInUse(groups) {
   return inUse.length <= ASKED_MAX ? inUse : null;
 }
 
+/** Returns the groups that are not in use, or none if the cluster has too many groups to query individually. */
+export const idleGroups = (groups, inUse) =>
+  groups.length <= ASKED_MAX ? groups.map(({ group }) => group).filter(group => !inUse.includes(group)) : [];
+
 /** Whether all peers are running and caught up. Otherwise, the local peer's session count may be stale. */
 const isSettled = ({ peers, commitIndex }) =>
   peers.every(({ state, appliedIndex }) => ['leader', 'follower', 'learner'].includes(state) && appliedIndex >= commitIndex);

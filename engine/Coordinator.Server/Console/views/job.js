@@ -7,8 +7,8 @@ import { link } from '../lib/router.js';
 import { jobActions, rerunAction } from '../parts/jobActions.js';
 import { outcome, runsPicture } from '../parts/runs.js';
 import { table } from '../parts/table.js';
-import { facts, index, label, when } from '../parts/words.js';
-import { lastRun, nextRun } from './jobs.js';
+import { facts, index, when } from '../parts/words.js';
+import { lastRun, messageOf, nextRun } from './jobs.js';
 
 export const jobView = ({ parts: [name], refresh }) => ({
   title: name,
@@ -51,7 +51,7 @@ const shown = (job, refresh) => [
         key: run.token,
         cells: [
           [when(run.dueAt), run.attempt > 1 && ` (attempt ${run.attempt})`, origin(run)],
-          [outcome(run), ' ', label(run.message)],
+          [outcome(run), messageOf(run)],
           duration(run.tookSeconds),
           run.instance,
           index(run.token),

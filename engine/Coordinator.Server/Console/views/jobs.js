@@ -124,6 +124,8 @@ export function nextRun(job) {
     : h('span', { class: 'late' }, timeAs(nextDueAt, `overdue by ${duration(Math.ceil(-seconds))}`));
 }
 
+export const messageOf = run => run.message && h('small', { class: `below ${isFailure(run) ? 'failure' : ''}` }, run.message);
+
 export function lastRun({ name, run, runs: [last] }) {
   if (run) {
     return [
@@ -136,7 +138,7 @@ export function lastRun({ name, run, runs: [last] }) {
     outcome(last),
     ' ',
     ago(last.startedAt ?? last.dueAt),
-    last.message && h('small', { class: `below ${isFailure(last) ? 'failure' : ''}` }, last.message),
+    messageOf(last),
     below(`took ${duration(last.tookSeconds)}`, last.instance && [' on ', wrapped(last.instance)]),
   ];
 }

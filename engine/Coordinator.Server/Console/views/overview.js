@@ -9,7 +9,7 @@ import { go, link } from '../lib/router.js';
 import { programOf, readStatus, warningsOf } from '../lib/silos.js';
 import { causesOf, loadWaits, troublesOf } from '../lib/waits.js';
 import { createActivity } from '../parts/activity.js';
-import { groupPicker, groupsInUse, sessionsOf } from '../parts/groups.js';
+import { groupPicker, groupsInUse, idleGroups, sessionsOf } from '../parts/groups.js';
 import { peersTable, toneOf, verdictOf } from '../parts/peers.js';
 import { table } from '../parts/table.js';
 import { tiles } from '../parts/tiles.js';
@@ -33,7 +33,8 @@ export function overviewView({ redraw }) {
       const inUse = groupsInUse(status.groups);
       const [summary, partitions, waits] = await Promise.all([
         loadSummary(signal),
-        inUse ? loadPartitions(signal, inUse) : { isSkipped: true },
+        // A stopped application leaves its services in a group without sessions.
+        inUse ? loadPartitions(signal, inUse, '', idleGroups(status.groups, inUse)) : { isSkipped: true },
         // A caller without permission to view waits can still see the cluster's health.
         inUse && loadWaits(signal, inUse, { partitions: 'false' }).catch(() => null),
       ]);
