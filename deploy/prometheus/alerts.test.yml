@@ -82,3 +82,21 @@ tests:
       - alertname: CoordinatorNoPeerToSpare
         eval_time: 10m
         exp_alerts: []
+  - interval: 15s
+    input_series:
+      # The application of group 0 stops for 20 minutes, and the leader changes. Group 1 has a short deployment.
+      - { series: 'coordinator_group_jobs_unregistered{instance="a",coordinator_group="0"}', values: '3x20 stale' }
+      - { series: 'coordinator_group_jobs_unregistered{instance="b",coordinator_group="0"}', values: '_x22 3x58 0x20' }
+      - { series: 'coordinator_group_jobs_unregistered{instance="a",coordinator_group="1"}', values: '0x40 2x30 0x30' }
+    alert_rule_test:
+      - alertname: CoordinatorJobsUnregistered
+        eval_time: 14m
+        exp_alerts: []
+      - alertname: CoordinatorJobsUnregistered
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, coordinator_group: "0" }
+            exp_annotations: { summary: "Scheduled jobs in group 0 that no instance registers: 3" }
+      - alertname: CoordinatorJobsUnregistered
+        eval_time: 21m
+        exp_alerts: []
