@@ -77,12 +77,14 @@ static int Usage()
           fairness [--host NAME]                   effect on nine tenants of a tenth that sends 100 times its share, with and without a
                                                    quota, on the orleans (default) or cluster host
           locks [--rounds N]                       the same lock with DistributedLock.Postgres, inside the application and on three silos:
-                                                   rate, connections, memory and behavior under failures; N rounds (default 5)
+                                                   rate, connections, memory and behavior under failures; N rounds (default 5);
+                                                   --baseline FOLDER only compares in-application locks with another build of this program
           takeover [ROW]... [--rounds N]           effect of a killed, paused or starved application instance on another instance's
                                                    locks; N rounds (default 3); rows, or prefixes of them: kill-standby, kill-primary,
                                                    starve, half-core, ttl2-kill, ttl2-pause, ttl3-kill and ttl3-pause
           footprint [--seconds N]                  connections, statements, spans, CPU, memory and restart time of an application with
-                                                   AddCoordinator and with DistributedLock.Postgres, idle for N seconds (default 30)
+                                                   AddCoordinator and with DistributedLock.Postgres, idle for N seconds (default 30);
+                                                   --baseline FOLDER adds another build of this program
           partitions [SYSTEM]... [COUNT]...        coverage, moves and overlaps of five instances in a cold start, a join, a kill and a
                                                    rolling deployment, for coordinator and wolverine, with 64 and 10000 partitions
           instances [--seconds N]                  lock latency on an application's second instance, with direct connections and

@@ -8,20 +8,25 @@ using Npgsql;
 namespace Coordinator.Benchmarks.Footprint;
 
 /// <summary>The instances of one application, which has its own database on the shared PostgreSQL server.</summary>
-internal sealed class Deployment(string kind, ApplicationDatabase database, ServerActivity server) : IAsyncDisposable
+/// <param name="program">Another build of this program, or <see langword="null"/> for this build.</param>
+internal sealed class Deployment(string kind, string? program, ApplicationDatabase database, ServerActivity server) : IAsyncDisposable
 {
-    private readonly string _connectionString = new NpgsqlConnectionStringBuilder(database.ConnectionString) { Database = kind }.ConnectionString;
     private readonly List<Instance> _instances = [];
     private int _started;
 
-    public string Kind => kind;
+    public string Name => program is null ? kind : $"Baseline{kind}";
 
     /// <summary>The running instances. With Coordinator, the first one is the primary instance.</summary>
     public IReadOnlyList<Instance> Instances => _instances;
 
+    /// <summary>The CPU time from process start to the first lock, in the start that followed a stop.</summary>
+    public TimeSpan StartCpu { get; private set; }
+
+    private string ConnectionString => new NpgsqlConnectionStringBuilder(database.ConnectionString) { Database = Name }.ConnectionString;
+
     public async Task StartAsync()
     {
-        await server.ExecuteAsync($"CREATE DATABASE \"{kind}\"");
+        await server.ExecuteAsync($"CREATE DATABASE \"{Name}\"");
         await AddInstanceAsync();
         await AddInstanceAsync();
     }
@@ -44,6 +49,7 @@ internal sealed class Deployment(string kind, ApplicationDatabase database, Serv
     {
         await StopAsync();
         TimeSpan afterStop = await AddInstanceAsync();
+        StartCpu = ProcessTimes.Of([_instances[0].Process.Pid]);
         await _instances[0].Process.SignalAsync("KILL");
         await StopAsync();
         using TcpListener? oldAddress = kind == nameof(InstanceConnections.Direct) ? await HideKilledInstanceAsync(stopped) : null;
@@ -63,10 +69,10 @@ internal sealed class Deployment(string kind, ApplicationDatabase database, Serv
 
     private async Task<TimeSpan> AddInstanceAsync()
     {
-        string name = $"{kind}-{++_started}";
+        string name = $"{Name}-{++_started}";
         long startedAt = Stopwatch.GetTimestamp();
-        _instances.Add(new Instance(
-            name, await ApplicationProcess.StartAsync([FootprintApplication.Command, kind, $"{_connectionString};Application Name={name}"], database)));
+        string[] arguments = [FootprintApplication.Command, kind, $"{ConnectionString};Application Name={name}"];
+        _instances.Add(new Instance(name, await ApplicationProcess.StartBuildAsync(program, arguments, database)));
         return Stopwatch.GetElapsedTime(startedAt);
     }
 
@@ -76,7 +82,7 @@ internal sealed class Deployment(string kind, ApplicationDatabase database, Serv
     /// </summary>
     private async Task<TcpListener> HideKilledInstanceAsync(CancellationToken stopped)
     {
-        await using NpgsqlConnection connection = new(_connectionString + ";Pooling=false");
+        await using NpgsqlConnection connection = new(ConnectionString + ";Pooling=false");
         await connection.OpenAsync(stopped);
         await using NpgsqlCommand hide = new(
             "UPDATE coordinator_orleans.member SET host = split_part(host, ' ', 1) || ' other.1.1' WHERE status = 3 RETURNING address || ':' || port",

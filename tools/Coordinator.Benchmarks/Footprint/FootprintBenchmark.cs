@@ -24,17 +24,17 @@ internal static class FootprintBenchmark
 
     public static async Task<int> RunAsync(string[] args)
     {
-        if (IdleSeconds.Parse("footprint", args) is not { } seconds)
+        if (!BaselineOption.TryTake(ref args, out string? baseline) || IdleSeconds.Parse("footprint", args) is not { } seconds)
             return 2;
         if (!OperatingSystem.IsLinux())
         {
             Console.Error.WriteLine("footprint requires Linux, because it reads /proc.");
             return 2;
         }
-        return await StopSignals.RunAsync(stopped => RunAsync(seconds, stopped));
+        return await StopSignals.RunAsync(stopped => RunAsync(seconds, baseline, stopped));
     }
 
-    private static async Task RunAsync(int seconds, CancellationToken stopped)
+    private static async Task RunAsync(int seconds, string? baseline, CancellationToken stopped)
     {
         Console.WriteLine(Machine.Description);
         // This program disables thread pool spinning. Give the applications the .NET default, in hexadecimal.
@@ -43,14 +43,18 @@ internal static class FootprintBenchmark
         Environment.SetEnvironmentVariable("DOTNET_TC_BackgroundWorkerTimeoutMs", "36EE80");
         await using ApplicationDatabase database = await ApplicationDatabase.StartAsync(stopped);
         await using ServerActivity server = new(database);
-        Deployment[] deployments = [.. Kinds.Select(kind => new Deployment(kind, database, server))];
+        Deployment[] deployments =
+        [
+            .. Kinds.Select(kind => new Deployment(kind, program: null, database, server)),
+            .. Kinds.Skip(1).Where(_ => baseline is not null).Select(kind => new Deployment(kind, baseline, database, server)),
+        ];
         try
         {
             foreach (Deployment deployment in deployments)
                 await deployment.StartAsync();
             Instance[] instances = [.. deployments.SelectMany(deployment => deployment.Instances)];
             Console.WriteLine($"Two instances each. Idle: {seconds} s, each instance holds one lock. Load: 50 workers in each instance.");
-            PrintRow("", deployments.Select(deployment => deployment.Kind));
+            PrintRow("", deployments.Select(deployment => deployment.Name));
             PrintRow("", deployments.Select(_ => "first / second"));
 
             await server.LogStatementsAsync(true);
@@ -89,6 +93,7 @@ internal static class FootprintBenchmark
             foreach (Deployment deployment in deployments)
                 starts.AddRange(await deployment.MeasureRestartsAsync(stopped));
             PrintPairs("Seconds to first lock after stop / kill", "F1", starts);
+            PrintRow("CPU seconds to first lock after stop", deployments.Select(one => one.StartCpu.TotalSeconds.ToString("F1", CultureInfo.InvariantCulture)));
         }
         finally
         {
@@ -101,5 +106,5 @@ internal static class FootprintBenchmark
         PrintRow(title, values.Select(value => value.ToString(format, CultureInfo.InvariantCulture)).Chunk(2).Select(pair => string.Join(" / ", pair)));
 
     private static void PrintRow(string title, IEnumerable<string> cells) =>
-        Console.WriteLine($"{title,-40}{string.Concat(cells.Select(cell => $"{cell,18}"))}");
+        Console.WriteLine($"{title,-40}{string.Concat(cells.Select(cell => $"{cell,25}"))}");
 }

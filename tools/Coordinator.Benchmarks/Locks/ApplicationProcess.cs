@@ -37,14 +37,19 @@ internal sealed class ApplicationProcess : IAsyncDisposable
 
     /// <summary>Starts this program with the given arguments and waits for its first line of output.</summary>
     /// <param name="launcher">The command line of a program that runs this program as its only child, if any.</param>
-    public static async Task<ApplicationProcess> StartAsync(string[] arguments, ApplicationDatabase database, params string[] launcher)
+    public static Task<ApplicationProcess> StartAsync(string[] arguments, ApplicationDatabase database, params string[] launcher) =>
+        StartBuildAsync(program: null, arguments, database, launcher);
+
+    /// <summary>Starts another build of this program, or this build if <paramref name="program"/> is null.</summary>
+    public static async Task<ApplicationProcess> StartBuildAsync(string? program, string[] arguments, ApplicationDatabase database, params string[] launcher)
     {
-        string[] command = [
-            .. launcher, Environment.ProcessPath!,
-            .. Path.GetFileNameWithoutExtension(Environment.ProcessPath!) == "dotnet" ? [typeof(LockApplication).Assembly.Location] : Array.Empty<string>(),
-            .. arguments];
+        string host = Environment.ProcessPath!;
+        string[] own = Path.GetFileNameWithoutExtension(host) == "dotnet" ? [host, typeof(LockApplication).Assembly.Location] : [host];
+        string[] command = [.. launcher, .. program is null ? own : ["dotnet", program], .. arguments];
         ProcessStartInfo start = new(command[0], command[1..])
         {
+            // A web application watches its whole working directory, which would add to its CPU time.
+            WorkingDirectory = Directory.CreateDirectory(Path.Combine(database.Folder, "empty")).FullName,
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,

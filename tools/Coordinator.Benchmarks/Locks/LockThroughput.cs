@@ -19,20 +19,35 @@ internal static class LockThroughput
     {
         // The client starts on a follower.
         string silos = string.Join(',', Enumerable.Reverse(await cluster.AddressesAsync(stopped)));
+        await MeasureAsync(
+            rounds, database, [.. LockKind.All.Select(kind => new Subject(kind, kind, kind == LockKind.Cluster ? silos : database.ConnectionString))], stopped);
+        long memory = cluster.SiloPids.Sum(ProcessTimes.ResidentBytes) >> 20;
+        Console.WriteLine($"The cluster's three silos use an additional {memory} MiB, and each peer has its own PostgreSQL.");
+    }
+
+    /// <summary>Compares the in-application locks of this build with those of another build.</summary>
+    public static Task CompareAsync(int rounds, ApplicationDatabase database, string baseline, CancellationToken stopped) => MeasureAsync(
+        rounds, database,
+        [
+            new(LockKind.DistributedLock, LockKind.DistributedLock, database.ConnectionString),
+            new(LockKind.InApplication, LockKind.InApplication, database.ConnectionString),
+            new("the baseline", LockKind.InApplication, $"{database.ConnectionString};Database=baseline", baseline),
+        ],
+        stopped);
+
+    private static async Task MeasureAsync(int rounds, ApplicationDatabase database, List<Subject> subjects, CancellationToken stopped)
+    {
         List<ApplicationProcess> processes = [];
         try
         {
-            List<Subject> subjects = [];
-            foreach (string kind in Enumerable.Reverse(LockKind.All))
+            foreach (Subject subject in Enumerable.Reverse(subjects))
             {
                 int connectionsBefore = await database.CountConnectionsAsync();
                 for (int instance = 0; instance < 2; instance++)
-                    processes.Add(await ApplicationProcess.StartAsync(kind, kind == LockKind.Cluster ? silos : database.ConnectionString, database));
-                Subject subject = new(kind, processes[^1]);
+                    processes.Add(await subject.StartAsync(database));
                 subject.Cold = await subject.MeasureAsync(ManyWorkers, ColdSeconds, stopped);
                 subject.Connections = await database.CountConnectionsAsync() - connectionsBefore;
                 await WarmUpAsync(subject, stopped);
-                subjects.Insert(0, subject);
             }
 
             Console.WriteLine($"Medians of {rounds} alternating rounds of {Seconds} s; times: throughput relative to DistributedLock in the same round");
@@ -41,7 +56,7 @@ internal static class LockThroughput
                 Print(subjects, workers, await MeasureRoundsAsync(subjects, workers, rounds, stopped));
             Console.WriteLine($"The first {ColdSeconds} s of load on new processes, measured once:");
             Print(subjects, ManyWorkers, [.. subjects.Select(subject => new List<Result> { subject.Cold })]);
-            PrintCosts(subjects, cluster);
+            PrintCosts(subjects);
         }
         finally
         {
@@ -86,37 +101,41 @@ internal static class LockThroughput
         {
             Console.WriteLine(string.Create(
                 CultureInfo.InvariantCulture,
-                $"{subject.Kind,-26}{workers,8}{Figures.Median(own.Select(one => one.Rate)),9:F0}{Figures.Median(own.Select(one => one.P50)),9:F2}"
+                $"{subject.Name,-26}{workers,8}{Figures.Median(own.Select(one => one.Rate)),9:F0}{Figures.Median(own.Select(one => one.P50)),9:F2}"
                 + $"{Figures.Median(own.Zip(results[0], (a, b) => a.Rate / b.Rate)),8:F2}"));
         }
     }
 
-    private static void PrintCosts(List<Subject> subjects, SiloCluster cluster)
+    private static void PrintCosts(List<Subject> subjects)
     {
         Console.WriteLine();
         Console.WriteLine($"With {ManyWorkers} workers in one of two instances:");
         Console.WriteLine($"{"",-26}{"connections to the application's database",44}{"MiB of that instance",24}");
         foreach (Subject subject in subjects)
-            Console.WriteLine($"{subject.Kind,-26}{subject.Connections,44}{ProcessTimes.ResidentBytes(subject.Process.Pid) >> 20,24}");
-        long silos = cluster.SiloPids.Sum(ProcessTimes.ResidentBytes) >> 20;
-        Console.WriteLine($"The cluster's three silos use an additional {silos} MiB, and each peer has its own PostgreSQL.");
+            Console.WriteLine($"{subject.Name,-26}{subject.Connections,44}{ProcessTimes.ResidentBytes(subject.Process.Pid) >> 20,24}");
     }
 
     private readonly record struct Result(double Rate, double P50);
 
-    private sealed class Subject(string kind, ApplicationProcess process)
+    private sealed class Subject(string name, string kind, string address, string? program = null)
     {
+        public string Name => name;
+
         public string Kind => kind;
 
-        public ApplicationProcess Process => process;
+        /// <summary>The instance that was started last.</summary>
+        public ApplicationProcess Process { get; private set; } = null!;
 
         public Result Cold { get; set; }
 
         public int Connections { get; set; }
 
+        public async Task<ApplicationProcess> StartAsync(ApplicationDatabase database) =>
+            Process = await ApplicationProcess.StartBuildAsync(program, [LockApplication.Command, kind, address, database.ConnectionString], database);
+
         public async Task<Result> MeasureAsync(int workers, int seconds, CancellationToken stopped)
         {
-            string[] figures = (await process.AskAsync($"measure {workers} {seconds}").WaitAsync(stopped)).Split(' ');
+            string[] figures = (await Process.AskAsync($"measure {workers} {seconds}").WaitAsync(stopped)).Split(' ');
             return new Result(double.Parse(figures[1], CultureInfo.InvariantCulture), double.Parse(figures[2], CultureInfo.InvariantCulture));
         }
     }

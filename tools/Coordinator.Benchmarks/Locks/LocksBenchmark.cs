@@ -11,20 +11,25 @@ internal static class LocksBenchmark
 {
     public static async Task<int> RunAsync(string[] args)
     {
-        if (NumberOption.Rounds.Parse("locks", args) is not { } rounds)
+        if (!BaselineOption.TryTake(ref args, out string? baseline) || NumberOption.Rounds.Parse("locks", args) is not { } rounds)
             return 2;
         if (!OperatingSystem.IsLinux())
         {
             Console.Error.WriteLine("locks requires Linux, because it reads /proc.");
             return 2;
         }
-        return await StopSignals.RunAsync(stopped => RunAsync(rounds, stopped));
+        return await StopSignals.RunAsync(stopped => RunAsync(rounds, baseline, stopped));
     }
 
-    private static async Task RunAsync(int rounds, CancellationToken stopped)
+    private static async Task RunAsync(int rounds, string? baseline, CancellationToken stopped)
     {
         Console.WriteLine(Machine.Description);
         await using ApplicationDatabase database = await ApplicationDatabase.StartAsync(stopped);
+        if (baseline is not null)
+        {
+            await LockThroughput.CompareAsync(rounds, database, baseline, stopped);
+            return;
+        }
         await using (NpgsqlDataSource source = NpgsqlDataSource.Create(database.ConnectionString + ";Pooling=false"))
         await using (NpgsqlCommand make = source.CreateCommand(
             "CREATE TABLE orders (id integer PRIMARY KEY, writes integer NOT NULL, fence bigint NOT NULL DEFAULT 0); INSERT INTO orders VALUES (42, 0)"))
