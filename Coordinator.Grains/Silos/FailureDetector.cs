@@ -23,7 +23,7 @@ internal sealed class FailureDetector(
 
     private static readonly TimeSpan DelayAfterVerdict = TimeSpan.FromMilliseconds(10);
 
-    private readonly FailoverPolicy<SiloAddress> _policy = new(heartbeats.Interval);
+    private readonly FailoverPolicy<SiloAddress> _policy = new(heartbeats.Interval, heartbeats.ConnectedAt);
     private readonly CancellationTokenSource _stopping = new();
     private readonly HashSet<SiloAddress> _marked = [];
     private Task _running = Task.CompletedTask;

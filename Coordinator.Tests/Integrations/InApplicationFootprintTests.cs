@@ -1,9 +1,13 @@
 using Coordinator.Client;
+using Coordinator.Grains.Storage;
 using Coordinator.InApplication;
+using Coordinator.Peers.Storage;
+using Coordinator.Server.Instances.WarmUp;
 using Coordinator.Server.Orleans;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Npgsql;
 
@@ -53,6 +57,14 @@ public sealed class InApplicationFootprintTests(PostgresServer server) : InAppli
         Assert.True(keys.IsListed(stranger.Own));
 
         Assert.Equal(backend, Assert.Single(await BackendsAsync("keys")));
+    }
+
+    [Fact]
+    public async Task The_statement_of_the_takeover_warm_up_needs_no_table()
+    {
+        await using DatabaseConnections database = new(new PeerDatabaseOptions { ConnectionString = ConnectionString, IsCompact = true }, TimeProvider.System);
+
+        Assert.True(await TakeoverWarmUp.TrySendParametersAsync(database, NullLogger.Instance));
     }
 
     private string Named(string name) => $"{ConnectionString};Application Name={name}";

@@ -23,11 +23,10 @@ public sealed class TakeoverWarmUpTests
         Assert.All(
             [
                 typeof(Activations), typeof(PeerLoader), typeof(LogReader), typeof(DurabilityMarkerStatements), typeof(DurabilityMarkerFile),
-                typeof(PeerLoop), typeof(PeerStorageWorker), typeof(AppendCommands), typeof(EpochReader),
+                typeof(PeerLoop), typeof(PeerStorageWorker), typeof(AppendCommands), typeof(EpochReader), typeof(GrantWaiter),
             ],
             type => Assert.Contains(compiled, method => method.DeclaringType == type));
         Assert.Contains(compiled, method => method.DeclaringType!.Name.StartsWith("AsyncStateMachineBox", StringComparison.Ordinal));
-        Assert.Contains(compiled, method => method.DeclaringType!.Name == "TypeInfoMappingCollection");
     }
 
     [Fact]

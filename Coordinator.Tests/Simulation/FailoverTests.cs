@@ -37,9 +37,17 @@ public sealed class FailoverTests
         Assert.Equal(30, SecondsUntilVerdict(Stopped with { Role = MemberRole.Primary, Database = DatabaseChange.Failover }));
     }
 
-    private static int SecondsUntilVerdict(MemberEvidence<int> member)
+    [Theory]
+    [InlineData(0, 60, 3)]
+    [InlineData(1, 60, 2)]
+    [InlineData(60, 0, 3)]
+    [InlineData(60, 60, 1)]
+    public void A_starting_observer_counts_the_silence_since_it_connected_but_watches_for_one_interval(int connectedFor, int age, int expected) => Assert.Equal(
+        expected, SecondsUntilVerdict(Stopped with { Role = MemberRole.Primary, Age = TimeSpan.FromSeconds(age) }, TimeSpan.FromSeconds(-connectedFor)));
+
+    private static int SecondsUntilVerdict(MemberEvidence<int> member, TimeSpan? connectedAt = null)
     {
-        FailoverPolicy<int> policy = new(TimeSpan.FromSeconds(1));
+        FailoverPolicy<int> policy = new(TimeSpan.FromSeconds(1), connectedAt);
         return Enumerable.Range(0, 60)
             .First(second => policy.OnRead(TimeSpan.FromSeconds(second), TimeSpan.FromSeconds(second), [member], isPrimary: false).Verdicts.Count > 0);
     }

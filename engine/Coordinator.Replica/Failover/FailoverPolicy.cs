@@ -10,7 +10,11 @@ namespace Coordinator.Replica.Failover;
 /// and ends no session.</para>
 /// </remarks>
 /// <param name="interval">The normal time between two reads.</param>
-internal sealed class FailoverPolicy<TMember>(TimeSpan interval)
+/// <param name="connectedAt">
+/// The time at which a starting observer first wrote to the database, if that was long before its first read. Up to two
+/// intervals since then count too, so that a successor does not spend the whole timeout after its start.
+/// </param>
+internal sealed class FailoverPolicy<TMember>(TimeSpan interval, TimeSpan? connectedAt = null)
     where TMember : notnull
 {
     private static readonly TimeSpan MinDelay = TimeSpan.FromMilliseconds(20);
@@ -31,8 +35,9 @@ internal sealed class FailoverPolicy<TMember>(TimeSpan interval)
     {
         bool followsOutage = _hadOutage || endedAt - startedAt > FailoverTimeouts.Read;
         TimeSpan counted = Min(startedAt - (_readAt ?? startedAt), interval);
+        TimeSpan headStart = _readAt is null ? Min(startedAt - (connectedAt ?? startedAt), 2 * interval) : TimeSpan.Zero;
         bool isAnyLate = others.Any(other => _members.GetValueOrDefault(other.Member)?.Heartbeat == other.Heartbeat);
-        _members = others.ToDictionary(other => other.Member, other => Observe(other, counted, followsOutage));
+        _members = others.ToDictionary(other => other.Member, other => Observe(other, counted, headStart, followsOutage));
         (_readAt, _hadOutage) = (endedAt, false);
 
         MemberEvidence<TMember>? primary = others.FirstOrDefault(other => other.Role == MemberRole.Primary);
@@ -53,12 +58,12 @@ internal sealed class FailoverPolicy<TMember>(TimeSpan interval)
         return new FailoverDecision<TMember>(verdicts, Max(nextRead, MinDelay), isAnyLate);
     }
 
-    private Observation Observe(MemberEvidence<TMember> other, TimeSpan counted, bool followsOutage)
+    private Observation Observe(MemberEvidence<TMember> other, TimeSpan counted, TimeSpan headStart, bool followsOutage)
     {
         if (followsOutage)
             return new Observation(other.Heartbeat, -FailoverTimeouts.Reconnect);
         if (!_members.TryGetValue(other.Member, out Observation? before))
-            return new Observation(other.Heartbeat, TimeSpan.Zero);
+            return new Observation(other.Heartbeat, Min(Max(other.Age, TimeSpan.Zero), headStart));
         return new Observation(
             other.Heartbeat,
             before.Heartbeat == other.Heartbeat ? before.Unchanged + counted : Min(Max(other.Age, TimeSpan.Zero), counted),

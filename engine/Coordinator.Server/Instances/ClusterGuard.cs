@@ -158,9 +158,7 @@ internal sealed class ClusterGuard(InstanceDatabase database, WitnessOptions mar
             return false;
         // The instance's key is the first row that it writes. A missing key therefore also reveals a reset during the
         // start, when no cluster exists yet.
-        await using NpgsqlCommand find = new("SELECT EXISTS (SELECT FROM coordinator_orleans.instance_key WHERE hash = $1)", connection);
-        find.Parameters.Add(new NpgsqlParameter { Value = SHA256.HashData(keys.Own.RawData) });
-        return await find.ExecuteScalarAsync(cancellationToken) is false;
+        return !await InstanceKeyTable.IsRegisteredAsync(connection, SHA256.HashData(keys.Own.RawData), cancellationToken);
     }
 
     private static string Replaced(Guid found, Guid known) => $"contains cluster {found}, but it previously contained cluster {known}";

@@ -1,10 +1,10 @@
 using System.Diagnostics;
 using System.Net;
-using System.Security.Cryptography;
-using System.Text;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Replica.Failover;
+using Coordinator.Server.Instances.WarmUp;
+using Coordinator.Server.Orleans;
 using Npgsql;
 using Orleans;
 using Orleans.Configuration;
@@ -18,33 +18,26 @@ namespace Coordinator.Server.Instances;
 /// Performs all periodic membership work of an application instance with one statement. The statement writes the silo's
 /// heartbeat and reads the other heartbeats, the connection mode and whether <c>coordctl</c> is waiting.
 /// </summary>
-/// <remarks>
-/// The statement also stores a deadline, by which a starting instance of an earlier version judges this instance.
-/// Deadlines and each <see cref="WriterHeartbeat"/> are rows of <c>instance_key</c> that match no certificate, because
-/// a new table would prevent <c>pg_restore --clean</c> of an earlier dump. The rows expire with the keys.
-/// </remarks>
 /// <param name="modeChanged">Called when the instances have switched to communication through the database.</param>
 internal sealed class InstanceHeartbeat(
     TimeSpan interval, NpgsqlDataSource tables, Action modeChanged, InvitationSignal invitations, WriterHeartbeat writer, ILocalSiloDetails own,
-    IClusterMembershipService membership)
+    IClusterMembershipService membership, OrleansGroups groups, ILogger log)
     : IHeartbeats
 {
     /// <summary>Changes with either heartbeat of the <c>member</c> row <c>m</c>, even if a clock is set back.</summary>
     private const string HeartbeatSql =
-        $"((extract(epoch FROM m.alive_at) + coalesce(extract(epoch FROM {WriterHeartbeat.TimeSql}), 0)) * 1000)::bigint";
+        $"((extract(epoch FROM m.alive_at) + coalesce(extract(epoch FROM {InstanceKeyTable.WriterHeartbeatSql}), 0)) * 1000)::bigint";
 
     private const string ExchangeSql =
         $"""
         WITH alive AS (
             UPDATE coordinator_orleans.member SET alive_at = CASE WHEN $6 THEN alive_at ELSE now() END
             WHERE deployment = $1 AND (address, port, generation) = ($2, $3, $4) RETURNING status),
-        deadline AS (
-            INSERT INTO coordinator_orleans.instance_key (hash, seen_at) SELECT $5, now() + interval '6.5 seconds' FROM alive
-            ON CONFLICT (hash) DO UPDATE SET seen_at = excluded.seen_at)
+        deadline AS ({InstanceKeyTable.WriteDeadlineSql})
         SELECT (SELECT version FROM coordinator_orleans.membership WHERE deployment = $1), (SELECT status FROM alive),
-            EXISTS (SELECT FROM coordinator_orleans.instance_keeper), {ToolInvitations.IsWaitingSql}, {WriterHeartbeat.IsOtherServerSql},
+            EXISTS (SELECT FROM coordinator_orleans.instance_keeper), {ToolInvitations.IsWaitingSql}, {InstanceKeyTable.IsOtherServerSql},
             (SELECT string_agg(silo, ' ') FROM coordinator_orleans.activation WHERE cluster = $1 AND grain LIKE '{PeerStorageLocations.GrainTypeName}/%'),
-            m.address, m.port, m.generation, m.status, m.host, {HeartbeatSql}, now() - greatest(m.alive_at, {WriterHeartbeat.TimeSql})
+            m.address, m.port, m.generation, m.status, m.host, {HeartbeatSql}, now() - greatest(m.alive_at, {InstanceKeyTable.WriterHeartbeatSql})
         FROM (SELECT) AS one
         LEFT JOIN coordinator_orleans.member m ON m.deployment = $1 AND m.status <> 6 AND (m.address, m.port, m.generation) <> ($2, $3, $4)
         """;
@@ -72,13 +65,16 @@ internal sealed class InstanceHeartbeat(
     /// <summary>The interval of Orleans' own reads of the membership table, which are only a fallback.</summary>
     private static readonly TimeSpan FallbackRefreshInterval = TimeSpan.FromMinutes(5);
 
-    private readonly byte[] _deadlineKey = SHA256.HashData(Encoding.UTF8.GetBytes($"heartbeat {own.SiloAddress.ToParsableString()}"));
+    private readonly byte[] _deadlineKey = InstanceKeyTable.DeadlineKey(own.SiloAddress);
     private long _refreshedAt = Stopwatch.GetTimestamp();
     private long _exchangedAt;
     private long _completedAt;
     private bool _isAlone;
+    private Task? _warmUp;
 
     public TimeSpan Interval => interval;
+
+    public TimeSpan? ConnectedAt { get; private set; }
 
     /// <summary>Whether no exchange has completed recently, as with a starved thread pool. Thread-safe.</summary>
     public bool IsLate => Stopwatch.GetElapsedTime(Volatile.Read(ref _completedAt)) > 1.75 * interval;
@@ -87,13 +83,19 @@ internal sealed class InstanceHeartbeat(
         writer.IsOnTime && Stopwatch.GetElapsedTime(_exchangedAt) + (interval / 2) < (_isAlone ? AloneInterval : MembershipSettings.AliveInterval);
 
     /// <summary>Replaces the silo's own heartbeats and periodic reads of the membership table.</summary>
-    public static void AddTo(ISiloBuilder silo, TimeSpan timeout, NpgsqlDataSource tables, Action modeChanged, InvitationSignal invitations)
+    public static void AddTo(
+        ISiloBuilder silo, TimeSpan timeout, TimeSpan connectedAt, NpgsqlDataSource tables, Action modeChanged, InvitationSignal invitations, ILogger log)
     {
         TimeSpan interval = FailoverTimeouts.IntervalOf(timeout);
         silo.Configure<ClusterMembershipOptions>(options => options.TableRefreshTimeout = FallbackRefreshInterval);
         silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<WriterHeartbeat>(services, interval));
         silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<WriterHeartbeat>());
-        silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<InstanceHeartbeat>(services, interval, tables, modeChanged, invitations));
+        silo.Services.AddSingleton(services =>
+        {
+            InstanceHeartbeat heartbeat = ActivatorUtilities.CreateInstance<InstanceHeartbeat>(services, interval, tables, modeChanged, invitations, log);
+            heartbeat.ConnectedAt = connectedAt;
+            return heartbeat;
+        });
         silo.Services.AddSingleton<IHeartbeats>(services => services.GetRequiredService<InstanceHeartbeat>());
     }
 
@@ -121,6 +123,8 @@ internal sealed class InstanceHeartbeat(
 
         Volatile.Write(ref _completedAt, Stopwatch.GetTimestamp());
         _isAlone = others.Count == 0;
+        if (groups.IsReady && others.Exists(other => other.Role == MemberRole.Primary))
+            _warmUp ??= TakeoverWarmUp.TrySendParametersAsync(groups.SharedConnections!, log);
         // Also compare the members, because a restored table can reach the known version again.
         bool isRemoved = status == SiloStatus.Dead || (status is null && known.GetSiloStatus(own.SiloAddress) >= SiloStatus.Joining);
         bool needsRefresh = isRemoved || version != known.Version.Value

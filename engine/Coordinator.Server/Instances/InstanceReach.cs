@@ -1,5 +1,6 @@
 using System.Net;
 using Coordinator.Grains;
+using Coordinator.Server.Orleans;
 using Npgsql;
 
 namespace Coordinator.Server.Instances;
@@ -44,8 +45,8 @@ internal sealed class InstanceReach(Func<IPEndPoint, CancellationToken, Task<boo
             SELECT address, port, generation, heartbeat, EXISTS (
                 SELECT FROM coordinator_orleans.activation
                 WHERE grain LIKE '{PeerStorageLocations.GrainTypeName}/%' AND silo = concat(address, ':', port, '@', generation)),
-                {WriterHeartbeat.TimeSql} IS NOT NULL
-            FROM coordinator_orleans.member m, LATERAL (SELECT greatest(alive_at, {WriterHeartbeat.TimeSql})) AS latest (heartbeat)
+                {InstanceKeyTable.WriterHeartbeatSql} IS NOT NULL
+            FROM coordinator_orleans.member m, LATERAL (SELECT greatest(alive_at, {InstanceKeyTable.WriterHeartbeatSql})) AS latest (heartbeat)
             WHERE status = $1 AND heartbeat > now() - interval '1 minute'
             """,
             connection);

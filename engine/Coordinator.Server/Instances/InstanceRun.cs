@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net;
 using Coordinator.InApplication;
 using Coordinator.Peers.Startup;
@@ -53,6 +54,7 @@ internal sealed class InstanceRun(
     private readonly Lazy<string?> _folder = new(
         () => InstanceFolder.Choose(options, database.ConnectionString, loggers.CreateLogger(InstanceLog.Category)), LazyThreadSafetyMode.PublicationOnly);
     private ClusterGuard? _guard;
+    private TimeSpan _admittedAt;
     private volatile RunningHost? _running;
 
     /// <summary>The session TTL of the application's client. A short TTL speeds up failure detection.</summary>
@@ -72,7 +74,7 @@ internal sealed class InstanceRun(
         ClusterGuard guard = _guard ??= new ClusterGuard(database, silo.DurabilityMarker, isResettable, _log);
         await using NpgsqlDataSource tables = database.OpenTables();
         await using InstanceKeys keys = await AdmitAsync(guard, tables);
-        database.Tables = tables;
+        (database.Tables, _admittedAt) = (tables, Stopwatch.GetElapsedTime(0));
         using CancellationTokenSource lost = new(), ended = new();
         async Task WatchAsync()
         {
@@ -182,9 +184,10 @@ internal sealed class InstanceRun(
             Tables = tables,
             Configure = builder =>
             {
-                InstanceHeartbeat.AddTo(builder, HeartbeatTimeout, tables, monitor.ReportSwitch, database.Invitations);
+                GuardedLogger log = new(_log);
+                InstanceHeartbeat.AddTo(builder, HeartbeatTimeout, _admittedAt, tables, monitor.ReportSwitch, database.Invitations, log);
                 CompactOrleans.Configure(builder);
-                StreamServer.AddTo(builder, keys, interfaces, new GuardedLogger(_log));
+                StreamServer.AddTo(builder, keys, interfaces, log);
             },
             RenewsStorage = true,
             HeartbeatTimeout = HeartbeatTimeout,

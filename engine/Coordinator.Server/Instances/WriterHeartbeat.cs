@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Coordinator.Grains;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica;
+using Coordinator.Server.Orleans;
 using Npgsql;
 using Orleans;
 using Orleans.Runtime;
@@ -16,28 +17,7 @@ namespace Coordinator.Server.Instances;
 internal sealed class WriterHeartbeat(TimeSpan interval, OrleansGroupList groups, ILocalSiloDetails silo, ILoggerFactory loggers)
     : ILifecycleParticipant<ISiloLifecycle>
 {
-    /// <summary>The heartbeat of the <c>member</c> row <c>m</c>, or null if it has never been the primary.</summary>
-    public const string TimeSql =
-        "(SELECT seen_at FROM coordinator_orleans.instance_key WHERE hash = convert_to(concat_ws(' ', 'primary', m.address, m.port, m.generation), 'UTF8'))";
-
-    /// <summary>Whether PostgreSQL was restarted or replaced since the last heartbeat of a primary.</summary>
-    public const string IsOtherServerSql =
-        $"EXISTS (SELECT FROM coordinator_orleans.instance_key WHERE hash = 'server' AND seen_at <> {ServerSql})";
-
-    // The start time identifies the server. It is moved into the future, because old rows expire with the keys.
-    private const string ServerSql = "pg_postmaster_start_time() + interval '876000 hours'";
-
-    // The commit does not wait for the disk, so that it does not delay the next write.
-    private const string WriteSql =
-        $"""
-        INSERT INTO coordinator_orleans.instance_key AS k (hash, seen_at)
-        SELECT beat.* FROM coordinator.peer, (VALUES (convert_to($1, 'UTF8'), now()), ('server', {ServerSql})) AS beat
-        WHERE group_id = 0 AND peer_id = $2 AND epoch = $3 AND set_config('synchronous_commit', 'off', true) = 'off'
-        ON CONFLICT (hash) DO UPDATE SET seen_at = excluded.seen_at WHERE k.seen_at <> excluded.seen_at
-        """;
-
-    private readonly string _key =
-        FormattableString.Invariant($"primary {silo.SiloAddress.Endpoint.Address} {silo.SiloAddress.Endpoint.Port} {silo.SiloAddress.Generation}");
+    private readonly string _key = InstanceKeyTable.WriterHeartbeatKey(silo.SiloAddress);
     private readonly ILogger _log = new GuardedLogger(loggers.CreateLogger<WriterHeartbeat>());
     private readonly TaskCompletionSource _stopping = new();
     private long _writtenAt;
@@ -84,7 +64,7 @@ internal sealed class WriterHeartbeat(TimeSpan interval, OrleansGroupList groups
 
     private bool Write(NpgsqlConnection connection, PeerLoop leader)
     {
-        using NpgsqlBatch write = connection.CreateWrite(WriteSql);
+        using NpgsqlBatch write = connection.CreateWrite(InstanceKeyTable.WriteWriterHeartbeatSql);
         write.Add(_key).Add(leader.Peer.Value).Add(leader.Status.Epoch);
         return write.CountBlocking() > 0;
     }

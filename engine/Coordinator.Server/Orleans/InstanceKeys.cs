@@ -97,7 +97,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
         try
         {
             await OrleansTables.InstallAsync(tables, cancellationToken);
-            await ListAsync(tables, HashOf(own), cancellationToken);
+            await InstanceKeyTable.RegisterAsync(tables, HashOf(own), cancellationToken);
             return new InstanceKeys(tables, own, time);
         }
         catch
@@ -212,9 +212,10 @@ internal sealed class InstanceKeys : IAsyncDisposable
         if (responded is null || responded.AsSpan().SequenceEqual(HashOf(_own)))
             return responded is not null;
         // The remote side has responded in time, so a timeout of the caller must not cancel this query.
-        await using NpgsqlCommand find = _database.CreateCommand("SELECT EXISTS (SELECT FROM coordinator_orleans.instance_key WHERE hash = $1)");
-        find.Parameters.Add(new NpgsqlParameter { Value = responded });
-        return _listed.ContainsKey(Convert.ToHexString(responded)) || await find.ExecuteScalarAsync(CancellationToken.None) is true;
+        if (_listed.ContainsKey(Convert.ToHexString(responded)))
+            return true;
+        await using NpgsqlConnection connection = await _database.OpenConnectionAsync(CancellationToken.None);
+        return await InstanceKeyTable.IsRegisteredAsync(connection, responded, CancellationToken.None);
     }
 
     /// <summary>
@@ -227,12 +228,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
         try
         {
             byte[] hash = HashOf(_own);
-            await WriteAsync(async database =>
-            {
-                await using NpgsqlCommand forget = database.CreateCommand("DELETE FROM coordinator_orleans.instance_key WHERE hash = $1");
-                forget.Parameters.Add(new NpgsqlParameter { Value = hash });
-                return await forget.ExecuteNonQueryAsync();
-            });
+            await WriteAsync(database => InstanceKeyTable.UnregisterAsync(database, hash));
         }
         catch (Exception e) when (DatabaseConnections.IsFault(e))
         {
@@ -307,20 +303,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
     private Task RegisterAsync()
     {
         (byte[] hash, CancellationToken stopping) = (HashOf(_own), _stopping.Token);
-        return WriteAsync(database => ListAsync(database, hash, stopping));
-    }
-
-    private static async Task<int> ListAsync(NpgsqlDataSource database, byte[] hash, CancellationToken cancellationToken)
-    {
-        // Register this silo's certificate. Also delete registrations that have not been renewed for a week. Such
-        // registrations are left behind by silos that were killed.
-        await using NpgsqlCommand list = database.CreateCommand(
-            """
-            WITH old AS (DELETE FROM coordinator_orleans.instance_key WHERE seen_at < now() - interval '7 days' AND hash <> $1)
-            INSERT INTO coordinator_orleans.instance_key (hash) VALUES ($1) ON CONFLICT (hash) DO UPDATE SET seen_at = now()
-            """);
-        list.Parameters.Add(new NpgsqlParameter { Value = hash });
-        return await list.ExecuteNonQueryAsync(cancellationToken);
+        return WriteAsync(database => InstanceKeyTable.RegisterAsync(database, hash, stopping));
     }
 
     /// <summary>
@@ -361,7 +344,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
     {
         HashSet<string> registered = new(StringComparer.Ordinal);
         await foreach ((_, List<string>? names) in MembershipDatabase.EachAsync(
-            copies.InUse, copy => copy.QueryAsync("SELECT upper(encode(hash, 'hex')) FROM coordinator_orleans.instance_key", row => row.GetString(0))))
+            copies.InUse, copy => copy.QueryAsync(InstanceKeyTable.ReadHashesSql, row => row.GetString(0))))
         {
             registered.UnionWith(names ?? []);
             if (registered.Contains(wanted))
@@ -373,19 +356,9 @@ internal sealed class InstanceKeys : IAsyncDisposable
     private HashSet<string> ReadRegistered(DatabaseConnections? database)
     {
         if (database is not null)
-            return database.UseBlocking(shared => Task.FromResult(ReadRegistered(shared)));
+            return database.UseBlocking(shared => Task.FromResult(InstanceKeyTable.ReadHashes(shared)));
         using NpgsqlConnection connection = _database.OpenConnection();
-        return ReadRegistered(connection);
-    }
-
-    private static HashSet<string> ReadRegistered(NpgsqlConnection connection)
-    {
-        using NpgsqlCommand read = new("SELECT hash FROM coordinator_orleans.instance_key", connection);
-        using NpgsqlDataReader rows = read.ExecuteReader();
-        HashSet<string> registered = new(StringComparer.Ordinal);
-        while (rows.Read())
-            registered.Add(Convert.ToHexString(rows.GetFieldValue<byte[]>(0)));
-        return registered;
+        return InstanceKeyTable.ReadHashes(connection);
     }
 
     private async Task RenewAsync()

@@ -1,6 +1,7 @@
 using Coordinator.Client.Liveness;
 using Coordinator.Grains;
 using Coordinator.Peers.Storage;
+using Coordinator.Server.Orleans;
 using Npgsql;
 
 namespace Coordinator.Server.Instances;
@@ -30,14 +31,12 @@ internal sealed record PrimaryInstance(Guid? Address, string Name, bool Lives, l
 
     private const string Report = $"pg_notify('{Channel}', '')";
 
-    private const string HeartbeatSql = "coalesce((SELECT seen_at FROM coordinator_orleans.instance_key WHERE hash = 'primary'), 'epoch')";
-
     private const string ReadSql =
         $"""
         SELECT address, name,
             k.backend = 0 OR EXISTS (SELECT FROM pg_stat_get_activity(k.backend) a WHERE coalesce(a.backend_start = k.began, true)), timeline,
             {ToolInvitations.IsWaitingSql}, heartbeat, now() - heartbeat, heartbeat < pg_postmaster_start_time()
-        FROM coordinator_orleans.instance_keeper k, (SELECT {HeartbeatSql}) AS beat (heartbeat)
+        FROM coordinator_orleans.instance_keeper k, (SELECT {InstanceKeyTable.PrimaryHeartbeatSql}) AS beat (heartbeat)
         """;
 
     /// <summary>The primary's heartbeat timeout, or null if it runs an earlier version without heartbeats.</summary>
@@ -79,15 +78,7 @@ internal sealed record PrimaryInstance(Guid? Address, string Name, bool Lives, l
     /// </param>
     public static async Task<PrimaryInstance?> ExchangeAsync(NpgsqlConnection connection, Guid own, bool isLate)
     {
-        await using NpgsqlCommand exchange = new(
-            $"""
-            WITH written AS (
-                INSERT INTO coordinator_orleans.instance_key (hash)
-                SELECT CASE WHEN address = $1 THEN 'primary' ELSE uuid_send($1) END FROM coordinator_orleans.instance_keeper WHERE address = $1 OR $2
-                ON CONFLICT (hash) DO UPDATE SET seen_at = now())
-            {ReadSql}
-            """,
-            connection);
+        await using NpgsqlCommand exchange = new($"WITH written AS ({InstanceKeyTable.WritePrimaryHeartbeatSql}) {ReadSql}", connection);
         exchange.Add(own).Add(isLate);
         await using NpgsqlDataReader row = await exchange.ExecuteReaderAsync();
         return await row.ReadAsync() ? Parse(row) : null;
@@ -97,27 +88,18 @@ internal sealed record PrimaryInstance(Guid? Address, string Name, bool Lives, l
     /// <param name="overridesDirect">Whether to switch even if another instance has chosen direct connections.</param>
     public static Task BeginAsync(NpgsqlConnection connection, bool overridesDirect, CancellationToken cancellationToken) => ChangeAsync(
         connection,
-        """
-        WITH overridden AS (DELETE FROM coordinator_orleans.instance_key WHERE hash = 'direct' AND $1)
+        $"""
+        WITH overridden AS ({InstanceKeyTable.RevokeDirectSql})
         INSERT INTO coordinator_orleans.instance_keeper (one)
-        SELECT true WHERE $1 OR NOT EXISTS (SELECT FROM coordinator_orleans.instance_key WHERE hash = 'direct')
+        SELECT true WHERE $1 OR NOT {InstanceKeyTable.IsDirectChosenSql}
         ON CONFLICT DO NOTHING
         """,
         cancellationToken, overridesDirect);
 
     /// <summary>Switches all instances to direct connections, and records that the switch is intended.</summary>
-    /// <remarks>
-    /// The record is a row of <c>instance_key</c> that matches no certificate and never expires. A new table would
-    /// prevent <c>pg_restore --clean</c> of an earlier dump.
-    /// </remarks>
     /// <returns>Whether the mode changed.</returns>
     public static Task<bool> EndAsync(NpgsqlConnection connection, CancellationToken cancellationToken) => ChangeAsync(
-        connection,
-        """
-        WITH chosen AS (INSERT INTO coordinator_orleans.instance_key (hash, seen_at) VALUES ('direct', 'infinity') ON CONFLICT DO NOTHING)
-        DELETE FROM coordinator_orleans.instance_keeper
-        """,
-        cancellationToken);
+        connection, $"WITH chosen AS ({InstanceKeyTable.ChooseDirectSql}) DELETE FROM coordinator_orleans.instance_keeper", cancellationToken);
 
     /// <summary>
     /// Makes an instance the primary, unless the primary or its heartbeat has changed since the caller read the row.
@@ -135,7 +117,7 @@ internal sealed record PrimaryInstance(Guid? Address, string Name, bool Lives, l
         $"""
         UPDATE coordinator_orleans.instance_keeper
         SET address = $1, name = $2, backend = $3, began = (SELECT a.backend_start FROM pg_stat_get_activity($3) a), timeline = $5
-        WHERE address IS NOT DISTINCT FROM $4 AND (address IS NULL OR {HeartbeatSql} = $6)
+        WHERE address IS NOT DISTINCT FROM $4 AND (address IS NULL OR {InstanceKeyTable.PrimaryHeartbeatSql} = $6)
         """,
         cancellationToken, address, name, backend, (object?)seen.Address ?? DBNull.Value, timeline, seen.Heartbeat);
 

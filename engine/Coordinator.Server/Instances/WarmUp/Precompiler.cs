@@ -45,7 +45,7 @@ internal sealed class Precompiler(Func<Type, bool> isFollowed)
             return;
         Type[] ofType = method.DeclaringType!.GenericTypeArguments, ofMethod = ArgumentsOf(method);
         RuntimeHelpers.PrepareMethod(method.MethodHandle, [.. ofType.Concat(ofMethod).Select(argument => argument.TypeHandle)]);
-        if (method.GetCustomAttribute<AsyncStateMachineAttribute>()?.StateMachineType is { } machine)
+        if (method.GetCustomAttribute<StateMachineAttribute>()?.StateMachineType is { } machine)
             Add((machine.IsGenericTypeDefinition ? machine.MakeGenericType([.. ofType, .. ofMethod]) : machine).GetMethod("MoveNext", Declared)!);
         // The runtime calls the box that holds a suspended state machine through interfaces and delegates.
         if (method.IsConstructor && method.DeclaringType.Name.StartsWith("AsyncStateMachineBox", StringComparison.Ordinal))

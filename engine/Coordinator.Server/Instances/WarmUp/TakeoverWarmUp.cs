@@ -14,15 +14,10 @@ namespace Coordinator.Server.Instances.WarmUp;
 /// compiling it during the first takeover can take so long on a busy machine that healthy sessions expire.
 /// </summary>
 /// <remarks>
-/// Invariants: the warm-up runs at most once in a process, and nothing waits for it. It uses neither the database nor
-/// the thread pool, and it logs only its own failure.
+/// Invariants: nothing waits for the warm-up. It uses no table, and it logs only its own failure.
 /// </remarks>
 internal static class TakeoverWarmUp
 {
-    // Npgsql's internal types. If a version renames them, the warm-up only compiles less.
-    private const string ArrayResolver = "Npgsql.Internal.ResolverFactories.AdoTypeInfoResolverFactory+ArrayResolver";
-    private const string Mappings = "Npgsql.Internal.TypeInfoMappingCollection";
-
     /// <summary>The types that a takeover refers to, but that serve data loss, larger groups or logging.</summary>
     private static readonly FrozenSet<Type> Unused =
         [typeof(StorageRenewal), typeof(RenewedRows), typeof(EnvelopeCodec), typeof(PeerSender), typeof(HostLog), typeof(StorageLog), typeof(OrleansLog)];
@@ -51,14 +46,46 @@ internal static class TakeoverWarmUp
             compiler.Compile(marker, nameof(IDurabilityMarker.ReadAsync));
             compiler.Compile(marker, nameof(IDurabilityMarker.WriteAsync));
         }
-        // The first write has the process's first array parameter, for which Npgsql registers all of its array types.
-        if (typeof(NpgsqlConnection).Assembly.GetType(ArrayResolver) is { } arrays)
-            compiler.Compile(arrays, "AddMappings");
+        compiler.Compile(typeof(DurabilityMarkerStatements), nameof(DurabilityMarkerStatements.WriteAsync));
+        // A standby's gateway has only forwarded requests so far.
+        foreach (string request in (string[])[
+            nameof(GroupGateway.KeepAliveAsync), nameof(GroupGateway.ExecuteAsync), nameof(GroupGateway.QueryAsync), nameof(GroupGateway.WatchAsync),
+            nameof(GroupGateway.OnSessionEnded)])
+        {
+            compiler.Compile(typeof(GroupGateway), request);
+        }
         return compiler.Found;
     }
 
-    private static bool IsFollowed(Type type) => type.FullName == Mappings
-        || ((type.Assembly == typeof(PeerDatabase).Assembly || type.Assembly == typeof(HostedPeer).Assembly) && !Unused.Contains(type));
+    /// <summary>
+    /// Sends the parameter types of the first writes. Npgsql creates its array converters at run time, so the
+    /// <see cref="Precompiler"/> cannot reach them.
+    /// </summary>
+    /// <returns>Whether the statement succeeded.</returns>
+    public static async Task<bool> TrySendParametersAsync(DatabaseConnections database, ILogger log)
+    {
+        try
+        {
+            await database.UseAsync(SelectParametersAsync, CancellationToken.None);
+            return true;
+        }
+        catch (Exception e)
+        {
+            InstanceLog.WarmUpFailed(log, e);
+            return false;
+        }
+    }
+
+    private static async Task<int> SelectParametersAsync(NpgsqlConnection connection)
+    {
+        await using NpgsqlCommand select = new("SELECT $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12", connection);
+        select.Add(0).Add(0L).Add(Guid.Empty).Add<int[]>([0]).Add<long[]>([0]).Add<short[]>([0]).Add<bool[]>([false]).Add<Guid[]>([Guid.Empty])
+            .Add<int?[]>([0, null]).Add<long?[]>([0, null]).Add<byte[]?[]>([[0], null]).Add<ReadOnlyMemory<byte>[]>([new byte[1]]);
+        return await select.ExecuteNonQueryAsync();
+    }
+
+    private static bool IsFollowed(Type type) =>
+        (type.Assembly == typeof(PeerDatabase).Assembly || type.Assembly == typeof(HostedPeer).Assembly) && !Unused.Contains(type);
 
     private static void Run(ILogger log)
     {

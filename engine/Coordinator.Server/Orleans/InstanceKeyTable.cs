@@ -1,0 +1,116 @@
+using System.Security.Cryptography;
+using System.Text;
+using Coordinator.Peers.Storage;
+using Npgsql;
+using Orleans.Runtime;
+
+namespace Coordinator.Server.Orleans;
+
+/// <summary>
+/// Defines every row of the table <c>instance_key</c>, and all SQL that uses the table. Besides the hashes of the silos'
+/// certificates, it holds heartbeats and markers, because a new table would prevent <c>pg_restore --clean</c> of an
+/// earlier dump. Those rows are parts of larger statements, so this class provides them as SQL fragments.
+/// </summary>
+/// <remarks>
+/// Invariants: only a certificate's row has a key that a certificate can hash to. Every version deletes rows whose
+/// <c>seen_at</c> is a week old, so a permanent row stores a time in the future.
+/// </remarks>
+internal static class InstanceKeyTable
+{
+    /// <summary>Selects the hash of every row as uppercase hexadecimal text.</summary>
+    public const string ReadHashesSql = $"SELECT upper(encode(hash, 'hex')) FROM {Table}";
+
+    /// <summary>The writer's heartbeat of the <c>member</c> row <c>m</c>, or null if it was never the primary.</summary>
+    public const string WriterHeartbeatSql =
+        $"(SELECT seen_at FROM {Table} WHERE hash = convert_to(concat_ws(' ', 'primary', m.address, m.port, m.generation), 'UTF8'))";
+
+    /// <summary>
+    /// Writes the writer's heartbeat and the server's identity if peer <c>$2</c> has epoch <c>$3</c>. The key is
+    /// <c>$1</c>. The commit does not wait for the disk, so that it does not delay the next write.
+    /// </summary>
+    public const string WriteWriterHeartbeatSql =
+        $"""
+        INSERT INTO {Table} AS k (hash, seen_at)
+        SELECT beat.* FROM coordinator.peer, (VALUES (convert_to($1, 'UTF8'), now()), ('server', {ServerSql})) AS beat
+        WHERE group_id = 0 AND peer_id = $2 AND epoch = $3 AND set_config('synchronous_commit', 'off', true) = 'off'
+        ON CONFLICT (hash) DO UPDATE SET seen_at = excluded.seen_at WHERE k.seen_at <> excluded.seen_at
+        """;
+
+    /// <summary>Whether PostgreSQL was restarted or replaced since the last heartbeat of a writer.</summary>
+    public const string IsOtherServerSql = $"EXISTS (SELECT FROM {Table} WHERE hash = 'server' AND seen_at <> {ServerSql})";
+
+    /// <summary>
+    /// Writes the deadline by which a starting instance of an earlier version judges a silo, if the query <c>alive</c>
+    /// has a row. The key is <c>$5</c>.
+    /// </summary>
+    public const string WriteDeadlineSql =
+        $"""
+        INSERT INTO {Table} (hash, seen_at) SELECT $5, now() + interval '6.5 seconds' FROM alive
+        ON CONFLICT (hash) DO UPDATE SET seen_at = excluded.seen_at
+        """;
+
+    /// <summary>The heartbeat of the primary instance while instances communicate through the database.</summary>
+    public const string PrimaryHeartbeatSql = $"coalesce((SELECT seen_at FROM {Table} WHERE hash = 'primary'), 'epoch')";
+
+    /// <summary>
+    /// Writes that heartbeat if the instance with address <c>$1</c> is the primary. Another instance writes a row of its
+    /// own if <c>$2</c> is true.
+    /// </summary>
+    public const string WritePrimaryHeartbeatSql =
+        $"""
+        INSERT INTO {Table} (hash)
+        SELECT CASE WHEN address = $1 THEN 'primary' ELSE uuid_send($1) END FROM coordinator_orleans.instance_keeper WHERE address = $1 OR $2
+        ON CONFLICT (hash) DO UPDATE SET seen_at = now()
+        """;
+
+    /// <summary>Whether an instance has explicitly chosen direct connections.</summary>
+    public const string IsDirectChosenSql = $"EXISTS (SELECT FROM {Table} WHERE hash = 'direct')";
+
+    public const string ChooseDirectSql = $"INSERT INTO {Table} (hash, seen_at) VALUES ('direct', 'infinity') ON CONFLICT DO NOTHING";
+
+    /// <summary>Deletes the choice of direct connections if <c>$1</c> is true.</summary>
+    public const string RevokeDirectSql = $"DELETE FROM {Table} WHERE hash = 'direct' AND $1";
+
+    private const string Table = "coordinator_orleans.instance_key";
+
+    private const string ServerSql = "pg_postmaster_start_time() + interval '876000 hours'";
+
+    public static string WriterHeartbeatKey(SiloAddress silo) =>
+        FormattableString.Invariant($"primary {silo.Endpoint.Address} {silo.Endpoint.Port} {silo.Generation}");
+
+    public static byte[] DeadlineKey(SiloAddress silo) => SHA256.HashData(Encoding.UTF8.GetBytes($"heartbeat {silo.ToParsableString()}"));
+
+    /// <summary>Registers or renews a certificate, and deletes the expired rows that killed silos have left.</summary>
+    public static async Task<int> RegisterAsync(NpgsqlDataSource database, byte[] hash, CancellationToken cancellationToken)
+    {
+        await using NpgsqlCommand register = database.CreateCommand(
+            $"""
+            WITH old AS (DELETE FROM {Table} WHERE seen_at < now() - interval '7 days' AND hash <> $1)
+            INSERT INTO {Table} (hash) VALUES ($1) ON CONFLICT (hash) DO UPDATE SET seen_at = now()
+            """);
+        return await register.Add(hash).ExecuteNonQueryAsync(cancellationToken);
+    }
+
+    public static async Task<int> UnregisterAsync(NpgsqlDataSource database, byte[] hash)
+    {
+        await using NpgsqlCommand delete = database.CreateCommand($"DELETE FROM {Table} WHERE hash = $1");
+        return await delete.Add(hash).ExecuteNonQueryAsync();
+    }
+
+    public static async Task<bool> IsRegisteredAsync(NpgsqlConnection connection, byte[] hash, CancellationToken cancellationToken)
+    {
+        await using NpgsqlCommand find = new($"SELECT EXISTS (SELECT FROM {Table} WHERE hash = $1)", connection);
+        return await find.Add(hash).ExecuteScalarAsync(cancellationToken) is true;
+    }
+
+    /// <inheritdoc cref="ReadHashesSql"/>
+    public static HashSet<string> ReadHashes(NpgsqlConnection connection)
+    {
+        using NpgsqlCommand read = new(ReadHashesSql, connection);
+        using NpgsqlDataReader rows = read.ExecuteReader();
+        HashSet<string> hashes = new(StringComparer.Ordinal);
+        while (rows.Read())
+            hashes.Add(rows.GetString(0));
+        return hashes;
+    }
+}
