@@ -99,7 +99,8 @@ internal static class Acquires
         if (maxHold > TimeSpan.Zero && maxHold < least)
         {
             throw new ArgumentException(
-                $"{nameof(AcquireOptions.MaxHold)} is {maxHold}, but must be at least {least} because the drift margin is subtracted from it.");
+                $"{nameof(AcquireOptions.MaxHold)} is {DurationFormat.Of(maxHold)}, but must be at least {DurationFormat.Of(least)} "
+                + "because the drift margin is subtracted from it.");
         }
     }
 

@@ -36,7 +36,7 @@ internal static partial class ClientLog
                 NotMoved(log, endpoint, reason);
                 break;
             case ClientEvent.SessionOpened(var sessionId, var ttl):
-                SessionOpened(log, group, sessionId, ttl);
+                SessionOpened(log, group, sessionId, DurationFormat.Of(ttl));
                 break;
             case ClientEvent.SessionRejected(var code, var reason):
                 SessionRefused(log, group, code, reason);
@@ -90,7 +90,7 @@ internal static partial class ClientLog
     private static partial void NotMoved(ILogger log, string endpoint, string reason);
 
     [LoggerMessage(4010, LogLevel.Information, "Opened session {SessionId} in group {Group} with a TTL of {Ttl}")]
-    private static partial void SessionOpened(ILogger log, int group, long sessionId, TimeSpan ttl);
+    private static partial void SessionOpened(ILogger log, int group, long sessionId, string ttl);
 
     [LoggerMessage(4011, LogLevel.Warning, "Could not open a session in group {Group}: {Code}. {Reason}")]
     private static partial void SessionRefused(ILogger log, int group, ErrorCode code, string reason);

@@ -67,6 +67,7 @@ internal sealed class ClientLoop
         _machineOptions = new MachineOptions
         {
             Endpoints = [.. options.Endpoints],
+            IsWithinProcess = options.IsWithinProcess,
             SessionTtl = options.SessionTtl,
             RequestTimeout = options.RequestTimeout,
             DriftMarginRatio = options.DriftMarginRatio,

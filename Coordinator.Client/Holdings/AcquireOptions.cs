@@ -130,7 +130,7 @@ public sealed record AcquireOptions
         Names = names,
         MaxHold = MaxHold == Timeout.InfiniteTimeSpan ? TimeSpan.Zero
             : MaxHold >= TimeSpan.Zero ? MaxHold
-            : throw new ArgumentException($"{nameof(MaxHold)} is negative ({MaxHold}). Use a positive time, or zero for no limit."),
+            : throw new ArgumentException($"{nameof(MaxHold)} is negative ({DurationFormat.Of(MaxHold)}). Use a positive time, or zero for no limit."),
         LockDelay = LockDelay,
         WaitsForever = Wait == Timeout.InfiniteTimeSpan,
         AtLeast = AtLeastFor,

@@ -148,7 +148,7 @@ public abstract class CoordinatorHoldings
         }
         string blocked = description?.Name ?? names[0];
         return new LockNotAcquiredException(
-            blocked, $"\"{blocked}\" was not acquired within {wait}. {description}".TrimEnd(), description);
+            blocked, $"\"{blocked}\" was not acquired within {DurationFormat.Of(wait)}. {description}".TrimEnd(), description);
     }
 
     // The holders are read only to explain a wait that has already timed out. An error here must not replace that

@@ -45,7 +45,7 @@ public sealed record HoldingDescription
     public override string ToString() =>
         $"\"{Name}\" is {(Kind == HoldingKind.Election ? "led" : "held")} by {(Holders.Count == 0 ? "no one" : string.Join(", ", Holders))}"
             + $"{(HoldersLeftOut > 0 ? $" and {HoldersLeftOut} others" : "")}; "
-        + (Delay > TimeSpan.Zero ? $"it is unavailable for another {Delay} after its last holder; " : "")
+        + (Delay > TimeSpan.Zero ? $"it is unavailable for another {DurationFormat.Of(Delay)} after its last holder; " : "")
         + $"{Waiters.Count + WaitersLeftOut} {(Waiters.Count + WaitersLeftOut == 1 ? "request is" : "requests are")} waiting.";
 
     internal static HoldingDescription Of(LockInfo info) => new()

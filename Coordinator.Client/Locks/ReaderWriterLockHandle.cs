@@ -46,7 +46,7 @@ public class ReaderWriterLockHandle : HoldingHandle
     public virtual async Task UpgradeAsync(TimeSpan wait, CancellationToken cancellationToken = default)
     {
         if (!await UpgradeHoldingAsync(wait, cancellationToken).ConfigureAwait(false))
-            throw new LockNotAcquiredException(Name, $"The read lock \"{Name}\" could not be upgraded within {wait}.");
+            throw new LockNotAcquiredException(Name, $"The read lock \"{Name}\" could not be upgraded within {DurationFormat.Of(wait)}.");
     }
 
     /// <summary>Tries to convert the read lock to a write lock, as described for <see cref="UpgradeAsync"/>.</summary>

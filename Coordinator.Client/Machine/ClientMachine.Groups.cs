@@ -44,7 +44,7 @@ internal sealed partial class ClientMachine
 
     private void ForgetFormer(string former)
     {
-        _effects.Log(new ClientEvent.ClusterChanged(_link.Endpoint, _cluster.Id, former));
+        _effects.Log(new ClientEvent.ClusterChanged(_options.NameOf(_link.Endpoint), _cluster.Id, former));
         foreach (QueryOperation query in _open.All.OfType<QueryOperation>())
             query.Query.SeenIndex = 0;
         _streams.EndForeign();

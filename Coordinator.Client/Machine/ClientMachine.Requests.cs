@@ -122,14 +122,14 @@ internal sealed partial class ClientMachine
         {
             // The server responds to other requests but not to this one. It might have lost contact with the quorum, so
             // reconnect and try another server.
-            DropLink($"The server did not respond to a request within {_options.RequestTimeout}.");
+            DropLink($"The server did not respond to a request within {DurationFormat.Of(_options.RequestTimeout)}.");
             _open.Arm(operation);
         }
     }
 
     private string DescribeTimeout(Operation operation) => operation is AcquireOperation acquire && _clock.Monotonic >= acquire.WaitEnd
         ? $"\"{acquire.Request.Names[0]}\" was not acquired because the cluster did not respond before the wait timed out."
-        : $"The cluster did not respond within {_options.RequestTimeout}.";
+        : $"The cluster did not respond within {DurationFormat.Of(_options.RequestTimeout)}.";
 
     private void GiveUp(Operation operation, string problem)
     {

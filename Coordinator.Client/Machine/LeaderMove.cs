@@ -150,7 +150,7 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     /// <summary>Abandons the switch to the leader's server because that server could not be reached in time.</summary>
     public void Fail(string reason)
     {
-        effects.Log(new ClientEvent.NotMoved(_leader, reason));
+        effects.Log(new ClientEvent.NotMoved(options.NameOf(_leader), reason));
         Decline();
     }
 
@@ -171,7 +171,7 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
         if (IsConnected)
             Decline();
         else
-            Fail($"The server did not respond within {options.MaxSilence}.");
+            Fail($"The server did not respond within {DurationFormat.Of(options.MaxSilence)}.");
     }
 
     /// <summary>

@@ -78,7 +78,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     /// </summary>
     public string Problem => options.LocalServer?.Problem is { } cause ? cause
         : IsRejectionRecent ? _rejection!.Value.Text
-        : _problem.Length == 0 && _phase is Phase.Connecting or Phase.Greeting ? $"{Endpoint}: The server has not responded yet."
+        : _problem.Length == 0 && _phase is Phase.Connecting or Phase.Greeting ? Attribute("The server has not responded yet.")
         : _problem;
 
     /// <summary>Whether waiting cannot resolve the problem, such as an untrusted certificate on every server.</summary>
@@ -194,7 +194,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         _permanentFailures = 0;
         _rejections = 0;
         _expected = 0;
-        effects.Log(new ClientEvent.Connected(Endpoint, siloId));
+        effects.Log(new ClientEvent.Connected(options.NameOf(Endpoint), siloId));
     }
 
     public void Send(ClientFrame frame) => effects.Add(new ClientEffect.Send(_number, frame));
@@ -236,7 +236,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
             return null;
         // WebSocket pings would already have detected a dead connection. If this timeout expires on a ready connection,
         // the server is therefore alive but cannot reach a quorum.
-        string reason = $"The server did not respond within {WaitTimeout}.";
+        string reason = $"The server did not respond within {DurationFormat.Of(WaitTimeout)}.";
         if (IsReady)
             CutOff(reason);
         return reason;
@@ -275,7 +275,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     }
 
     private void NoteRejection(ErrorCode code, string message) =>
-        _rejection = (code, $"{Endpoint}: {code}. {message}".TrimEnd(), clock.Monotonic, _failures);
+        _rejection = (code, Attribute($"{code}. {message}".TrimEnd()), clock.Monotonic, _failures);
 
     public void Disconnect() => effects.Add(new ClientEffect.Disconnect(_number));
 
@@ -285,8 +285,8 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     public void End(string reason, bool isPermanent)
     {
         _permanentFailures = isPermanent ? _permanentFailures + 1 : 0;
-        _problem = $"{Endpoint}: {reason}";
-        effects.Log(new ClientEvent.NotConnected(Endpoint, reason, _failures > options.Endpoints.Count));
+        _problem = Attribute(reason);
+        effects.Log(new ClientEvent.NotConnected(options.NameOf(Endpoint), reason, _failures > options.Endpoints.Count));
         _phase = Phase.Idle;
         _failures++;
         _nextEndpoint++;
@@ -295,4 +295,9 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
 
     /// <summary>Stops connecting permanently, when the client shuts down.</summary>
     public void Stop() => _phase = Phase.Stopped;
+
+    /// <summary>Adds the server to the description of a problem, unless that server runs in this process.</summary>
+    private string Attribute(string problem) => !options.IsWithinProcess ? $"{Endpoint}: {problem}"
+        : Endpoint == options.Endpoints[0] ? problem
+        : $"The client uses {options.NameOf(Endpoint)}. {problem}";
 }

@@ -15,6 +15,9 @@ internal sealed record MachineOptions
     public string ClientName { get; init; } = "";
     public int OpenRequestsMax { get; init; } = 1024;
 
+    /// <summary>Whether the endpoints are placeholders for a server in this process and for the routes it names.</summary>
+    public bool IsWithinProcess { get; init; }
+
     /// <summary>The Raft group to which this state machine sends all of its requests.</summary>
     public int Group { get; init; }
 
@@ -166,4 +169,9 @@ internal sealed record MachineOptions
     private static TimeSpan Min(TimeSpan a, TimeSpan b) => a < b ? a : b;
 
     private static TimeSpan Max(TimeSpan a, TimeSpan b) => a > b ? a : b;
+
+    /// <summary>Returns the name of an endpoint in messages.</summary>
+    public string NameOf(string endpoint) => !IsWithinProcess ? endpoint
+        : endpoint == Endpoints[0] ? "this process"
+        : $"the primary instance at {endpoint[(endpoint.LastIndexOf('/') + 1)..].Split('@')[0]}";
 }

@@ -40,7 +40,7 @@ internal static partial class OrleansLog
     public static partial void PeerNotActivated(ILogger log, string peer, Exception problem);
 
     [LoggerMessage(EventId = 3104, Message = "Peer {Peer} will not be activated on this silo for {Time}: {Why}")]
-    public static partial void Tombstone(ILogger log, LogLevel level, string peer, TimeSpan time, string why);
+    public static partial void Tombstone(ILogger log, LogLevel level, string peer, string time, string why);
 
     [LoggerMessage(3105, LogLevel.Debug, "Failed to send a message to peer {Peer}: {Why}")]
     public static partial void MessageLost(ILogger log, long peer, string why);
@@ -107,7 +107,7 @@ internal static partial class OrleansLog
 
     [LoggerMessage(3121, LogLevel.Information,
         "This silo was paused for {Time}. It is not ready until it has confirmed that the other silos have not declared it dead")]
-    public static partial void SiloStoodStill(ILogger log, TimeSpan time);
+    public static partial void SiloStoodStill(ILogger log, string time);
 
     [LoggerMessage(3122, LogLevel.Warning, "Failed to read the membership table: {Why}")]
     public static partial void MembershipNotRead(ILogger log, string why);

@@ -1,3 +1,4 @@
+using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
@@ -177,7 +178,7 @@ internal sealed class HostedPeer : IAsyncDisposable
         TimeSpan ran = _ranSince == 0 ? TimeSpan.Zero : _group.Time.GetElapsedTime(_ranSince);
         TimeSpan delay = _group.Tombstones.Lay(Key, ran);
         string peer = Key.ToString();
-        OrleansLog.Tombstone(_log, level, peer, delay, why);
+        OrleansLog.Tombstone(_log, level, peer, DurationFormat.Of(delay), why);
         BeginLeaving(why);
     }
 

@@ -1,3 +1,4 @@
+using Coordinator.Contracts;
 using Coordinator.Peers;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
@@ -51,7 +52,7 @@ internal sealed class OwnMembershipMonitor(
 
     private async Task<bool> IsMemberAsync(CancellationToken stopping)
     {
-        OrleansLog.SiloStoodStill(log, Still);
+        OrleansLog.SiloStoodStill(log, DurationFormat.Of(Still));
         try
         {
             await membership.Refresh(default, stopping);

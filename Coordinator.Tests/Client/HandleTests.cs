@@ -42,7 +42,7 @@ public sealed class HandleTests
 
         LockNotAcquiredException late = await Assert.ThrowsAsync<LockNotAcquiredException>(() => cluster.CreateClient().Locks.AcquireAsync("job", once));
 
-        Assert.Contains("unavailable for another 00:10:00", late.Message, StringComparison.Ordinal);
+        Assert.Contains("unavailable for another 10 min", late.Message, StringComparison.Ordinal);
         await Assert.ThrowsAsync<ArgumentException>(() => client.Semaphores.AcquireAsync("s", 3, options: once));
         await Assert.ThrowsAsync<ArgumentException>(() => client.ReaderWriterLocks.AcquireReadLockAsync("job", once));
     }
@@ -264,7 +264,7 @@ public sealed class HandleTests
         AcquireOptions brief = new() { MaxHold = TimeSpan.FromMilliseconds(20) };
 
         ArgumentException rejected = await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.AcquireAsync("a", brief));
-        Assert.Contains("00:00:00.0210000", rejected.Message, StringComparison.Ordinal);
+        Assert.Contains("at least 21 ms", rejected.Message, StringComparison.Ordinal);
         await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.TryAcquireAsync("a", brief));
 
         await using LockHandle held = await client.Locks.AcquireAsync("a", brief with { MaxHold = TimeSpan.FromMilliseconds(21) });

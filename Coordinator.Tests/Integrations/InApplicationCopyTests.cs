@@ -178,7 +178,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
 
         using NotedLogs logs = new();
         instance = await StartInstanceAsync(logs);
-        Assert.Contains("for 00:01:00 ", await logs.FirstAsync(Renewed).WaitAsync(WaitTimeout), StringComparison.Ordinal);
+        Assert.Contains("for 60 s ", await logs.FirstAsync(Renewed).WaitAsync(WaitTimeout), StringComparison.Ordinal);
         Assert.Equal("green", (await Of(instance).Configuration.GetAsync("color", new ReadOptions { Revision = first.Revision }))?.GetString());
         await AssertGrantsResumeAboveAsync(instance, lease.FencingToken);
     }
@@ -197,7 +197,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
         using NotedLogs logs = new();
         instance = await StartInstanceAsync(logs);
         await Assert.ThrowsAsync<RevisionCompactedException>(() => Of(instance).Configuration.GetAsync("color", new ReadOptions { Revision = lost.Revision }));
-        Assert.Contains("for 1.00:00:00 ", await logs.FirstAsync(Renewed).WaitAsync(WaitTimeout), StringComparison.Ordinal);
+        Assert.Contains("for 24 h ", await logs.FirstAsync(Renewed).WaitAsync(WaitTimeout), StringComparison.Ordinal);
     }
 
     private static async Task<object?> QueryAsync(NpgsqlConnection connection, string sql)

@@ -21,14 +21,10 @@ public class InApplicationInterfaceOptionsTests(PostgresServer server) : InAppli
 
     private readonly byte[] _secretKey = RandomNumberGenerator.GetBytes(32);
 
-    [Theory]
-    [InlineData(InstanceConnections.Direct)]
-    [InlineData(InstanceConnections.ThroughDatabase)]
-    public async Task Secrets_are_stored_encrypted_and_read_as_plaintext(InstanceConnections connections)
+    [Fact]
+    public async Task Secrets_are_stored_encrypted_and_read_as_plaintext()
     {
-        HostApplicationBuilder builder = BuilderWithSecretKey();
-        builder.Services.Configure<InstanceOptions>(options => options.Connections = connections);
-        IHost instance = await StartAsync(builder);
+        IHost instance = await StartAsync(BuilderWithSecretKey());
 
         await Of(instance).Configuration.PutAsync(Key, "swordfish");
 

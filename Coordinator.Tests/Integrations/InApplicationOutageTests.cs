@@ -1,6 +1,8 @@
 using System.Diagnostics;
 using Coordinator.Client;
 using Coordinator.Hosting;
+using Coordinator.InApplication;
+using Coordinator.Server.Instances;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -11,7 +13,7 @@ using Npgsql;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>Tests applications that host Coordinator while their database is temporarily unavailable.</summary>
-public sealed class InApplicationOutageTests(PostgresServer server) : InApplicationTest(server)
+public class InApplicationOutageTests(PostgresServer server) : InApplicationTest(server)
 {
     private const int DatabaseAway = 4501;
     private const int ServesAgain = 4504;
@@ -87,6 +89,47 @@ public sealed class InApplicationOutageTests(PostgresServer server) : InApplicat
         await PutAsync(instance, "after");
         Assert.False(held.LostToken.IsCancellationRequested);
         database.Release();
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_timeout_names_no_placeholder_address_and_no_raw_duration()
+    {
+        await PutAsync(await StartAsync(), "before");
+        HostApplicationBuilder builder = Builder();
+        builder.Services.Configure<CoordinatorClientOptions>(options => options.RequestTimeout = TimeSpan.FromSeconds(1.5));
+        IHost instance = await StartAsync(builder);
+        await using NpgsqlConnection blocker = await Server.ConnectAsync(Database);
+        await using NpgsqlCommand block = new("BEGIN; LOCK coordinator.peer", blocker);
+        await block.ExecuteNonQueryAsync();
+
+        TimeoutException timeout = await Assert.ThrowsAnyAsync<TimeoutException>(() => Of(instance).Configuration.GetAsync("a"));
+
+        Assert.Contains("within 1.5 s", timeout.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain("http://", timeout.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task An_instance_that_is_not_ready_stops_blaming_a_database_that_has_returned()
+    {
+        IHost former = await StartAsync();
+        await PutAsync(former, "before");
+        await StopAsync(former);
+        await using NpgsqlConnection blocker = await Server.ConnectAsync(Database);
+        await using NpgsqlCommand block = new("BEGIN; LOCK coordinator.log", blocker);
+        await block.ExecuteNonQueryAsync();
+        IHost instance = Add(Builder());
+        InstanceAvailability availability = instance.Services.GetRequiredService<InstanceAvailability>();
+        availability.Report(new InstanceFailure("The database is unavailable.", InstanceFailureKind.DatabaseUnavailable));
+
+        Task starting = instance.StartAsync();
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        while (availability.Problem?.Contains("available again", StringComparison.Ordinal) != true)
+            await Task.Delay(20, timeout.Token);
+
+        await blocker.CloseAsync();
+        await starting;
     }
 
     private Task<IHost> StartAsync(string connectionString, NotedLogs logs)

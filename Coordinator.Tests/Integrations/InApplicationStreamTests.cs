@@ -38,7 +38,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         IHost other = await StartAsync(connections);
         LockHandle held = await Of(other).Locks.AcquireAsync("orders", WaitTimeout);
 
-        await connections.WaitForAsync(PrimaryRoute.Host);
+        await connections.WaitForAsync("the primary instance at ");
 
         // The value needs several messages in each direction.
         string large = new('x', 200_000);
@@ -46,7 +46,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         Assert.Equal(large, (await Of(other).Configuration.GetAsync("large"))?.GetString());
         Assert.Null(await Of(primary).Locks.TryAcquireAsync("orders"));
         await StopAsync(primary);
-        await connections.WaitForAsync("this-instance");
+        await connections.WaitForAsync("this process");
         await PutAsync(other, "2");
         Assert.True(held.IsHeld);
         await held.ReleaseAsync();
@@ -59,7 +59,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         using Connections connections = new();
         IHost other = await StartAsync(connections);
         await Of(other).Locks.AcquireAsync("orders", WaitTimeout);
-        await connections.WaitForAsync(PrimaryRoute.Host);
+        await connections.WaitForAsync("the primary instance at ");
         InstanceSilo silo = other.Services.GetRequiredService<InstanceSilo>();
         OrleansHost first = (OrleansHost)silo.Running!;
         PrimaryRoute route = first.Services.GetRequiredService<PrimaryRoute>();
@@ -114,10 +114,10 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         using Connections connections = new();
         IHost other = await StartAsync(connections);
         LockHandle held = await Of(other).Locks.AcquireAsync("orders", WaitTimeout);
-        await connections.WaitForAsync(PrimaryRoute.Host);
+        await connections.WaitForAsync("the primary instance at ");
 
         UnixSignals.Send(primary.Pid, UnixSignal.Kill);
-        await connections.WaitForAsync("this-instance");
+        await connections.WaitForAsync("this process");
         await PutAsync(other, "1");
         Assert.True(held.IsHeld);
     }

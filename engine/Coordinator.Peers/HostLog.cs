@@ -179,12 +179,12 @@ internal static partial class HostLog
     public static partial void QuorumLost(ILogger log, int lost, int groups, string missing);
 
     [LoggerMessage(3048, LogLevel.Information, "All groups regained their quorum after {Duration}")]
-    public static partial void QuorumRegained(ILogger log, TimeSpan duration);
+    public static partial void QuorumRegained(ILogger log, string duration);
 
     [LoggerMessage(3049, LogLevel.Error,
         "The database may have lost its latest changes. {Why} All locks and leases have ended, and none is granted for {HoldBack} "
         + "so that former holders can detect the loss. Check whether the latest changes to settings are present")]
-    public static partial void StorageRenewed(ILogger log, string why, TimeSpan holdBack);
+    public static partial void StorageRenewed(ILogger log, string why, string holdBack);
 
     [LoggerMessage(3041, LogLevel.Error,
         "Peer {Peer} cannot read its durability marker. It checks for a database rollback with all other voters instead")]

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Coordinator.Client.Connection;
 using Coordinator.Client.Machine;
+using Coordinator.Contracts;
 using Coordinator.Hosting;
 using Coordinator.Peers;
 using Coordinator.Replica.State;
@@ -24,12 +25,16 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
     private static readonly TimeSpan StartCheckInterval = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
 
+    private static readonly InstanceFailure DatabaseReturned =
+        new("The database is available again, and this instance is waiting for the primary instance.", InstanceFailureKind.Other);
+
     private readonly Lock _gate = new();
     private readonly TaskCompletionSource _settled = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private (long Since, TimeSpan For) _start;
     private volatile RunningHost? _running;
     private PrimaryRoute? _lastRoute;
     private volatile bool _needsOperator;
+    private volatile bool _awaitsDatabase;
     private int? _level;
 
     /// <summary>Completes when the instance is first ready, or when waiting longer for it would be useless.</summary>
@@ -79,7 +84,7 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
         }
         catch (TimeoutException)
         {
-            InstanceLog.IsNotReady(log, MaxStart);
+            InstanceLog.IsNotReady(log, DurationFormat.Of(MaxStart));
         }
     }
 
@@ -114,6 +119,8 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
                     // Keep the cause current. A restarting server reports several errors, which are one outage.
                     if (await FindFailureAsync(running, database) is { } failure)
                         Report(failure, logsChange: failure.Kind == InstanceFailureKind.DatabaseRejected);
+                    else if (_awaitsDatabase)
+                        Report(DatabaseReturned, logsChange: false);
                 }
                 TimeSpan interval = hasJoined ? CheckInterval : IsStarting ? StartCheckInterval : 10 * StartCheckInterval;
                 await Polling.DelayAsync(interval, TimeProvider.System, running.Ending);
@@ -140,6 +147,8 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
         lock (_gate)
         {
             before = Problem;
+            // A successful probe does not refute the failures that a running host reports about its own connections.
+            _awaitsDatabase = failure.Kind == InstanceFailureKind.DatabaseUnavailable && (!logsChange || _running is null);
             // A running host's connections can be rejected temporarily, for example at the connection limit.
             _needsOperator = failure.Kind == InstanceFailureKind.DatabaseRejected
                 ? failure.Message != _running?.RecentRejection
@@ -170,6 +179,7 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
     {
         lock (_gate)
         {
+            _awaitsDatabase = false;
             if (Problem is null)
                 return;
             outage.End();

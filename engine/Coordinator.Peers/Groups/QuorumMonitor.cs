@@ -1,3 +1,4 @@
+using Coordinator.Contracts;
 using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Peers;
@@ -36,7 +37,7 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
         }
         _since.Remove(group);
         if (_reported.Remove(group) && _reported.Count == 0)
-            HostLog.QuorumRegained(log, time.GetElapsedTime(_begun));
+            HostLog.QuorumRegained(log, DurationFormat.Of(time.GetElapsedTime(_begun)));
         return false;
     }
 

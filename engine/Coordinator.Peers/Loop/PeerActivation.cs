@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Storage;
@@ -132,7 +133,7 @@ internal static class PeerActivation
             await PrepareAsync(renewed.Key, renewed.StorageId, database, options, cancellationToken);
             if (!await database.RenewPeerAsync(loaded, renewed, cancellationToken))
                 throw new GroupStartException($"Peer {loaded.Key} was taken over by another server.");
-            HostLog.StorageRenewed(log, isUpgrade ? StorageRenewal.Upgraded : options.Renews ? why : StorageRenewal.Copied, holdBack);
+            HostLog.StorageRenewed(log, isUpgrade ? StorageRenewal.Upgraded : options.Renews ? why : StorageRenewal.Copied, DurationFormat.Of(holdBack));
             await ForgetAsync(loaded.Key, loaded.StorageId, options, log, cancellationToken);
         }
         catch (Exception e) when (DatabaseConnections.IsFault(e))

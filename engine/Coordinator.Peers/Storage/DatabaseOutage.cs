@@ -1,3 +1,4 @@
+using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Microsoft.Extensions.Logging;
@@ -126,7 +127,7 @@ internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
             if (_description is null)
                 return;
             _description = null;
-            StorageLog.DatabaseAvailable(log, Name, time.GetElapsedTime(_since));
+            StorageLog.DatabaseAvailable(log, Name, DurationFormat.Of(time.GetElapsedTime(_since)));
         }
         Changed?.Invoke();
     }

@@ -1,3 +1,4 @@
+using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Threads;
 using Microsoft.Extensions.Logging;
@@ -200,7 +201,7 @@ internal sealed class HealthMonitor : IAsyncDisposable
 
         if (found.SnapshotAlarm && !before.SnapshotAlarm)
         {
-            StorageLog.OldSnapshot(_log, found.OldestSnapshotAge!.Value, _options.SnapshotAgeAlarm);
+            StorageLog.OldSnapshot(_log, DurationFormat.Of(found.OldestSnapshotAge!.Value), DurationFormat.Of(_options.SnapshotAgeAlarm));
         }
 
         if (found.SnapshotsHidden && !before.SnapshotsHidden)
@@ -210,7 +211,7 @@ internal sealed class HealthMonitor : IAsyncDisposable
 
         if (ClockOffset.IsAlarming(found.ClockOffset) && !ClockOffset.IsAlarming(before.ClockOffset))
         {
-            StorageLog.ClockDiffers(_log, found.ClockOffset!.Value);
+            StorageLog.ClockDiffers(_log, DurationFormat.Of(found.ClockOffset!.Value));
         }
 
         if (rejectionsDiffer || found.SnapshotAlarm != before.SnapshotAlarm || found.Available != before.Available

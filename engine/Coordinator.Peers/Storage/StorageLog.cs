@@ -50,7 +50,7 @@ internal static partial class StorageLog
     public static partial void DatabaseUnavailable(ILogger log, string database, string reason);
 
     [LoggerMessage(2025, LogLevel.Information, "Database {Database} is available again after {Duration}")]
-    public static partial void DatabaseAvailable(ILogger log, string database, TimeSpan duration);
+    public static partial void DatabaseAvailable(ILogger log, string database, string duration);
 
     [LoggerMessage(2012, LogLevel.Critical, "Writes are blocked because the database does not meet the requirements: {Refusals}")]
     public static partial void ServerRefused(ILogger log, string refusals);
@@ -66,7 +66,7 @@ internal static partial class StorageLog
     [LoggerMessage(2014, LogLevel.Warning,
         "A session, replication slot or standby has held a snapshot in this database for {Age} (threshold {Alarm}). "
         + "Writes slow down until the snapshot is released")]
-    public static partial void OldSnapshot(ILogger log, TimeSpan age, TimeSpan alarm);
+    public static partial void OldSnapshot(ILogger log, string age, string alarm);
 
     [LoggerMessage(2019, LogLevel.Warning,
         "Other roles use this database, and this server's role cannot see the age of their snapshots, so they cannot trigger the old snapshot warning. "
@@ -75,7 +75,7 @@ internal static partial class StorageLog
 
     [LoggerMessage(2020, LogLevel.Warning,
         "The database server's clock differs from this machine's clock by {Offset}. Synchronize both clocks with NTP")]
-    public static partial void ClockDiffers(ILogger log, TimeSpan offset);
+    public static partial void ClockDiffers(ILogger log, string offset);
 
     [LoggerMessage(2021, LogLevel.Warning, "The database server reported a warning: {Warning}. {Hint}")]
     public static partial void ServerWarns(ILogger log, string warning, string hint);

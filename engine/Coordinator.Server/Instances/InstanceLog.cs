@@ -25,7 +25,7 @@ internal static partial class InstanceLog
     public static partial void ToolNotServed(ILogger log, string why);
 
     [LoggerMessage(4502, LogLevel.Warning, "Locks and settings are still unavailable after {Time}. Application startup continues without them")]
-    public static partial void IsNotReady(ILogger log, TimeSpan time);
+    public static partial void IsNotReady(ILogger log, string time);
 
     [LoggerMessage(4503, LogLevel.Warning,
         "This instance ({Own}) cannot reach the running instance at {Address}, and locks and settings may be unavailable here. "

@@ -1,4 +1,6 @@
 using System.Collections.Frozen;
+using Coordinator.Grains.Storage;
+using Coordinator.Replica.Storage;
 
 namespace Coordinator.Server.Instances;
 
@@ -20,6 +22,8 @@ internal sealed class QuietLoggers(ILoggerFactory application, bool isResettable
 {
     /// <summary>The event ids with which a peer reports missing rows or a takeover, among other failures.</summary>
     private static readonly FrozenSet<int> PeerFailureEventIds = FrozenSet.Create(2004, 2006, 3001, 3104);
+
+    private static readonly string[] TakeoverTexts = ["has taken over", nameof(ActivationResult.Superseded), nameof(WriteOutcome.Fenced)];
 
     /// <summary>
     /// The event ids of log messages that are repeated on every retry during a database outage. They are lowered to
@@ -55,7 +59,7 @@ internal sealed class QuietLoggers(ILoggerFactory application, bool isResettable
         }
 
         // Instances share their database, so the advice to stop the other server does not apply after a takeover.
-        private bool IsExpected(string peerFailure) => peerFailure.Contains("has taken over", StringComparison.Ordinal)
+        private bool IsExpected(string peerFailure) => Array.Exists(TakeoverTexts, text => peerFailure.Contains(text, StringComparison.Ordinal))
             || (isResettable && peerFailure.Contains("missing", StringComparison.OrdinalIgnoreCase));
 
         private LogLevel LevelOf(LogLevel logLevel) => isOfOrleans ? LogLevel.Debug : logLevel;

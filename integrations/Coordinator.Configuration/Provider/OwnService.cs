@@ -22,9 +22,7 @@ internal sealed record OwnService(
     string Name, Action Check, Func<CancellationToken, Task<IMessageChannel>> OpenStored, Func<CancellationToken, Task<IMessageChannel>> Open, Task Running,
     Func<Func<CoordinatorClient, Task>, CancellationToken, Task> JoinBriefly)
 {
-    /// <summary>
-    /// A placeholder address that appears in log and error messages. No connection is ever made to it.
-    /// </summary>
+    /// <summary>A placeholder address. No connection is ever made to it, and no message names it.</summary>
     public const string Endpoint = "http://this-instance";
 
     private static readonly ConditionalWeakTable<IConfigurationBuilder, OwnService> OfBuilders = [];

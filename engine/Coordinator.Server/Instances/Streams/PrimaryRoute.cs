@@ -13,7 +13,7 @@ namespace Coordinator.Server.Instances.Streams;
 /// </summary>
 internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
 {
-    /// <summary>The host in the endpoint of a stream. It is a placeholder that appears only in messages.</summary>
+    /// <summary>The host in the endpoint of a stream. It is a placeholder, and the path is the silo address.</summary>
     public const string Host = "primary-instance";
 
     private readonly InstanceKeys _keys;
