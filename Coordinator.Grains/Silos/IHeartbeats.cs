@@ -9,7 +9,7 @@ internal interface IHeartbeats
     /// <summary>The normal time between two exchanges.</summary>
     TimeSpan Interval { get; }
 
-    /// <summary>When this process last proved that it can write, before its silo started. Null if unknown.</summary>
+    /// <summary>When this process reached the database, before its silo started. Null if unknown.</summary>
     TimeSpan? ConnectedAt => null;
 
     /// <summary>Whether the next exchange can be skipped if no other silo is late.</summary>

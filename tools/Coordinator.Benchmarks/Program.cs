@@ -83,7 +83,7 @@ static int Usage()
                                                    locks; N rounds (default 3); rows, or prefixes of them: kill-standby, kill-primary,
                                                    starve, half-core, ttl2-kill, ttl2-pause, ttl3-kill and ttl3-pause
           footprint [--seconds N]                  connections, statements, spans, CPU, memory and restart time of an application with
-                                                   AddCoordinator and with DistributedLock.Postgres, idle for N seconds (default 30);
+                                                   AddCoordinator and with DistributedLock.Postgres, idle for N seconds (default 60);
                                                    --baseline FOLDER adds another build of this program
           partitions [SYSTEM]... [COUNT]...        coverage, moves and overlaps of five instances in a cold start, a join, a kill and a
                                                    rolling deployment, for coordinator and wolverine, with 64 and 10000 partitions

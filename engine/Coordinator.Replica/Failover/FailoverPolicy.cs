@@ -11,8 +11,8 @@ namespace Coordinator.Replica.Failover;
 /// </remarks>
 /// <param name="interval">The normal time between two reads.</param>
 /// <param name="connectedAt">
-/// The time at which a starting observer first wrote to the database, if that was long before its first read. Up to two
-/// intervals since then count too, so that a successor does not spend the whole timeout after its start.
+/// The time at which a starting observer reached the database, if that was before its first read of the heartbeats. Up
+/// to two intervals since then count too, so that a successor does not spend the whole timeout after its start.
 /// </param>
 internal sealed class FailoverPolicy<TMember>(TimeSpan interval, TimeSpan? connectedAt = null)
     where TMember : notnull

@@ -74,7 +74,7 @@ internal sealed class InstanceRun(
         ClusterGuard guard = _guard ??= new ClusterGuard(database, silo.DurabilityMarker, isResettable, _log);
         await using NpgsqlDataSource tables = database.OpenTables();
         await using InstanceKeys keys = await AdmitAsync(guard, tables);
-        (database.Tables, _admittedAt) = (tables, Stopwatch.GetElapsedTime(0));
+        database.Tables = tables;
         using CancellationTokenSource lost = new(), ended = new();
         async Task WatchAsync()
         {
@@ -108,6 +108,7 @@ internal sealed class InstanceRun(
         try
         {
             await guard.AdmitAsync(tables, stopping);
+            _admittedAt = Stopwatch.GetElapsedTime(0);
             return await InstanceKeys.OpenAsync(tables, TimeProvider.System, stopping);
         }
         catch (Exception e) when (database.Explain(e) is var explained && explained != e)

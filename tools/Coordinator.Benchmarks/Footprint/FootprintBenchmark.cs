@@ -14,7 +14,8 @@ internal static class FootprintBenchmark
     private const int LoadSeconds = 3;
     private const string SpinLimit = "DOTNET_ThreadPool_UnfairSemaphoreSpinLimit";
 
-    private static readonly NumberOption IdleSeconds = new("--seconds", Default: 30, Min: 1, Max: 600);
+    // The default covers one health check of each instance. A shorter period can miss its connection and statements.
+    private static readonly NumberOption IdleSeconds = new("--seconds", Default: 60, Min: 1, Max: 600);
 
     /// <summary>The time between startup and the measured idle period.</summary>
     private static readonly TimeSpan Settle = TimeSpan.FromSeconds(15);
