@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Client;
-using Coordinator.InApplication;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
@@ -29,9 +28,6 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
     protected string ConnectionString => server.ConnectionString(Database);
 
     protected string Folder => _folder.FullName;
-
-    /// <summary>The mode of every instance that <see cref="Builder"/> creates, or null for the default.</summary>
-    protected virtual InstanceConnections? Mode => null;
 
     public async Task InitializeAsync() => Database = await server.CreateDatabaseAsync();
 
@@ -116,8 +112,6 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
         builder.Environment.EnvironmentName = environment ?? Environments.Production;
         builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", connectionString ?? ConnectionString)]);
         Register(builder, folder ?? Folder);
-        if (Mode is { } connections)
-            builder.Services.Configure<InstanceOptions>(options => options.UseConnections(connections));
         return builder;
     }
 

@@ -21,7 +21,7 @@ namespace Coordinator.Server.Instances;
 /// <param name="modeChanged">Called when the instances have switched to communication through the database.</param>
 internal sealed class InstanceHeartbeat(
     TimeSpan interval, NpgsqlDataSource tables, Action modeChanged, InvitationSignal invitations, WriterHeartbeat writer, ILocalSiloDetails own,
-    IClusterMembershipService membership, OrleansGroups groups, ILogger log)
+    IClusterMembershipService membership, OrleansGroupList groups, PeerDatabases databases, ILogger log)
     : IHeartbeats
 {
     /// <summary>Changes with either heartbeat of the <c>member</c> row <c>m</c>, even if a clock is set back.</summary>
@@ -124,7 +124,7 @@ internal sealed class InstanceHeartbeat(
         Volatile.Write(ref _completedAt, Stopwatch.GetTimestamp());
         _isAlone = others.Count == 0;
         if (groups.IsReady && others.Exists(other => other.Role == MemberRole.Primary))
-            _warmUp ??= TakeoverWarmUp.TrySendParametersAsync(groups.SharedConnections!, log);
+            _warmUp ??= TakeoverWarmUp.TrySendParametersAsync(databases.SharedConnections!, log);
         // Also compare the members, because a restored table can reach the known version again.
         bool isRemoved = status == SiloStatus.Dead || (status is null && known.GetSiloStatus(own.SiloAddress) >= SiloStatus.Joining);
         bool needsRefresh = isRemoved || version != known.Version.Value
