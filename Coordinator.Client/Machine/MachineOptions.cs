@@ -15,7 +15,7 @@ internal sealed record MachineOptions
     public string ClientName { get; init; } = "";
     public int OpenRequestsMax { get; init; } = 1024;
 
-    /// <summary>Whether the endpoints are placeholders for a server in this process and for the routes it names.</summary>
+    /// <summary>Whether the endpoints are placeholders for a server in this process and for its routes.</summary>
     public bool IsWithinProcess { get; init; }
 
     /// <summary>The Raft group to which this state machine sends all of its requests.</summary>

@@ -4,7 +4,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Runs the test classes of direct connections against instances that communicate through the database.</summary>
+/// <summary>Runs the test classes of direct connections against <c>ThroughDatabase</c>.</summary>
 public static class ThroughDatabaseTests
 {
     private static void UseDatabase(IHostApplicationBuilder builder, string folder) => builder.AddCoordinator("shop", options =>

@@ -1,6 +1,6 @@
 namespace Coordinator.Benchmarks;
 
-/// <summary>The option <c>--baseline FOLDER</c>, which measures another build of this program in the same run.</summary>
+/// <summary>The option <c>--baseline FOLDER</c>, which measures another build in the same run.</summary>
 internal static class BaselineOption
 {
     private const string Name = "--baseline";

@@ -7,7 +7,7 @@ using Orleans.Runtime;
 namespace Coordinator.Server.Orleans;
 
 /// <summary>
-/// Defines every row of the table <c>instance_key</c>, and all SQL that uses the table. Besides the hashes of the silos'
+/// Defines every row of the table <c>instance_key</c>, and all SQL that uses the table. Besides the hashes of
 /// certificates, it holds heartbeats and markers, because a new table would prevent <c>pg_restore --clean</c> of an
 /// earlier dump. Those rows are parts of larger statements, so this class provides them as SQL fragments.
 /// </summary>
@@ -20,7 +20,7 @@ internal static class InstanceKeyTable
     /// <summary>Selects the hash of every row as uppercase hexadecimal text.</summary>
     public const string ReadHashesSql = $"SELECT upper(encode(hash, 'hex')) FROM {Table}";
 
-    /// <summary>The writer's heartbeat of the <c>member</c> row <c>m</c>, or null if it was never the primary.</summary>
+    /// <summary>The writer's heartbeat of the <c>member</c> row <c>m</c>, or null if it has none.</summary>
     public const string WriterHeartbeatSql =
         $"(SELECT seen_at FROM {Table} WHERE hash = convert_to(concat_ws(' ', 'primary', m.address, m.port, m.generation), 'UTF8'))";
 
@@ -53,8 +53,8 @@ internal static class InstanceKeyTable
     public const string PrimaryHeartbeatSql = $"coalesce((SELECT seen_at FROM {Table} WHERE hash = 'primary'), 'epoch')";
 
     /// <summary>
-    /// Writes that heartbeat if the instance with address <c>$1</c> is the primary. Another instance writes a row of its
-    /// own if <c>$2</c> is true.
+    /// Writes that heartbeat if the instance with address <c>$1</c> is the primary. Another instance writes a row of
+    /// its own if <c>$2</c> is true.
     /// </summary>
     public const string WritePrimaryHeartbeatSql =
         $"""
