@@ -2,7 +2,10 @@ using System.Reflection;
 
 namespace Coordinator.Client.Settings;
 
-/// <summary>Detects build tools that run an application's startup code only to inspect its services.</summary>
+/// <summary>
+/// Detects build tools that run an application's startup code only to inspect its services. Some of them start the
+/// host, so no background work is registered for them. A build would otherwise run work and change job schedules.
+/// </summary>
 internal static class DesignTime
 {
     public static bool IsActive => IsBuildTool(Assembly.GetEntryAssembly()?.GetName().Name, Environment.GetCommandLineArgs());

@@ -5,6 +5,7 @@ using Coordinator.Client.Settings;
 using Coordinator.Configuration;
 using Coordinator.Hosting;
 using Coordinator.Tests.Client;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Hosting;
 
@@ -22,12 +23,13 @@ public sealed class DesignTimeTests
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task The_OpenAPI_generator_starts_the_host_with_settings_and_a_startup_task()
+    public async Task The_OpenAPI_generator_starts_the_host_without_settings_or_background_work()
     {
         using UserProcess tool = UserProcess.Start("design-time", $"{FreePort.Find()}");
 
-        Assert.Equal("started", await tool.ReadAsync());
-        Assert.Equal("started", await tool.ReadAsync());
+        Assert.Equal("in-application: 0 runners", await tool.ReadAsync());
+        Assert.Equal("orleans: 0 runners", await tool.ReadAsync());
+        Assert.Equal("client: 0 runners", await tool.ReadAsync());
     }
 
     internal static void RunAsTool(int siloPort)
@@ -36,24 +38,44 @@ public sealed class DesignTimeTests
         generator.DefineDynamicModule("Tool");
         using MemoryStream image = new();
         generator.Save(image);
-        Start(builder => builder.AddCoordinator("shop"));
-        Start(builder => builder.UseOrleans(silo => silo.UseLocalhostClustering(siloPort, gatewayPort: 0).UseCoordinator("shop")));
+        Start("in-application", builder => builder.AddCoordinator("shop"));
+        Start("orleans", builder => builder.UseOrleans(silo => silo.UseLocalhostClustering(siloPort, gatewayPort: 0).UseCoordinator("shop")));
+        Start("client", builder => builder.Services.AddCoordinatorClient(options => options.Endpoints.Add($"http://127.0.0.1:{FreePort.Find()}")));
 
-        void Start(Action<HostApplicationBuilder> register)
+        void Start(string hosting, Action<HostApplicationBuilder> register)
         {
             Assembly.SetEntryAssembly(Assembly.Load(image.ToArray()));
             HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new());
             register(builder);
             builder.Configuration.AddCoordinator("app/");
             builder.Services.AddStartupTask<Migration>("shop/migrate");
+            builder.Services.AddLeaderService<Cleaner>("shop/cleaner");
+            builder.Services.AddScheduledJob<Report>("shop/report", job => job.Schedule = "15s");
+            builder.Services.AddPartitionedService<Projector>("shop/projections", options => options.PartitionCount = 4);
             using IHost host = builder.Build();
             host.Start();
-            Console.Out.WriteLine("started");
+            int runners = host.Services.GetServices<IHostedService>().Count(service => service.GetType().Assembly == typeof(StartupTask).Assembly);
+            Console.Out.WriteLine($"{hosting}: {runners} runners");
         }
     }
 
     private sealed class Migration : StartupTask
     {
         protected override Task RunAsync(HoldingHandle held, CancellationToken stopping) => throw new InvalidOperationException("The task ran.");
+    }
+
+    private sealed class Cleaner : LeaderBackgroundService
+    {
+        protected override Task ExecuteAsync(HoldingHandle leadership, CancellationToken stoppingToken) => Task.CompletedTask;
+    }
+
+    private sealed class Report : ScheduledJob
+    {
+        protected override Task RunAsync(JobRun run, CancellationToken stopping) => Task.CompletedTask;
+    }
+
+    private sealed class Projector : PartitionedService
+    {
+        protected override Task ExecuteAsync(PartitionHandle partition, CancellationToken stoppingToken) => Task.CompletedTask;
     }
 }

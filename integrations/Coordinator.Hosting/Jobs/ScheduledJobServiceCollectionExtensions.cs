@@ -1,4 +1,5 @@
 using Coordinator.Client.Connection;
+using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -97,6 +98,8 @@ public static class ScheduledJobServiceCollectionExtensions
         services.TryAddScoped<TJob>();
         services.AddBackgroundWork();
         services.TryAddSingleton<JobStates>();
+        if (DesignTime.IsActive)
+            return services;
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, JobRunner>(provider => new JobRunner(
             provider.GetServices<JobDefinition>(),
             provider.GetRequiredService<JobStates>(),

@@ -1,3 +1,4 @@
+using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -43,6 +44,10 @@ public static class LeaderServiceCollectionExtensions
         services.AddBackgroundWork();
         services.AddKeyedSingleton(key, (provider, _) => new LeaderState(name, options, provider.GetService<TimeProvider>() ?? TimeProvider.System));
         services.AddSingleton(provider => provider.GetRequiredKeyedService<LeaderState>(key));
+        services.TryAddSingleton(provider => Describe(provider));
+        services.TryAddKeyedSingleton(name, (provider, _) => Describe(provider));
+        if (DesignTime.IsActive)
+            return services;
         services.AddSingleton<IHostedService>(provider => new LeaderServiceRunner<TService>(
             provider.GetRequiredKeyedService<LeaderState>(key),
             provider.GetCoordinatorClient(options.ClientKey),
@@ -52,8 +57,6 @@ public static class LeaderServiceCollectionExtensions
             provider.GetRequiredService<BackgroundWork>(),
             provider.GetService<TimeProvider>() ?? TimeProvider.System,
             provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderLog.Category)));
-        services.TryAddSingleton(provider => Describe(provider));
-        services.TryAddKeyedSingleton(name, (provider, _) => Describe(provider));
         return services;
 
         LeaderService<TService> Describe(IServiceProvider provider) => new(

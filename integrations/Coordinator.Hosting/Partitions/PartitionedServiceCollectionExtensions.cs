@@ -1,4 +1,5 @@
 using Coordinator.Client.Partitions;
+using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -76,6 +77,8 @@ public static class PartitionedServiceCollectionExtensions
         services.AddBackgroundWork();
         services.AddKeyedSingleton(name, (_, _) => new PartitionedServiceState(name));
         services.AddSingleton(provider => provider.GetRequiredKeyedService<PartitionedServiceState>(name));
+        if (DesignTime.IsActive)
+            return services;
         return services.AddSingleton<IHostedService>(provider => new PartitionedServiceRunner<TService>(
             provider.GetRequiredKeyedService<PartitionedServiceState>(name),
             provider,

@@ -1,3 +1,4 @@
+using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -38,6 +39,8 @@ public static class StartupTaskServiceCollectionExtensions
         configure?.Invoke(options);
         services.AddBackgroundWork().TryAddScoped<TTask>();
         services.AddSingleton(new StartupTaskDefinition(name, options, scope => scope.GetRequiredService<TTask>()));
+        if (DesignTime.IsActive)
+            return services;
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, StartupTasks>(provider => new StartupTasks(
             provider.GetServices<StartupTaskDefinition>(),
             provider,

@@ -1,5 +1,4 @@
 using Coordinator.Client;
-using Coordinator.Client.Settings;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -32,7 +31,7 @@ internal sealed class StartupTasks(
 
     private async Task RunAsync(bool areOverGrains, CancellationToken cancellationToken)
     {
-        foreach (StartupTaskDefinition task in DesignTime.IsActive ? [] : tasks)
+        foreach (StartupTaskDefinition task in tasks)
         {
             CoordinatorClient client = services.GetCoordinatorClient(task.Options.ClientKey);
             if (client.IsOverGrains != areOverGrains)
