@@ -86,9 +86,20 @@ internal static class ProcessMark
     }
 
     /// <summary>Identifies this machine by its name and MAC addresses, because names alone are not unique.</summary>
-    private static string Machine() => Environment.MachineName + " " + string.Join(' ', NetworkInterface.GetAllNetworkInterfaces()
-        .Where(one => one.NetworkInterfaceType is NetworkInterfaceType.Ethernet or NetworkInterfaceType.Wireless80211)
-        .Select(one => one.GetPhysicalAddress().ToString()).Order(StringComparer.Ordinal));
+    private static string Machine()
+    {
+        try
+        {
+            return Environment.MachineName + " " + string.Join(' ', NetworkInterface.GetAllNetworkInterfaces()
+                .Where(one => one.NetworkInterfaceType is NetworkInterfaceType.Ethernet or NetworkInterfaceType.Wireless80211)
+                .Select(one => one.GetPhysicalAddress().ToString()).Order(StringComparer.Ordinal));
+        }
+        catch (NetworkInformationException)
+        {
+            // Some sandboxes hide the network interfaces. Without a mark, a timeout detects the exit.
+            return "";
+        }
+    }
 
     private static string HashOf(string space) =>
         space.Length == 0 ? "" : Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(space)).AsSpan(0, 8));
