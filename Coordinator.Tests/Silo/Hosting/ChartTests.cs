@@ -1,6 +1,6 @@
-using System.Diagnostics;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using Coordinator.Installation.Postgres;
 using Coordinator.Tests.Architecture;
 
 namespace Coordinator.Tests.Silo;
@@ -109,12 +109,51 @@ public sealed partial class ChartTests
     }
 
     [HelmFact]
+    public async Task A_digest_that_is_given_twice_appears_once()
+    {
+        string digest = "sha256:" + new string('a', 64);
+        (string Value, string Image)[] cases =
+            [($"tag=1.0@{digest}", "coordinator:1.0"), ($"tag={digest}", "coordinator"), ($"tag=7,image.repository=host:5000/c@{digest}", "host:5000/c:7")];
+        foreach ((string value, string image) in cases)
+        {
+            string[] objects = await RenderAsync([.. OwnServers, $"image.digest={digest}", $"image.{value}"]);
+            Assert.Contains($"image: {image}@{digest}\n", Find(objects, "StatefulSet", "coordinator"), StringComparison.Ordinal);
+        }
+    }
+
+    [HelmFact]
+    public async Task An_ambiguous_image_is_rejected_with_the_cause()
+    {
+        (string Json, string Cause)[] cases =
+        [
+            ("tag=1.0", "Put the tag in quotes"), ("tag=1.10", "Put the tag in quotes"), ("repository=\"coordinator:1.2\"", "includes a tag"),
+            ($"tag=\"1@sha256:{new string('a', 64)}\",image.digest=\"sha256:{new string('b', 64)}\"", "different digests"),
+        ];
+        foreach ((string json, string cause) in cases)
+        {
+            ProgramResult result = await RunHelmAsync(OwnServers, "--set-json", $"image.{json}");
+            Assert.NotEqual(0, result.ExitCode);
+            Assert.Contains(cause, result.Output, StringComparison.Ordinal);
+        }
+    }
+
+    [HelmFact]
+    public async Task Annotations_and_selectors_are_rendered_as_text()
+    {
+        string[] objects = await RenderAsync([.. OwnServers, "podAnnotations.scrape=true", "nodeSelector.pool=2", "service.annotations.port=7400"]);
+
+        Assert.Contains("scrape: \"true\"", Find(objects, "StatefulSet", "coordinator"), StringComparison.Ordinal);
+        Assert.Contains("pool: \"2\"", Find(objects, "StatefulSet", "coordinator"), StringComparison.Ordinal);
+        Assert.Contains("port: \"7400\"", Find(objects, "Service", "coordinator"), StringComparison.Ordinal);
+    }
+
+    [HelmFact]
     public async Task A_parent_chart_can_set_pod_labels_and_override_default_options()
     {
         string[] objects = await RenderAsync([.. OwnServers, "enabled=true", "podLabels.mesh=true", "options.Orleans:Zone=west"]);
 
         string silos = Find(objects, "StatefulSet", "coordinator");
-        Assert.Contains("\"mesh\": \"true\"", silos, StringComparison.Ordinal);
+        Assert.Contains("mesh: \"true\"", silos, StringComparison.Ordinal);
         Assert.Matches(@"^\s+value: ""west""\n", Assert.Single(silos.Split("Coordinator__Orleans__Zone").Skip(1)));
         Assert.Contains("port: 11111", Find(objects, "Service", "coordinator-silos"), StringComparison.Ordinal);
     }
@@ -127,16 +166,14 @@ public sealed partial class ChartTests
 
     private static async Task<string[]> RenderAsync(string[] values, params string[] options)
     {
-        ProcessStartInfo start = new(HelmFactAttribute.Helm!) { RedirectStandardOutput = true, RedirectStandardError = true };
-        foreach (string word in (string[])["template", "coordinator", PathOf(""), "--set", string.Join(',', values), "--kube-version", "1.30.0", .. options])
-            start.ArgumentList.Add(word);
-        using Process helm = Process.Start(start)!;
-        Task<string> problem = helm.StandardError.ReadToEndAsync();
-        string rendered = await helm.StandardOutput.ReadToEndAsync();
-        await helm.WaitForExitAsync();
-        Assert.True(helm.ExitCode == 0, await problem);
-        return rendered.Split("\n---\n");
+        ProgramResult result = await RunHelmAsync(values, options);
+        Assert.True(result.ExitCode == 0, result.Output);
+        return (result.Output + "\n").Split("\n---\n");
     }
+
+    private static Task<ProgramResult> RunHelmAsync(string[] values, params string[] options) => ChildProgram.RunAsync(
+        new(HelmFactAttribute.Helm!, ["template", "coordinator", PathOf(""), "--set", string.Join(',', values), "--kube-version", "1.30.0", .. options]),
+        CancellationToken.None);
 
     [GeneratedRegex(@"\.Values\.([A-Za-z.]+)")]
     private static partial Regex Value();

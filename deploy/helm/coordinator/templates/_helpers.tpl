@@ -9,13 +9,21 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 
 {{/* A value as text. Helm reads numbers in a values file as floats, and would print 20260101 as 2.0260101e+07. */}}
 {{- define "coordinator.text" -}}
-{{- if kindIs "float64" . }}{{ int64 . }}{{ else }}{{ . }}{{ end }}
+{{- if and (kindIs "float64" .) (eq (floor .) (float64 .)) }}{{ int64 . }}{{ else }}{{ . }}{{ end }}
 {{- end }}
 
+{{/* Labels or annotations. Kubernetes accepts only text, but YAML reads true and 7400 as other types. */}}
+{{- define "coordinator.textMap" -}}
+{{- $texts := dict -}}
+{{- range $key, $value := . }}{{ $_ := set $texts $key (include "coordinator.text" $value) }}{{ end -}}
+{{- toYaml $texts -}}
+{{- end }}
+
+{{/* A template cannot distinguish 1.0 from 1, or 1.10 from 1.1. Only dates and long build numbers are unambiguous. */}}
 {{- define "coordinator.tag" -}}
 {{- $tag := .Values.image.tag -}}
-{{- if and (kindIs "float64" $tag) (ne (floor $tag) (float64 $tag)) -}}
-{{- fail (printf "image.tag was read as the number %v, which drops trailing zeros. Put the tag in quotes." $tag) -}}
+{{- if and (kindIs "float64" $tag) (not (regexMatch "^[0-9]{5,15}$" (include "coordinator.text" $tag))) -}}
+{{- fail (printf "image.tag was read as the number %v, which can differ from the tag that you wrote. Put the tag in quotes, or use --set-string." $tag) -}}
 {{- end -}}
 {{- if kindIs "invalid" $tag }}{{ .Chart.AppVersion }}{{ else }}{{ include "coordinator.text" $tag | default .Chart.AppVersion }}{{ end }}
 {{- end }}
@@ -27,9 +35,15 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
+{{/* Tools write a digest to image.digest, image.tag or image.repository, and sometimes to several of them. */}}
 {{- define "coordinator.image" -}}
+{{- $digest := "sha[0-9]+:[a-f0-9]{32,}" -}}
 {{- $tag := include "coordinator.tag" . -}}
-{{ .Values.image.repository }}{{ hasPrefix "sha256:" $tag | ternary "@" ":" }}{{ $tag }}{{ with .Values.image.digest }}@{{ . }}{{ end }}
+{{- $digests := list (regexFind $digest .Values.image.repository) (regexFind $digest $tag) .Values.image.digest | compact | uniq -}}
+{{- if gt (len $digests) 1 }}{{ fail (printf "The image has different digests: %s. Set only image.digest." (join " and " $digests)) }}{{ end -}}
+{{- $repository := regexReplaceAll (print "@" $digest) .Values.image.repository "" -}}
+{{- if regexMatch ":[^/]*$" $repository }}{{ fail (printf "image.repository is %s, which includes a tag. Move the tag to image.tag." $repository) }}{{ end -}}
+{{ $repository }}{{ with regexReplaceAll (print "@?" $digest) $tag "" }}:{{ . }}{{ end }}{{ range $digests }}@{{ . }}{{ end }}
 {{- end }}
 
 {{/* The host names of the servers: the names of the service and a wildcard for the individual pods. */}}

@@ -6,7 +6,7 @@ metadata:
   labels:
     {{- include "coordinator.labels" . | nindent 4 }}
     {{- with .Values.serviceMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
+    {{- include "coordinator.textMap" . | nindent 4 }}
     {{- end }}
 spec:
   selector:

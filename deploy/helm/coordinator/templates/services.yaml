@@ -5,7 +5,7 @@ metadata:
   name: {{ $name }}
   labels: {{- include "coordinator.labels" . | nindent 4 }}
   {{- with .Values.service.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
+  annotations: {{- include "coordinator.textMap" . | nindent 4 }}
   {{- end }}
 spec:
   type: {{ .Values.service.type }}

@@ -59,8 +59,8 @@ spec:
     metadata:
       labels:
         {{- include "coordinator.selector" . | nindent 8 }}
-        {{- range $label, $value := omit (.Values.podLabels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/instance" }}
-        {{ $label | quote }}: {{ include "coordinator.text" $value | quote }}
+        {{- with omit (.Values.podLabels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/instance" }}
+        {{- include "coordinator.textMap" . | nindent 8 }}
         {{- end }}
       {{- $annotations := .Values.podAnnotations | default dict }}
       {{- if and .Values.databases.existingSecret (not .Values.databases.cloudNativePg.enabled) }}
@@ -71,7 +71,7 @@ spec:
       {{- end }}
       {{- end }}
       {{- with $annotations }}
-      annotations: {{- toYaml . | nindent 8 }}
+      annotations: {{- include "coordinator.textMap" . | nindent 8 }}
       {{- end }}
     spec:
       serviceAccountName: {{ $name }}
@@ -90,7 +90,7 @@ spec:
       priorityClassName: {{ . }}
       {{- end }}
       {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
+      nodeSelector: {{- include "coordinator.textMap" . | nindent 8 }}
       {{- end }}
       {{- with .Values.tolerations }}
       tolerations: {{- toYaml . | nindent 8 }}
