@@ -13,7 +13,7 @@ namespace Coordinator.Tests.EndToEnd;
 /// <summary>
 /// Secures an unsecured cluster under load with three rolling restarts, and checks that no request fails. The cluster
 /// gets TLS, access control, a certificate from a new authority and a new shared secret. The test runs only if
-/// COORDINATOR_CLOSING is set, which scripts/closing-run does.
+/// COORDINATOR_CLOSING is set, which scripts/stress/closing-run does.
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
@@ -23,7 +23,7 @@ public sealed class ClosingClusterRunTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
-    [LongRunFact("COORDINATOR_CLOSING", "scripts/closing-run")]
+    [LongRunFact("COORDINATOR_CLOSING", "scripts/stress/closing-run")]
     public async Task An_unsecured_cluster_gets_TLS_access_control_and_a_new_secret_without_a_failed_request()
     {
         await using ClosingCluster cluster = new();

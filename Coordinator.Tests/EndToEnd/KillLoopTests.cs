@@ -8,7 +8,7 @@ namespace Coordinator.Tests.EndToEnd;
 /// <summary>
 /// Kills a server with SIGKILL repeatedly under client load. Acknowledged writes must survive, tokens must increase,
 /// client histories must be linearizable, and no worker may hang. COORDINATOR_KILLS sets the number of kills
-/// (scripts/kill-loop sets it). With COORDINATOR_POOLER, the server uses PgBouncer (scripts/pooler-run).
+/// (scripts/stress/kill-loop sets it). With COORDINATOR_POOLER, the server uses PgBouncer (scripts/stress/pooler-run).
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]

@@ -11,7 +11,7 @@ namespace Coordinator.Tests.EndToEnd;
 /// <summary>
 /// Runs many workers on a few locks while the server is killed repeatedly. No update of a lock-protected counter may be
 /// lost, the history must be linearizable, every worker must get a lock, and no lock may remain held.
-/// COORDINATOR_LOCK_RUN_SECONDS sets the duration (scripts/lock-run sets it).
+/// COORDINATOR_LOCK_RUN_SECONDS sets the duration (scripts/stress/lock-run sets it).
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]

@@ -8,7 +8,7 @@ namespace Coordinator.Tests.EndToEnd;
 /// <summary>
 /// Runs many watchers on one prefix during many changes, while leadership is transferred every two seconds and the
 /// server is killed halfway. Each watcher must receive every revision exactly once, complete and in order.
-/// COORDINATOR_WATCH_RUN_CHANGES sets the number of changes (scripts/watch-run sets it).
+/// COORDINATOR_WATCH_RUN_CHANGES sets the number of changes (scripts/stress/watch-run sets it).
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]

@@ -79,7 +79,7 @@ internal sealed class FuzzRun(FuzzTarget target, IReadOnlyList<HttpRoute> routes
             {
                 _findings.Add(
                     $"case {number} of seed {seed}: {(e is FuzzFinding ? e.Message : e.ToString())}\n"
-                    + $"replay: COORDINATOR_FUZZ_SEED={seed} COORDINATOR_FUZZ_CASE={(wire ? "wire" : "http")}:{number} scripts/fuzz\n"
+                    + $"replay: COORDINATOR_FUZZ_SEED={seed} COORDINATOR_FUZZ_CASE={(wire ? "wire" : "http")}:{number} scripts/stress/fuzz\n"
                     + shown[..Math.Min(shown.Length, MaxShownCharacters)]);
             }
 

@@ -11,8 +11,8 @@ namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
 /// Fuzzes a real server while a well-behaved client uses it. COORDINATOR_FUZZ sets the number of cases and selects a
-/// random seed. COORDINATOR_FUZZ_SEED sets the seed, and COORDINATOR_FUZZ_CASE replays one case. scripts/fuzz sets
-/// these variables.
+/// random seed. COORDINATOR_FUZZ_SEED sets the seed, and COORDINATOR_FUZZ_CASE replays one case. scripts/stress/fuzz
+/// sets these variables.
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Processes")]

@@ -13,7 +13,7 @@ namespace Coordinator.Tests.PackageRuns;
 /// Runs a <see cref="WritingJob"/> in two processes. Each pause lasts until the other process has finished the same
 /// run.
 /// </summary>
-/// <remarks>COORDINATOR_JOBS_RUN sets the number of pauses (scripts/package-runs).</remarks>
+/// <remarks>COORDINATOR_JOBS_RUN sets the number of pauses (scripts/stress/package-runs).</remarks>
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class JobRunTests(PostgresServer server, ServedGroup group, ITestOutputHelper output) : FenceTest(server), IClassFixture<ServedGroup>

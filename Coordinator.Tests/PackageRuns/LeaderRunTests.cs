@@ -14,7 +14,9 @@ namespace Coordinator.Tests.PackageRuns;
 /// Runs a leader service in five processes and repeatedly kills, pauses and stops the leader. Checks that PostgreSQL
 /// never accepts interleaved writes from two leaders, and that the next leader takes over in time.
 /// </summary>
-/// <remarks>COORDINATOR_LEADER_RUN sets the number of repetitions of each signal (scripts/package-runs).</remarks>
+/// <remarks>
+/// COORDINATOR_LEADER_RUN sets the number of repetitions of each signal (scripts/stress/package-runs).
+/// </remarks>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -56,7 +58,7 @@ public sealed class LeaderRunTests(ITestOutputHelper output) : IAsyncLifetime, I
         _events.Dispose();
     }
 
-    [LongRunFact("COORDINATOR_LEADER_RUN", "scripts/package-runs leader")]
+    [LongRunFact("COORDINATOR_LEADER_RUN", "scripts/stress/package-runs leader")]
     public async Task Writes_of_two_leaders_never_interleave_and_the_next_leader_takes_over_in_time()
     {
         int times = RunSize.Of("COORDINATOR_LEADER_RUN", 20);

@@ -10,13 +10,13 @@ namespace Coordinator.Tests.PackageRuns;
 /// Pauses thousands of lock holders for longer than their TTL and lets them write after their locks have new holders.
 /// Checks that each fencing technique rejects all of these writes.
 /// </summary>
-/// <remarks>COORDINATOR_HOLDERS_RUN sets the number of holders (scripts/package-runs).</remarks>
+/// <remarks>COORDINATOR_HOLDERS_RUN sets the number of holders (scripts/stress/package-runs).</remarks>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class PausedHoldersRunTests(ITestOutputHelper output)
 {
-    [LongRunFact("COORDINATOR_HOLDERS_RUN", "scripts/package-runs holders")]
+    [LongRunFact("COORDINATOR_HOLDERS_RUN", "scripts/stress/package-runs holders")]
     public async Task Every_fencing_technique_rejects_writes_from_a_holder_that_was_paused_past_its_TTL()
     {
         int count = RunSize.Of("COORDINATOR_HOLDERS_RUN", 10_000);

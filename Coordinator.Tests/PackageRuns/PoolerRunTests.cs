@@ -16,7 +16,7 @@ namespace Coordinator.Tests.PackageRuns;
 /// </summary>
 /// <remarks>
 /// COORDINATOR_POOLER_RUN sets the number of rolling deployments, each of which is followed by two kills
-/// (scripts/pooler-run). Without it, one instance is replaced and one is killed.
+/// (scripts/stress/pooler-run). Without it, one instance is replaced and one is killed.
 /// </remarks>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]

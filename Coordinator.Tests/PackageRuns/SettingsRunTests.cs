@@ -12,7 +12,7 @@ namespace Coordinator.Tests.PackageRuns;
 /// second, that values survive an outage, and that the processes start from their local copies while the service is
 /// down.
 /// </summary>
-/// <remarks>COORDINATOR_SETTINGS_RUN sets the number of changes (scripts/package-runs).</remarks>
+/// <remarks>COORDINATOR_SETTINGS_RUN sets the number of changes (scripts/stress/package-runs).</remarks>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -31,7 +31,7 @@ public sealed class SettingsRunTests(ITestOutputHelper output) : IDisposable
         Directory.Delete(_copies, recursive: true);
     }
 
-    [LongRunFact("COORDINATOR_SETTINGS_RUN", "scripts/package-runs settings")]
+    [LongRunFact("COORDINATOR_SETTINGS_RUN", "scripts/stress/package-runs settings")]
     public async Task A_change_reaches_all_processes_within_a_second_and_values_survive_an_outage()
     {
         int changes = RunSize.Of("COORDINATOR_SETTINGS_RUN", 50);

@@ -26,7 +26,8 @@ public sealed class PgBouncer : IAsyncDisposable
     public static string? Missing => Program is null ? "PgBouncer is not installed. Run: apt-get install pgbouncer." : null;
 
     /// <summary>
-    /// The pool mode for tests that connect directly by default, or <see langword="null"/> (see scripts/pooler-run).
+    /// The pool mode for tests that connect directly by default, or <see langword="null"/> (see
+    /// scripts/stress/pooler-run).
     /// </summary>
     public static string? ModeOfRun { get; } = Environment.GetEnvironmentVariable("COORDINATOR_POOLER") is { Length: > 0 } mode ? mode : null;
 

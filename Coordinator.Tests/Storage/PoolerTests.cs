@@ -12,8 +12,8 @@ using Npgsql;
 namespace Coordinator.Tests.Storage;
 
 /// <summary>
-/// Tests that safety rules 3, 4, 6 and 7 hold behind PgBouncer. scripts/pooler-run also runs the other storage tests
-/// through it.
+/// Tests that safety rules 3, 4, 6 and 7 hold behind PgBouncer. scripts/stress/pooler-run also runs the other storage
+/// tests through it.
 /// </summary>
 public sealed class PoolerTests(PostgresServer server) : StorageTest(server)
 {
