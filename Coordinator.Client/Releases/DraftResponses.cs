@@ -116,8 +116,8 @@ internal sealed class DraftResponses(StoredRelease draft, TimeSpan timeout, Time
 
     private void Take(InstanceReports reports)
     {
-        _running = [.. reports.Summaries.Where(draft.Concerns)];
-        _missing = [.. reports.Missing.Where(draft.Concerns)];
+        _running = [.. reports.Summaries.Where(draft.Affects)];
+        _missing = [.. reports.Missing.Where(draft.Affects)];
         foreach (InstanceSummary same in _running.Where(same => same is { Checked.KeyUses.Length: > 0, Keys.Count: 0 }))
             same.Keys.AddRange(draft.Keys.Where(key => key.StartsWith(same.Prefix, StringComparison.Ordinal)));
         // Incomplete lists of names do not show whether a forgotten instance has reported again.

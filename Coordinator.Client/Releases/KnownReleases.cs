@@ -101,7 +101,7 @@ internal sealed class KnownReleases(string prefix, IReadOnlyList<string> labels)
     /// <param name="revision">The revision of the settings.</param>
     public IReadOnlyList<LiveRelease> LiveAt(long revision) =>
     [
-        .. _releases.Values.Where(one => one.Release.First is { } first && labels.Contains(first)
+        .. _releases.Values.Where(one => one.Release.MatchesCanaryLabel(labels)
                 && (one.Release.State == ReleaseState.Out || (one.Release.State == ReleaseState.Published && one.Entry.ModifyRevision > revision)))
             .OrderBy(one => one.Entry.ModifyRevision).Select(one => new LiveRelease(one.Entry.Key, one.Release, one.Entry.ModifyRevision)),
     ];

@@ -153,7 +153,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     {
         string folder = await FolderAsync(prefix, cancellationToken).ConfigureAwait(false);
         return [.. (await ListNearbyAsync(folder, prefix, cancellationToken).ConfigureAwait(false))
-            .Select(StoredRelease.Read).OfType<StoredRelease>().Where(release => release.State == ReleaseState.Out && release.Concerns(prefix))];
+            .Select(StoredRelease.Read).OfType<StoredRelease>().Where(release => release.State == ReleaseState.Out && release.Affects(prefix))];
     }
 
     /// <summary>Returns the error for a change that conflicts with an active rollout.</summary>
@@ -212,7 +212,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         try
         {
             if (release.State == ReleaseState.Published
-                && (await store.FindInstancesAsync(new() { Prefix = prefix }, cancellationToken).ConfigureAwait(false)).Summaries.Any(release.Concerns)
+                && (await store.FindInstancesAsync(new() { Prefix = prefix }, cancellationToken).ConfigureAwait(false)).Summaries.Any(release.Affects)
                 && await ReleasedSettings.FindReversalAsync(store, release, revision, cancellationToken).ConfigureAwait(false) is { Count: > 0 } reversal)
             {
                 await TryAsync(prefix, reversal, ReversalTimeout, cancellationToken).ConfigureAwait(false);
@@ -304,7 +304,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             // that is testing a rollout reports every second. All other instances report at the interval that the
             // server specifies.
             return release.State == ReleaseState.Published
-                ? reports.GatheredMs > reports.NextMs + 1000 && reports.Summaries.Where(release.Concerns).All(instances => instances.Revision >= revision)
+                ? reports.GatheredMs > reports.NextMs + 1000 && reports.Summaries.Where(release.Affects).All(instances => instances.Revision >= revision)
                 : canaries.IsConfirmed(release, reports, time.GetElapsedTime(lastLooked));
         }
     }

@@ -97,15 +97,6 @@ internal sealed record StoredRelease
     [JsonIgnore]
     public IEnumerable<string> Keys => Changes.Select(change => change.Key).Concat(Secrets?.Select(secret => secret.Key) ?? []);
 
-    /// <summary>Returns whether <paramref name="instances"/> use a setting that this rollout changes.</summary>
-    public bool Concerns(InstanceSummary instances) => Concerns(instances.Prefix);
-
-    /// <summary>Returns whether <paramref name="instances"/> are canaries of this rollout.</summary>
-    public bool Targets(InstanceSummary instances) => First is not null && instances.Labels.Contains(First) && Concerns(instances);
-
-    /// <summary>Returns whether this rollout changes a setting under the prefix.</summary>
-    public bool Concerns(string prefix) => Keys.Any(key => key.StartsWith(prefix, StringComparison.Ordinal));
-
     /// <summary>Returns the key that stores the rollout for a prefix of settings.</summary>
     /// <param name="folder">
     /// The key prefix under which rollouts are stored, as returned by <see cref="ReleaseNames.FolderOf"/>.

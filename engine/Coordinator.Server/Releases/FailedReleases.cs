@@ -55,7 +55,7 @@ internal static class FailedReleases
         GatewayReleaseStore store, string key, string id, ReportInstance? instance, CancellationToken abandoned) =>
         ResourceName.Problem(key) is null && ReleaseNames.IsRelease(key) && await store.GetAsync(key, abandoned) is { } entry
         && StoredRelease.Read(entry) is { State: ReleaseState.Out } release && release.Id == id
-        && (instance is null || (instance.Labels.Contains(release.First) && release.Concerns(instance.Prefix)))
+        && (instance is null || (release.MatchesCanaryLabel(instance.Labels) && release.Affects(instance.Prefix)))
             ? release
             : null;
 

@@ -2,49 +2,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Ends grants and applies the lock delays that follow a holder's death.</summary>
+/// <summary>Ends grants, whatever the cause, and frees their resources.</summary>
 internal sealed partial class HoldingTable
 {
-    /// <summary>Ends the grants and waits that the session's owner is no longer allowed to have.</summary>
-    public void EndForbidden(Session session, AccessControl access, in ApplyContext context)
-    {
-        for (LinkedListNode<Claim>? wait = session.Waits.First; wait is not null;)
-        {
-            Claim claim = wait.Value;
-            wait = wait.Next;
-            if (!claim.Parts.TrueForAll(part => MayHold(access, session.Owner, part)))
-                EndWait(claim, OperationResult.Rejected(ErrorCode.PermissionDenied), context);
-        }
-        foreach (Claim claim in session.HoldingsInOrder())
-            EndForbiddenParts(claim, session.Owner, access, context);
-    }
-
-    public void EndForbiddenLeases(AccessControl access, in ApplyContext context)
-    {
-        var leases = new List<Claim>();
-        foreach (Resource resource in Of(HoldingKind.Lease).All())
-        {
-            if (resource.Holders.First is { } holder)
-                leases.Add(holder.Value.Claim);
-        }
-        foreach (Claim lease in leases)
-            EndForbiddenParts(lease, lease.Lease!.Owner, access, context);
-    }
-
-    private void EndForbiddenParts(Claim claim, Principal owner, AccessControl access, in ApplyContext context)
-    {
-        foreach (ClaimPart part in claim.Parts.ToArray())
-        {
-            if (MayHold(access, owner, part))
-                continue;
-            ReportHoldingEnded(part, HoldingEndReason.Forced, context);
-            EndPart(part, HoldingEnd.Revoked, context, isFreeAtOnce: true);
-        }
-    }
-
-    private static bool MayHold(AccessControl access, Principal owner, ClaimPart part) =>
-        access.Allows(owner, Permission.Hold, part.Resource.Kind, part.Resource.Name);
-
     private void EndHolding(Claim claim, HoldingEnd end, in ApplyContext context)
     {
         while (claim.Parts.Count > 0)
@@ -81,21 +41,6 @@ internal sealed partial class HoldingTable
         }
     }
 
-    /// <summary>
-    /// Blocks other requests for a lock until its minimum hold time ends. Called when the holder releases or downgrades
-    /// the lock.
-    /// </summary>
-    private void KeepForLeastHold(ClaimPart part, in ApplyContext context)
-    {
-        if (IsBeforeLeastEnd(part.Claim, context))
-            Delay(part.Resource, LeastEndOf(part.Claim), context.Index);
-    }
-
-    private static bool IsBeforeLeastEnd(Claim claim, in ApplyContext context) =>
-        claim.AtLeastUs > 0 && LeastEndOf(claim) > context.LogTimeUs;
-
-    private static long LeastEndOf(Claim claim) => ApplyContext.After(claim.SinceUs, claim.AtLeastUs);
-
     private void TakeOut(ClaimPart part)
     {
         Claim claim = part.Claim;
@@ -131,34 +76,5 @@ internal sealed partial class HoldingTable
             EndPart(part, claim.Lease is null ? HoldingEnd.MaxHold : HoldingEnd.LeaseExpired, context);
         if (claim.Parts.Count > 0)
             SetEnd(claim);
-    }
-
-    private void ApplyLockDelay(Claim claim, in ApplyContext context)
-    {
-        if (claim.LockDelayUs == 0)
-            return;
-        foreach (ClaimPart part in claim.Parts)
-            Delay(part.Resource, ApplyContext.After(context.LogTimeUs, claim.LockDelayUs), context.Index);
-    }
-
-    private void Delay(Resource resource, long untilUs, long entryIndex)
-    {
-        if (resource.Delay is { } delay)
-        {
-            if (untilUs > delay.DueUs)
-                due.Postpone(delay, untilUs);
-            return;
-        }
-        KeptOutCount++;
-        resource.Delay = new LockDelay(resource, entryIndex) { DueUs = untilUs };
-        due.Add(resource.Delay);
-    }
-
-    private void EndDelay(LockDelay delay)
-    {
-        KeptOutCount--;
-        due.Remove(delay);
-        delay.Resource.Delay = null;
-        Touch(delay.Resource);
     }
 }
