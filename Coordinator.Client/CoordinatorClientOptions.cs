@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Net.WebSockets;
 using Coordinator.Client.Connection;
 using Coordinator.Contracts;
@@ -81,6 +82,10 @@ public sealed class CoordinatorClientOptions
     /// </remarks>
     public string? Labels { get; set; }
 
+    /// <summary>The earlier name of <see cref="MaxOpenRequests"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public int OpenRequestsMax { get => MaxOpenRequests; set => MaxOpenRequests = value; }
+
     /// <summary>
     /// Gets or sets the maximum number of requests that the client can have in progress for one Raft group.
     /// </summary>
@@ -89,14 +94,18 @@ public sealed class CoordinatorClientOptions
     /// Acquire requests that wait at the server are counted separately, with the same limit. Acquire requests beyond
     /// that limit wait in the client. Such a request still succeeds if the requested lock is free.
     /// </remarks>
-    public int OpenRequestsMax { get; set; } = 1024;
+    public int MaxOpenRequests { get; set; } = 1024;
+
+    /// <summary>The earlier name of <see cref="RejectDeadlocks"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public bool RefusesDeadlocks { get => RejectDeadlocks; set => RejectDeadlocks = value; }
 
     /// <summary>
     /// Gets or sets a value indicating whether an acquire request is rejected if waiting would cause a deadlock. This
-    /// setting applies to requests that do not set <see cref="AcquireOptions.RefusesDeadlock"/>.
+    /// setting applies to requests that do not set <see cref="AcquireOptions.RejectDeadlock"/>.
     /// </summary>
     /// <value>The default is <see langword="false"/>.</value>
-    public bool RefusesDeadlocks { get; set; }
+    public bool RejectDeadlocks { get; set; }
 
     /// <summary>Gets or sets the time provider for deadlines and timers, which tests can replace.</summary>
     /// <value>The default is the system time provider.</value>
@@ -215,7 +224,7 @@ public sealed class CoordinatorClientOptions
         Require(DriftMarginRatio is >= 0 and < 0.5, nameof(DriftMarginRatio), DriftMarginRatio, "at least 0 and less than 0.5");
         Require(DriftMargin >= TimeSpan.Zero && DriftMargin <= SessionTtl / 4, nameof(DriftMargin), DriftMargin,
             "from 0 to a quarter of SessionTtl");
-        Require(OpenRequestsMax is >= 1 and <= 1024, nameof(OpenRequestsMax), OpenRequestsMax, "from 1 to 1024");
+        Require(MaxOpenRequests is >= 1 and <= 1024, nameof(MaxOpenRequests), MaxOpenRequests, "from 1 to 1024");
         CheckTrust();
         if (Token is not null && TokenProvider is not null)
             throw new ArgumentException($"{nameof(Token)} and {nameof(TokenProvider)} cannot both be set.");
@@ -272,8 +281,8 @@ public sealed class CoordinatorClientOptions
             DriftMargin = DriftMargin,
             ClientName = clientName,
             Labels = Labels,
-            OpenRequestsMax = OpenRequestsMax,
-            RefusesDeadlocks = RefusesDeadlocks,
+            MaxOpenRequests = MaxOpenRequests,
+            RejectDeadlocks = RejectDeadlocks,
             TimeProvider = TimeProvider,
             ConfigureWebSocket = ConfigureWebSocket,
             CertificateAuthority = CertificateAuthority,

@@ -25,7 +25,7 @@ internal static class Acquires
     {
         Check(request, wait);
         CheckMaxHold(request.MaxHold, groups.Options);
-        request = request with { RejectsDeadlock = request.RejectsDeadlock ?? groups.Options.RefusesDeadlocks };
+        request = request with { RejectsDeadlock = request.RejectsDeadlock ?? groups.Options.RejectDeadlocks };
         Scope scope = Scope.Of(request.Names);
         TimeSpan start = groups.Clock.Now().Monotonic;
         TimeSpan remaining = wait;
@@ -116,7 +116,7 @@ internal static class Acquires
         if (request.IsKept && !canBeKept)
         {
             throw new ArgumentException(
-                "KeepAfterRelease requires a single exclusive lock and cannot be combined with MaxHold, IsReentrant or RefusesDeadlock.", nameof(request));
+                "KeepAfterRelease requires a single exclusive lock and cannot be combined with MaxHold, IsReentrant or RejectDeadlock.", nameof(request));
         }
         Command command = new() { SessionId = 1, RequestId = 1, AcquireLock = request.ToAcquireLock(0, isUpgrade: false) };
         if (CommandRules.Check(command) is { } wrong)

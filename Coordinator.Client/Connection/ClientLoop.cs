@@ -73,7 +73,7 @@ internal sealed class ClientLoop
             DriftMarginRatio = options.DriftMarginRatio,
             DriftMargin = options.DriftMargin,
             ClientName = options.ClientName,
-            OpenRequestsMax = options.OpenRequestsMax,
+            MaxOpenRequests = options.MaxOpenRequests,
             Group = group,
             Groups = groups.Count,
             Seed = RandomNumberGenerator.GetInt32(int.MaxValue),

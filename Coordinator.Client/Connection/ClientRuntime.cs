@@ -20,7 +20,7 @@ internal sealed class ClientRuntime : IAsyncDisposable
     public ClientRuntime(ClientGroups groups, int group)
     {
         _localServer = groups.Options.LocalServer;
-        _maxOpenCalls = groups.Options.OpenRequestsMax;
+        _maxOpenCalls = groups.Options.MaxOpenRequests;
         _platform = groups.Options.Platform;
         Loop = new ClientLoop(groups, group, groups.Clock);
         Loop.Start();
@@ -171,7 +171,7 @@ internal sealed class ClientRuntime : IAsyncDisposable
     };
 
     private TooManyOpenRequestsException TooMany() =>
-        new($"The client has reached its limit of {_maxOpenCalls} open requests. Reduce the concurrency or increase OpenRequestsMax.");
+        new($"The client has reached its limit of {_maxOpenCalls} open requests. Reduce the concurrency or increase MaxOpenRequests.");
 
     private static ObjectDisposedException Disposed() => new(nameof(CoordinatorClient));
 }

@@ -43,7 +43,7 @@ public sealed class CoordinatorOutcomeUnknownException(string message)
     : CoordinatorException(ErrorCode.OutcomeUnknown, message);
 
 /// <summary>
-/// The exception that is thrown when the client has reached <see cref="CoordinatorClientOptions.OpenRequestsMax"/>. The
+/// The exception that is thrown when the client has reached <see cref="CoordinatorClientOptions.MaxOpenRequests"/>. The
 /// request was not sent.
 /// </summary>
 /// <param name="message">The message that describes the error.</param>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Diagnostics;
 using Coordinator.Client.Machine;
 using Coordinator.Contracts;
@@ -82,12 +83,16 @@ public sealed record AcquireOptions
     /// </remarks>
     public bool IsReentrant { get; init; }
 
+    /// <summary>The earlier name of <see cref="RejectDeadlock"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public bool? RefusesDeadlock { get => RejectDeadlock; init => RejectDeadlock = value; }
+
     /// <summary>
     /// Gets a value indicating whether a wait that would deadlock is rejected with
     /// <see cref="ErrorCode.DeadlockDetected"/>.
     /// </summary>
     /// <value>
-    /// The default is <see langword="null"/>, which uses <see cref="CoordinatorClientOptions.RefusesDeadlocks"/>.
+    /// The default is <see langword="null"/>, which uses <see cref="CoordinatorClientOptions.RejectDeadlocks"/>.
     /// </value>
     /// <remarks>
     /// <para>A wait deadlocks if it creates a cycle of sessions that wait for each other, or if this client already
@@ -96,7 +101,7 @@ public sealed record AcquireOptions
     /// <para>Set this option only if the caller releases nothing while it waits, that is, if only one task uses the
     /// client or <see cref="CoordinatorSession"/>.</para>
     /// </remarks>
-    public bool? RefusesDeadlock { get; init; }
+    public bool? RejectDeadlock { get; init; }
 
     /// <summary>
     /// Gets a value indicating whether the client caches a single exclusive lock after the lock's handle is released.
@@ -108,7 +113,7 @@ public sealed record AcquireOptions
     /// <see cref="HoldingHandle.FencingToken"/>. Other clients must wait for this client to release the lock. If this
     /// client is unreachable, other clients might wait until this client's session expires.</para>
     /// <para>The option cannot be combined with <see cref="MaxHold"/>, <see cref="IsReentrant"/> or
-    /// <see cref="RefusesDeadlock"/>. Deadlock detection for other callers ignores cached locks.</para>
+    /// <see cref="RejectDeadlock"/>. Deadlock detection for other callers ignores cached locks.</para>
     /// </remarks>
     public bool KeepAfterRelease { get; init; }
 
@@ -137,7 +142,7 @@ public sealed record AcquireOptions
         Label = Label ?? "",
         TraceId = TraceId ?? CurrentTraceId,
         IsReentrant = IsReentrant,
-        RejectsDeadlock = RefusesDeadlock,
+        RejectsDeadlock = RejectDeadlock,
         IsKept = KeepAfterRelease,
     };
 

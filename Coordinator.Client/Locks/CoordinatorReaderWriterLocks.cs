@@ -61,7 +61,7 @@ public class CoordinatorReaderWriterLocks : CoordinatorHoldings
     /// <para>A session can hold a lock only once. The client therefore holds upgradeable read locks in a second
     /// session, separate from its plain read locks. There are two exceptions. First, a <see cref="CoordinatorSession"/>
     /// has no second session, so the request waits until that session's own readers have released the lock. Second, if
-    /// <see cref="AcquireOptions.RefusesDeadlock"/> is set, the client uses its main session, because deadlocks are
+    /// <see cref="AcquireOptions.RejectDeadlock"/> is set, the client uses its main session, because deadlocks are
     /// detected per session. In that case, the request is rejected if it would wait for the client's own
     /// readers.</para>
     /// </remarks>
@@ -100,7 +100,7 @@ public class CoordinatorReaderWriterLocks : CoordinatorHoldings
         AcquireRequest request = options.ToRequest(HoldingKind.Lock, name) with { IsShared = true, IsUpgradeable = true };
         // Use the main session if deadlocks must be rejected. Deadlock detection works per session, so it would miss a
         // cycle that involves a lock held in the client's second session.
-        ClientGroups groups = options.RefusesDeadlock ?? Groups.Options.RefusesDeadlocks ? Groups : Groups.Beside;
+        ClientGroups groups = options.RejectDeadlock ?? Groups.Options.RejectDeadlocks ? Groups : Groups.Beside;
         return await groups.TryAcquireAsync(request, wait, cancellationToken).ConfigureAwait(false) is { } holding
             ? new ReaderWriterLockHandle(groups.Of(name), holding)
             : null;

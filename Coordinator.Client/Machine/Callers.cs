@@ -17,7 +17,7 @@ internal sealed class Callers(MachineOptions options, EffectList effects)
     public bool Add(Operation operation, object caller)
     {
         operation.Caller = caller;
-        return operation is AcquireOperation || ++_requests <= options.OpenRequestsMax || operation.BypassesRequestLimit;
+        return operation is AcquireOperation || ++_requests <= options.MaxOpenRequests || operation.BypassesRequestLimit;
     }
 
     /// <summary>Completes the operation's caller if it is still waiting.</summary>
@@ -33,5 +33,5 @@ internal sealed class Callers(MachineOptions options, EffectList effects)
 
     public void RejectOverLimit(Operation operation) => Complete(operation, new Completion.Rejected(
         ErrorCode.TooManyOpenRequests,
-        $"The client has reached its limit of {options.OpenRequestsMax} open requests. Reduce the concurrency or increase OpenRequestsMax."));
+        $"The client has reached its limit of {options.MaxOpenRequests} open requests. Reduce the concurrency or increase MaxOpenRequests."));
 }

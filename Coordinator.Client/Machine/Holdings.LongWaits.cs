@@ -5,7 +5,7 @@ namespace Coordinator.Client.Machine;
 /// <summary>
 /// Diagnoses long-waiting acquire requests that might be deadlocked on this client's own locks. Such a request is
 /// logged and continues to wait, because another task might release the lock. It is rejected instead if the caller has
-/// set <c>RefusesDeadlock</c>, which declares that no other task uses the session.
+/// set <c>RejectDeadlock</c>, which declares that no other task uses the session.
 /// </summary>
 internal sealed partial class Holdings
 {

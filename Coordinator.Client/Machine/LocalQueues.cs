@@ -5,7 +5,7 @@ namespace Coordinator.Client.Machine;
 /// <summary>
 /// The client-side queues, one for each resource that the client holds or requests. A multi-lock request waits in the
 /// queue of each of its locks. Other requests can overtake it under the same rules as at the server (safety rule 20).
-/// Invariant: apart from upgrades, at most <see cref="MachineOptions.OpenRequestsMax"/> acquire requests wait at the
+/// Invariant: apart from upgrades, at most <see cref="MachineOptions.MaxOpenRequests"/> acquire requests wait at the
 /// server. Each of those requests occupies one wait slot.
 /// </summary>
 internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Callers callers, OpenOperations open)
@@ -146,7 +146,7 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
     /// </summary>
     public AcquireOperation? TakeNextForSlot()
     {
-        if (_usedSlots >= options.OpenRequestsMax || _needSlot.First is not { Value: var next })
+        if (_usedSlots >= options.MaxOpenRequests || _needSlot.First is not { Value: var next })
             return null;
         StopWaitingForSlot(next);
         return next;
@@ -223,7 +223,7 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
 
     // If a semaphore already has a pending request, further requests for that semaphore can use only half of the wait
     // slots. The other half remains available for other resources.
-    private bool HasSlotFor(AcquireOperation acquire) => _usedSlots < options.OpenRequestsMax / (IsAdditionalWait(acquire) ? 2 : 1);
+    private bool HasSlotFor(AcquireOperation acquire) => _usedSlots < options.MaxOpenRequests / (IsAdditionalWait(acquire) ? 2 : 1);
 
     private bool PassesWaiters(LocalQueue queue, AcquireOperation acquire) =>
         // Upgrade and reentry requests overtake all waiters, because the waiters might be waiting for the lock that the

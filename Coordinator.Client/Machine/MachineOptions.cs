@@ -13,7 +13,7 @@ internal sealed record MachineOptions
     public double DriftMarginRatio { get; init; } = 0.01;
     public TimeSpan DriftMargin { get; init; } = TimeSpan.FromMilliseconds(20);
     public string ClientName { get; init; } = "";
-    public int OpenRequestsMax { get; init; } = 1024;
+    public int MaxOpenRequests { get; init; } = 1024;
 
     /// <summary>Whether the endpoints are placeholders for a server in this process and for its routes.</summary>
     public bool IsWithinProcess { get; init; }

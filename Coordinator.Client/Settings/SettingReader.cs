@@ -10,6 +10,7 @@ namespace Coordinator.Client.Settings;
 internal sealed class SettingReader(IConfigurationSection section)
 {
     private readonly HashSet<string> _known = new(StringComparer.OrdinalIgnoreCase);
+    private readonly HashSet<string> _hidden = new(StringComparer.OrdinalIgnoreCase);
     private readonly Dictionary<string, object?> _defaults = [];
     private readonly List<string> _problems = [];
     private readonly List<string> _unused = [];
@@ -30,6 +31,14 @@ internal sealed class SettingReader(IConfigurationSection section)
     public IReadOnlyDictionary<string, object?> Defaults => _defaults;
 
     public void AddProblem(string problem) => _problems.Add(problem);
+
+    /// <summary>Omits the earlier name of a renamed option from the list of options in error messages.</summary>
+    /// <returns>The key.</returns>
+    public string Hide(string key)
+    {
+        _hidden.Add(key);
+        return key;
+    }
 
     public void AddNote(string note) => _notes.Add(note);
 
@@ -164,7 +173,7 @@ internal sealed class SettingReader(IConfigurationSection section)
         {
             if (value is not null && !_known.Contains(path))
             {
-                string names = string.Join(", ", _known.Where(name => !name.Any(char.IsDigit)).Order(StringComparer.Ordinal));
+                string names = string.Join(", ", _known.Where(name => !name.Any(char.IsDigit) && !_hidden.Contains(name)).Order(StringComparer.Ordinal));
                 string beside = path.Contains("ConnectionString", StringComparison.OrdinalIgnoreCase)
                     ? $" The connection string belongs in ConnectionStrings:{section.Path}, outside this section."
                     : "";

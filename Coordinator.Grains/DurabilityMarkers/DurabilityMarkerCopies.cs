@@ -24,7 +24,7 @@ internal sealed class DurabilityMarkerCopies : IAsyncDisposable
 
     public DurabilityMarkerCopies(OrleansGroupOptions options, TimeProvider time, ILogger log)
     {
-        (_folder, _time, _log) = (options.WitnessFolder, time, log);
+        (_folder, _time, _log) = (options.DurabilityMarkerFolder, time, log);
         HashSet<string> names = [];
         List<DurabilityMarkerTable> tables = [];
         foreach (string connectionString in options.Databases.Values.Append(options.ConnectionString))

@@ -38,7 +38,7 @@ internal sealed class DurabilityMarkerStores
             IsShared = locations.IsShared,
             Renews = options.RenewsStorage,
             Memory = options.StorageMemory ?? new(),
-            Folder = options.WitnessFolder,
+            Folder = options.DurabilityMarkerFolder,
             Rows = _copies is not null ? _copies.Of : SharedMarker,
             HasPromisesAsync = _copies is null ? null : _copies.HasPromisesAsync,
         };
@@ -46,8 +46,8 @@ internal sealed class DurabilityMarkerStores
             HostLog.StorageTrusted(log);
 
         IDurabilityMarker SharedMarker(PeerKey key, Guid storageId) => options.RenewsStorage
-            ? new RenewableDurabilityMarker(_table!, key, storageId, options.WitnessFolder, log)
-            : new OriginDurabilityMarker(_table!, key, storageId, options.WitnessFolder, log);
+            ? new RenewableDurabilityMarker(_table!, key, storageId, options.DurabilityMarkerFolder, log)
+            : new OriginDurabilityMarker(_table!, key, storageId, options.DurabilityMarkerFolder, log);
     }
 
     public WitnessOptions Options { get; }

@@ -46,7 +46,7 @@ internal sealed partial class OrleansGroup
     public DatabaseHealth GetDatabaseHealth() => _databases.Health();
 
     private string DurabilityMarkers => _locations.IsShared
-        ? (Options.WitnessFolder is not null ? "the durability marker file and the clients" : "the clients")
+        ? (Options.DurabilityMarkerFolder is not null ? "the durability marker file and the clients" : "the clients")
         : "the durability markers outside it and the clients";
 
     private (int, string?) GetMembershipTolerance() => Options.Membership?.GetTolerance()

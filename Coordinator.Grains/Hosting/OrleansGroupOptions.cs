@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
@@ -70,6 +71,10 @@ public sealed record OrleansGroupOptions
 
     public ReplicaOptions Replica { get; init; } = new() { QuiesceElections = 2 };
 
+    /// <summary>The earlier name of <see cref="DurabilityMarkerFolder"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public string? WitnessFolder { get => DurabilityMarkerFolder; init => DurabilityMarkerFolder = value; }
+
     /// <summary>
     /// Gets the directory for the durability marker files, which detect a rollback of a database, or
     /// <see langword="null"/> to keep no files.
@@ -78,7 +83,7 @@ public sealed record OrleansGroupOptions
     /// Silos on the same machine can share the directory. With <see cref="Databases"/>, every database also stores a
     /// copy of the markers.
     /// </remarks>
-    public string? WitnessFolder { get; init; }
+    public string? DurabilityMarkerFolder { get; init; }
 
     /// <summary>
     /// Whether a single-peer group in a shared database recovers automatically from possible data loss instead of
@@ -140,11 +145,15 @@ public sealed record OrleansGroupOptions
     /// </summary>
     public TimeSpan? ReplaceLostPeersAfter { get; init; }
 
+    /// <summary>The earlier name of <see cref="PollInterval"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public TimeSpan LookInterval { get => PollInterval; init => PollInterval = value; }
+
     /// <summary>
     /// Gets the interval at which a silo polls the other silos for changes and activates peers that are not active
     /// anywhere. The default is 200 milliseconds.
     /// </summary>
-    public TimeSpan LookInterval { get; init; } = TimeSpan.FromMilliseconds(200);
+    public TimeSpan PollInterval { get; init; } = TimeSpan.FromMilliseconds(200);
 
     /// <summary>
     /// Gets how long peers must be unevenly distributed across the silos before a peer is moved. The default is 2

@@ -18,7 +18,7 @@ internal sealed class PollingPace(OrleansGroupOptions options)
     public Task NextDisturbance => _nextDisturbance.Task;
 
     public TimeSpan Interval =>
-        options.IsCompact && Stopwatch.GetElapsedTime(Volatile.Read(ref _disturbedAt)) > CalmAfter ? CalmInterval : options.LookInterval;
+        options.IsCompact && Stopwatch.GetElapsedTime(Volatile.Read(ref _disturbedAt)) > CalmAfter ? CalmInterval : options.PollInterval;
 
     /// <summary>
     /// Polls immediately if the polling has slowed down, and then at the normal interval. Call this method when a peer

@@ -495,7 +495,7 @@ public sealed class CoordinatorClientTests
         await using CoordinatorClient other = Connect(silo);
         LockHandle a = await other.Locks.AcquireAsync("a", WaitTimeout);
         LockHandle b = await other.Locks.AcquireAsync("b", WaitTimeout);
-        await using CoordinatorClient client = Connect(silo, options => options.OpenRequestsMax = 2);
+        await using CoordinatorClient client = Connect(silo, options => options.MaxOpenRequests = 2);
 
         // All callers but the first wait in the client's local queue.
         Task<LockHandle>[] jammed = [.. Enumerable.Range(0, 20).Select(_ => client.Locks.AcquireAsync("a", WaitTimeout))];

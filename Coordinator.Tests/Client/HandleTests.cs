@@ -214,7 +214,7 @@ public sealed class HandleTests
         using CancellationTokenSource leaving = new();
         Task upgrading = read.UpgradeAsync(Timeout.InfiniteTimeSpan, leaving.Token);
         await cluster.AdvanceAsync(TimeSpan.Zero);
-        cluster.CutOff(client);
+        cluster.Disconnect(client);
         await other.DisposeAsync();
         await leaving.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => upgrading);
@@ -234,9 +234,9 @@ public sealed class HandleTests
     public async Task A_deadlock_that_involves_an_upgradeable_read_lock_is_rejected(bool isOfTheClient)
     {
         await using TestCluster cluster = new();
-        AcquireOptions options = new() { RefusesDeadlock = isOfTheClient ? null : true };
-        CoordinatorClient first = cluster.CreateClient("first", client => client.RefusesDeadlocks = isOfTheClient);
-        CoordinatorClient second = cluster.CreateClient("second", client => client.RefusesDeadlocks = isOfTheClient);
+        AcquireOptions options = new() { RejectDeadlock = isOfTheClient ? null : true };
+        CoordinatorClient first = cluster.CreateClient("first", client => client.RejectDeadlocks = isOfTheClient);
+        CoordinatorClient second = cluster.CreateClient("second", client => client.RejectDeadlocks = isOfTheClient);
         // The request for an upgradeable read lock would wait for the read lock that the same client holds. Deadlock
         // detection therefore rejects it.
         await using (await first.ReaderWriterLocks.AcquireReadLockAsync("x", options))

@@ -40,7 +40,7 @@ internal sealed class MachineHost
             Endpoints = endpoints is null or [] ? ["http://one"] : endpoints,
             SessionTtl = Ttl,
             RequestTimeout = TimeSpan.FromSeconds(10),
-            OpenRequestsMax = maxOpenRequests,
+            MaxOpenRequests = maxOpenRequests,
             IsSingleSession = isSingleSession,
             Seed = seed,
             FollowsLeader = followsLeader,

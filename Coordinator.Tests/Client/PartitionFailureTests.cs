@@ -149,7 +149,7 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
             (options.SessionTtl, options.RequestTimeout) = (TimeSpan.FromMinutes(1), TimeSpan.FromSeconds(1)));
         Start(client, "a", 4, leave.Token);
         PartitionMember[] others = await StartAsync(4, "b");
-        _cluster.CutOff(client);
+        _cluster.Disconnect(client);
         await CountsAsync(others, 1);
         await leave.CancelAsync();
         await CountsAsync(others, 4);
@@ -184,7 +184,7 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
         Assert.False(reload.HasChanged);
         IReadOnlyList<Setting> exported = await stored.ExportAsync("shop/");
         Assert.Equal("Size", Assert.Single(exported).Path);
-        Assert.Empty((await stored.ImportAsync("shop/", exported, new ImportOptions { DeletesOthers = true })).Deleted);
+        Assert.Empty((await stored.ImportAsync("shop/", exported, new ImportOptions { DeleteOmittedKeys = true })).Deleted);
     }
 
     [Fact]

@@ -84,7 +84,7 @@ public sealed class PartitionTests
         await first.CancelAsync();
         await runs[0];
         Assert.Equal("b:6 c:6", await CountsAsync(cluster, clients[2], 2));
-        cluster.CutOff(clients[1]);
+        cluster.Disconnect(clients[1]);
         Assert.Equal("c:12", await CountsAsync(cluster, clients[2], 13));
         cluster.Reconnect(clients[1]);
         Assert.Equal("b:6 c:6", await CountsAsync(cluster, clients[2], 12));

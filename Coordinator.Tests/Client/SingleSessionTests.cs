@@ -108,7 +108,7 @@ public sealed class SingleSessionTests
             await session.Configuration.PutAsync("k", $"{i}");
         if (isCutOff)
         {
-            cluster.CutOff(client);
+            cluster.Disconnect(client);
             await cluster.AdvanceAsync(TimeSpan.FromSeconds(4));
             cluster.Reconnect(client);
             await cluster.AdvanceAsync(TimeSpan.FromSeconds(2));

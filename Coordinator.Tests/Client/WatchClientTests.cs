@@ -105,7 +105,7 @@ public sealed class WatchClientTests
     public async Task Watches_count_toward_the_open_request_limit()
     {
         await using CoordinatorClient client = new(
-            new CoordinatorClientOptions { Endpoints = ["http://127.0.0.1:1"], OpenRequestsMax = 1 });
+            new CoordinatorClientOptions { Endpoints = ["http://127.0.0.1:1"], MaxOpenRequests = 1 });
         await using (IAsyncEnumerator<ConfigUpdate> watch = client.Configuration.WatchAsync("k").GetAsyncEnumerator())
         {
             Task<bool> next = watch.MoveNextAsync().AsTask();
@@ -126,7 +126,7 @@ public sealed class WatchClientTests
             CommandResult done = new() { Outcome = Outcome.Done, TtlUs = 1_000_000 };
             return responses.TryWrite(new ServerFrame { CorrelationId = frame.CorrelationId, Command = new CommandAnswer { Result = done } });
         };
-        await using CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = [silo.Address], OpenRequestsMax = 1 });
+        await using CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = [silo.Address], MaxOpenRequests = 1 });
         await using IAsyncEnumerator<ConfigUpdate> watch = client.Configuration.WatchAsync("k").GetAsyncEnumerator();
         Task<bool> next = watch.MoveNextAsync().AsTask();
 

@@ -75,7 +75,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
         Task<int> other = CallAsync(second, "@daily", options: new CrontabOptions(isAgain));
         await _cluster.AdvanceAsync(Minute);
         Assert.Equal(!isAgain, other.IsCompleted);
-        _cluster.CutOff(first);
+        _cluster.Disconnect(first);
         await _cluster.AdvanceAsync(Minute);
         Assert.Equal(0, await other);
         Assert.Equal(isAgain ? ["first", "second"] : ["first"], _runs.Select(run => run.Machine));

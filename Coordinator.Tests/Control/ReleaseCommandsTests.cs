@@ -45,7 +45,7 @@ public sealed class ReleaseCommandsTests(ServedGroup group) : IClassFixture<Serv
         // The drop command fails if the given ID is not the ID of the current rollout. This check prevents a script
         // from dropping an unrelated rollout when the script's own rollout changed nothing.
         Assert.Equal(1, (await RunAsync("config", "drop", "shell/", "--id", "0123456789ab")).Code);
-        string id = (await group.Client.Configuration.FindReleaseAsync("shell/"))!.Id;
+        string id = (await group.Client.Configuration.FindRolloutAsync("shell/"))!.Id;
         Assert.EndsWith("It had been published to all instances. Reverted:\n  shell/Shop/Items\n",
             (await RunAsync("config", "drop", "shell/", "--id", id)).Output, StringComparison.Ordinal);
         Assert.Equal("5", (await group.Client.Configuration.GetAsync("shell/Shop/Items"))!.GetString());

@@ -33,7 +33,7 @@ public sealed class ReleaseOptionsTests : IAsyncLifetime
         ControlResult shown = await RunAsync([.. release, "--dry-run"]);
         Assert.EndsWith("1 to write, 1 to delete, 1 unchanged\n", shown.Output, StringComparison.Ordinal);
         Assert.Equal("smtp 5 old", await ValuesAsync());
-        Assert.Null(await Stored.FindReleaseAsync("app/"));
+        Assert.Null(await Stored.FindRolloutAsync("app/"));
 
         Assert.Equal(0, (await RunAsync(release)).Code);
         Assert.Equal("smtp 6", await ValuesAsync());
@@ -69,7 +69,7 @@ public sealed class ReleaseOptionsTests : IAsyncLifetime
 
         Assert.Equal(2, result.Code);
         Assert.Contains(cause, result.Error, StringComparison.Ordinal);
-        Assert.Null(await Stored.FindReleaseAsync("app/"));
+        Assert.Null(await Stored.FindRolloutAsync("app/"));
     }
 
     [Fact]

@@ -1,6 +1,7 @@
 using System.Reflection;
 using System.Text.RegularExpressions;
 using Coordinator.Client;
+using Coordinator.Client.Settings;
 
 namespace Coordinator.Tests.Documentation;
 
@@ -12,7 +13,8 @@ public sealed partial class LocksGuideTests
         string section = new Page("docs/guides/locks.md").Text.Split("\n## Options\n")[1].Split("\n## ")[0];
 
         Assert.Equal(
-            typeof(AcquireOptions).GetProperties(BindingFlags.Public | BindingFlags.Instance).Select(option => option.Name).Order(),
+            typeof(AcquireOptions).GetProperties(BindingFlags.Public | BindingFlags.Instance)
+                .Where(option => !OptionsBinder.IsHidden(option)).Select(option => option.Name).Order(),
             Row().Matches(section).Select(row => row.Groups[1].Value).Order());
     }
 

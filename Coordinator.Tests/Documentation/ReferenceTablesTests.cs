@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Reflection;
 using System.Text.RegularExpressions;
 using Coordinator.Client;
+using Coordinator.Client.Settings;
 using Coordinator.Control;
 using Coordinator.Installation;
 using Coordinator.Server.Telemetry;
@@ -52,7 +53,8 @@ public sealed partial class ReferenceTablesTests
         CoordinatorClientOptions defaults = new();
         string[][] rows =
         [
-            .. typeof(CoordinatorClientOptions).GetProperties(BindingFlags.Public | BindingFlags.Instance).OrderBy(option => option.Name)
+            .. typeof(CoordinatorClientOptions).GetProperties(BindingFlags.Public | BindingFlags.Instance)
+                .Where(option => !OptionsBinder.IsHidden(option)).OrderBy(option => option.Name)
                 .Select(option => new[] { $"`{option.Name}`", DefaultOf(option.Name, option.GetValue(defaults)) }),
         ];
 

@@ -75,9 +75,9 @@ public sealed class ReleasesUnderFaultsTests(RunningCluster cluster, ITestOutput
         }
         catch (CoordinatorException)
         {
-            if (await client.Configuration.FindReleaseAsync("faults/") is not { } latest || !latest.Keys.Contains("faults/Shop/Items"))
+            if (await client.Configuration.FindRolloutAsync("faults/") is not { } latest || !latest.Keys.Contains("faults/Shop/Items"))
                 return false;
-            // If the rollout timed out during validation, it was never created, and FindReleaseAsync returned the
+            // If the rollout timed out during validation, it was never created, and FindRolloutAsync returned the
             // previous rollout.
             if (!latest.IsPublished)
                 await latest.DropAsync();

@@ -78,7 +78,7 @@ public sealed class BackgroundWorkPropertyTests : JobTest
         _hang = (random.Next(_instances.Length), returns.Task);
         try
         {
-            Cluster.CutOff(_instances[_hang.Instance].Client);
+            Cluster.Disconnect(_instances[_hang.Instance].Client);
             await PassAsync(random.Next(20, 40));
             Cluster.Reconnect(_instances[_hang.Instance].Client);
             await PassAsync(40);

@@ -13,12 +13,12 @@ public sealed class CanaryExitTests(ServedGroup group) : IClassFixture<ServedGro
     [InlineData("success", null)]
     public async Task The_exit_code_after_an_orderly_shutdown_decides_whether_the_rollout_is_dropped(string end, string? reason)
     {
-        await group.Client.Configuration.ReleaseAsync($"{end}/", [new("End", end)], "canary", new ReleaseOptions { WithoutCheck = true });
+        await group.Client.Configuration.ReleaseAsync($"{end}/", [new("End", end)], "canary", new ReleaseOptions { SkipValidation = true });
 
         using (UserProcess canary = UserProcess.Start("canary", $"{group.Address}\n{end}/"))
             await canary.FollowAsync(_ => { }).WaitAsync(ServedGroup.WaitTimeout);
 
-        SettingsRelease release = (await group.Client.Configuration.FindReleaseAsync($"{end}/"))!;
+        SettingsRelease release = (await group.Client.Configuration.FindRolloutAsync($"{end}/"))!;
         Assert.Equal(reason is not null, release.IsDropped);
         Assert.Contains(reason ?? "", release.Reason ?? "", StringComparison.Ordinal);
     }

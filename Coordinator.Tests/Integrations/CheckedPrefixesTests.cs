@@ -55,7 +55,7 @@ public sealed class CheckedPrefixesTests(ServedGroup group) : IClassFixture<Serv
             () => stored.Transaction().Then(Step.Delete("~releases/app/x"), invalid).ExecuteAsync(),
             () => stored.Transaction().Then(Step.Put("~releases/app/~release", OtherRollout), invalid).ExecuteAsync(),
             () => stored.Transaction().Then(Step.Put("app/batch/Size", "1"), invalid).ExecuteAsync(),
-            () => stored.PreviewReleaseAsync("app/", [new("web:Shop:Items", "11")]),
+            () => stored.PreviewRolloutAsync("app/", [new("web:Shop:Items", "11")]),
         ];
         foreach (Func<Task> write in writes)
             Assert.Equal(ErrorCode.ReleaseRefused, await ResultOfAsync(write));
@@ -64,7 +64,7 @@ public sealed class CheckedPrefixesTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal(ErrorCode.Ok, await ResultOfAsync(async () => Assert.Single((await stored.PutAsync(Items, "9")).Check!.Checked)));
         Assert.Null((await stored.PutAsync("app/web/views/~partitions/plan", new byte[] { 0xFF, 0x00, 0xFF })).Check?.Checked.SingleOrDefault());
         // The steps of a rollout are not validated again.
-        await stored.ReleaseAsync("app/", [new("web:Shop:Items", "11")], options: new ReleaseOptions { WithoutCheck = true });
+        await stored.ReleaseAsync("app/", [new("web:Shop:Items", "11")], options: new ReleaseOptions { SkipValidation = true });
         await application.StopAsync();
 
         // Retry if the instance did not respond within the server's two-second limit.

@@ -88,7 +88,7 @@ public sealed class CoordinatorClientServiceTests
     [InlineData("SesionTtl", "30s", "Service:Coordinator:SesionTtl is not a known option")]
     [InlineData("SessionTtl", "30", "Service:Coordinator:SessionTtl is \"30\", which is not valid. Expected a duration")]
     [InlineData("SessionTtl", "100ms", "Service:Coordinator: SessionTtl must be from")]
-    [InlineData("OpenRequestsMax", "0", "Service:Coordinator: OpenRequestsMax must be from 1 to 1024. The actual value is 0.")]
+    [InlineData("MaxOpenRequests", "0", "Service:Coordinator: MaxOpenRequests must be from 1 to 1024. The actual value is 0.")]
     [InlineData("Endpoints", "db:7400", "Service:Coordinator: Endpoints: \"db:7400\" is not a valid http or https address")]
     [InlineData("CertificateAuthority", "/none/ca.pem", "Service:Coordinator: CertificateAuthority: ")]
     public async Task An_invalid_option_fails_host_startup_and_is_named_in_the_error(string name, string value, string message)
@@ -181,7 +181,7 @@ public sealed class CoordinatorClientServiceTests
     public async Task An_application_is_still_ready_when_lock_waits_fill_its_open_request_limit()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
-        using IHost host = Build(services => services.AddHealthChecks().AddCoordinator(), [("Endpoints", silo.Address), ("OpenRequestsMax", "1")]);
+        using IHost host = Build(services => services.AddHealthChecks().AddCoordinator(), [("Endpoints", silo.Address), ("MaxOpenRequests", "1")]);
         CoordinatorClient client = host.Services.GetRequiredService<CoordinatorClient>();
         await using LockHandle held = await client.Locks.AcquireAsync("orders/42");
         using CancellationTokenSource waits = new();

@@ -325,11 +325,11 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         await using LinkRelay relay = group.Relay();
         await Stored.PutAsync("moved/a", "1");
         await Stored.PutAsync("moved/b", "1");
-        using Built running = Build("moved", ServedGroup.AddressOf(relay), options => options.CopyFile = copy);
+        using Built running = Build("moved", ServedGroup.AddressOf(relay), options => options.CacheFile = copy);
 
         Turn(other);
         await UntilAsync(() => _log.Lines.Any(line => line.Id == 4305));
-        using (Built started = Build("moved", ServedGroup.AddressOf(relay), options => options.CopyFile = copy))
+        using (Built started = Build("moved", ServedGroup.AddressOf(relay), options => options.CacheFile = copy))
             Assert.Equal(("1", "1"), (started["a"], started["b"]));
         Assert.Equal(("1", "1"), (running["a"], running["b"]));
         Assert.Contains("moved/b", File.ReadAllText(copy), StringComparison.Ordinal);
@@ -375,9 +375,9 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
             await client.Configuration.PutAsync("other/b", "1");
             await client.Configuration.PutAsync("restored/a", "2");
         }
-        Build("restored", former.Address, options => options.CopyFile = copy).Dispose();
+        Build("restored", former.Address, options => options.CacheFile = copy).Dispose();
 
-        using Built configuration = Build("restored", restored.Address, options => options.CopyFile = copy);
+        using Built configuration = Build("restored", restored.Address, options => options.CacheFile = copy);
 
         Assert.Equal(("2", null), (configuration["a"], configuration["b"]));
 
@@ -547,14 +547,14 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     {
         string copy = Path.Combine(_folder.FullName, "settings", "copy.json");
         await Stored.PutAsync("copied/a", "1");
-        using (Built first = Build("copied", configure: options => options.CopyFile = copy))
+        using (Built first = Build("copied", configure: options => options.CacheFile = copy))
             await first.ChangeAsync(() => PutJsonAsync("copied/b", "[2]"));
         if (!OperatingSystem.IsWindows())
             Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(copy));
         Assert.Single(Directory.GetFiles(Path.GetDirectoryName(copy)!));
 
         await using LinkRelay relay = group.Relay(isUp: false);
-        using Built second = Build("copied", ServedGroup.AddressOf(relay), options => options.CopyFile = copy);
+        using Built second = Build("copied", ServedGroup.AddressOf(relay), options => options.CacheFile = copy);
 
         Assert.Equal(("1", "2"), (second["a"], second["b:0"]));
         Assert.Contains(_log.Lines, line => line.Id == 4302);
@@ -586,10 +586,10 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         }
         await using (CoordinatorClient client = new(behind.Address))
             await client.Configuration.PutAsync("newer/a", "1");
-        Build("newer", ahead.Address, options => options.CopyFile = copy).Dispose();
+        Build("newer", ahead.Address, options => options.CacheFile = copy).Dispose();
         string before = File.ReadAllText(copy);
 
-        using Built configuration = Build("newer", behind.Address, options => options.CopyFile = copy);
+        using Built configuration = Build("newer", behind.Address, options => options.CacheFile = copy);
 
         Assert.Equal(("2", before), (configuration["a"], File.ReadAllText(copy)));
     }
@@ -601,7 +601,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         off.Start();
         string copy = Path.Combine(_folder.FullName, "copy.json");
         await Stored.PutAsync("off/a", "0");
-        Build("off", configure: options => options.CopyFile = copy).Dispose();
+        Build("off", configure: options => options.CacheFile = copy).Dispose();
         bool isRead = false;
         // Retry, because the provider has only three seconds to try all endpoints, which is occasionally too short on a
         // busy machine.
@@ -610,7 +610,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
             await Stored.PutAsync("off/a", $"{i}");
             using Built configuration = Build("off", $"http://{off.LocalEndpoint},{group.Address}", options =>
             {
-                options.CopyFile = copy;
+                options.CacheFile = copy;
                 options.ConfigureClient = client => client.SessionTtl = TimeSpan.FromSeconds(30);
             });
             isRead = configuration["a"] == $"{i}";
@@ -628,7 +628,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     {
         string copy = Path.Combine(_folder.FullName, "copy.json");
         await Stored.PutAsync("mine/a", "value");
-        using (Build("mine", configure: options => options.CopyFile = copy))
+        using (Build("mine", configure: options => options.CacheFile = copy))
         {
             string text = File.ReadAllText(copy);
             Assert.Contains(written, text, StringComparison.Ordinal);
@@ -636,7 +636,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         }
 
         InvalidOperationException e = Assert.Throws<InvalidOperationException>(() => Build(
-            "mine", "http://127.0.0.1:1", options => (options.CopyFile, options.StartTimeout) = (copy, Short)));
+            "mine", "http://127.0.0.1:1", options => (options.CacheFile, options.StartTimeout) = (copy, Short)));
 
         Assert.Contains($"{copy} {message}", e.Message, StringComparison.Ordinal);
     }

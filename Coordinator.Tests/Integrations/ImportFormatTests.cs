@@ -130,7 +130,7 @@ public sealed class ImportFormatTests : IDisposable
     }
 
     private Task<ImportResult> ImportAsync(string file, bool deletes = false) =>
-        _stored.ImportAsync("app/", SettingsFile.Parse(Encoding.UTF8.GetBytes(file)), new ImportOptions { DeletesOthers = deletes });
+        _stored.ImportAsync("app/", SettingsFile.Parse(Encoding.UTF8.GetBytes(file)), new ImportOptions { DeleteOmittedKeys = deletes });
 
     /// <summary>Returns the values that an application reads from its own appsettings.json and the cluster.</summary>
     private string[] Read(string appSettings = "{}")

@@ -18,12 +18,12 @@ public sealed class InApplicationCanaryTests(PostgresServer server) : InApplicat
     {
         IHost other = await StartAsync();
         await PutAsync(other, "ready");
-        await Of(other).Configuration.ReleaseAsync("app/", [new("End", "throw")], "canary", new ReleaseOptions { WithoutCheck = true });
+        await Of(other).Configuration.ReleaseAsync("app/", [new("End", "throw")], "canary", new ReleaseOptions { SkipValidation = true });
 
         using (UserProcess canary = UserProcess.Start("canary", $"{ConnectionString}\n{Folder}\napp/"))
             await canary.FollowAsync(_ => { }).WaitAsync(WaitTimeout);
 
-        Assert.Contains("crashed with these settings", (await Of(other).Configuration.FindReleaseAsync("app/"))!.Reason, StringComparison.Ordinal);
+        Assert.Contains("crashed with these settings", (await Of(other).Configuration.FindRolloutAsync("app/"))!.Reason, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -32,7 +32,7 @@ public sealed class InApplicationCanaryTests(PostgresServer server) : InApplicat
         IHost other = await StartAsync();
         await PutAsync(other, "ready");
         SettingsRelease release = await Of(other).Configuration
-            .ReleaseAsync("app/", [new("End", "kill")], "canary", new ReleaseOptions { WithoutCheck = true });
+            .ReleaseAsync("app/", [new("End", "kill")], "canary", new ReleaseOptions { SkipValidation = true });
 
         using (UserProcess canary = UserProcess.Start("canary", $"{ConnectionString}\n{Folder}\napp/"))
             await canary.FollowAsync(_ => { }).WaitAsync(WaitTimeout);
@@ -52,11 +52,11 @@ public sealed class InApplicationCanaryTests(PostgresServer server) : InApplicat
         builder.Services.AddHostedService<FailingWorker>();
         IHost canary = await StartAsync(builder);
 
-        await Of(other).Configuration.ReleaseAsync("app/", [new("Fatal", "hunter2")], "canary", new ReleaseOptions { WithoutCheck = true });
+        await Of(other).Configuration.ReleaseAsync("app/", [new("Fatal", "hunter2")], "canary", new ReleaseOptions { SkipValidation = true });
         await canary.WaitForShutdownAsync().WaitAsync(WaitTimeout);
         await StopAsync(canary);
 
-        SettingsRelease dropped = (await Of(other).Configuration.FindReleaseAsync("app/"))!;
+        SettingsRelease dropped = (await Of(other).Configuration.FindRolloutAsync("app/"))!;
         string name = new CoordinatorClientOptions().ClientName;
         Assert.Equal(name, dropped.By);
         Assert.StartsWith($"{name}: The instance stopped with these settings. {nameof(FailingWorker)}", dropped.Reason, StringComparison.Ordinal);

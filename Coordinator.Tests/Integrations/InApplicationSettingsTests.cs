@@ -55,7 +55,7 @@ public class InApplicationSettingsTests(PostgresServer server) : InApplicationTe
         string copy = Path.Combine(Folder, "settings.json");
         IHost instance = await StartAsync();
         await Of(instance).Configuration.PutAsync("app/Shop/Currency", "EUR");
-        Builder().Configuration.AddCoordinator("app/", options => options.CopyFile = copy);
+        Builder().Configuration.AddCoordinator("app/", options => options.CacheFile = copy);
 
         string gone = new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = FreePort.Find() }.ConnectionString;
         using CancellationTokenSource timeout = new(WaitTimeout);
@@ -70,7 +70,7 @@ public class InApplicationSettingsTests(PostgresServer server) : InApplicationTe
         Assert.Contains("the application's database", rejection.Message, StringComparison.Ordinal);
         Assert.Contains("127.0.0.1", rejection.Message, StringComparison.Ordinal);
         HostApplicationBuilder copied = Builder(gone);
-        copied.Configuration.AddCoordinator("app/", options => (options.CopyFile, options.StartTimeout) = (copy, TimeSpan.FromMilliseconds(100)));
+        copied.Configuration.AddCoordinator("app/", options => (options.CacheFile, options.StartTimeout) = (copy, TimeSpan.FromMilliseconds(100)));
         Assert.Equal("EUR", copied.Configuration["Shop:Currency"]);
     }
 

@@ -19,7 +19,7 @@ namespace Coordinator.Tests.Integrations;
 public sealed class RolloutCheckTests(ServedGroup group) : IClassFixture<ServedGroup>
 {
     private static readonly TimeSpan WaitTimeout = ServedGroup.WaitTimeout;
-    private static readonly ReleaseOptions Unchecked = new() { WithoutCheck = true };
+    private static readonly ReleaseOptions Unchecked = new() { SkipValidation = true };
 
     private CoordinatorConfiguration Stored => group.Client.Configuration;
 

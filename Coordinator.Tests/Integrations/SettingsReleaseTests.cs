@@ -93,7 +93,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         Assert.DoesNotContain(5, canary.Seen.SkipWhile(items => items == 5));
 
         await Stored.PutAsync("first/Shop/Name", "somebody's");
-        SettingsRelease found = Assert.Single(await Stored.ListReleasesAsync("first/"));
+        SettingsRelease found = Assert.Single(await Stored.ListRolloutsAsync("first/"));
         Assert.Equal(["first/Shop/Name"], await found.DropAsync());
         Assert.Empty(await release.DropAsync());
         await UntilAsync(() => other.Shop is { Items: 5, Name: "somebody's" } && canary.Shop.Items == 5);
@@ -104,7 +104,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     [Fact]
     public async Task A_lagging_canary_does_not_mix_a_dropped_rollout_with_the_next_rollout()
     {
-        ReleaseOptions atOnce = new() { WithoutCheck = true };
+        ReleaseOptions atOnce = new() { SkipValidation = true };
         TaskCompletionSource validating = new(TaskCreationOptions.RunContinuationsAsynchronously), mayGoOn = new();
         IConfigurationRoot settings = await ConfigureAsync("late", "canary");
         using var ending = (IDisposable)settings;
@@ -144,7 +144,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         await Stored.PutAsync("early/Shop/Name", "first");
         await UntilAsync(() => settings["Shop:Name"] == "first");
         await Stored.PutAsync("early/Shop/City", "Bern");
-        await Stored.ReleaseAsync("early/", [new("Shop:Items", "6")], "canary", new ReleaseOptions { WithoutCheck = true });
+        await Stored.ReleaseAsync("early/", [new("Shop:Items", "6")], "canary", new ReleaseOptions { SkipValidation = true });
 
         await UntilAsync(() => settings["Shop:Items"] == "6");
         string? city = settings["Shop:City"];
@@ -155,7 +155,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     [Fact]
     public async Task A_canary_with_a_lagging_settings_watch_does_not_revert_a_published_rollout()
     {
-        ReleaseOptions atOnce = new() { WithoutCheck = true };
+        ReleaseOptions atOnce = new() { SkipValidation = true };
         await Stored.PutAsync("behind/Shop/Items", "5");
         IConfigurationRoot settings = await ConfigureAsync("behind", "canary");
         using var ending = (IDisposable)settings;
@@ -229,7 +229,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         await Stored.PutAsync("blind/Shop/Items", "5");
         await using ShopApplication canary = await StartAsync("blind", "canary");
 
-        SettingsRelease release = await Stored.ReleaseAsync("blind/", [new("Shop:Items", "many")], "canary", new ReleaseOptions { WithoutCheck = true });
+        SettingsRelease release = await Stored.ReleaseAsync("blind/", [new("Shop:Items", "many")], "canary", new ReleaseOptions { SkipValidation = true });
 
         CoordinatorException why = await Assert.ThrowsAsync<CoordinatorException>(() => release.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout));
         Assert.Contains("Shop:Items", why.Message, StringComparison.Ordinal);
@@ -240,7 +240,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     public async Task A_host_that_is_built_but_never_started_does_not_reject_a_rollout_or_run_health_checks()
     {
         await Stored.PutAsync("job/Shop/Items", "5");
-        SettingsRelease release = await Stored.ReleaseAsync("job/", [new("Shop:Items", "6")], "canary", new ReleaseOptions { WithoutCheck = true });
+        SettingsRelease release = await Stored.ReleaseAsync("job/", [new("Shop:Items", "6")], "canary", new ReleaseOptions { SkipValidation = true });
         HostApplicationBuilder builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { DisableDefaults = true });
         builder.Configuration.AddConfiguration(await ConfigureAsync("job", "canary"), shouldDisposeConfiguration: true);
         await UntilAsync(async () => (await Stored.FindInstancesAsync("job")).Any(same => same.Releases.Count == 1));
@@ -302,7 +302,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         CoordinatorException released = await Assert.ThrowsAnyAsync<CoordinatorException>(
             () => ReleaseAsync("race/", () => Begin(new ClientReleaseStore(Stored), "race/Shop/")));
         Assert.Equal(ErrorCodes.ReleaseInProgress, released.Code);
-        Assert.Equal(["race/Shop/"], (await Stored.ListReleasesAsync("race/")).Where(release => !release.IsDropped).Select(release => release.Prefix));
+        Assert.Equal(["race/Shop/"], (await Stored.ListRolloutsAsync("race/")).Where(release => !release.IsDropped).Select(release => release.Prefix));
     }
 
     [Fact]
@@ -347,7 +347,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     {
         await using HttpTestSilo silo = await group.ServeAsync(options => (options.SecretKeys, options.SecretPrefixes) = ([new byte[32]], ["vault/"]));
         await using CoordinatorClient client = new(silo.Address.ToString().TrimEnd('/'));
-        await client.Configuration.ReleaseAsync("vault/", [new("Password", "swordfish")], "canary", new ReleaseOptions { WithoutCheck = true });
+        await client.Configuration.ReleaseAsync("vault/", [new("Password", "swordfish")], "canary", new ReleaseOptions { SkipValidation = true });
 
         Assert.Contains("swordfish", (await client.Configuration.GetAsync("~releases/vault/~release"))!.GetString(), StringComparison.Ordinal);
         // A server without the encryption key cannot read the rollout, which proves that it is stored encrypted.
@@ -412,7 +412,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         Assert.Equal(ErrorCodes.ReleaseNotChecked, rejected.Code);
         Assert.Equal(0, await Stored.CountAsync("nobody/"));
 
-        SettingsRelease release = await Stored.ReleaseAsync("nobody/", [new("a", "1")], options: new ReleaseOptions { WithoutCheck = true });
+        SettingsRelease release = await Stored.ReleaseAsync("nobody/", [new("a", "1")], options: new ReleaseOptions { SkipValidation = true });
 
         Assert.True(release.IsPublished);
         Assert.Equal("1", (await Stored.GetAsync("nobody/a"))!.GetString());

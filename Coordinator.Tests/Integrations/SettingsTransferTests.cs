@@ -51,7 +51,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
         await Stored.PutAsync("kept/Shop/Sizes/2", "XL");
         await Stored.PutAsync("kept/Other", "1");
 
-        ImportResult trial = await Stored.ImportAsync("kept/", File, new ImportOptions { IsTrial = true });
+        ImportResult trial = await Stored.ImportAsync("kept/", File, new ImportOptions { DryRun = true });
         Assert.Equal("CHF", (await Stored.GetAsync("kept/shop__currency"))!.GetString());
         ImportResult result = await Stored.ImportAsync("kept/", File);
 
@@ -59,7 +59,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
         Assert.Equal(trial.Deleted, result.Deleted);
         Assert.Equal(["kept/Shop/Items", "kept/Shop/Sizes", "kept/shop__currency"], result.Written);
         Assert.Equal(["kept/Shop/Sizes/2"], result.Deleted);
-        Assert.Equal(["kept/Other"], (await Stored.ImportAsync("kept/", File, new ImportOptions { DeletesOthers = true })).Deleted);
+        Assert.Equal(["kept/Other"], (await Stored.ImportAsync("kept/", File, new ImportOptions { DeleteOmittedKeys = true })).Deleted);
         Assert.Equal(["Shop:Items", "Shop:Sizes", "Shop:currency"],
             (await Stored.ExportAsync("kept/")).Select(setting => setting.Path).Order(StringComparer.Ordinal));
     }
@@ -94,7 +94,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
         await Stored.ImportAsync(prefix, SettingsFile.Parse("SIZES__0=XL"u8));
         Assert.Equal(["XL", "M", "L"], Sizes());
 
-        await Stored.ImportAsync(prefix, SettingsFile.Parse("SIZES__0=XL"u8), new ImportOptions { DeletesOthers = true });
+        await Stored.ImportAsync(prefix, SettingsFile.Parse("SIZES__0=XL"u8), new ImportOptions { DeleteOmittedKeys = true });
         Assert.Equal(["XL"], Sizes());
 
         string[] Sizes()

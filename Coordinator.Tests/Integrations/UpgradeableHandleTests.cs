@@ -14,8 +14,8 @@ public sealed class UpgradeableHandleTests
     public async Task Every_upgrade_method_throws_DeadlockException_if_it_would_wait_forever()
     {
         await using TestCluster cluster = new();
-        CoordinatorClient first = cluster.CreateClient("first", client => client.RefusesDeadlocks = true);
-        CoordinatorClient second = cluster.CreateClient("second", client => client.RefusesDeadlocks = true);
+        CoordinatorClient first = cluster.CreateClient("first", client => client.RejectDeadlocks = true);
+        CoordinatorClient second = cluster.CreateClient("second", client => client.RejectDeadlocks = true);
         using CoordinatorDistributedSynchronizationProvider provider = new(first);
         await using IDistributedLockUpgradeableHandle upgradeable =
             await provider.CreateUpgradeableReaderWriterLock("x").AcquireUpgradeableReadLockAsync();

@@ -87,7 +87,7 @@ public sealed class WholeValidationTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal("Checked by 1 instance (web).", (await Checked.RollOutAsync(_app, [Min(200), Max(300)])).Check!.ToString());
         Assert.True(await IsAcceptedAsync(() => Checked.ImportAsync(_app, [Min(400), Max(500)])));
         // The instance does not watch the rollouts of the empty prefix, so each source receives a part of this draft.
-        await Checked.PreviewReleaseAsync("", [new(_app + Min(0).Path, "600"), new(_app + Max(0).Path, "700")]);
+        await Checked.PreviewRolloutAsync("", [new(_app + Min(0).Path, "600"), new(_app + Max(0).Path, "700")]);
     }
 
     [Fact]
@@ -158,7 +158,7 @@ public sealed class WholeValidationTests(ServedGroup group) : IClassFixture<Serv
     {
         IHost host = await BuildAsync("canary");
         await host.StartAsync();
-        SettingsRelease rollout = await Checked.RollOutAsync(_app, [Max(13)], "canary", new ReleaseOptions { WithoutCheck = true });
+        SettingsRelease rollout = await Checked.RollOutAsync(_app, [Max(13)], "canary", new ReleaseOptions { SkipValidation = true });
         using CancellationTokenSource timeout = new(ServedGroup.WaitTimeout);
         while (host.Services.GetRequiredService<IConfiguration>()["Range:Max"] != "13")
             await Task.Delay(20, timeout.Token);

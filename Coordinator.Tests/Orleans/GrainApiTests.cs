@@ -264,7 +264,7 @@ public sealed class GrainApiTests(GrainApiTests.Application application) : IClas
                 .Configure<HttpInterfaceOptions>(options => options.SecretKeys = [new byte[32]])
                 .AddIncomingGrainCallFilter(RequireTenantAsync)
                 .UseCoordinatorMembership()
-                .UseCoordinator("shop", options => options with { WitnessFolder = null, Peers = 1, BalanceDelay = TimeSpan.FromHours(1) })
+                .UseCoordinator("shop", options => options with { DurabilityMarkerFolder = null, Peers = 1, BalanceDelay = TimeSpan.FromHours(1) })
                 .AddOutgoingGrainCallFilter(RequireTenantAsync));
             builder.ConfigureClient(client => client.UseCoordinator());
             Cluster = builder.Build();

@@ -116,7 +116,7 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
         {
             ConnectionString = ConnectionString,
             Replica = Replica,
-            WitnessFolder = markerFolder,
+            DurabilityMarkerFolder = markerFolder,
             TrustStorage = trustStorage,
             StorageMemory = _memory,
             // Prevent peers from being rebalanced.

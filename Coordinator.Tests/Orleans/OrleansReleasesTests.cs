@@ -39,13 +39,13 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
             await UntilListedAsync(withRelease: 2);
             Assert.Empty(_applications[2].Seen);
 
-            SettingsRelease found = (await _releasers[1].FindReleaseAsync(Prefix))!;
+            SettingsRelease found = (await _releasers[1].FindRolloutAsync(Prefix))!;
             await found.PublishAsync();
             await found.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout);
             await UntilTheyHaveAsync(6, 6, 6);
             await UntilListedAsync(withRelease: 0);
 
-            Assert.Empty(await (await _releasers[2].FindReleaseAsync(Prefix))!.DropAsync());
+            Assert.Empty(await (await _releasers[2].FindRolloutAsync(Prefix))!.DropAsync());
             await UntilTheyHaveAsync(5, 5, 5);
         }
         finally

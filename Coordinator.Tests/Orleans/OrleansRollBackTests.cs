@@ -214,7 +214,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
     {
         DirectoryInfo folder = Directory.CreateTempSubdirectory("witness-");
         OrleansGroupOptions options = isShared ? Options() : await WithDatabasesAsync(Options().ConnectionString);
-        TestSilo silo = await StartAsync(await RunAndCopyAsync(options with { WitnessFolder = folder.FullName }));
+        TestSilo silo = await StartAsync(await RunAndCopyAsync(options with { DurabilityMarkerFolder = folder.FullName }));
         await AreAsync(silo, ServiceState.Running, 1, 2, 3);
         Assert.Equal("kept", await GetAsync(silo));
         await StopAsync(silo);

@@ -43,7 +43,7 @@ public sealed class ReminderTests(PostgresServer server) : SiloScenario(server)
 
     protected override OrleansGroupOptions Options() => base.Options() with
     {
-        LookInterval = TimeSpan.FromHours(1),
+        PollInterval = TimeSpan.FromHours(1),
         LeaderTimeout = TimeSpan.FromSeconds(2),
         Peers = 1,
     };

@@ -29,7 +29,7 @@ internal static class SettingsFollower
         builder.Configuration.AddInMemoryCollection([KeyValuePair.Create<string, string?>("Coordinator:Endpoints", silo)]);
         builder.Configuration.AddCoordinator(Prefix, options =>
         {
-            options.CopyFile = copyFile;
+            options.CacheFile = copyFile;
             options.StartTimeout = startTimeout;
         });
         builder.Services.AddOptions<FollowedSettings>().BindConfiguration("Run");

@@ -47,7 +47,7 @@ public sealed class ClientFaultTests
         await using TestCluster cluster = new();
         CoordinatorClient worker = cluster.CreateClient("worker");
         LockHandle held = await worker.Locks.AcquireAsync("orders/42", new AcquireOptions { MaxHold = TimeSpan.FromSeconds(2) });
-        cluster.CutOff(worker);
+        cluster.Disconnect(worker);
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(3));
         Assert.False(held.IsHeld);
 
@@ -121,7 +121,7 @@ public sealed class ClientFaultTests
         held.LostToken.Register(() => lostAt = cluster.Time.GetUtcNow());
         Task<DateTimeOffset> granted = GrantedAsync(cluster.CreateClient());
 
-        cluster.CutOff(worker);
+        cluster.Disconnect(worker);
         await cluster.AdvanceAsync(OverTtl);
         Assert.True(lostAt < await granted);
 
@@ -143,14 +143,14 @@ public sealed class ClientFaultTests
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
         await client.Configuration.PutAsync("count", "1");
-        cluster.LoseAnswers(2);
+        cluster.DropResponses(2);
         ConfigRevision put = await WithTimeAsync(cluster, client.Configuration.PutAsync("count", "2"));
         Assert.Equal(2, put.Version);
 
-        cluster.LoseAnswers();
+        cluster.DropResponses();
         LockHandle held = await WithTimeAsync(cluster, client.Locks.AcquireAsync("a"));
         Assert.Equal(held.FencingToken, Assert.Single((await client.Locks.DescribeAsync("a"))!.Holders).FencingToken);
-        cluster.LoseAnswers();
+        cluster.DropResponses();
         await WithTimeAsync(cluster, client.Elections.CampaignAsync("e", "me"));
         Assert.Equal("me", (await client.Elections.GetLeaderAsync("e"))!.Value);
     }
@@ -166,7 +166,7 @@ public sealed class ClientFaultTests
         await using LockHandle other = await cutOff.Locks.AcquireAsync("b");
         await using LeaseHandle lease = await paused.Leases.AcquireAsync("c", "me", OverTtl);
         cluster.PauseHolder(one);
-        cluster.CutOff(cutOff);
+        cluster.Disconnect(cutOff);
         Assert.True(one.IsHeld && other.IsHeld && lease.IsHeld);
     }
 

@@ -23,7 +23,7 @@ public sealed class HostedClientTests
         using IHost second = await StartAsync(cluster, "second", log.Add);
         Assert.Equal(["first begins"], log);
 
-        cluster.CutOff(first.Services.GetRequiredService<CoordinatorClient>());
+        cluster.Disconnect(first.Services.GetRequiredService<CoordinatorClient>());
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
         Assert.Equal(["first begins", "first ends", "second begins"], log);
 
@@ -130,7 +130,7 @@ public sealed class HostedClientTests
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
         Task<LeadershipHandle> next = cluster.CreateClient().Elections.CampaignAsync("work", "");
 
-        cluster.CutOff(leader.Services.GetRequiredService<CoordinatorClient>());
+        cluster.Disconnect(leader.Services.GetRequiredService<CoordinatorClient>());
 
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
         Assert.False(next.IsCompleted);
@@ -165,10 +165,10 @@ public sealed class HostedClientTests
     public async Task Leader_can_wait_for_a_lock_held_by_a_standby_candidate_without_a_deadlock_error()
     {
         await using TestCluster cluster = new();
-        CoordinatorClient leader = cluster.CreateClient(configure: options => options.RefusesDeadlocks = true);
+        CoordinatorClient leader = cluster.CreateClient(configure: options => options.RejectDeadlocks = true);
         await using LeadershipHandle leads = await leader.Elections.CampaignAsync("work", "");
         using IHost standby = Build(cluster, "standby", _ => { }, services: services => services
-            .AddLeaderService<Worker>("work").PostConfigure<CoordinatorClientOptions>(options => options.RefusesDeadlocks = true));
+            .AddLeaderService<Worker>("work").PostConfigure<CoordinatorClientOptions>(options => options.RejectDeadlocks = true));
         await standby.StartAsync();
         await cluster.AdvanceAsync(TimeSpan.Zero);
         LockHandle held = await standby.Services.GetRequiredService<CoordinatorClient>().Locks.AcquireAsync("orders/42");

@@ -56,7 +56,7 @@ public sealed class TestTimeTests
     [Trait("Category", "Slow")]
     public async Task Call_that_waits_for_the_test_clock_fails_with_a_hint_if_the_clock_is_never_advanced()
     {
-        await using TestCluster cluster = new(new TestClusterOptions { StandstillTimeout = TimeSpan.FromSeconds(2) });
+        await using TestCluster cluster = new(new TestClusterOptions { InactivityTimeout = TimeSpan.FromSeconds(2) });
         CoordinatorClient client = cluster.CreateClient();
         LockHandle held = await client.Locks.AcquireAsync("a");
         cluster.PauseHolder(held);
@@ -74,8 +74,8 @@ public sealed class TestTimeTests
     {
         await using TestCluster cluster = new(new TestClusterOptions
         {
-            MovesByItselfFor = TimeSpan.FromSeconds(35),
-            StandstillTimeout = TimeSpan.FromSeconds(2),
+            MaxAutoAdvance = TimeSpan.FromSeconds(35),
+            InactivityTimeout = TimeSpan.FromSeconds(2),
         });
         LockHandle held = await cluster.CreateClient().Locks.AcquireAsync("a");
         CoordinatorClient other = cluster.CreateClient();
@@ -169,7 +169,7 @@ public sealed class TestTimeTests
             stoppedAt = cluster.Time.GetUtcNow();
         });
         await cluster.AdvanceAsync(TimeSpan.Zero);
-        cluster.CutOff(client);
+        cluster.Disconnect(client);
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(6));
         threads.AreSlow = true;
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(5));

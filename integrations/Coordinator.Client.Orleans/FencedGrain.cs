@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Orleans;
 using Orleans.Core;
 using Orleans.Placement;
@@ -19,7 +20,7 @@ public abstract class FencedGrain : Grain
     private readonly GrainFence _fence;
 
     /// <summary>Initializes a new instance of the <see cref="FencedGrain"/> class.</summary>
-    protected FencedGrain() => _fence = new GrainFence(this, () => GrainFactory, () => FenceName, () => FencePatience);
+    protected FencedGrain() => _fence = new GrainFence(this, () => GrainFactory, () => FenceName, () => FenceTimeout);
 
     /// <summary>
     /// Gets the fencing token, which increases with each activation. Pass it to any other resource that the grain
@@ -45,6 +46,10 @@ public abstract class FencedGrain : Grain
     /// wait times out, the new activation fails, and so do its pending calls. Orleans allows 30 seconds for an
     /// activation.
     /// </remarks>
+    protected virtual TimeSpan FenceTimeout => FencePatience;
+
+    /// <summary>The earlier name of <see cref="FenceTimeout"/>. An override of either property takes effect.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     protected virtual TimeSpan FencePatience => TimeSpan.FromSeconds(20);
 
     /// <summary>

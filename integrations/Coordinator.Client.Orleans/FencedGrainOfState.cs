@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Orleans;
 using Orleans.Placement;
 
@@ -17,7 +18,7 @@ public abstract class FencedGrain<T> : Grain<FencedState<T>>
     private readonly GrainFence _fence;
 
     /// <summary>Initializes a new instance of the <see cref="FencedGrain{T}"/> class.</summary>
-    protected FencedGrain() => _fence = new GrainFence(this, () => GrainFactory, () => FenceName, () => FencePatience);
+    protected FencedGrain() => _fence = new GrainFence(this, () => GrainFactory, () => FenceName, () => FenceTimeout);
 
     /// <inheritdoc cref="FencedGrain.FencingToken"/>
     protected long FencingToken => _fence.Token;
@@ -28,7 +29,11 @@ public abstract class FencedGrain<T> : Grain<FencedState<T>>
     /// <inheritdoc cref="FencedGrain.FenceName"/>
     protected virtual string FenceName => $"grain/{this.GetGrainId()}";
 
-    /// <inheritdoc cref="FencedGrain.FencePatience"/>
+    /// <inheritdoc cref="FencedGrain.FenceTimeout"/>
+    protected virtual TimeSpan FenceTimeout => FencePatience;
+
+    /// <summary>The earlier name of <see cref="FenceTimeout"/>. An override of either property takes effect.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     protected virtual TimeSpan FencePatience => TimeSpan.FromSeconds(20);
 
     /// <summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Client;
 using Microsoft.Extensions.Logging;
 
@@ -36,7 +37,7 @@ public sealed class CoordinatorConfigurationOptions
 
     /// <summary>Gets or sets how long startup waits for the settings.</summary>
     /// <value>
-    /// From 0.1 seconds to 1 hour. The default is 15 seconds, or 3 seconds if a valid <see cref="CopyFile"/> exists to
+    /// From 0.1 seconds to 1 hour. The default is 15 seconds, or 3 seconds if a valid <see cref="CacheFile"/> exists to
     /// start from.
     /// </value>
     public TimeSpan StartTimeout
@@ -45,8 +46,12 @@ public sealed class CoordinatorConfigurationOptions
         set => _startTimeout = value;
     }
 
-    /// <summary>The startup timeout that applies when <see cref="CopyFile"/> contains valid cached settings.</summary>
+    /// <summary>The startup timeout that applies when <see cref="CacheFile"/> contains valid cached settings.</summary>
     internal TimeSpan StartTimeoutWithCopy => _startTimeout ?? TimeSpan.FromSeconds(3);
+
+    /// <summary>The earlier name of <see cref="CacheFile"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public string? CopyFile { get => CacheFile; set => CacheFile = value; }
 
     /// <summary>
     /// Gets or sets the path of a file that caches the latest settings, so that the application can start while
@@ -56,7 +61,7 @@ public sealed class CoordinatorConfigurationOptions
     /// The file contains the values as plain text and is readable only by its owner. Each prefix needs its own file.
     /// </remarks>
     /// <value>The default is <see langword="null"/>, which disables the local copy.</value>
-    public string? CopyFile { get; set; }
+    public string? CacheFile { get; set; }
 
     /// <summary>Gets or sets the logger factory for errors and warnings.</summary>
     /// <value>
@@ -70,7 +75,7 @@ public sealed class CoordinatorConfigurationOptions
         ArgumentException.ThrowIfNullOrWhiteSpace(ClientSection);
         if (StartTimeout < TimeSpan.FromMilliseconds(100) || StartTimeout > TimeSpan.FromHours(1))
             throw new ArgumentOutOfRangeException(nameof(StartTimeout), StartTimeout, $"{nameof(StartTimeout)} must be between 0.1 s and 1 hour.");
-        if (CopyFile is not null && string.IsNullOrWhiteSpace(CopyFile))
-            throw new ArgumentException($"{nameof(CopyFile)} must be a file path or null, but is empty.");
+        if (CacheFile is not null && string.IsNullOrWhiteSpace(CacheFile))
+            throw new ArgumentException($"{nameof(CacheFile)} must be a file path or null, but is empty.");
     }
 }

@@ -26,10 +26,13 @@ internal sealed class CoordinatorSection(IConfiguration configuration)
         Bind(nameof(options.DriftMargin), options.DriftMargin, Reader.Duration, value => options.DriftMargin = value);
         Bind(nameof(options.DriftMarginRatio), options.DriftMarginRatio, Reader.Ratio, value => options.DriftMarginRatio = value);
         Bind(nameof(options.ExpiresSessionsOnExit), options.ExpiresSessionsOnExit, Reader.Flag, value => options.ExpiresSessionsOnExit = value);
-        Bind(nameof(options.RefusesDeadlocks), options.RefusesDeadlocks, Reader.Flag, value => options.RefusesDeadlocks = value);
+        Bind(Reader.Hide(nameof(options.RefusesDeadlocks)), options.RejectDeadlocks, Reader.Flag, value => options.RejectDeadlocks = value);
+        Bind(nameof(options.RejectDeadlocks), options.RejectDeadlocks, Reader.Flag, value => options.RejectDeadlocks = value);
         Bind(nameof(options.ClientName), options.ClientName, Reader.Text, value => options.ClientName = value);
         Bind(nameof(options.Labels), options.Labels, (key, _) => Reader.OptionalText(key), value => options.Labels = value);
-        options.OpenRequestsMax = Reader.Number(nameof(options.OpenRequestsMax), options.OpenRequestsMax, 1, options.OpenRequestsMax);
+        int limit = options.MaxOpenRequests;
+        options.MaxOpenRequests = Reader.Number(Reader.Hide(nameof(options.OpenRequestsMax)), limit, 1, limit);
+        options.MaxOpenRequests = Reader.Number(nameof(options.MaxOpenRequests), options.MaxOpenRequests, 1, limit);
 
         void Bind<T>(string key, T before, Func<string, T, T> read, Action<T> assign)
         {

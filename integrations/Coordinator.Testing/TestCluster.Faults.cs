@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Testing.Clients;
@@ -88,13 +89,17 @@ public sealed partial class TestCluster
     /// <returns>The time provider.</returns>
     public TimeProvider TimeOf(CoordinatorClient client) => TimeOf(client, TimeSpan.Zero);
 
+    /// <summary>The earlier name of <see cref="Disconnect"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public void CutOff(CoordinatorClient client) => Disconnect(client);
+
     /// <summary>
     /// Disconnects a client from all servers until <see cref="Reconnect"/> is called. The client continues to run.
     /// </summary>
     /// <param name="client">The client to disconnect.</param>
-    public void CutOff(CoordinatorClient client) => PlatformOf(client).CutOff(true);
+    public void Disconnect(CoordinatorClient client) => PlatformOf(client).CutOff(true);
 
-    /// <summary>Restores the network of a client after <see cref="CutOff"/>.</summary>
+    /// <summary>Restores the network of a client after <see cref="Disconnect"/>.</summary>
     /// <param name="client">The client to reconnect.</param>
     public void Reconnect(CoordinatorClient client)
     {
@@ -103,6 +108,10 @@ public sealed partial class TestCluster
         platform.WaitUntilIdle();
     }
 
+    /// <summary>The earlier name of <see cref="DropResponses"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public void LoseAnswers(int count = 1) => DropResponses(count);
+
     /// <summary>
     /// Drops the responses to the next commands of any client. Each command is executed, and the connection is then
     /// lost before the response arrives.
@@ -110,7 +119,7 @@ public sealed partial class TestCluster
     /// <param name="count">
     /// The number of responses to drop. Commands that open or close a session are not affected.
     /// </param>
-    public void LoseAnswers(int count = 1)
+    public void DropResponses(int count = 1)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(count);
         _group.LoseResponses(count);

@@ -48,22 +48,22 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
         options ??= new TestClusterOptions();
         if (options.Silos is < 1 or > MaxSilos)
             throw new ArgumentOutOfRangeException(nameof(options), options.Silos, $"{nameof(options.Silos)} must be from 1 to {MaxSilos}.");
-        if (options.StandstillTimeout <= TimeSpan.Zero && options.StandstillTimeout != Timeout.InfiniteTimeSpan)
+        if (options.InactivityTimeout <= TimeSpan.Zero && options.InactivityTimeout != Timeout.InfiniteTimeSpan)
         {
-            throw new ArgumentOutOfRangeException(nameof(options), options.StandstillTimeout,
-                $"{nameof(options.StandstillTimeout)} must be greater than 0 or infinite.");
+            throw new ArgumentOutOfRangeException(nameof(options), options.InactivityTimeout,
+                $"{nameof(options.InactivityTimeout)} must be greater than 0 or infinite.");
         }
         _activity = Activity.Join();
         _time = new TestTime(options.StartTime, _activity);
         _driver = new TimeDriver(_time, _activity);
-        if (options.MovesByItselfFor < TimeSpan.Zero)
+        if (options.MaxAutoAdvance < TimeSpan.Zero)
         {
-            throw new ArgumentOutOfRangeException(nameof(options), options.MovesByItselfFor, $"{nameof(options.MovesByItselfFor)} must not be negative.");
+            throw new ArgumentOutOfRangeException(nameof(options), options.MaxAutoAdvance, $"{nameof(options.MaxAutoAdvance)} must not be negative.");
         }
         _group = new TestGroup(_time, options.Silos);
-        _watch = new StallDetector(_activity, _driver, options.StandstillTimeout, () => ReportStall(options.StandstillTimeout));
-        if (options.MovesByItselfFor > TimeSpan.Zero)
-            _driver.StartAutoAdvance(options.MovesByItselfFor);
+        _watch = new StallDetector(_activity, _driver, options.InactivityTimeout, () => ReportStall(options.InactivityTimeout));
+        if (options.MaxAutoAdvance > TimeSpan.Zero)
+            _driver.StartAutoAdvance(options.MaxAutoAdvance);
     }
 
     /// <summary>Gets the simulated time, for any code in the test that needs a time provider.</summary>
@@ -211,7 +211,7 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     {
         string message = $"The test's clock is stopped at {_time.GetUtcNow():u}, and nothing has happened for {after.TotalSeconds:0.#} s of real time. "
             + $"If this call is waiting for time to pass, call {nameof(TestCluster)}.{nameof(AdvanceAsync)} while it waits. "
-            + $"If the test needs that long for other work, increase {nameof(TestClusterOptions)}.{nameof(TestClusterOptions.StandstillTimeout)}.";
+            + $"If the test needs that long for other work, increase {nameof(TestClusterOptions)}.{nameof(TestClusterOptions.InactivityTimeout)}.";
         // Also print the message, because only pending client calls receive the exception. Code that waits on one of
         // the test's own timers does not.
         Console.Error.WriteLine(message);

@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Coordinator.Testing;
 
 /// <summary>Options for a <see cref="TestCluster"/>.</summary>
@@ -10,6 +12,10 @@ public sealed class TestClusterOptions
     /// <summary>Gets the initial simulated time. The default is midnight UTC on January 1, 2000.</summary>
     public DateTimeOffset StartTime { get; init; } = new(2000, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
+    /// <summary>The earlier name of <see cref="MaxAutoAdvance"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public TimeSpan MovesByItselfFor { get => MaxAutoAdvance; init => MaxAutoAdvance = value; }
+
     /// <summary>
     /// Gets how much simulated time can pass in total without the test advancing it. The default is zero.
     /// </summary>
@@ -17,7 +23,11 @@ public sealed class TestClusterOptions
     /// Whenever the test and its clients are only waiting, time advances automatically, as in
     /// <see cref="TestCluster.AdvanceAsync"/>. After this amount has elapsed, only the test advances time.
     /// </remarks>
-    public TimeSpan MovesByItselfFor { get; init; }
+    public TimeSpan MaxAutoAdvance { get; init; }
+
+    /// <summary>The earlier name of <see cref="InactivityTimeout"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public TimeSpan StandstillTimeout { get => InactivityTimeout; init => InactivityTimeout = value; }
 
     /// <summary>
     /// Gets the inactivity timeout, measured in real time. Pending client calls fail if the test is inactive and
@@ -27,5 +37,5 @@ public sealed class TestClusterOptions
     /// <remarks>
     /// The timeout detects tests that would otherwise wait forever. It does not apply while a debugger is attached.
     /// </remarks>
-    public TimeSpan StandstillTimeout { get; init; } = TimeSpan.FromSeconds(10);
+    public TimeSpan InactivityTimeout { get; init; } = TimeSpan.FromSeconds(10);
 }

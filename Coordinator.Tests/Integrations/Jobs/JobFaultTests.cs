@@ -83,7 +83,7 @@ public sealed class JobFaultTests : JobTest
         Work.Do = (_, _) => done.Task;
         JobInstance one = await StartAsync("one");
         await Cluster.SkipAsync(Hour);
-        Cluster.CutOff(one.Client);
+        Cluster.Disconnect(one.Client);
         done.SetResult();
         await Cluster.AdvanceAsync(Minute);
         Assert.DoesNotContain(one.Log.Lines, line => line.Id == 4267);
@@ -245,7 +245,7 @@ public sealed class JobFaultTests : JobTest
         await StartAsync("one");
         await Cluster.SkipAsync(Hour - Minute);
         await Cluster.AdvanceAsync(Minute - TimeSpan.FromSeconds(1));
-        Cluster.LoseAnswers();
+        Cluster.DropResponses();
         await Cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
         Assert.Equal(Hours(1), Work.Due);
         Assert.Equal([JobRunOutcome.Succeeded], await OutcomesAsync());
@@ -255,7 +255,7 @@ public sealed class JobFaultTests : JobTest
     public async Task An_instance_that_loses_its_session_registers_for_its_jobs_again()
     {
         JobInstance one = await StartAsync("one");
-        Cluster.CutOff(one.Client);
+        Cluster.Disconnect(one.Client);
         await Cluster.AdvanceAsync(Minute);
         Assert.True((await DescribeAsync()).InstanceCount == 0);
         Cluster.Reconnect(one.Client);

@@ -53,7 +53,7 @@ internal sealed class JobInstance : IAsyncDisposable
     public async Task KillAsync()
     {
         _isDisposed = true;
-        _cluster.CutOff(Client);
+        _cluster.Disconnect(Client);
         await _host.StopAsync(new CancellationToken(canceled: true));
         await ((IAsyncDisposable)_host).DisposeAsync();
     }

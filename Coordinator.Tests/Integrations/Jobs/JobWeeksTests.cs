@@ -36,7 +36,7 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
     private readonly TestCluster _cluster = new(new TestClusterOptions
     {
         StartTime = Seed % 2 == 0 ? new(2026, 10, 24, 12, 0, 0, TimeSpan.Zero) : new(2026, 3, 28, 12, 0, 0, TimeSpan.Zero),
-        StandstillTimeout = Timeout.InfiniteTimeSpan,
+        InactivityTimeout = Timeout.InfiniteTimeSpan,
     });
     private readonly Random _random = new(Seed);
     private readonly List<Member> _members = [];

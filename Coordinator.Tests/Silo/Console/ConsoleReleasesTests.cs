@@ -47,7 +47,7 @@ public sealed class ConsoleReleasesTests(ChromiumFixture chromium, ServedGroup g
         await using ShopApplication canary = await ShopApplication.StartAsync("shop", group.Address, "canary");
         await using ShopApplication other = await ShopApplication.StartAsync("shop", group.Address);
         await using ShopApplication unrelated = await ShopApplication.StartAsync("stock", group.Address, "canary");
-        await group.Client.Configuration.ReleaseAsync("stock", [new("Limit", "100")], options: new ReleaseOptions { WithoutCheck = true });
+        await group.Client.Configuration.ReleaseAsync("stock", [new("Limit", "100")], options: new ReleaseOptions { SkipValidation = true });
         await group.Client.Configuration.ReleaseAsync("shop", [new("Shop:Items", "6"), new("Shop:Name", "new")], first: "canary");
 
         IPage page = await chromium.OpenAsync(new Uri($"{group.Address}/#/releases"));

@@ -39,7 +39,7 @@ public sealed class InstanceReportAccessTests : IAsyncLifetime
 
         // The false claim does not hide the failure of a real canary.
         await ReportAsync(await _server.ConnectAsync("shop"), "b", "app/", "It failed.", "canary");
-        Assert.Equal("web (shop): It failed.", (await _server.Operator.FindReleaseAsync("app/"))!.Reason);
+        Assert.Equal("web (shop): It failed.", (await _server.Operator.FindRolloutAsync("app/"))!.Reason);
         JsonElement audited = (await _server.SendAsync("GET", "/v1/audit")).Json.GetProperty("changes").EnumerateArray().Last();
         Assert.Equal(
             ("app/", "releases (reported by shop)", "127.0.0.1"),
@@ -103,7 +103,7 @@ public sealed class InstanceReportAccessTests : IAsyncLifetime
         }
     }
 
-    private async Task<bool> IsDroppedAsync() => (await _server.Operator.FindReleaseAsync("app/"))!.IsDropped;
+    private async Task<bool> IsDroppedAsync() => (await _server.Operator.FindRolloutAsync("app/"))!.IsDropped;
 
     private Task<InstanceReports> ReportAsync(CoordinatorConfiguration client, string instance, string prefix, string problem, params string[] labels)
     {

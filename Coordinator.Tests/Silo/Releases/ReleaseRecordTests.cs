@@ -78,9 +78,9 @@ public sealed class ReleaseRecordTests : IAsyncLifetime
         CoordinatorConfiguration alice = await _server.ConnectAsync("alice", clientName: "operator"), bob = await _server.ConnectAsync("bob", "operator");
 
         await alice.ReleaseAsync("app/", [new("Items", "6")], "canary", RolloutServer.Unchecked);
-        await (await bob.FindReleaseAsync("app/"))!.PublishAsync(RolloutServer.Unchecked, CancellationToken.None);
-        await (await bob.FindReleaseAsync("app/"))!.DropAsync();
-        SettingsRelease dropped = (await Stored.FindReleaseAsync("app/"))!;
+        await (await bob.FindRolloutAsync("app/"))!.PublishAsync(RolloutServer.Unchecked, CancellationToken.None);
+        await (await bob.FindRolloutAsync("app/"))!.DropAsync();
+        SettingsRelease dropped = (await Stored.FindRolloutAsync("app/"))!;
         Assert.Equal(("alice", "by bob"), (dropped.By, dropped.Reason));
 
         // A writer that alters the values of another identity's rollout becomes its creator.
@@ -88,7 +88,7 @@ public sealed class ReleaseRecordTests : IAsyncLifetime
         StoredRelease active = StoredRelease.Read((await bob.GetAsync(RecordKey))!)!;
         StoredChange altered = active.Changes[0] with { After = new StoredValue("text/plain", "8") };
         await bob.PutAsync(RecordKey, (active with { State = ReleaseState.Published, Changes = [altered] }).ToBytes());
-        Assert.Equal("bob", (await Stored.FindReleaseAsync("app/"))!.By);
+        Assert.Equal("bob", (await Stored.FindRolloutAsync("app/"))!.By);
     }
 
     [Fact]
@@ -106,7 +106,7 @@ public sealed class ReleaseRecordTests : IAsyncLifetime
         ConfigEntry published = (await Stored.GetAsync(RecordKey))!;
         Assert.DoesNotContain("-secret", published.GetString(), StringComparison.Ordinal);
         Assert.Equal("new-secret", (await Stored.GetAsync("app/Secrets/Password"))!.GetString());
-        Assert.Equal(release.Keys.Order(), (await Stored.FindReleaseAsync("app/"))!.Keys.Order());
+        Assert.Equal(release.Keys.Order(), (await Stored.FindRolloutAsync("app/"))!.Keys.Order());
 
         // A canary keeps the new values until the published settings arrive.
         KnownReleases known = new("app/", ["canary"]);
@@ -144,7 +144,7 @@ public sealed class ReleaseRecordTests : IAsyncLifetime
         Transaction publish = new() { Then = { Step.Put(RecordKey, Record).Operation, Step.Put("app/Secrets/Password", "new").Operation } };
         await _server.Group.ExecuteAsync(new Command { Transaction = publish }, CancellationToken.None);
 
-        Assert.Empty(await (await Stored.FindReleaseAsync("app/"))!.DropAsync());
+        Assert.Empty(await (await Stored.FindRolloutAsync("app/"))!.DropAsync());
 
         Assert.Equal("old", (await Stored.GetAsync("app/Secrets/Password"))!.GetString());
     }

@@ -11,7 +11,7 @@ namespace Coordinator.Tests.Silo;
 /// </summary>
 internal sealed class RolloutServer : IAsyncDisposable
 {
-    public static readonly ReleaseOptions Unchecked = new() { WithoutCheck = true };
+    public static readonly ReleaseOptions Unchecked = new() { SkipValidation = true };
 
     private const string OperatorToken = "the-operator-of-this-test";
 

@@ -315,7 +315,7 @@ internal sealed class OrleansHost : SiloHost
                 TrustStorage = options.DurabilityMarker.TrustStorage,
                 AcceptsReset = options.DurabilityMarker.AcceptsReset,
                 StorageMemory = options.DurabilityMarker.Memory,
-                WitnessFolder = options.DurabilityMarker.Folder,
+                DurabilityMarkerFolder = options.DurabilityMarker.Folder,
                 AllowFsyncOff = options.AllowFsyncOff,
                 Restore = restore,
             });

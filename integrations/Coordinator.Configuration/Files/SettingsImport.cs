@@ -64,9 +64,9 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
         {
             ConfigSnapshot present =
                 await configuration.SnapshotAsync(prefix, cancellationToken: cancellationToken).ConfigureAwait(false);
-            ImportPlan plan = ImportPlan.Make(prefix, settings, present.Entries, options.DeletesOthers);
+            ImportPlan plan = ImportPlan.Make(prefix, settings, present.Entries, options.DeleteOmittedKeys);
             ImportResult result = plan.ToResult();
-            if (options.IsTrial || plan.IsEmpty)
+            if (options.DryRun || plan.IsEmpty)
                 return Join(done, result);
             _planned = result.Changes.Select(change => change.Key);
             // Build all batches first, so that an invalid setting is not discovered halfway through the import.
@@ -214,7 +214,7 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
         {
             ConfigSnapshot then = await configuration
                 .SnapshotAsync(prefix, new ReadOptions { Revision = revision }, cancellationToken).ConfigureAwait(false);
-            return ImportPlan.Make(prefix, settings, then.Entries, options.DeletesOthers).IsEmpty;
+            return ImportPlan.Make(prefix, settings, then.Entries, options.DeleteOmittedKeys).IsEmpty;
         }
         // The revision of the import has been compacted, so the result cannot be verified. Return false, so that the
         // next attempt compares with the current state.

@@ -64,7 +64,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         _clientOptions = client;
         _client = new CoordinatorClient(client);
         _table = new SettingsTable(prefix, _log);
-        _copy = options.CopyFile is null ? null : new SettingsCopy(options.CopyFile, prefix);
+        _copy = options.CacheFile is null ? null : new SettingsCopy(options.CacheFile, prefix);
         _application = new ChangeNotifier(Notify, _log);
         _releases = new ReleaseFollower(_client.Configuration, prefix, client.Labels, this, _log);
         _exit = new InstanceExit(_releases, own, () => new CoordinatorClient(client));
@@ -205,7 +205,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         if (copy is not null)
         {
             Use(copy);
-            SettingsLog.StartedFromCopy(_log, _prefix, copy.Revision, _options.CopyFile!, reason.Message);
+            SettingsLog.StartedFromCopy(_log, _prefix, copy.Revision, _options.CacheFile!, reason.Message);
             return;
         }
         if (!_options.Optional)
@@ -380,7 +380,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         int missing = ClusterChangeCheck.Lacks(_clusterId, _table.Entries, snapshot);
         if (missing == 0 || _own is { IsResettable: true })
             return false;
-        string restart = _options.CopyFile is { } copy ? $"delete {copy} and restart the application" : "restart the application";
+        string restart = _options.CacheFile is { } copy ? $"delete {copy} and restart the application" : "restart the application";
         SettingsLog.AnotherCluster(_log, snapshot.ClusterId, _endpoints, missing, _prefix,
             $"If this is the correct cluster, import the settings into it, or {restart}. Otherwise, restart the previous cluster ({_clusterId}).");
         return true;

@@ -20,7 +20,7 @@ internal static class ReleasePlan
         if (options.Deletions.FirstOrDefault(path => written.Overlaps(SettingPath.Of(path))) is { } both)
             throw new ArgumentException($"The rollout both sets and deletes \"{both}\".", nameof(options));
         ConfigSnapshot present = await configuration.SnapshotAsync(prefix, cancellationToken: cancellationToken).ConfigureAwait(false);
-        ImportResult result = ImportPlan.Make(prefix, settings, present.Entries, options.DeletesOthers).ToResult();
+        ImportResult result = ImportPlan.Make(prefix, settings, present.Entries, options.DeleteOmittedKeys).ToResult();
         if (options.Deletions.Count > 0)
             result = WithDeletions(result, prefix, present.Entries, deleted);
         // A setting that already has the wanted value is not a change, but the canaries of an active rollout would keep
@@ -32,7 +32,7 @@ internal static class ReleasePlan
         }
         return result;
 
-        bool IsMentioned(string path) => result.Changes.Count == 0 || options.DeletesOthers || written.Overlaps(path) || deleted.Overlaps(path);
+        bool IsMentioned(string path) => result.Changes.Count == 0 || options.DeleteOmittedKeys || written.Overlaps(path) || deleted.Overlaps(path);
     }
 
     private static ImportResult WithDeletions(ImportResult result, string prefix, IReadOnlyList<ConfigEntry> present, PathSet deleted)

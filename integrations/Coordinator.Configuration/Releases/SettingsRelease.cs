@@ -102,7 +102,7 @@ public sealed class SettingsRelease
     public async Task PublishAsync(ReleaseOptions options, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(options);
-        TimeSpan? timeout = options.WithoutCheck ? null : options.CheckTimeout;
+        TimeSpan? timeout = options.SkipValidation ? null : options.CheckTimeout;
         if (!IsEmpty)
             _release = await _flow.PublishAsync(_release.Prefix, _release.Id, timeout, cancellationToken, options.IgnoreCanaries).ConfigureAwait(false);
     }

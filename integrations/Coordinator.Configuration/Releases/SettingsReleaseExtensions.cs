@@ -55,7 +55,7 @@ public static class SettingsReleaseExtensions
         ReleaseFlow flow = FlowOf(configuration);
         ImportResult plan = await ReleasePlan.MakeAsync(configuration, flow, prefix, changes, options, cancellationToken).ConfigureAwait(false);
         StoredRelease release = await flow.BeginAsync(
-            prefix, [.. plan.Changes.Select(ToStored)], canary, options.WithoutCheck
+            prefix, [.. plan.Changes.Select(ToStored)], canary, options.SkipValidation
                 ? null
                 : options.CheckTimeout, cancellationToken).ConfigureAwait(false);
         return new SettingsRelease(flow, release);
@@ -74,6 +74,24 @@ public static class SettingsReleaseExtensions
         this CoordinatorConfiguration configuration, string prefix, IEnumerable<Setting> changes, string? first = null, ReleaseOptions? options = null,
         CancellationToken cancellationToken = default) => configuration.RollOutAsync(prefix, changes, first, options, cancellationToken);
 
+    /// <summary>The earlier name of <see cref="PreviewRolloutAsync"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public static Task<ReleasePreview> PreviewReleaseAsync(
+        this CoordinatorConfiguration configuration, string prefix, IEnumerable<Setting> changes, ReleaseOptions? options = null,
+        CancellationToken cancellationToken = default) => configuration.PreviewRolloutAsync(prefix, changes, options, cancellationToken);
+
+    /// <summary>The earlier name of <see cref="FindRolloutAsync"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public static Task<SettingsRelease?> FindReleaseAsync(
+        this CoordinatorConfiguration configuration, string prefix, CancellationToken cancellationToken = default) =>
+        configuration.FindRolloutAsync(prefix, cancellationToken);
+
+    /// <summary>The earlier name of <see cref="ListRolloutsAsync"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public static Task<IReadOnlyList<SettingsRelease>> ListReleasesAsync(
+        this CoordinatorConfiguration configuration, string prefix = "", CancellationToken cancellationToken = default) =>
+        configuration.ListRolloutsAsync(prefix, cancellationToken);
+
     /// <summary>
     /// Determines the changes that <see cref="RollOutAsync"/> would make and has the instances validate them, without
     /// changing any setting.
@@ -86,7 +104,7 @@ public static class SettingsReleaseExtensions
     /// <returns>The changes and the result of their validation.</returns>
     /// <exception cref="CoordinatorException">The rollout would fail with this exception.</exception>
     /// <exception cref="ArgumentException">A setting cannot be stored.</exception>
-    public static async Task<ReleasePreview> PreviewReleaseAsync(
+    public static async Task<ReleasePreview> PreviewRolloutAsync(
         this CoordinatorConfiguration configuration, string prefix, IEnumerable<Setting> changes, ReleaseOptions? options = null,
         CancellationToken cancellationToken = default)
     {
@@ -96,7 +114,7 @@ public static class SettingsReleaseExtensions
         prefix = SettingPath.ToPrefix(prefix);
         ReleaseFlow flow = new(new ClientReleaseStore(configuration), configuration.Time) { IsDryRun = true };
         ImportResult plan = await ReleasePlan.MakeAsync(configuration, flow, prefix, changes, options, cancellationToken).ConfigureAwait(false);
-        TimeSpan? timeout = options.WithoutCheck ? null : options.CheckTimeout;
+        TimeSpan? timeout = options.SkipValidation ? null : options.CheckTimeout;
         StoredRelease draft = await flow.BeginAsync(prefix, [.. plan.Changes.Select(ToStored)], first: null, timeout, cancellationToken).ConfigureAwait(false);
         return new ReleasePreview(plan with { Transactions = Math.Min(plan.Changes.Count, 1) }, draft.Check);
     }
@@ -106,7 +124,7 @@ public static class SettingsReleaseExtensions
     /// <param name="prefix">The key prefix of the settings.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The rollout, or <see langword="null"/> if there is none.</returns>
-    public static async Task<SettingsRelease?> FindReleaseAsync(
+    public static async Task<SettingsRelease?> FindRolloutAsync(
         this CoordinatorConfiguration configuration, string prefix, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(configuration);
@@ -121,7 +139,7 @@ public static class SettingsReleaseExtensions
     /// <param name="prefix">The key prefix. The default is an empty string, which matches all prefixes.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The rollouts.</returns>
-    public static async Task<IReadOnlyList<SettingsRelease>> ListReleasesAsync(
+    public static async Task<IReadOnlyList<SettingsRelease>> ListRolloutsAsync(
         this CoordinatorConfiguration configuration, string prefix = "", CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(configuration);

@@ -41,8 +41,8 @@ internal static class ReleaseCommands
         {
             ReleaseOptions options = new()
             {
-                WithoutCheck = parsed.GetValue(isUnchecked),
-                DeletesOthers = parsed.GetValue(deletes),
+                SkipValidation = parsed.GetValue(isUnchecked),
+                DeleteOmittedKeys = parsed.GetValue(deletes),
                 Deletions = parsed.GetValue(unset) ?? [],
             };
             (IReadOnlyList<Setting> settings, IReadOnlyList<Setting>? secrets) =
@@ -97,7 +97,7 @@ internal static class ReleaseCommands
             await using CoordinatorClient client = Connection.Open(parsed);
             SettingsRelease release = await FindAsync(client, parsed.GetRequiredValue(prefix), parsed.GetValue(id), cancelled);
             await release.PublishAsync(
-                new ReleaseOptions { WithoutCheck = parsed.GetValue(isUnchecked), IgnoreCanaries = parsed.GetValue(ignoresCanaries) }, cancelled);
+                new ReleaseOptions { SkipValidation = parsed.GetValue(isUnchecked), IgnoreCanaries = parsed.GetValue(ignoresCanaries) }, cancelled);
             await CheckOutput.WarnAsync(release.Check);
             if (Output.IsJson(parsed))
                 Output.WriteJson(Shown(release));
@@ -160,7 +160,7 @@ internal static class ReleaseCommands
         list.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
-            IReadOnlyList<SettingsRelease> releases = await client.Configuration.ListReleasesAsync(parsed.GetRequiredValue(prefix), cancelled);
+            IReadOnlyList<SettingsRelease> releases = await client.Configuration.ListRolloutsAsync(parsed.GetRequiredValue(prefix), cancelled);
             if (Output.IsJson(parsed))
             {
                 foreach (SettingsRelease release in releases)
@@ -217,7 +217,7 @@ internal static class ReleaseCommands
             throw new ArgumentException("Specify the changes with --file or --unset.");
         (IReadOnlyList<Setting> settings, IReadOnlyList<Setting>? secrets) = await TransferCommands.ReadAsync(files, encoding, cancelled);
         // Empty input usually means that an earlier command in the pipeline failed.
-        return options.DeletesOthers && settings.Count == 0
+        return options.DeleteOmittedKeys && settings.Count == 0
             ? throw new ArgumentException("No file contains a setting, so --delete would delete every key under the prefix. Use --unset instead.")
             : (settings, secrets);
     }
@@ -227,11 +227,11 @@ internal static class ReleaseCommands
         CancellationToken cancelled)
     {
         // Show the changes first, because they help to understand a rejection.
-        ReleasePreview preview = await client.Configuration.PreviewReleaseAsync(prefix, settings, options with { WithoutCheck = true }, cancelled);
+        ReleasePreview preview = await client.Configuration.PreviewRolloutAsync(prefix, settings, options with { SkipValidation = true }, cancelled);
         if (!Output.IsJson(parsed))
             TransferCommands.Write(parsed, preview.Plan, isTrial: true, hasSecret);
-        if (!options.WithoutCheck)
-            preview = await client.Configuration.PreviewReleaseAsync(prefix, settings, options, cancelled);
+        if (!options.SkipValidation)
+            preview = await client.Configuration.PreviewRolloutAsync(prefix, settings, options, cancelled);
         await CheckOutput.WarnAsync(preview.Check);
         if (Output.IsJson(parsed))
             Output.WriteJson(new { preview.Plan.Written, preview.Plan.Deleted, preview.Plan.Unchanged, preview.Plan.Transactions, preview.Check });
@@ -275,7 +275,7 @@ internal static class ReleaseCommands
     /// <param name="id">The expected id, or null to accept any.</param>
     private static async Task<SettingsRelease> FindAsync(CoordinatorClient client, string prefix, string? id, CancellationToken cancelled)
     {
-        SettingsRelease latest = await client.Configuration.FindReleaseAsync(prefix, cancelled)
+        SettingsRelease latest = await client.Configuration.FindRolloutAsync(prefix, cancelled)
             ?? throw Rejection.Of(Contracts.ErrorCode.ReleaseNotFound, $"There is no rollout of the settings under \"{prefix}\".");
         return id is null || id == latest.Id
             ? latest

@@ -42,7 +42,7 @@ internal static class TransferCommands
                 throw new ArgumentException(
                     "The files contain no settings, so --delete would delete every key under the prefix. To delete keys, use \"config rm\".");
             }
-            ImportOptions options = new() { DeletesOthers = parsed.GetValue(deletes), IsTrial = true };
+            ImportOptions options = new() { DeleteOmittedKeys = parsed.GetValue(deletes), DryRun = true };
             await using CoordinatorClient client = Connection.Open(parsed);
             string prefix = parsed.GetRequiredValue(Prefix);
             ImportResult result = await client.Configuration.ImportAsync(prefix, settings, options, cancelled);
@@ -55,7 +55,7 @@ internal static class TransferCommands
                     + $"applied in up to {result.Transactions} consecutive transactions. If the import is interrupted, run it again.");
             }
             if (!isTrial)
-                result = await client.Configuration.ImportAsync(prefix, settings, options with { IsTrial = false }, cancelled);
+                result = await client.Configuration.ImportAsync(prefix, settings, options with { DryRun = false }, cancelled);
             await ActiveRollouts.WarnOfFolderAsync(client, prefix, cancelled);
             await CheckOutput.WarnAsync(result.Check);
             Write(parsed, result, isTrial, hidesValues: secrets is not null);

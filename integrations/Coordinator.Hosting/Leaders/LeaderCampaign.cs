@@ -20,7 +20,7 @@ internal sealed class LeaderCampaign(LeaderState state, CoordinatorClient client
     /// <summary>Campaigns until this instance is a leader, retrying while the cluster is unavailable.</summary>
     public async Task<HoldingHandle> RunAsync(CancellationToken stopping)
     {
-        ExponentialBackoff pause = new(_options.RetryDelay, _options.RetryDelayMax);
+        ExponentialBackoff pause = new(_options.RetryDelay, _options.MaxRetryDelay);
         string? known = null;
         while (true)
         {
@@ -59,7 +59,7 @@ internal sealed class LeaderCampaign(LeaderState state, CoordinatorClient client
     private async Task<HoldingHandle?> TryAcquireAsync(CancellationToken stopping)
     {
         // A standby instance continues its other work while it waits, so the wait cannot be part of a deadlock.
-        AcquireOptions standby = new() { RefusesDeadlock = false, LockDelay = _options.LockDelay };
+        AcquireOptions standby = new() { RejectDeadlock = false, LockDelay = _options.LockDelay };
         return _options.Leaders == 1
             ? await client.Elections.CampaignAsync(state.Name, _options.Value, standby, stopping)
             : await client.Semaphores.TryAcquireAsync(state.Name, _options.Leaders, 1, standby with { Label = _options.Value, Wait = PermitWait }, stopping);

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Coordinator.Client;
 using Coordinator.Contracts;
 
@@ -31,14 +32,18 @@ public sealed class LeaderServiceOptions : IGuardedWorkOptions, IFencedWorkOptio
     /// Gets or sets the delay before this instance campaigns again after the service fails. The default is 1 second.
     /// </summary>
     /// <remarks>
-    /// The delay doubles after each further failure, up to <see cref="RetryDelayMax"/>. It is reset after the instance
-    /// has been the leader for at least <see cref="RetryDelayMax"/>.
+    /// The delay doubles after each further failure, up to <see cref="MaxRetryDelay"/>. It is reset after the instance
+    /// has been the leader for at least <see cref="MaxRetryDelay"/>.
     /// </remarks>
     public TimeSpan RetryDelay { get; set; } = TimeSpan.FromSeconds(1);
 
+    /// <summary>The earlier name of <see cref="MaxRetryDelay"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public TimeSpan RetryDelayMax { get => MaxRetryDelay; set => MaxRetryDelay = value; }
+
     /// <summary>Gets or sets the upper limit to which <see cref="RetryDelay"/> grows.</summary>
     /// <value>From <see cref="RetryDelay"/> to one day. The default is one minute.</value>
-    public TimeSpan RetryDelayMax { get; set; } = TimeSpan.FromMinutes(1);
+    public TimeSpan MaxRetryDelay { get; set; } = TimeSpan.FromMinutes(1);
 
     /// <summary>
     /// Gets or sets how long the service can continue after its token is canceled. After this time, an error is logged
@@ -68,7 +73,7 @@ public sealed class LeaderServiceOptions : IGuardedWorkOptions, IFencedWorkOptio
             throw new ArgumentException($"{nameof(Value)}: {problem}");
         Require(Leaders is >= 1 and <= Limits.PermitsMax, nameof(Leaders), Leaders, $"from 1 to {Limits.PermitsMax}");
         Require(RetryDelay > TimeSpan.Zero, nameof(RetryDelay), RetryDelay, "greater than 0");
-        Require(RetryDelayMax >= RetryDelay && RetryDelayMax <= TimeSpan.FromDays(1), nameof(RetryDelayMax), RetryDelayMax,
+        Require(MaxRetryDelay >= RetryDelay && MaxRetryDelay <= TimeSpan.FromDays(1), nameof(MaxRetryDelay), MaxRetryDelay,
             $"from {nameof(RetryDelay)} to 1 day");
         Require(LockDelay >= TimeSpan.Zero && LockDelay <= Limits.LockDelayMax, nameof(LockDelay), LockDelay, "from 0 to 1 minute");
         Require(StopTimeout > TimeSpan.Zero && StopTimeout <= TimeSpan.FromDays(1), nameof(StopTimeout), StopTimeout,

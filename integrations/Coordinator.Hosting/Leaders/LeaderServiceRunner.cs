@@ -46,7 +46,7 @@ internal sealed class LeaderServiceRunner<TService>(
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
         using CancellationTokenRegistration atHostsEnd = lifetime.ApplicationStopping.UnsafeRegister(_ => Report(stopping), null);
         using CancellationTokenRegistration atLeadersEnd = leaders.Token.UnsafeRegister(_ => Report(stopping), null);
-        ExponentialBackoff pause = new(_options.RetryDelay, _options.RetryDelayMax);
+        ExponentialBackoff pause = new(_options.RetryDelay, _options.MaxRetryDelay);
         try
         {
             while (true)
@@ -72,7 +72,7 @@ internal sealed class LeaderServiceRunner<TService>(
                     (isDone, fault) = disabled.IsCancellationRequested ? (false, null) : await LeadAsync(leadership, disabled, allowed.Token);
                 if (isDone)
                     return;
-                if (time.GetElapsedTime(began) >= _options.RetryDelayMax)
+                if (time.GetElapsedTime(began) >= _options.MaxRetryDelay)
                     pause.Reset();
                 if (fault is null)
                     continue;

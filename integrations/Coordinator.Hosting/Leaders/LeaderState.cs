@@ -46,7 +46,7 @@ internal sealed class LeaderState(string name, LeaderServiceOptions options, Tim
     /// <param name="attempt">The duration of the campaign and of the work that failed.</param>
     public void Failed(Exception fault, TimeSpan attempt) => _failures = new Failures(
         (RecentFailures?.Count ?? 0) + 1, FailureText.Of(fault), time.GetTimestamp(),
-        2 * (Options.RetryDelayMax + (attempt < MaxAttempt ? attempt : MaxAttempt)));
+        2 * (Options.MaxRetryDelay + (attempt < MaxAttempt ? attempt : MaxAttempt)));
 
     /// <summary>Records that the service did not end within its stop timeout.</summary>
     /// <returns><see langword="false"/> if the service has already ended.</returns>

@@ -5,7 +5,7 @@ namespace Coordinator.Providers.Orleans.Settings;
 
 /// <summary>
 /// Throttles provider calls, because Orleans can make thousands at once, for example when a silo's grains first
-/// activate. A client rejects calls beyond <see cref="CoordinatorClientOptions.OpenRequestsMax"/>, which is 1,024 by
+/// activate. A client rejects calls beyond <see cref="CoordinatorClientOptions.MaxOpenRequests"/>, which is 1,024 by
 /// default. The providers together use at most half of that default and leave the rest to the application.
 /// </summary>
 internal static class OpenCalls

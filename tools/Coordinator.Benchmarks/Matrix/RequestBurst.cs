@@ -21,7 +21,7 @@ internal static class RequestBurst
             Endpoints = [args[1 + (number % (args.Length - 1))]],
             CertificateAuthority = args[0].Length > 0 ? args[0] : null,
         }))];
-        int maxOpen = new CoordinatorClientOptions().OpenRequestsMax;
+        int maxOpen = new CoordinatorClientOptions().MaxOpenRequests;
         int[] open = new int[Clients];
         long succeeded = 0, failed = 0, offered = 0, sent = 0;
         async Task SendAsync(long client)
