@@ -217,12 +217,12 @@ public sealed class CoordinatorClientOptions
                     $"{nameof(Endpoints)}: \"{endpoint}\" is not a valid http or https address. Use an address such as {DefaultEndpoint}.");
             }
         }
-        Require(SessionTtl >= Limits.TtlMin && SessionTtl <= Limits.TtlMax, nameof(SessionTtl), SessionTtl,
-            $"from {Limits.TtlMin} to {Limits.TtlMax}");
+        Require(SessionTtl >= Limits.TtlMin && SessionTtl <= Limits.TtlMax, nameof(SessionTtl), DurationFormat.Of(SessionTtl),
+            $"from {DurationFormat.Of(Limits.TtlMin)} to {DurationFormat.Of(Limits.TtlMax)}");
         Require(RequestTimeout > TimeSpan.Zero && RequestTimeout <= Limits.WaitMax, nameof(RequestTimeout),
-            RequestTimeout, $"greater than 0 and at most {Limits.WaitMax}");
+            DurationFormat.Of(RequestTimeout), $"greater than 0 and at most {DurationFormat.Of(Limits.WaitMax)}");
         Require(DriftMarginRatio is >= 0 and < 0.5, nameof(DriftMarginRatio), DriftMarginRatio, "at least 0 and less than 0.5");
-        Require(DriftMargin >= TimeSpan.Zero && DriftMargin <= SessionTtl / 4, nameof(DriftMargin), DriftMargin,
+        Require(DriftMargin >= TimeSpan.Zero && DriftMargin <= SessionTtl / 4, nameof(DriftMargin), DurationFormat.Of(DriftMargin),
             "from 0 to a quarter of SessionTtl");
         Require(MaxOpenRequests is >= 1 and <= 1024, nameof(MaxOpenRequests), MaxOpenRequests, "from 1 to 1024");
         CheckTrust();

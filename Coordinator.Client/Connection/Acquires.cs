@@ -73,7 +73,7 @@ internal static class Acquires
     public static void CheckWait(TimeSpan wait)
     {
         if (wait != Timeout.InfiniteTimeSpan && (wait < TimeSpan.Zero || wait > Limits.WaitMax))
-            throw new ArgumentOutOfRangeException(nameof(wait), wait, $"The wait time must be between 0 and {Limits.WaitMax}, or infinite.");
+            throw new ArgumentOutOfRangeException(nameof(wait), DurationFormat.Of(wait), "The wait time must be between 0 and 1 day, or infinite.");
     }
 
     public static void CheckName(string name)

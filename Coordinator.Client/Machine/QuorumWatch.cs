@@ -130,7 +130,7 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
     {
         if (clock.Monotonic < SilenceEnd)
             return null;
-        string reason = $"The server has not reached a quorum for {clock.Monotonic - _awaitedSince}.";
+        string reason = $"The server has not reached a quorum for {DurationFormat.Of(clock.Monotonic - _awaitedSince.GetValueOrDefault())}.";
         link.CutOff(reason);
         return reason;
     }

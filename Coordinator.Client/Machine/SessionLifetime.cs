@@ -1,3 +1,5 @@
+using Coordinator.Contracts;
+
 namespace Coordinator.Client.Machine;
 
 /// <summary>
@@ -70,7 +72,7 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
     /// </summary>
     public string? DescribeJump(ClientInstant now) => now.Monotonic - start.Monotonic >= validity || !SeesJump(now)
         ? null
-        : $"The wall clock jumped forward by {Ahead(now)}, because it was set or the machine was paused.";
+        : $"The wall clock jumped forward by {DurationFormat.Of(Ahead(now))}, because it was set or the machine was paused.";
 
     /// <summary>Returns the reason why the lifetime has ended.</summary>
     /// <param name="usually">
@@ -78,7 +80,7 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
     /// monotonic clock.
     /// </param>
     public string WhyOver(ClientInstant now, string usually) =>
-        DescribeJump(now) is { } jump ? $"{jump} The cluster did not respond within {maxResponse}." : usually;
+        DescribeJump(now) is { } jump ? $"{jump} The cluster did not respond within {DurationFormat.Of(maxResponse)}." : usually;
 
     private bool SeesJump(ClientInstant now)
     {

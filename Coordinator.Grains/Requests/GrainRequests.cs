@@ -30,7 +30,7 @@ internal sealed class GrainRequests(IGrainGateway gateway, string name)
     public static void CheckWait(TimeSpan wait)
     {
         if (wait < TimeSpan.Zero || wait > Limits.WaitMax)
-            throw Failure(ErrorCode.InvalidWait, $"The wait is {wait}, but must be from zero to one day.");
+            throw Failure(ErrorCode.InvalidWait, $"The wait is {DurationFormat.Of(wait)}, but must be from zero to one day.");
     }
 
     /// <summary>Validates a command with a placeholder session, so that an invalid request creates none.</summary>

@@ -102,7 +102,7 @@ internal sealed class BackupSchedule : IAsyncDisposable
                 {
                     pause = RetryDelay;
                     Failure = e.Message;
-                    _logger.BackupFailed(pause, e.Message);
+                    _logger.BackupFailed(DurationFormat.Of(pause), e.Message);
                 }
                 await Task.Delay(pause, _time, _stopping.Token);
             }

@@ -1,4 +1,5 @@
 using System.Net;
+using Coordinator.Contracts;
 using Coordinator.Grains.Backup;
 using Coordinator.Installation;
 using Coordinator.Installation.Postgres;
@@ -293,7 +294,7 @@ internal sealed class SiloLifetime : IDisposable
         }
         catch (TimeoutException)
         {
-            _logger.GroupNotStopped(GroupTimeout);
+            _logger.GroupNotStopped(DurationFormat.Of(GroupTimeout));
         }
     }
 

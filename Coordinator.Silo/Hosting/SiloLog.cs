@@ -24,7 +24,7 @@ internal static partial class SiloLog
     public static partial void ListeningInsecurely(this ILogger logger, string address, string without);
 
     [LoggerMessage(1005, LogLevel.Error, "The peers did not stop within {Patience}. Continuing shutdown")]
-    public static partial void GroupNotStopped(this ILogger logger, TimeSpan patience);
+    public static partial void GroupNotStopped(this ILogger logger, string patience);
 
     [LoggerMessage(1006, LogLevel.Critical, "Server {Told} reports that another process is already running as server {SiloId}. This process is stopping")]
     public static partial void SiloIdTaken(this ILogger logger, string siloId, string told);
@@ -76,7 +76,7 @@ internal static partial class SiloLog
     public static partial void DiskHasRoom(this ILogger logger, string folder, string free);
 
     [LoggerMessage(1042, LogLevel.Warning, "Another server's clock differs from this machine's by {Offset}. Synchronize both clocks with NTP")]
-    public static partial void ClocksDiffer(this ILogger logger, TimeSpan offset);
+    public static partial void ClocksDiffer(this ILogger logger, string offset);
 
     [LoggerMessage(1043, LogLevel.Warning, "Cannot check the disk space of {Folder}: {Problem}")]
     public static partial void DiskNotSeen(this ILogger logger, string folder, string problem);
@@ -139,11 +139,11 @@ internal static partial class SiloLog
     public static partial void BackupMade(this ILogger logger, string folder, int groups, long bytes);
 
     [LoggerMessage(1051, LogLevel.Error, "Backup failed and will be retried in {Delay}: {Problem}")]
-    public static partial void BackupFailed(this ILogger logger, TimeSpan delay, string problem);
+    public static partial void BackupFailed(this ILogger logger, string delay, string problem);
 
     [LoggerMessage(1052, LogLevel.Warning, "The old backup {Folder} cannot be deleted: {Problem}")]
     public static partial void BackupNotDeleted(this ILogger logger, string folder, string problem);
 
     [LoggerMessage(1053, LogLevel.Warning, "A request in group {Group} has been waiting for a lock for {Waited}. The lock holder may be hung")]
-    public static partial void LongWait(this ILogger logger, TimeSpan waited, int group);
+    public static partial void LongWait(this ILogger logger, string waited, int group);
 }

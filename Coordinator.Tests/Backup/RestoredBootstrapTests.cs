@@ -69,7 +69,7 @@ public sealed class RestoredBootstrapTests
         Assert.Contains("Server c is set to restore group 1 from the file", Differs(Restore("green")), StringComparison.Ordinal);
         Assert.Contains("with --floor 5, but this server is set to restore with --floor 0", Differs(Restore() with { Floor = 5 }), StringComparison.Ordinal);
         Assert.Contains(
-            "with --hold-back 1.00:01:00, but this server is set to restore with --hold-back 00:00:07",
+            "with --hold-back 86460s, but this server is set to restore with --hold-back 7s",
             Differs(Restore() with { HoldBack = null }), StringComparison.Ordinal);
         string? Differs(ClusterRestore theirs) => RestoreAgreement.Between("c", Order(theirs), own);
     }

@@ -60,7 +60,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
             (null, "Server c is set to restore nothing, but this server is set to restore group 0"),
             (Others, "Server c is set to restore group 0 from the file"),
             (Files with { Floor = 5 }, "with --floor 5, but this server is set to restore with --floor 0"),
-            (Files with { HoldBack = null }, "with --hold-back 1.00:01:00, but this server is set to restore with --hold-back 00:05:00"),
+            (Files with { HoldBack = null }, "with --hold-back 86460s, but this server is set to restore with --hold-back 300s"),
         ])
         {
             _silos.Restore = _ => other;

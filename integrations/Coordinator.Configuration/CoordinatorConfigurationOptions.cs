@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using Coordinator.Client;
+using Coordinator.Contracts;
 using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Configuration;
@@ -74,7 +75,10 @@ public sealed class CoordinatorConfigurationOptions
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(ClientSection);
         if (StartTimeout < TimeSpan.FromMilliseconds(100) || StartTimeout > TimeSpan.FromHours(1))
-            throw new ArgumentOutOfRangeException(nameof(StartTimeout), StartTimeout, $"{nameof(StartTimeout)} must be between 0.1 s and 1 hour.");
+        {
+            throw new ArgumentOutOfRangeException(
+                nameof(StartTimeout), DurationFormat.Of(StartTimeout), $"{nameof(StartTimeout)} must be between 0.1 s and 1 hour.");
+        }
         if (CacheFile is not null && string.IsNullOrWhiteSpace(CacheFile))
             throw new ArgumentException($"{nameof(CacheFile)} must be a file path or null, but is empty.");
     }

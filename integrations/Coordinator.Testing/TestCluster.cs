@@ -1,5 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Client.Connection;
+using Coordinator.Contracts;
 using Coordinator.Testing.Clients;
 using Coordinator.Testing.Clock;
 using Coordinator.Testing.Silos;
@@ -50,7 +51,7 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
             throw new ArgumentOutOfRangeException(nameof(options), options.Silos, $"{nameof(options.Silos)} must be from 1 to {MaxSilos}.");
         if (options.InactivityTimeout <= TimeSpan.Zero && options.InactivityTimeout != Timeout.InfiniteTimeSpan)
         {
-            throw new ArgumentOutOfRangeException(nameof(options), options.InactivityTimeout,
+            throw new ArgumentOutOfRangeException(nameof(options), DurationFormat.Of(options.InactivityTimeout),
                 $"{nameof(options.InactivityTimeout)} must be greater than 0 or infinite.");
         }
         _activity = Activity.Join();
@@ -58,7 +59,8 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
         _driver = new TimeDriver(_time, _activity);
         if (options.MaxAutoAdvance < TimeSpan.Zero)
         {
-            throw new ArgumentOutOfRangeException(nameof(options), options.MaxAutoAdvance, $"{nameof(options.MaxAutoAdvance)} must not be negative.");
+            throw new ArgumentOutOfRangeException(nameof(options), DurationFormat.Of(options.MaxAutoAdvance),
+                $"{nameof(options.MaxAutoAdvance)} must not be negative.");
         }
         _group = new TestGroup(_time, options.Silos);
         _watch = new StallDetector(_activity, _driver, options.InactivityTimeout, () => ReportStall(options.InactivityTimeout));

@@ -227,9 +227,9 @@ internal sealed class SiloWarningChecks(
         TimeSpan? offset = Host?.ClockOffset;
         bool areApart = ClockOffset.IsAlarming(offset);
         if (areApart)
-            found.Add(Warning("ClocksDiffer", $"Another server's clock differs from this machine's by {offset}."));
+            found.Add(Warning("ClocksDiffer", $"Another server's clock differs from this machine's by {DurationFormat.Of(offset!.Value)}."));
         if (areApart && !_areClocksApart)
-            logger.ClocksDiffer(offset!.Value);
+            logger.ClocksDiffer(DurationFormat.Of(offset!.Value));
         _areClocksApart = areApart;
     }
 
@@ -283,7 +283,7 @@ internal sealed class SiloWarningChecks(
                 found.Add(Warning(
                     "LongWait", $"A request in group {group} has been waiting for {hours}. For details, open Waits in the console or run coordctl why."));
                 if (_longWaits.Add(group))
-                    logger.LongWait(longest, group);
+                    logger.LongWait(DurationFormat.Of(longest), group);
             }
         }
     }
@@ -305,10 +305,10 @@ internal sealed class SiloWarningChecks(
         {
             found.Add(Warning(
                 "OldSnapshot",
-                $"A database session, replication slot or standby holds a snapshot that is {health.OldestSnapshotAge} old. "
+                $"A database session, replication slot or standby holds a snapshot that is {DurationFormat.Of(health.OldestSnapshotAge!.Value)} old. "
                 + $"Writes slow down until the snapshot is released."));
         }
         if (ClockOffset.IsAlarming(health.ClockOffset))
-            found.Add(Warning("ClocksDiffer", $"The database server's clock differs from this machine's by {health.ClockOffset}."));
+            found.Add(Warning("ClocksDiffer", $"The database server's clock differs from this machine's by {DurationFormat.Of(health.ClockOffset!.Value)}."));
     }
 }

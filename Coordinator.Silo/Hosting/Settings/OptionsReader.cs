@@ -266,7 +266,8 @@ internal static class OptionsReader
         if (options.HeartbeatInterval * 3 > options.ElectionTimeout)
         {
             settings.AddProblem(
-                $"Coordinator:HeartbeatInterval is {options.HeartbeatInterval} and Coordinator:ElectionTimeout is {options.ElectionTimeout}. "
+                $"Coordinator:HeartbeatInterval is {DurationFormat.Of(options.HeartbeatInterval)} "
+                + $"and Coordinator:ElectionTimeout is {DurationFormat.Of(options.ElectionTimeout)}. "
                 + $"The timeout must be at least three times the interval.");
         }
 

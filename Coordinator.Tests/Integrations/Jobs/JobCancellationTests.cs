@@ -54,7 +54,7 @@ public sealed class JobCancellationTests : JobTest
 
         Assert.Single(one.Log.Lines, line => line is (4295, LogLevel.Warning, _));
         foreach (JobInstance instance in new[] { one, two })
-            Assert.EndsWith("on instance one is still in progress after its TimeLimit of 00:10:00.", await ProblemAsync(instance), StringComparison.Ordinal);
+            Assert.EndsWith("on instance one is still in progress after its TimeLimit of 10 min.", await ProblemAsync(instance), StringComparison.Ordinal);
         Work.End();
         await Cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
         Assert.Null(await ProblemAsync(two));

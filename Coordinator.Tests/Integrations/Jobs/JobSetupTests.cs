@@ -29,13 +29,13 @@ public sealed class JobSetupTests : JobTest
     [InlineData("TimeZone", "Mars/Base", "Job \"x\" (Jobs:X): TimeZone \"Mars/Base\" was not found")]
     [InlineData("OnOverlap", "Queue", "Jobs:X:OnOverlap is \"Queue\", which is not valid. Expected Skip, Wait, Stop")]
     [InlineData("TimeLimit", "90", "Jobs:X:TimeLimit is \"90\", which is not valid. Expected a duration")]
-    [InlineData("TimeLimit", "0s", "TimeLimit is 00:00:00, but must be greater than 0")]
-    [InlineData("TimeLimit", "1000h", "TimeLimit is 41.16:00:00, but must be greater than 0 and at most 30 days")]
-    [InlineData("SucceedsWithin", "9000h", "SucceedsWithin is 375.00:00:00, but must be greater than 0 and at most 366 days")]
-    [InlineData("LockDelay", "2m", "LockDelay is 00:02:00, but must be from 0 to 1 minute")]
+    [InlineData("TimeLimit", "0s", "TimeLimit is 0 s, but must be greater than 0")]
+    [InlineData("TimeLimit", "1000h", "TimeLimit is 41.67 days, but must be greater than 0 and at most 30 days")]
+    [InlineData("SucceedsWithin", "9000h", "SucceedsWithin is 375 days, but must be greater than 0 and at most 366 days")]
+    [InlineData("LockDelay", "2m", "LockDelay is 2 min, but must be from 0 to 1 minute")]
     [InlineData("Restarts", "0", "Restarts is 0, but must be from 1 to 10")]
     [InlineData("Retries", "101", "Retries is 101, but must be from 0 to 100")]
-    [InlineData("RetryDelay", "25h", "RetryDelay is 1.01:00:00, but must be from 0 to 1 day")]
+    [InlineData("RetryDelay", "25h", "RetryDelay is 25 h, but must be from 0 to 1 day")]
     [InlineData("Shedule", "0 2 * * *", "Jobs:X:Shedule is not a known option")]
     public void An_invalid_option_fails_validation_and_is_named_in_the_error(string option, string value, string problem) =>
         Assert.Contains(problem, Assert.Throws<OptionsValidationException>(() => Read(("Schedule", "1h"), (option, value))).Message, StringComparison.Ordinal);

@@ -49,7 +49,7 @@ public sealed class ScheduledJobTests : JobTest
         Assert.Equal(Hours(1, 1, 1), Work.Due);
         Assert.Equal([JobRunOutcome.Failed, JobRunOutcome.Failed, JobRunOutcome.Succeeded], await OutcomesAsync());
         Assert.Equal("InvalidOperationException: no disk", (await DescribeAsync()).Runs[^1].Message);
-        Assert.Contains(one.Log.Lines, line => line.Id == 4260 && line.Text.EndsWith("The run will be retried after 00:00:10.", StringComparison.Ordinal));
+        Assert.Contains(one.Log.Lines, line => line.Id == 4260 && line.Text.EndsWith("The run will be retried after 10 s.", StringComparison.Ordinal));
 
         // The third attempt is the last one, even if it also fails.
         Work.Do = (_, _) => throw new InvalidOperationException("no disk");
@@ -68,7 +68,7 @@ public sealed class ScheduledJobTests : JobTest
         await Cluster.SkipAsync(Hour + 9 * Minute);
         Assert.NotNull((await DescribeAsync()).Run);
         await Cluster.SkipAsync(Minute);
-        Assert.Equal((JobRunOutcome.Stopped, "The run exceeded its TimeLimit of 00:10:00."), await LastAsync());
+        Assert.Equal((JobRunOutcome.Stopped, "The run exceeded its TimeLimit of 10 min."), await LastAsync());
     }
 
     [Theory]

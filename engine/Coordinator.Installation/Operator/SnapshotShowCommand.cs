@@ -47,7 +47,7 @@ internal static class SnapshotShowCommand
             ("keys", $"{contents.Keys}, of which {contents.BoundKeys} are bound to sessions"),
             ("sessions", Text(contents.Sessions)),
             ("holdings", $"{contents.Holdings}, of which {contents.Leases} are leases; {contents.Waits} waiting"),
-            ("longest hold", $"{TimeSpan.FromMicroseconds(contents.LongestHoldUs)}"),
+            ("longest hold", FormattableString.Invariant($"{contents.LongestHoldUs / 1e6} s")),
             ("state", $"{header.StateBytes} bytes"),
             ("sha256", Convert.ToHexStringLower(file.Sha256.Span)),
         ];

@@ -1,3 +1,4 @@
+
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>The log messages of the private PostgreSQL. Event IDs 1020 to 1033 are stable.</summary>
@@ -16,7 +17,7 @@ internal static partial class PostgresLog
     public static partial void PostgresLost(this ILogger logger, int pid);
 
     [LoggerMessage(1024, LogLevel.Error, "The private PostgreSQL failed to start. Retrying in {Delay}. {Problem}")]
-    public static partial void PostgresNotRestarted(this ILogger logger, TimeSpan delay, string problem);
+    public static partial void PostgresNotRestarted(this ILogger logger, string delay, string problem);
 
     [LoggerMessage(1025, LogLevel.Information, "Private PostgreSQL stopped ({Mode})")]
     public static partial void PostgresStopped(this ILogger logger, string mode);

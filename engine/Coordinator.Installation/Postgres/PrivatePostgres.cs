@@ -231,7 +231,7 @@ internal sealed class PrivatePostgres : IDisposable
             {
                 // Keep retrying, because the PostgreSQL binaries, disk or folder may become available again. Until
                 // then, the silo keeps running with its peers suspended.
-                _logger.PostgresNotRestarted(delay, e.Message);
+                _logger.PostgresNotRestarted(DurationFormat.Of(delay), e.Message);
             }
 
             await Task.Delay(delay, _time, stopping);

@@ -1,3 +1,4 @@
+using Coordinator.Contracts;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 
@@ -118,7 +119,8 @@ public sealed record ClusterRestore
         return Math.Max(file.Header.Index, file.Header.Revision) >= RestoredState.StartMax
             ? $"index {file.Header.Index} or revision {file.Header.Revision} of group {file.Header.Group} is too high for a restored group to start above it"
             : HoldBack < longest
-                ? $"a holder in group {file.Header.Group} can keep using its grant for {longest}, but the grace period is only {HoldBack}. "
+                ? $"a holder in group {file.Header.Group} can keep using its grant for {DurationFormat.Of(longest)}, "
+                    + $"but the grace period is only {DurationFormat.Of(HoldBack.Value)}. "
                     + $"Increase or omit --hold-back"
             : null;
     }

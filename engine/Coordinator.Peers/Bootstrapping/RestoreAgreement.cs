@@ -75,5 +75,5 @@ internal static class RestoreAgreement
         ? "nothing"
         : $"group {group} from the file with sha256 {Convert.ToHexStringLower(order.Files[group].Span)}";
 
-    private static string HeldBack(RestoreOrder order) => $"with --hold-back {TimeSpan.FromMicroseconds(order.HoldBackUs)}";
+    private static string HeldBack(RestoreOrder order) => FormattableString.Invariant($"with --hold-back {order.HoldBackUs / 1e6}s");
 }

@@ -24,7 +24,7 @@ internal static partial class ClientInterfaceLog
 
     [LoggerMessage(1105, LogLevel.Warning,
         "Closed event stream {Path} because the client read no data for {Timeout}")]
-    public static partial void StreamCutOff(this ILogger logger, string path, TimeSpan timeout);
+    public static partial void StreamCutOff(this ILogger logger, string path, string timeout);
 
     [LoggerMessage(1106, LogLevel.Error, "Group administration request {Request} failed with an internal error")]
     public static partial void AdministrationFailed(
@@ -64,7 +64,7 @@ internal static partial class ClientInterfaceLog
     public static partial void SnapshotSent(this ILogger logger, int group, long index, long bytes, string client);
 
     [LoggerMessage(1131, LogLevel.Warning, "Aborted the snapshot download of group {Group} because the client read no data for {Timeout}")]
-    public static partial void SnapshotCutOff(this ILogger logger, int group, TimeSpan timeout);
+    public static partial void SnapshotCutOff(this ILogger logger, int group, string timeout);
 
     [LoggerMessage(1132, LogLevel.Error, "Failed to take a snapshot of group {Group}")]
     public static partial void SaveFailed(this ILogger logger, Exception exception, int group);

@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using Coordinator.Client;
 using Coordinator.Client.Partitions;
 using Coordinator.Client.Releases;
+using Coordinator.Contracts;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -215,7 +216,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
                 : "That is the default endpoint. If this application hosts Coordinator, add this source after AddCoordinator(\"connection name\") "
                 + "or the silo's UseCoordinator(\"connection name\"). ";
             throw new InvalidOperationException(
-                $"The settings under \"{_prefix}\" could not be read from {_endpoints} within {_options.StartTimeout}. {hint}"
+                $"The settings under \"{_prefix}\" could not be read from {_endpoints} within {DurationFormat.Of(_options.StartTimeout)}. {hint}"
                 + $"{reason.Message}{noCopy} To start the application without them, set {nameof(CoordinatorConfigurationOptions.Optional)} to true.",
                 reason);
         }

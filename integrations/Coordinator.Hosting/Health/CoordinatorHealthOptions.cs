@@ -29,6 +29,9 @@ public sealed class CoordinatorHealthOptions
         if (ResourceName.Problem(Key) is { } problem)
             throw new ArgumentException($"{nameof(Key)}: {problem}");
         if (Timeout <= TimeSpan.Zero || Timeout > TimeSpan.FromMinutes(10))
-            throw new ArgumentOutOfRangeException(nameof(Timeout), Timeout, $"{nameof(Timeout)} must be greater than 0 and at most 10 minutes.");
+        {
+            throw new ArgumentOutOfRangeException(
+                nameof(Timeout), DurationFormat.Of(Timeout), $"{nameof(Timeout)} must be greater than 0 and at most 10 minutes.");
+        }
     }
 }

@@ -21,7 +21,8 @@ internal sealed class LiveCheck(CoordinatorClient client, IEnumerable<LeaderStat
         if (leaders.FirstOrDefault(leader => leader.IsOverdue) is { } overdue)
         {
             return new HealthCheckResult(failed,
-                $"The leader service \"{overdue.Name}\" is still running {overdue.Options.StopTimeout} after its CancellationToken was canceled.");
+                $"The leader service \"{overdue.Name}\" is still running {DurationFormat.Of(overdue.Options.StopTimeout)} "
+                + "after its CancellationToken was canceled.");
         }
         Exception? problem =
             await Probe.RunAsync(client, options.Key, ReadConsistency.Serializable, WaitTimeout, cancellationToken);

@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Contracts;
 
 namespace Coordinator.Hosting;
 
@@ -35,7 +36,7 @@ internal static class Probe
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
-            return new TimeoutException($"The cluster did not respond within {timeout}.", e);
+            return new TimeoutException($"The cluster did not respond within {DurationFormat.Of(timeout)}.", e);
         }
         catch (Exception e) when (e is CoordinatorException or TimeoutException or ObjectDisposedException)
         {

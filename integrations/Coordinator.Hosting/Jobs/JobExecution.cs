@@ -103,7 +103,8 @@ internal sealed class JobExecution(
             await execution.RunAsync(scopes, Options.Scopes, create, job => job.StartAsync(_run, over), over);
             if (_run.LostToken.IsCancellationRequested)
                 return Lose(null);
-            JobLog.Succeeded(log, _run.Name, _run.ScheduledFor, Duration());
+            string duration = DurationFormat.Of(Duration());
+            JobLog.Succeeded(log, _run.Name, _run.ScheduledFor, duration);
             if (!over.IsCancellationRequested)
                 return new RunResult { Outcome = RunOutcome.Succeeded };
             JobLog.ReturnedAfterCancellation(log, _run.Name, _run.ScheduledFor);
@@ -127,13 +128,13 @@ internal sealed class JobExecution(
     {
         RunResult failed = new() { Outcome = RunOutcome.Failed, Message = FailureText.Of(fault, span) };
         bool isBlocked = FormerHolderBlock.Find(fault) is not null;
-        JobLog.Failed(log, fault, _run.Name, Duration(), _run.ScheduledFor, _run.Attempt, PlanRetry(failed, isBlocked));
+        JobLog.Failed(log, fault, _run.Name, DurationFormat.Of(Duration()), _run.ScheduledFor, _run.Attempt, PlanRetry(failed, isBlocked));
         return failed;
     }
 
     private RunResult Lose(Exception? fault)
     {
-        JobLog.Lost(log, fault, _run.Name, Duration(), _run.ScheduledFor, _run.FencingToken, AfterLoss);
+        JobLog.Lost(log, fault, _run.Name, DurationFormat.Of(Duration()), _run.ScheduledFor, _run.FencingToken, AfterLoss);
         return new RunResult { Outcome = RunOutcome.Lost };
     }
 
@@ -143,7 +144,7 @@ internal sealed class JobExecution(
             && (Options.OnStop == StoppedInstance.HandOver || Options.OnLostRun == LostRun.StartAgain);
         string why = reason switch
         {
-            StopReason.Limit => $"The run exceeded its {nameof(ScheduledJobOptions.TimeLimit)} of {Options.TimeLimit}.",
+            StopReason.Limit => $"The run exceeded its {nameof(ScheduledJobOptions.TimeLimit)} of {DurationFormat.Of(Options.TimeLimit!.Value)}.",
             StopReason.NextRun => "The next run was due.",
             StopReason.Instance => "The instance is stopping.",
             StopReason.Disabled when state.Partition is not null => "The partition was removed, or the job was disabled on this instance.",
@@ -158,7 +159,7 @@ internal sealed class JobExecution(
             : reason == StopReason.Instance
                 ? "The run's work is incomplete and will not be restarted. To restart such runs, set OnLostRun to StartAgain or OnStop to HandOver."
             : "The run will not be restarted.";
-        JobLog.Stopped(log, _run.Name, Duration(), _run.ScheduledFor, why, next);
+        JobLog.Stopped(log, _run.Name, DurationFormat.Of(Duration()), _run.ScheduledFor, why, next);
         return stopped;
     }
 
@@ -173,13 +174,13 @@ internal sealed class JobExecution(
                 : "The run will not be retried because all Retries have been used.";
         }
         result.RetryAfterUs = (long)delay.TotalMicroseconds;
-        return $"The run will be retried after {delay}.";
+        return $"The run will be retried after {DurationFormat.Of(delay)}.";
     }
 
     private void LogStart(TimeSpan late)
     {
         if (late > Planning.JobPlan.OnTime && _run.Attempt == 1)
-            JobLog.BeginsLate(log, _run.Name, late, _run.ScheduledFor, _run.Attempt, _run.FencingToken);
+            JobLog.BeginsLate(log, _run.Name, DurationFormat.Of(late), _run.ScheduledFor, _run.Attempt, _run.FencingToken);
         else
             JobLog.Begins(log, _run.Name, _run.ScheduledFor, _run.Attempt, _run.FencingToken);
     }
@@ -211,7 +212,7 @@ internal sealed class JobExecution(
 
     private void OnTimeLimit()
     {
-        JobLog.ExceededTimeLimit(log, _run.Name, Options.TimeLimit, _run.ScheduledFor);
+        JobLog.ExceededTimeLimit(log, _run.Name, DurationFormat.Of(Options.TimeLimit!.Value), _run.ScheduledFor);
         Stop(StopReason.Limit);
     }
 

@@ -14,25 +14,25 @@ internal static partial class JobLog
 
     [LoggerMessage(4251, LogLevel.Warning,
         "Job \"{Name}\" is {Late} late in starting the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz}, attempt {Attempt}, with token {Token}")]
-    public static partial void BeginsLate(ILogger log, string name, TimeSpan late, DateTimeOffset scheduledFor, int attempt, long token);
+    public static partial void BeginsLate(ILogger log, string name, string late, DateTimeOffset scheduledFor, int attempt, long token);
 
     [LoggerMessage(4252, LogLevel.Information, "Job \"{Name}\" completed the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} successfully in {Duration}")]
-    public static partial void Succeeded(ILogger log, string name, DateTimeOffset scheduledFor, TimeSpan duration);
+    public static partial void Succeeded(ILogger log, string name, DateTimeOffset scheduledFor, string duration);
 
     [LoggerMessage(4260, LogLevel.Error,
         "Job \"{Name}\" failed after {Duration} in the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz}, attempt {Attempt}. {Next}")]
     public static partial void Failed(
-        ILogger log, Exception fault, string name, TimeSpan duration, DateTimeOffset scheduledFor, int attempt, string next);
+        ILogger log, Exception fault, string name, string duration, DateTimeOffset scheduledFor, int attempt, string next);
 
     [LoggerMessage(4261, LogLevel.Warning,
         "Job \"{Name}\" was stopped after {Duration} in the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz}. {Reason} {Next}")]
-    public static partial void Stopped(ILogger log, string name, TimeSpan duration, DateTimeOffset scheduledFor, string reason, string next);
+    public static partial void Stopped(ILogger log, string name, string duration, DateTimeOffset scheduledFor, string reason, string next);
 
     [LoggerMessage(4262, LogLevel.Error,
         "Job \"{Name}\" lost its lock after {Duration} in the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} with token {Token}. "
         + "{Next} Late writes from this run are rejected only if they are fenced")]
     public static partial void Lost(
-        ILogger log, Exception? fault, string name, TimeSpan duration, DateTimeOffset scheduledFor, long token, string next);
+        ILogger log, Exception? fault, string name, string duration, DateTimeOffset scheduledFor, long token, string next);
 
     [LoggerMessage(4263, LogLevel.Warning,
         "Job \"{Name}\" was canceled but is still executing the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss "
@@ -87,7 +87,7 @@ internal static partial class JobLog
     public static partial void TaskBegins(ILogger log, string name, long token);
 
     [LoggerMessage(4281, LogLevel.Information, "Startup task \"{Name}\" completed in {Duration}")]
-    public static partial void TaskEnded(ILogger log, string name, TimeSpan duration);
+    public static partial void TaskEnded(ILogger log, string name, string duration);
 
     [LoggerMessage(4282, LogLevel.Information, "Startup task \"{Name}\" is waiting because another session holds its lock. {Holders}")]
     public static partial void TaskWaits(ILogger log, string name, string holders);
@@ -124,7 +124,7 @@ internal static partial class JobLog
     [LoggerMessage(4295, LogLevel.Warning,
         "Job \"{Name}\" exceeded its TimeLimit of {Limit} in the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz}. "
         + "The run is being canceled, and no other run of the job can start until it ends")]
-    public static partial void ExceededTimeLimit(ILogger log, string name, TimeSpan? limit, DateTimeOffset scheduledFor);
+    public static partial void ExceededTimeLimit(ILogger log, string name, string limit, DateTimeOffset scheduledFor);
 
     [LoggerMessage(4296, LogLevel.Warning,
         "Job \"{Name}\" returned after the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} was canceled. The run counts as successful and will not "

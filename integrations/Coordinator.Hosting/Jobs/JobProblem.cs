@@ -36,7 +36,7 @@ internal static class JobProblem
     /// <summary>Describes a run that is still in progress after its time limit.</summary>
     public static string DescribeOverrun(JobSchedule schedule, JobRunInfo run, TimeSpan limit) =>
         $"The run for {schedule.InZone(DateTimeOffset.FromUnixTimeMilliseconds(run.DueUnixMs)):yyyy-MM-dd HH:mm:ss zzz} on instance {run.Instance} "
-        + $"is still in progress after its {nameof(ScheduledJobOptions.TimeLimit)} of {limit}.";
+        + $"is still in progress after its {nameof(ScheduledJobOptions.TimeLimit)} of {DurationFormat.Of(limit)}.";
 
     /// <summary>
     /// Returns the run that failed and will not be retried. A failure before the job was last resumed is ignored,

@@ -172,15 +172,21 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions, IFencedWorkOption
         if (Restarts is < 1 or > MaxRestarts)
             yield return $"{nameof(Restarts)} is {Restarts}, but must be from 1 to {MaxRestarts}.";
         if (TimeLimit <= TimeSpan.Zero || TimeLimit > MaxLimit)
-            yield return $"{nameof(TimeLimit)} is {TimeLimit}, but must be greater than 0 and at most {MaxLimit.Days} days. Omit it to run without a limit.";
+        {
+            yield return $"{nameof(TimeLimit)} is {DurationFormat.Of(TimeLimit.Value)}, "
+                + $"but must be greater than 0 and at most {MaxLimit.Days} days. Omit it to run without a limit.";
+        }
         if (Retries is < 0 or > MaxRetries)
             yield return $"{nameof(Retries)} is {Retries}, but must be from 0 to {MaxRetries}.";
         if (RetryDelay < TimeSpan.Zero || RetryDelay > MaxTime)
-            yield return $"{nameof(RetryDelay)} is {RetryDelay}, but must be from 0 to 1 day.";
+            yield return $"{nameof(RetryDelay)} is {DurationFormat.Of(RetryDelay)}, but must be from 0 to 1 day.";
         if (SucceedsWithin <= TimeSpan.Zero || SucceedsWithin > MaxSuccess)
-            yield return $"{nameof(SucceedsWithin)} is {SucceedsWithin}, but must be greater than 0 and at most {MaxSuccess.Days} days.";
+        {
+            yield return $"{nameof(SucceedsWithin)} is {DurationFormat.Of(SucceedsWithin.Value)}, "
+                + $"but must be greater than 0 and at most {MaxSuccess.Days} days.";
+        }
         if (LockDelay < TimeSpan.Zero || LockDelay > Limits.LockDelayMax)
-            yield return $"{nameof(LockDelay)} is {LockDelay}, but must be from 0 to 1 minute.";
+            yield return $"{nameof(LockDelay)} is {DurationFormat.Of(LockDelay)}, but must be from 0 to 1 minute.";
         if (PartitionSourceType.FindIntervalProblem(PartitionRefreshInterval) is { } interval)
             yield return interval;
     }

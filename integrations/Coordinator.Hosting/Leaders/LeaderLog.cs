@@ -21,7 +21,7 @@ internal static partial class LeaderLog
 
     [LoggerMessage(4210, LogLevel.Error,
         "Leader service \"{Name}\" failed. Another instance can take over, and this instance will campaign again after {Pause}")]
-    public static partial void Failed(ILogger log, Exception fault, string name, TimeSpan pause);
+    public static partial void Failed(ILogger log, Exception fault, string name, string pause);
 
     [LoggerMessage(4211, LogLevel.Error, "Leader service \"{Name}\" threw an exception while stopping")]
     public static partial void FailedToEnd(ILogger log, Exception fault, string name);
@@ -29,7 +29,7 @@ internal static partial class LeaderLog
     [LoggerMessage(4212, LogLevel.Error,
         "Leader service \"{Name}\" is still running {Time} after its CancellationToken was canceled. "
         + "Another instance might already be the leader, and only the fencing token prevents conflicting writes")]
-    public static partial void IsOverdue(ILogger log, string name, TimeSpan time);
+    public static partial void IsOverdue(ILogger log, string name, string time);
 
     [LoggerMessage(EventId = 4220, Message = "The campaign for \"{Name}\" failed and will be retried. {Reason}")]
     public static partial void NotCampaigned(ILogger log, LogLevel level, string name, string reason);

@@ -72,11 +72,11 @@ public sealed class LeaderServiceOptions : IGuardedWorkOptions, IFencedWorkOptio
         if (ResourceName.LabelProblem(Value) is { } problem)
             throw new ArgumentException($"{nameof(Value)}: {problem}");
         Require(Leaders is >= 1 and <= Limits.PermitsMax, nameof(Leaders), Leaders, $"from 1 to {Limits.PermitsMax}");
-        Require(RetryDelay > TimeSpan.Zero, nameof(RetryDelay), RetryDelay, "greater than 0");
-        Require(MaxRetryDelay >= RetryDelay && MaxRetryDelay <= TimeSpan.FromDays(1), nameof(MaxRetryDelay), MaxRetryDelay,
+        Require(RetryDelay > TimeSpan.Zero, nameof(RetryDelay), DurationFormat.Of(RetryDelay), "greater than 0");
+        Require(MaxRetryDelay >= RetryDelay && MaxRetryDelay <= TimeSpan.FromDays(1), nameof(MaxRetryDelay), DurationFormat.Of(MaxRetryDelay),
             $"from {nameof(RetryDelay)} to 1 day");
-        Require(LockDelay >= TimeSpan.Zero && LockDelay <= Limits.LockDelayMax, nameof(LockDelay), LockDelay, "from 0 to 1 minute");
-        Require(StopTimeout > TimeSpan.Zero && StopTimeout <= TimeSpan.FromDays(1), nameof(StopTimeout), StopTimeout,
+        Require(LockDelay >= TimeSpan.Zero && LockDelay <= Limits.LockDelayMax, nameof(LockDelay), DurationFormat.Of(LockDelay), "from 0 to 1 minute");
+        Require(StopTimeout > TimeSpan.Zero && StopTimeout <= TimeSpan.FromDays(1), nameof(StopTimeout), DurationFormat.Of(StopTimeout),
             "greater than 0 and at most 1 day");
     }
 

@@ -78,7 +78,7 @@ internal sealed class LeaderServiceRunner<TService>(
                     continue;
                 state.Failed(fault, time.GetElapsedTime(campaigned));
                 TimeSpan next = pause.NextDelayWithJitter();
-                LeaderLog.Failed(log, fault, state.Name, next);
+                LeaderLog.Failed(log, fault, state.Name, DurationFormat.Of(next));
                 await Task.Delay(next, time, stopping.Token);
             }
         }
@@ -172,7 +172,7 @@ internal sealed class LeaderServiceRunner<TService>(
     private void BecomeOverdue(HoldingHandle leadership)
     {
         if (state.TryBecomeOverdue(leadership))
-            LeaderLog.IsOverdue(log, state.Name, _options.StopTimeout);
+            LeaderLog.IsOverdue(log, state.Name, DurationFormat.Of(_options.StopTimeout));
     }
 
     private static string ReasonOf(HoldingHandle leadership, CancellationToken stopping) =>

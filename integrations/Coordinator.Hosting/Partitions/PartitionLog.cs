@@ -40,7 +40,7 @@ internal static partial class PartitionLog
     public static partial void Failed(ILogger log, Exception fault, string partition, string name);
 
     [LoggerMessage(4664, LogLevel.Error, "Partition \"{Partition}\" of \"{Name}\" is still running {Time} after its CancellationToken was canceled")]
-    public static partial void IsOverdue(ILogger log, string partition, string name, TimeSpan time);
+    public static partial void IsOverdue(ILogger log, string partition, string name, string time);
 
     [LoggerMessage(4665, LogLevel.Warning, "A request of partitioned service \"{Name}\" failed and will be retried. {Reason}")]
     public static partial void RequestFailed(ILogger log, string name, string reason);

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace Coordinator.Hosting;
@@ -15,7 +16,7 @@ internal sealed class PartitionSourceType([DynamicallyAccessedMembers(Dynamicall
 
     /// <summary>Returns the problem with a refresh interval, or <see langword="null"/> if it is valid.</summary>
     public static string? FindIntervalProblem(TimeSpan interval) => interval < TimeSpan.FromSeconds(1) || interval > TimeSpan.FromDays(1)
-        ? $"{nameof(ScheduledJobOptions.PartitionRefreshInterval)} is {interval}, but must be from 1 second to 1 day."
+        ? $"{nameof(ScheduledJobOptions.PartitionRefreshInterval)} is {DurationFormat.Of(interval)}, but must be from 1 second to 1 day."
         : null;
 
     /// <summary>Calls the source in a new scope.</summary>

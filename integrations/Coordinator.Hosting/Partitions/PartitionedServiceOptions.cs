@@ -100,20 +100,20 @@ public sealed class PartitionedServiceOptions : IGuardedWorkOptions, IFencedWork
         if (PartitionSource is null && PartitionCount is < 1 or > PartitionSet.MaxCount)
             yield return $"{nameof(PartitionCount)} is {PartitionCount}. Set it to a number from 1 to {PartitionSet.MaxCount}, or call UsePartitionSource.";
         if (LockDelay < TimeSpan.Zero || LockDelay > Limits.LockDelayMax)
-            yield return $"{nameof(LockDelay)} is {LockDelay}, but must be from 0 to 1 minute.";
+            yield return $"{nameof(LockDelay)} is {DurationFormat.Of(LockDelay)}, but must be from 0 to 1 minute.";
         if (PartitionSourceType.FindIntervalProblem(PartitionRefreshInterval) is { } interval)
             yield return interval;
         if (MaxPartitionsPerInstance < 1)
             yield return $"{nameof(MaxPartitionsPerInstance)} is {MaxPartitionsPerInstance}, but must be at least 1.";
         if (SettlingPeriod < TimeSpan.Zero || SettlingPeriod > MaxTime)
-            yield return $"{nameof(SettlingPeriod)} is {SettlingPeriod}, but must be from 0 to 1 day.";
+            yield return $"{nameof(SettlingPeriod)} is {DurationFormat.Of(SettlingPeriod)}, but must be from 0 to 1 day.";
         if (MaxConcurrentMoves < 1)
             yield return $"{nameof(MaxConcurrentMoves)} is {MaxConcurrentMoves}, but must be at least 1.";
         if (RetryDelay <= TimeSpan.Zero)
-            yield return $"{nameof(RetryDelay)} is {RetryDelay}, but must be greater than 0.";
+            yield return $"{nameof(RetryDelay)} is {DurationFormat.Of(RetryDelay)}, but must be greater than 0.";
         if (MaxRetryDelay < RetryDelay || MaxRetryDelay > MaxTime)
-            yield return $"{nameof(MaxRetryDelay)} is {MaxRetryDelay}, but must be from {nameof(RetryDelay)} to 1 day.";
+            yield return $"{nameof(MaxRetryDelay)} is {DurationFormat.Of(MaxRetryDelay)}, but must be from {nameof(RetryDelay)} to 1 day.";
         if (StopTimeout <= TimeSpan.Zero || StopTimeout > MaxTime)
-            yield return $"{nameof(StopTimeout)} is {StopTimeout}, but must be greater than 0 and at most 1 day.";
+            yield return $"{nameof(StopTimeout)} is {DurationFormat.Of(StopTimeout)}, but must be greater than 0 and at most 1 day.";
     }
 }

@@ -183,7 +183,7 @@ internal sealed class PartitionedServiceRunner<TService>(
                 PartitionLog.Failed(_partitionLog, failed.Exception, failed.Partition, state.Name);
                 break;
             case PartitionEvent.IgnoresCancellation overdue:
-                PartitionLog.IsOverdue(_partitionLog, overdue.Partition, state.Name, Current.StopTimeout);
+                PartitionLog.IsOverdue(_partitionLog, overdue.Partition, state.Name, DurationFormat.Of(Current.StopTimeout));
                 break;
             case PartitionEvent.RequestFailed request:
                 PartitionLog.RequestFailed(_partitionLog, state.Name, request.Exception.Message);

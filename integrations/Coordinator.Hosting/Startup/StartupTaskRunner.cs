@@ -89,7 +89,8 @@ internal sealed class StartupTaskRunner(
             JobLog.TaskLost(log, task.Name);
             return false;
         }
-        JobLog.TaskEnded(log, task.Name, time.GetElapsedTime(began));
+        string duration = DurationFormat.Of(time.GetElapsedTime(began));
+        JobLog.TaskEnded(log, task.Name, duration);
         return true;
 
         async Task WorkAsync(CancellationToken stopping)

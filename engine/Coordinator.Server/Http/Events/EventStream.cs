@@ -1,3 +1,4 @@
+using Coordinator.Contracts;
 using Coordinator.Server.Access;
 using Coordinator.Silo.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -51,7 +52,7 @@ internal sealed class EventStream(
             }
             catch (OperationCanceledException) when (timeout.IsCancellationRequested)
             {
-                logger.StreamCutOff(context.Request.Path, options.StreamWriteTimeout);
+                logger.StreamCutOff(context.Request.Path, DurationFormat.Of(options.StreamWriteTimeout));
                 context.Abort();
                 return false;
             }

@@ -1,3 +1,4 @@
+using Coordinator.Contracts;
 using Coordinator.Grains.Backup;
 using Coordinator.Replica;
 using Coordinator.Server.Access;
@@ -27,7 +28,7 @@ internal sealed class SnapshotSender(HttpInterfaceOptions options, TimeProvider 
         {
             if (!await SendAsync(context, piece))
             {
-                logger.SnapshotCutOff(state.Group, options.StreamWriteTimeout);
+                logger.SnapshotCutOff(state.Group, DurationFormat.Of(options.StreamWriteTimeout));
                 context.Abort();
                 return;
             }
