@@ -1,5 +1,4 @@
 using Coordinator.Replica.State;
-using Coordinator.Tests.EndToEnd;
 
 namespace Coordinator.Tests.Upgrade;
 
