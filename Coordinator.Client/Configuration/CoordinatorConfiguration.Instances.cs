@@ -20,7 +20,7 @@ public partial class CoordinatorConfiguration
     /// </summary>
     /// <param name="prefix">The key prefix that determines which Raft group receives the request.</param>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
-    internal async Task<InstanceReports> AskAboutInstancesAsync(string prefix, ClusterRequest request, CancellationToken cancellationToken)
+    internal async Task<InstanceReports> RequestInstancesAsync(string prefix, ClusterRequest request, CancellationToken cancellationToken)
     {
         Scope scope = Scope.OfPrefix(prefix);
         int groups = await _groups.CountAsync(cancellationToken).ConfigureAwait(false);

@@ -1,5 +1,5 @@
 using Coordinator.Client;
-using Coordinator.Client.Releases;
+using Coordinator.Client.Rollouts;
 using Coordinator.Contracts;
 using Coordinator.Replica.Instances;
 
@@ -8,22 +8,23 @@ namespace Coordinator.Tests.Client;
 /// <summary>Tests whether a rollout can be published after its healthy canary has ended, on scripted time.</summary>
 public sealed class CanaryVerdictTests
 {
-    private static readonly StoredRelease Rollout = new() { Id = "r", Prefix = "app/", First = "canary", Changes = [new StoredChange("app/a", 0, null, null)] };
+    private static readonly StoredRollout Rollout =
+        new() { Id = "r", Prefix = "app/", First = "canary", Changes = [new RolloutChange("app/a", 0, null, null)] };
 
     [Fact]
     public void A_killed_canary_prevents_publishing_unless_it_is_ignored()
     {
         InstanceReports reports = After(30, isOrderly: false);
 
-        CoordinatorException error = Assert.Throws<CoordinatorException>(() => CanaryVerdict.Judge(Rollout, [], reports.Missing, isIgnored: false));
+        CoordinatorException error = Assert.Throws<CoordinatorException>(() => CanaryVerdict.Evaluate(Rollout, [], reports.Missing, isIgnored: false));
 
         Assert.Equal(ErrorCode.ReleaseRefused, error.Code);
-        Assert.StartsWith("1 instance (web) crashed", CanaryVerdict.Judge(Rollout, [], reports.Missing, isIgnored: true), StringComparison.Ordinal);
+        Assert.StartsWith("1 instance (web) crashed", CanaryVerdict.Evaluate(Rollout, [], reports.Missing, isIgnored: true), StringComparison.Ordinal);
     }
 
     [Fact]
     public void An_orderly_stop_causes_only_a_warning() => Assert.StartsWith(
-        "No instance with the label", CanaryVerdict.Judge(Rollout, [], After(30, isOrderly: true).Missing, isIgnored: false), StringComparison.Ordinal);
+        "No instance with the label", CanaryVerdict.Evaluate(Rollout, [], After(30, isOrderly: true).Missing, isIgnored: false), StringComparison.Ordinal);
 
     private static InstanceReports After(int seconds, bool isOrderly)
     {

@@ -18,8 +18,8 @@ public sealed class CanaryExitTests(ServedGroup group) : IClassFixture<ServedGro
         using (UserProcess canary = UserProcess.Start("canary", $"{group.Address}\n{end}/"))
             await canary.FollowAsync(_ => { }).WaitAsync(ServedGroup.WaitTimeout);
 
-        SettingsRelease release = (await group.Client.Configuration.FindRolloutAsync($"{end}/"))!;
-        Assert.Equal(reason is not null, release.IsDropped);
-        Assert.Contains(reason ?? "", release.Reason ?? "", StringComparison.Ordinal);
+        SettingsRelease rollout = (await group.Client.Configuration.FindRolloutAsync($"{end}/"))!;
+        Assert.Equal(reason is not null, rollout.IsDropped);
+        Assert.Contains(reason ?? "", rollout.Reason ?? "", StringComparison.Ordinal);
     }
 }

@@ -31,13 +31,13 @@ public sealed class InApplicationCanaryTests(PostgresServer server) : InApplicat
     {
         IHost other = await StartAsync();
         await PutAsync(other, "ready");
-        SettingsRelease release = await Of(other).Configuration
+        SettingsRelease rollout = await Of(other).Configuration
             .ReleaseAsync("app/", [new("End", "kill")], "canary", new ReleaseOptions { SkipValidation = true });
 
         using (UserProcess canary = UserProcess.Start("canary", $"{ConnectionString}\n{Folder}\napp/"))
             await canary.FollowAsync(_ => { }).WaitAsync(WaitTimeout);
 
-        CoordinatorException dropped = await Assert.ThrowsAsync<CoordinatorException>(() => release.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout));
+        CoordinatorException dropped = await Assert.ThrowsAsync<CoordinatorException>(() => rollout.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout));
         Assert.Contains("has not reported since", dropped.Message, StringComparison.Ordinal);
     }
 

@@ -1,6 +1,6 @@
 using System.Data.Common;
 using Coordinator.Client;
-using Coordinator.Client.Releases;
+using Coordinator.Client.Rollouts;
 using Coordinator.Configuration;
 using Coordinator.Configuration.Provider;
 using Microsoft.AspNetCore.Authentication.Cookies;
@@ -111,16 +111,16 @@ public sealed class RolloutCheckTests(ServedGroup group) : IClassFixture<ServedG
     [Fact]
     public async Task Publishing_asks_the_instances_that_started_after_the_rollout()
     {
-        SettingsRelease release = await Stored.ReleaseAsync("since/", [new("Shop:Items", "20")], "canary", Unchecked);
+        SettingsRelease rollout = await Stored.ReleaseAsync("since/", [new("Shop:Items", "20")], "canary", Unchecked);
         await using ShopApplication later = await ShopApplication.StartAsync("since", group.Address, max: 10);
         await UntilListedAsync("since", 1);
 
-        ReleaseRefusedException rejected = await Assert.ThrowsAsync<ReleaseRefusedException>(() => release.PublishAsync());
+        ReleaseRefusedException rejected = await Assert.ThrowsAsync<ReleaseRefusedException>(() => rollout.PublishAsync());
 
         Assert.Equal([later.Name], Assert.Single(rejected.Check!.Checked).Names);
         Assert.Null(await Stored.GetAsync("since/Shop/Items"));
-        await release.PublishAsync(Unchecked);
-        Assert.True(release.IsPublished);
+        await rollout.PublishAsync(Unchecked);
+        Assert.True(rollout.IsPublished);
     }
 
     [Fact]
@@ -129,10 +129,10 @@ public sealed class RolloutCheckTests(ServedGroup group) : IClassFixture<ServedG
         IHost canary = await BuildAsync("worker", services => services.AddHostedService<FailingWorker>(), "canary");
         Task running = canary.RunAsync();
 
-        SettingsRelease release = await Stored.ReleaseAsync("worker/", [new("Fatal", "hunter2")], "canary", Unchecked);
+        SettingsRelease rollout = await Stored.ReleaseAsync("worker/", [new("Fatal", "hunter2")], "canary", Unchecked);
         await running.WaitAsync(WaitTimeout);
 
-        CoordinatorException dropped = await Assert.ThrowsAsync<CoordinatorException>(() => release.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout));
+        CoordinatorException dropped = await Assert.ThrowsAsync<CoordinatorException>(() => rollout.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout));
         Assert.EndsWith("FailingWorker: InvalidOperationException: Cannot work with ***.", dropped.Message, StringComparison.Ordinal);
     }
 
@@ -151,7 +151,7 @@ public sealed class RolloutCheckTests(ServedGroup group) : IClassFixture<ServedG
             services.AddHostedService<FailingWorker>();
         using IHost host = web?.Build() ?? plain.Build();
 
-        HostSample sample = await new ApplicationHost(host, HostHook.In(host, view)).SampleAsync(CancellationToken.None);
+        HostHealthSample sample = await new ApplicationHost(host, HostHook.In(host, view)).SampleAsync(CancellationToken.None);
 
         Assert.Equal(isStarting ? HostPhase.Starting : HostPhase.Built, sample.Phase);
     }
@@ -164,7 +164,7 @@ public sealed class RolloutCheckTests(ServedGroup group) : IClassFixture<ServedG
 
         await Stored.ReleaseAsync("sick/", [new("Shop:Items", "6")], "canary");
 
-        Assert.Equal(["mail"], StoredRelease.Read((await Stored.GetAsync("~releases/sick/~release"))!)!.Unhealthy);
+        Assert.Equal(["mail"], StoredRollout.Read((await Stored.GetAsync("~releases/sick/~release"))!)!.Unhealthy);
     }
 
     [Fact]

@@ -15,7 +15,7 @@ public sealed class InstanceLimitsTests
     {
         int accepted = Fill(nowMs: 0);
 
-        Assert.InRange((long)accepted * Large("flood", 0).CalculateSize(), 1, ReportBudget.MaxBytes / 4);
+        Assert.InRange((long)accepted * Large("flood", 0).CalculateSize(), 1, InstanceReportMemoryBudget.MaxBytes / 4);
         Assert.Equal(ErrorCode.Ok, _table.Take(Large("flood", 0), term: 1, nowMs: 0).Refusal);
         ReportInstance other = Large("shop", -1);
         Assert.Equal(ErrorCode.Ok, _table.Take(other, term: 1, nowMs: 0).Refusal);
@@ -28,12 +28,13 @@ public sealed class InstanceLimitsTests
     [Fact]
     public void The_failures_of_one_identity_are_limited_and_do_not_displace_those_of_another()
     {
-        FailureList failures = new();
+        RecentRolloutFailures failures = new();
         failures.Add(new ReportInstance { Identity = "shop" }, new InstanceRelease { Id = "0" }, "It failed.", nowMs: 0);
         for (int i = 0; i < 1000; i++)
             failures.Add(new ReportInstance { Identity = "flood" }, new InstanceRelease { Id = $"{i}" }, "It failed.", nowMs: 0);
 
-        Assert.Equal([1, FailureList.MaxPerIdentity], failures.TakeDue(nowMs: 0).CountBy(failure => failure.Reporter.Identity).Select(count => count.Value));
+        Assert.Equal(
+            [1, RecentRolloutFailures.MaxPerIdentity], failures.TakeDue(nowMs: 0).CountBy(failure => failure.Reporter.Identity).Select(count => count.Value));
     }
 
     [Fact]

@@ -65,13 +65,13 @@ public sealed class InstanceTableTests
 
     private InstanceReports At(long nowMs) => _table.Find(new FindInstances { Prefix = "app/" }, term: 1, nowMs);
 
-    private static ReportInstance Report(string name, InstanceRelease? release = null, string prefix = "app/", long revision = 7) => new()
+    private static ReportInstance Report(string name, InstanceRelease? rollout = null, string prefix = "app/", long revision = 7) => new()
     {
         Instance = name,
         Name = name,
         Prefix = prefix,
         Revision = revision,
         NextMs = 5000,
-        Releases = { release is null ? [] : new[] { release } },
+        Releases = { rollout is null ? [] : new[] { rollout } },
     };
 }

@@ -3,7 +3,7 @@ using Coordinator.Simulation.Cluster;
 using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Faults;
 using Coordinator.Simulation.Partitions;
-using Coordinator.Simulation.Releases;
+using Coordinator.Simulation.Rollouts;
 using Coordinator.Simulation.Running;
 using Xunit.Sdk;
 
@@ -35,8 +35,8 @@ public sealed class SeedTests
     /// The simulation events that must each occur at least once. These events show that the regular test run exercises
     /// settings rollouts even though it uses few seeds.
     /// </summary>
-    private static readonly Happening[] OfEachRelease =
-        [Happening.ReleasedToAll, Happening.ReleasePutOut, Happening.ReleasePublished, Happening.ReleaseDropped, Happening.InstanceHadRelease];
+    private static readonly Happening[] OfEachRollout =
+        [Happening.RolloutPublishedDirectly, Happening.RolloutStarted, Happening.RolloutPublished, Happening.RolloutDropped, Happening.InstanceUsedRollout];
 
     [Fact]
     public void Simulated_clusters_keep_all_invariants_under_faults_and_recover_afterward() => RunAll(First, EverydayCount);
@@ -59,16 +59,16 @@ public sealed class SeedTests
     [Fact]
     public void Each_application_instance_always_has_a_complete_version_of_the_rolled_out_settings()
     {
-        Happenings total = RunAll(ReleaseWorkload.FirstSeed, EverydayReleasesCount);
-        Assert.DoesNotContain(0, OfEachRelease.Select(happening => total[happening]));
+        Happenings total = RunAll(RolloutWorkload.FirstSeed, EverydayReleasesCount);
+        Assert.DoesNotContain(0, OfEachRollout.Select(happening => total[happening]));
     }
 
     [Fact]
     [Trait("Category", "Long")]
     public void Rollout_invariants_hold_over_more_seeds()
     {
-        Assert.Empty(RunAll(ReleaseWorkload.FirstSeed, ReleasesCount).Missing(ofReleases: true));
-        Assert.All(TestSeeds.FromSet(first: 0, count: 10), seed => Run(ReleaseWorkload.FirstSeed + (ulong)seed));
+        Assert.Empty(RunAll(RolloutWorkload.FirstSeed, ReleasesCount).Missing(ofReleases: true));
+        Assert.All(TestSeeds.FromSet(first: 0, count: 10), seed => Run(RolloutWorkload.FirstSeed + (ulong)seed));
     }
 
     [Fact]
@@ -124,7 +124,7 @@ public sealed class SeedTests
     [InlineData(7UL)]
     [InlineData(42UL)]
     [InlineData(754UL)]
-    [InlineData(ReleaseWorkload.FirstSeed)]
+    [InlineData(RolloutWorkload.FirstSeed)]
     [Trait("Category", "Slow")]
     public void Same_seed_produces_the_same_trace(ulong seed)
     {

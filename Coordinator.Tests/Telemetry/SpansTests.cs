@@ -57,7 +57,7 @@ public sealed class SpansTests : IDisposable
         using Activity caller = _callers.StartActivity("work")!;
         ClusterRequest report = new() { ReportInstance = new ReportInstance { Instance = "a", Name = "a", Prefix = "shop/" } };
         // This test's silo does not support instance reports, so the call fails.
-        await Record.ExceptionAsync(() => client.Configuration.AskAboutInstancesAsync("shop/", report, CancellationToken.None));
+        await Record.ExceptionAsync(() => client.Configuration.RequestInstancesAsync("shop/", report, CancellationToken.None));
         Assert.Null(await client.Configuration.GetAsync("missing"));
 
         Assert.All(await EndedAsync(caller, 2), span => Assert.Equal("GetConfig", span.OperationName));

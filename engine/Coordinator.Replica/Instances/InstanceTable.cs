@@ -37,7 +37,7 @@ public sealed class InstanceTable
     /// How long a missing instance is kept after its report was due, in milliseconds. This must exceed the time that a
     /// rollout waits for validation.
     /// </summary>
-    private const int MissingKeptMs = 600_000;
+    private const int MissingRetentionMs = 600_000;
 
     /// <summary>
     /// How long a canary on trial must be missing before its rollout is dropped. A report of a healthy canary can be
@@ -48,8 +48,8 @@ public sealed class InstanceTable
     private const int SweepMs = 500;
 
     private readonly Dictionary<string, Instance> _instances = new(StringComparer.Ordinal);
-    private readonly FailureList _failed = new();
-    private readonly ReportBudget _budget = new();
+    private readonly RecentRolloutFailures _failed = new();
+    private readonly InstanceReportMemoryBudget _budget = new();
 
     // The identities whose reports were rejected for lack of room since the last sweep.
     private readonly HashSet<string> _full = new(StringComparer.Ordinal);
@@ -67,7 +67,7 @@ public sealed class InstanceTable
         ReportInstance? previous = _instances.GetValueOrDefault(report.Instance)?.Report;
         if (previous is { Identity.Length: > 0 } && report.HasIdentity && report.Identity != previous.Identity)
             return new InstanceReports { Refusal = ErrorCode.PermissionDenied };
-        foreach (InstanceRelease failed in report.Releases.Where(release => release.Problem.Length > 0))
+        foreach (InstanceRelease failed in report.Releases.Where(rollout => rollout.Problem.Length > 0))
             Fail(report, failed, failed.Problem, nowMs);
         if (report.Ended)
         {
@@ -94,9 +94,9 @@ public sealed class InstanceTable
         ILookup<bool, ReportInstance> byIsRunning = _instances.Values
             .Where(instance => instance.Report.Prefix.StartsWith(find.Prefix, StringComparison.Ordinal)
                 || find.Prefix.StartsWith(instance.Report.Prefix, StringComparison.Ordinal))
-            .Where(instance => nowMs - instance.DueMs < MissingKeptMs)
+            .Where(instance => nowMs - instance.DueMs < MissingRetentionMs)
             .ToLookup(instance => !instance.IsMissing || nowMs - instance.DueMs < find.WaitedMs, instance => instance.Report);
-        response.Unknown.AddRange(find.Instances.Where(id => !_instances.TryGetValue(id, out Instance? known) || nowMs - known.DueMs >= MissingKeptMs));
+        response.Unknown.AddRange(find.Instances.Where(id => !_instances.TryGetValue(id, out Instance? known) || nowMs - known.DueMs >= MissingRetentionMs));
         response.Summaries.AddRange(Summarize(byIsRunning[true], find));
         response.Missing.AddRange(Summarize(byIsRunning[false], find));
         return response;
@@ -147,11 +147,11 @@ public sealed class InstanceTable
             {
                 if (late.MissingForMs < DropAfterMs && (late.MissingForMs += observedMs) >= DropAfterMs)
                 {
-                    foreach (InstanceRelease begun in late.Report.Releases.Where(release => release.OnTrial))
+                    foreach (InstanceRelease begun in late.Report.Releases.Where(rollout => rollout.OnTrial))
                         Fail(late.Report, begun, "The instance has not reported since it started to use these settings.", nowMs);
                 }
                 // In a full table, missing instances make room for running ones.
-                if (nowMs - late.DueMs >= MissingKeptMs || _instances.Count >= InstancesMax || _full.Contains(late.Report.Identity))
+                if (nowMs - late.DueMs >= MissingRetentionMs || _instances.Count >= InstancesMax || _full.Contains(late.Report.Identity))
                     Remove(late.Report.Instance);
             }
             else if (late.MissedSinceMs is not { } since)
@@ -172,7 +172,7 @@ public sealed class InstanceTable
             _budget.Remove(removed.Report);
     }
 
-    private void Fail(ReportInstance report, InstanceRelease release, string problem, long nowMs) => _failed.Add(report, release, problem, nowMs);
+    private void Fail(ReportInstance report, InstanceRelease rollout, string problem, long nowMs) => _failed.Add(report, rollout, problem, nowMs);
 
     private InstanceReports Respond(long nowMs)
     {

@@ -3,7 +3,7 @@ using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Backup;
 using Coordinator.Server.Http;
-using Coordinator.Server.Releases;
+using Coordinator.Server.Rollouts;
 using Coordinator.Server.Telemetry;
 using Coordinator.Silo.Http;
 
@@ -67,7 +67,7 @@ internal sealed class CheckedGateway(
         command.Identity = caller.Identity;
         // Describe the client only in commands that the audit log can record, to keep frequent log entries small.
         command.Client = command is { SessionId: 0, CreateSession: null, AcquireLease: null, RenewLease: null, ReleaseLease: null } ? caller.Client : "";
-        command.AuditAction = command.RollBackConfig is null ? ReleaseRecords.StepOf(command) : AuditAction.Rollback;
+        command.AuditAction = command.RollBackConfig is null ? RolloutRecordSanitizer.StepOf(command) : AuditAction.Rollback;
         command.SecretPrefixes = _secrets.PrefixesFor(command);
         return RequestMetrics.MeasureAsync(
             RequestMetrics.Begin(), command.OperationCase,
@@ -94,12 +94,12 @@ internal sealed class CheckedGateway(
                 : GroupRules.Route(command, requestedGroup, Groups),
             async group =>
             {
-                Command proposed = ReleaseRecords.AreIn(command)
-                    ? await new ReleaseRecords(this, caller, abandoned).CorrectAsync(command, group.Group)
+                Command proposed = RolloutRecordSanitizer.AreIn(command)
+                    ? await new RolloutRecordSanitizer(this, caller, abandoned).CorrectAsync(command, group.Group)
                     : command;
                 proposed = _secrets.Protect(proposed);
                 CommandAnswer response = options.CheckedPrefixes.Count > 0 || command.Validate || command.ValidationBasis is not null
-                    ? await CheckedSettings.ExecuteAsync(this, group, options.CheckedPrefixes, command, proposed, caller, abandoned)
+                    ? await SettingsWriteValidator.ExecuteAsync(this, group, options.CheckedPrefixes, command, proposed, caller, abandoned)
                     : await group.ExecuteAsync(proposed, abandoned);
                 rejections?.Note(caller, command.OperationCase, response.Result.Error);
                 if (response.Result.Quota is { } quota)
@@ -290,7 +290,7 @@ internal sealed class CheckedGateway(
                 ?? (request is { Describe: null, FindInstances: null } ? caller.WriteRejection : null)
                 ?? (isCounted ? quota?.Take(caller, request.RequestCase) : null)),
         async group => request.ReportInstance is not null || request.FindInstances is not null
-            ? await AskAboutInstancesAsync(group, request, caller, abandoned)
+            ? await RequestInstancesAsync(group, request, caller, abandoned)
             : request.RequestCase != ClusterRequest.RequestOneofCase.Describe
                 && await group.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned) is { } rejection
                     ? new ClusterAnswer
@@ -313,14 +313,14 @@ internal sealed class CheckedGateway(
     /// caller needs permission to read those settings. If the response shows that instances cannot run with the new
     /// values of a settings rollout, this silo cancels that rollout.
     /// </summary>
-    private async Task<ClusterAnswer> AskAboutInstancesAsync(GroupGateway group, ClusterRequest request, Caller caller, CancellationToken abandoned)
+    private async Task<ClusterAnswer> RequestInstancesAsync(GroupGateway group, ClusterRequest request, Caller caller, CancellationToken abandoned)
     {
-        ClusterAnswer response = await new InstanceRequests(this, group, caller, rejections, abandoned).ExecuteAsync(request);
+        ClusterAnswer response = await new InstanceReportHandler(this, group, caller, rejections, abandoned).ExecuteAsync(request);
         if (response.Instances is { Failed.Count: > 0 } reports)
         {
             FailedRelease[] failed = [.. reports.Failed];
             reports.Failed.Clear();
-            await FailedReleases.DropAsync(this, failed, logger, abandoned);
+            await FailedRolloutCanceler.DropAsync(this, failed, logger, abandoned);
         }
         return response;
     }

@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Replica.State;
-using Coordinator.Server.Releases;
+using Coordinator.Server.Rollouts;
 using Coordinator.Silo.Http;
 
 namespace Coordinator.Server.Access;
@@ -30,7 +30,7 @@ internal sealed class SecretPrefixRecorder : IAsyncDisposable
     /// <summary>Returns false if the group is unavailable.</summary>
     public static async Task<bool> TryRecordAsync(GroupGateway group, PrefixList own, CancellationToken stopping)
     {
-        Identity identity = FailedReleases.Cluster.Identity;
+        Identity identity = FailedRolloutCanceler.Cluster.Identity;
         QueryAnswer summary = await group.QueryAsync(new Query { Identity = identity, GetSummary = new GetSummary() }, stopping);
         if (summary.SecretPrefixes is not { } recorded)
             return summary.Error is ErrorCode.Ok or ErrorCode.InvalidRequest;

@@ -1,4 +1,4 @@
-using Coordinator.Client.Releases;
+using Coordinator.Client.Rollouts;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Peers;
@@ -171,8 +171,8 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
     /// Returns whether a put writes rollout data that might contain a secret. Other records stay plaintext, so that a
     /// rollout can be dropped without the key. The reason for an automatic drop can quote any setting.
     /// </summary>
-    private bool RecordMightHaveSecrets(PutConfig put) => ReleaseNames.IsRelease(put.Key) && !EmptyRollouts.IsMarker(put.Key)
-        && (StoredRelease.IsDraftKey(put.Key) || StoredRelease.Read(put.Key, put.Value.Span) is not { } record
+    private bool RecordMightHaveSecrets(PutConfig put) => ReleaseNames.IsRelease(put.Key) && !EmptyRolloutMarker.IsMarker(put.Key)
+        && (StoredRollout.IsDraftKey(put.Key) || StoredRollout.Read(put.Key, put.Value.Span) is not { } record
             || record.Reason?.StartsWith("by ", StringComparison.Ordinal) == false
             || record.Changes.Any(change => (change.Before ?? change.After) is not null && (change.LacksPreviousValue || HasPrefix(change.Key))));
 

@@ -25,7 +25,7 @@ internal sealed class HttpRouter(
         .. new PartitionResource(gateway).Routes,
         .. new ConfigResource(gateway, options, streams).Routes,
         .. new TransactionResource(gateway).Routes,
-        .. new ReleaseResource(gateway, options).Routes,
+        .. new RolloutResource(gateway, options).Routes,
         .. new AccessResource(gateway).Routes,
         .. new AccessTokenResource(gateway, options).Routes,
         .. new AuditResource(gateway, rejections, streams).Routes,

@@ -1,5 +1,5 @@
 using Coordinator.Client;
-using Coordinator.Client.Releases;
+using Coordinator.Client.Rollouts;
 using Coordinator.Contracts;
 
 namespace Coordinator.Configuration;
@@ -109,8 +109,8 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
         }
         if (!requiresValidation)
             return await WriteAsync(batches, checks, basis: null, result, cancellationToken).ConfigureAwait(false);
-        ReleaseFlow flow = new(new ClientReleaseStore(configuration), configuration.Time);
-        StoredChange[] changes = [.. result.Changes.Select(change => SettingsReleaseExtensions.ToStored(change with { Before = null }))];
+        RolloutWorkflow flow = new(new ClientRolloutStore(configuration), configuration.Time);
+        RolloutChange[] changes = [.. result.Changes.Select(change => SettingsReleaseExtensions.ToStored(change with { Before = null }))];
         // The server then validates each batch on top of the previous batches.
         if (!await flow.FitsInDraftAsync(prefix, changes, cancellationToken).ConfigureAwait(false))
             return await WriteAsync(batches, checks, basis: null, result, cancellationToken).ConfigureAwait(false);

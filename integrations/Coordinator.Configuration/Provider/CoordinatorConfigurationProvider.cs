@@ -2,7 +2,7 @@ using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Coordinator.Client;
 using Coordinator.Client.Partitions;
-using Coordinator.Client.Releases;
+using Coordinator.Client.Rollouts;
 using Coordinator.Contracts;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -15,7 +15,7 @@ namespace Coordinator.Configuration.Provider;
 /// A configuration provider for the Coordinator settings under a key prefix. The application always sees one complete
 /// revision, and it keeps its settings if the cluster becomes unavailable.
 /// </summary>
-internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, ISettingsOnTrial, IDisposable
+internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, IRolloutTarget, IDisposable
 {
     /// <summary>The maximum time for which consecutive changes are batched before the application sees them.</summary>
     private static readonly TimeSpan MaxGathering = TimeSpan.FromMilliseconds(200);
@@ -34,8 +34,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     private readonly SettingsTable _table;
     private readonly SettingsCopy? _copy;
     private readonly ChangeNotifier _application;
-    private readonly ReleaseFollower _releases;
-    private readonly InstanceExit _exit;
+    private readonly InstanceRolloutDriver _rollouts;
+    private readonly InstanceExitReporter _exit;
     private readonly SettingsView _view;
     private readonly CancellationTokenSource _stopping = new();
 
@@ -67,12 +67,12 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         _table = new SettingsTable(prefix, _log);
         _copy = options.CacheFile is null ? null : new SettingsCopy(options.CacheFile, prefix);
         _application = new ChangeNotifier(Notify, _log);
-        _releases = new ReleaseFollower(_client.Configuration, prefix, client.Labels, this, _log);
-        _exit = new InstanceExit(_releases, own, () => new CoordinatorClient(client));
+        _rollouts = new InstanceRolloutDriver(_client.Configuration, prefix, client.Labels, this, _log);
+        _exit = new InstanceExitReporter(_rollouts, own, () => new CoordinatorClient(client));
         Data = new MergedSettings();
         _view = new SettingsView(() => (MergedSettings)Data);
         _host = new HostObserver(
-            this, services => HostHook.AddTo(services, _view, _releases.HasLabels ? _releases : null, this), Use,
+            this, services => HostHook.AddTo(services, _view, _rollouts.HasLabels ? _rollouts : null, this), Use,
             e => SettingsLog.ReleasesNotRead(_log, prefix, e.Message));
     }
 
@@ -90,10 +90,10 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         {
             // Run on the thread pool, because blocking this thread's synchronization context could deadlock.
             long revision = Task.Run(StartAsync).GetAwaiter().GetResult();
-            _following = Task.Run(() => Task.WhenAll(FollowAsync(_own is { HasSeveralPeers: true } ? 0 : revision), FollowReleasesAsync()));
+            _following = Task.Run(() => Task.WhenAll(FollowAsync(_own is { HasSeveralPeers: true } ? 0 : revision), FollowRolloutsAsync()));
             _exit.Watch();
             if (_own is null && revision > 0)
-                _releases.WaitUntilKnown();
+                _rollouts.WaitUntilKnown();
         }
         catch
         {
@@ -131,8 +131,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     /// <returns>Their revision, or 0 if they still have to be read from the cluster.</returns>
     private async Task<long> StartAsync()
     {
-        (ConfigSnapshot? copy, IReadOnlyList<ConfigEntry> copiedReleases, string noCopy) = ReadCopy();
-        ConfigSnapshot formerReleases = new(copy?.Revision ?? 0, copiedReleases);
+        (ConfigSnapshot? copy, IReadOnlyList<ConfigEntry> copiedRollouts, string noCopy) = ReadCopy();
+        ConfigSnapshot formerRollouts = new(copy?.Revision ?? 0, copiedRollouts);
         TimeSpan timeout = _timeout.Left(_endpoints, copy is null ? _options.StartTimeout : _options.StartTimeoutWithCopy);
         long began = Stopwatch.GetTimestamp();
         // Use a separate client with a short request timeout, so that one unavailable server does not use up the whole
@@ -151,7 +151,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             // settings.
             if (unconfirmed is not null && copy?.Revision > snapshot.Revision)
             {
-                _releases.Start(formerReleases);
+                _rollouts.Start(formerRollouts);
                 StartWithoutService(unconfirmed, copy, noCopy);
                 return 0;
             }
@@ -159,12 +159,12 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             // background read that follows immediately logs a warning.
             if (copy is not null && _own is not { IsResettable: true } && ClusterChangeCheck.Lacks(copy.ClusterId, copy.Entries, snapshot) > 0)
             {
-                _releases.Start(formerReleases);
+                _rollouts.Start(formerRollouts);
                 Use(copy);
                 return 0;
             }
             ReadConsistency consistency = unconfirmed is null ? ReadConsistency.Linearizable : ReadConsistency.Serializable;
-            await _releases.StartAsync(starting.Configuration, formerReleases, consistency, timeout - Stopwatch.GetElapsedTime(began), _stopping.Token)
+            await _rollouts.StartAsync(starting.Configuration, formerRollouts, consistency, timeout - Stopwatch.GetElapsedTime(began), _stopping.Token)
                 .ConfigureAwait(false);
             // Load the locally cached settings first, so that a cached value stays in use if the current value of that
             // key is invalid.
@@ -179,7 +179,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         catch (Exception e) when (e is CoordinatorException or TimeoutException)
         {
             _timeout.RecordFailedWait(_endpoints, Stopwatch.GetElapsedTime(began));
-            _releases.Start(formerReleases);
+            _rollouts.Start(formerRollouts);
             StartWithoutService(e, copy, noCopy);
             return 0;
         }
@@ -193,7 +193,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     {
         try
         {
-            return _copy?.Read() is var (settings, releases) ? (settings, releases, "") : (null, [], "");
+            return _copy?.Read() is var (settings, rollouts) ? (settings, rollouts, "") : (null, [], "");
         }
         catch (Exception e) when (e is IOException or InvalidDataException)
         {
@@ -225,7 +225,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
 
     private void Notify()
     {
-        foreach (ApplicationHost host in _releases.Hosts.All)
+        foreach (ApplicationHost host in _rollouts.Hosts.All)
             host.Hook?.ForgetInvalidOptions();
         OnReload();
     }
@@ -236,7 +236,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             _loggers.Use(loggers);
         ApplicationHost built = new(host, HostHook.In(host, _view));
         _exit.Watch(built);
-        _releases.HostBuilt(built, _stopping.Token);
+        _rollouts.HostBuilt(built, _stopping.Token);
     }
 
     private void Use(ConfigSnapshot copy)
@@ -247,10 +247,10 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         Data = Merge();
     }
 
-    private async Task FollowReleasesAsync()
+    private async Task FollowRolloutsAsync()
     {
         await WhenServedAsync().ConfigureAwait(false);
-        await _releases.RunAsync(_stopping.Token).ConfigureAwait(false);
+        await _rollouts.RunAsync(_stopping.Token).ConfigureAwait(false);
     }
 
     private Task WhenServedAsync() => _own is null ? Task.CompletedTask : SuppressedAsync(_own.Running.WaitAsync(_stopping.Token));
@@ -331,7 +331,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             {
                 _turn.Release();
             }
-            _releases.Changed();
+            _rollouts.Changed();
             if (isChanged)
                 await _application.ReportAsync().ConfigureAwait(false);
             yield return revision;
@@ -356,7 +356,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             if (_revision != before && _revision > snapshot.Revision)
                 return snapshot.Revision;
             await TakeAsync(_client.Configuration, snapshot, _options.StartTimeout).ConfigureAwait(false);
-            isChanged = _table.IsChanged || _releases.IsAhead(_revision, isForOthersToo: false);
+            isChanged = _table.IsChanged || _rollouts.IsAhead(_revision, isForOthersToo: false);
             if (isChanged)
                 await RenewAsync(snapshot.Revision).ConfigureAwait(false);
             else
@@ -366,7 +366,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         {
             _turn.Release();
         }
-        _releases.Changed();
+        _rollouts.Changed();
         if (isChanged)
             await _application.ReportAsync().ConfigureAwait(false);
         return snapshot.Revision;
@@ -425,9 +425,9 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
 
     private async Task RenewAsync(long revision)
     {
-        if (_releases.IsAhead(revision, isForOthersToo: _copy is not null))
+        if (_rollouts.IsAhead(revision, isForOthersToo: _copy is not null))
             revision = await CatchUpAsync(revision).ConfigureAwait(false);
-        await _releases.CatchUpAsync(revision, _stopping.Token).ConfigureAwait(false);
+        await _rollouts.CatchUpAsync(revision, _stopping.Token).ConfigureAwait(false);
         Renew(revision);
     }
 
@@ -441,7 +441,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         try
         {
             ConfigSnapshot snapshot = await _client.Configuration.SnapshotAsync(_prefix, cancellationToken: _stopping.Token).ConfigureAwait(false);
-            if (((ISettingsOnTrial)this).IsFromOtherCluster(snapshot) || snapshot.Revision <= revision)
+            if (((IRolloutTarget)this).IsFromOtherCluster(snapshot) || snapshot.Revision <= revision)
                 return revision;
             revision = snapshot.Revision;
             await TakeAsync(_client.Configuration, snapshot, _options.StartTimeout).ConfigureAwait(false);
@@ -466,17 +466,17 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     private MergedSettings Merge()
     {
         MergedSettings merged = _table.Merge();
-        return _releases.ChangesAt(_revision) is { Count: > 0 } released ? _table.MergeWith(released, out _) : merged;
+        return _rollouts.ChangesAt(_revision) is { Count: > 0 } rolledOut ? _table.MergeWith(rolledOut, out _) : merged;
     }
 
-    bool ISettingsOnTrial.IsFromOtherCluster(ConfigSnapshot snapshot) =>
+    bool IRolloutTarget.IsFromOtherCluster(ConfigSnapshot snapshot) =>
         _clusterId.Length > 0 && snapshot.ClusterId.Length > 0 && snapshot.ClusterId != _clusterId;
 
-    string ISettingsOnTrial.ClusterId => _clusterId;
+    string IRolloutTarget.ClusterId => _clusterId;
 
-    Task<IEnumerable<StoredChange>> ISettingsOnTrial.ReadDraftAsync(string id, CancellationToken stopping) => _releases.ReadDraftAsync(id, stopping);
+    Task<IEnumerable<RolloutChange>> IRolloutTarget.ReadDraftAsync(string id, CancellationToken stopping) => _rollouts.ReadDraftAsync(id, stopping);
 
-    async Task<SourcePreview> ISettingsOnTrial.PreviewAsync(IReadOnlyList<StoredChange> changes, bool reload, CancellationToken stopping)
+    async Task<ConfigurationSourcePreview> IRolloutTarget.PreviewAsync(IReadOnlyList<RolloutChange> changes, bool reload, CancellationToken stopping)
     {
         ConfigSnapshot? latest = reload ? await _client.Configuration.SnapshotAsync(_prefix, cancellationToken: stopping).ConfigureAwait(false) : null;
         await _turn.WaitAsync(stopping).ConfigureAwait(false);
@@ -490,7 +490,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
                 table.Replace([.. _table.Entries]);
                 table.Replace(latest.Entries);
             }
-            return new SourcePreview(_prefix, _view, table, _releases.ChangesAt(_revision), changes);
+            return new ConfigurationSourcePreview(_prefix, _view, table, _rollouts.ChangesAt(_revision), changes);
         }
         finally
         {
@@ -498,7 +498,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         }
     }
 
-    async Task ISettingsOnTrial.RenewAsync()
+    async Task IRolloutTarget.RenewAsync()
     {
         bool isSame;
         await _turn.WaitAsync().ConfigureAwait(false);
@@ -520,7 +520,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     {
         try
         {
-            _copy?.Write(_clusterId, revision, _table.Entries, _releases.EntriesAt(revision));
+            _copy?.Write(_clusterId, revision, _table.Entries, _rollouts.EntriesAt(revision));
         }
         catch (IOException e)
         {

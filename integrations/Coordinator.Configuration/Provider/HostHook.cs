@@ -17,14 +17,14 @@ internal sealed class HostHook
     private int _nameCount;
     private volatile bool _hasBegun;
 
-    private HostHook(IServiceCollection services, SettingsView view, ISettingsOnTrial source) => (Services, View, Source) = (services, view, source);
+    private HostHook(IServiceCollection services, SettingsView view, IRolloutTarget source) => (Services, View, Source) = (services, view, source);
 
     /// <summary>All service registrations of the host.</summary>
     public IServiceCollection Services { get; }
 
     public SettingsView View { get; }
 
-    public ISettingsOnTrial Source { get; }
+    public IRolloutTarget Source { get; }
 
     /// <summary>
     /// The types of the options that the application has failed to create since the settings last changed. The errors
@@ -37,7 +37,7 @@ internal sealed class HostHook
 
     /// <summary>Adds a hook to a host's services.</summary>
     /// <param name="canary">The follower to notify of the host's start, or null if the instance has no labels.</param>
-    public static void AddTo(IServiceCollection services, SettingsView view, ReleaseFollower? canary, ISettingsOnTrial source)
+    public static void AddTo(IServiceCollection services, SettingsView view, InstanceRolloutDriver? canary, IRolloutTarget source)
     {
         HostHook hook = new(services, view, source);
         services.AddSingleton(hook);
@@ -61,7 +61,7 @@ internal sealed class HostHook
 
     public void ForgetInvalidOptions() => _invalid.Clear();
 
-    private Announcement Begin(ReleaseFollower canary)
+    private Announcement Begin(InstanceRolloutDriver canary)
     {
         _hasBegun = true;
         canary.HostStarting();
@@ -107,7 +107,7 @@ internal sealed class HostHook
     }
 
     /// <summary>Starts before the application's services, and after a cluster inside the application.</summary>
-    private sealed class Announcement(ReleaseFollower canary) : IHostedService
+    private sealed class Announcement(InstanceRolloutDriver canary) : IHostedService
     {
         public Task StartAsync(CancellationToken cancellationToken) => canary.AnnounceAsync().WaitAsync(cancellationToken);
 

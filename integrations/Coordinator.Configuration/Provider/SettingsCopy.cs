@@ -15,22 +15,22 @@ internal sealed class SettingsCopy(string file, string prefix)
     private const string Format = "coordinator-settings-1";
 
     /// <summary>Writes the file atomically.</summary>
-    /// <param name="releases">
+    /// <param name="rollouts">
     /// All active rollouts. The file stores every rollout, because instances with different labels may share the file.
     /// </param>
     /// <exception cref="IOException">The file cannot be written.</exception>
-    public void Write(string clusterId, long revision, IEnumerable<ConfigEntry> entries, IReadOnlyList<ConfigEntry> releases)
+    public void Write(string clusterId, long revision, IEnumerable<ConfigEntry> entries, IReadOnlyList<ConfigEntry> rollouts)
     {
         entries = [.. entries];
         Content content = new(Format, prefix, revision, "", [.. entries.Select(ToItem)]);
-        Item[]? released = releases.Count == 0 ? null : [.. releases.Select(ToItem)];
+        Item[]? rolledOut = rollouts.Count == 0 ? null : [.. rollouts.Select(ToItem)];
         byte[] text = JsonSerializer.SerializeToUtf8Bytes(content with
         {
             Sha256 = Hash(content),
             Cluster = clusterId,
             Created = [.. entries.Select(entry => entry.CreateRevision)],
-            Releases = released,
-            ReleasesSha256 = released is null ? null : Hash(released),
+            Releases = rolledOut,
+            ReleasesSha256 = rolledOut is null ? null : Hash(rolledOut),
         });
         string path = Path.GetFullPath(file);
         // Create the temporary file in the same folder, because a move is atomic only within one file system.
@@ -85,7 +85,7 @@ internal sealed class SettingsCopy(string file, string prefix)
             Releases = null,
             ReleasesSha256 = null,
         })
-            || (content.Releases is { } released && content.ReleasesSha256 != Hash(released)))
+            || (content.Releases is { } rolledOut && content.ReleasesSha256 != Hash(rolledOut)))
         {
             throw new InvalidDataException($"{path} is corrupt: its checksum does not match.");
         }

@@ -1,6 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Client.Partitions;
-using Coordinator.Client.Releases;
+using Coordinator.Client.Rollouts;
 using Coordinator.Contracts;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -162,12 +162,12 @@ internal sealed class SettingsTable(string prefix, ILogger log)
     /// Returns the settings that would result from writing the given changes after all current entries.
     /// </summary>
     /// <param name="unreadable">A description of the invalid values, or null if all values are valid.</param>
-    public MergedSettings MergeWith(IReadOnlyList<StoredChange> changes, out string? unreadable)
+    public MergedSettings MergeWith(IReadOnlyList<RolloutChange> changes, out string? unreadable)
     {
         unreadable = null;
         SettingsTable changed = new(prefix, NullLogger.Instance);
         changed.Replace([.. Entries]);
-        foreach (StoredChange change in changes)
+        foreach (RolloutChange change in changes)
         {
             if (change.After is not { } after)
             {

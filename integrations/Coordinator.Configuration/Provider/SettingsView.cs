@@ -18,7 +18,7 @@ internal sealed class SettingsView(Func<MergedSettings> latest)
 
     /// <summary>Shows the given settings to the current caller until the result is disposed.</summary>
     /// <param name="reads">Records the reads of a validation. If null, the reads count as the application's.</param>
-    public IDisposable Show(MergedSettings settings, SettingReads? reads = null) => _scope.Value = new Scope(this, _scope.Value, settings, reads);
+    public IDisposable Show(MergedSettings settings, SettingReadTracker? reads = null) => _scope.Value = new Scope(this, _scope.Value, settings, reads);
 
     /// <summary>Returns whether the application has looked up a setting since it started.</summary>
     public bool WasRead(string path) => _read.ContainsKey(path);
@@ -28,7 +28,7 @@ internal sealed class SettingsView(Func<MergedSettings> latest)
 
     public bool TryGet(string path, out string? value)
     {
-        (MergedSettings settings, SettingReads? reads) = Select();
+        (MergedSettings settings, SettingReadTracker? reads) = Select();
         bool exists = settings.TryGetValue(path, out value);
         if (reads is not null)
             reads.AddValue(path);
@@ -39,23 +39,24 @@ internal sealed class SettingsView(Func<MergedSettings> latest)
 
     public IEnumerable<string> ChildKeys(IEnumerable<string> earlierKeys, string? parentPath)
     {
-        (MergedSettings settings, SettingReads? reads) = Select();
+        (MergedSettings settings, SettingReadTracker? reads) = Select();
         reads?.AddSection(parentPath ?? "");
         List<string> keys = [.. settings.ChildNames(parentPath), .. settings.IsWhole(parentPath) ? [] : earlierKeys];
         keys.Sort(ConfigurationKeyComparer.Instance);
         return keys;
     }
 
-    private (MergedSettings Settings, SettingReads? Reads) Select() => _scope.Value is { Settings: { } shown } scope ? (shown, scope.Reads) : (latest(), null);
+    private (MergedSettings Settings, SettingReadTracker? Reads) Select() =>
+        _scope.Value is { Settings: { } shown } scope ? (shown, scope.Reads) : (latest(), null);
 
-    private sealed class Scope(SettingsView view, Scope? outer, MergedSettings settings, SettingReads? reads) : IDisposable
+    private sealed class Scope(SettingsView view, Scope? outer, MergedSettings settings, SettingReadTracker? reads) : IDisposable
     {
         private volatile MergedSettings? _settings = settings;
 
         /// <summary>The settings, or null after the scope has ended. Work that it started can outlive it.</summary>
         public MergedSettings? Settings => _settings;
 
-        public SettingReads? Reads => reads;
+        public SettingReadTracker? Reads => reads;
 
         public void Dispose()
         {

@@ -36,8 +36,8 @@ internal static class ConfigCommands
     {
         Get(), Put(), Remove(), List(), HistoryCommands.Watch(), HistoryCommands.History(), HistoryCommands.Diff(), HistoryCommands.RollBack(),
         RetentionCommand.Build(), TransferCommands.Import(), TransferCommands.Export(),
-        ReleaseCommands.RollOut("rollout"), ReleaseCommands.Publish(), ReleaseCommands.Drop(), ReleaseCommands.List("rollouts"),
-        ReleaseCommands.Instances(), ReleaseCommands.RollOut("release", isHidden: true), ReleaseCommands.List("releases", isHidden: true),
+        RolloutCommands.RollOut("rollout"), RolloutCommands.Publish(), RolloutCommands.Drop(), RolloutCommands.List("rollouts"),
+        RolloutCommands.Instances(), RolloutCommands.RollOut("release", isHidden: true), RolloutCommands.List("releases", isHidden: true),
         Connection.Database, Connection.KeyFile,
     };
 
@@ -140,13 +140,13 @@ internal static class ConfigCommands
             }
             await using CoordinatorClient client = Connection.Open(parsed);
             ConfigRevision written = await client.Configuration.PutAsync(parsed.GetRequiredValue(key), bytes, options, cancelled);
-            await CheckOutput.WarnAsync(written.Check);
-            await ActiveRollouts.WarnOfKeyAsync(client, parsed.GetRequiredValue(key), cancelled);
+            await ValidationResultPrinter.WarnAsync(written.Check);
+            await ActiveRolloutWarning.WarnOfKeyAsync(client, parsed.GetRequiredValue(key), cancelled);
             if (Output.IsJson(parsed))
                 Output.WriteJson(written);
             else
                 Console.WriteLine($"version {written.Version}, revision {written.Revision}");
-            CheckOutput.Summarize(parsed, written.Check);
+            ValidationResultPrinter.Summarize(parsed, written.Check);
             return ExitCode.Done;
         });
         return put;
@@ -187,7 +187,7 @@ internal static class ConfigCommands
             await using CoordinatorClient client = Connection.Open(parsed);
             bool existed = await client.Configuration.DeleteAsync(
                 parsed.GetRequiredValue(key), new DeleteOptions { ExpectedVersion = parsed.GetValue(IfVersion) }, cancelled);
-            await ActiveRollouts.WarnOfKeyAsync(client, parsed.GetRequiredValue(key), cancelled);
+            await ActiveRolloutWarning.WarnOfKeyAsync(client, parsed.GetRequiredValue(key), cancelled);
             if (!existed)
                 await Console.Error.WriteLineAsync($"coordctl: key {parsed.GetValue(key)} does not exist.");
             return existed ? ExitCode.Done : ExitCode.No;

@@ -167,7 +167,7 @@ internal static class HistoryCommands
                     $"coordctl: neither key {parsed.GetValue(prefix)} nor any key under {parsed.GetValue(prefix)}/ exists now or existed at that revision.");
                 return ExitCode.No;
             }
-            await ActiveRollouts.WarnOfFolderAsync(client, parsed.GetRequiredValue(prefix), cancelled);
+            await ActiveRolloutWarning.WarnOfFolderAsync(client, parsed.GetRequiredValue(prefix), cancelled);
             Console.WriteLine(Output.IsJson(parsed) ? $"{{\"revision\":{made}}}" : $"revision {made}");
             return ExitCode.Done;
         });

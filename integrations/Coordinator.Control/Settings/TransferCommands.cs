@@ -56,10 +56,10 @@ internal static class TransferCommands
             }
             if (!isTrial)
                 result = await client.Configuration.ImportAsync(prefix, settings, options with { DryRun = false }, cancelled);
-            await ActiveRollouts.WarnOfFolderAsync(client, prefix, cancelled);
-            await CheckOutput.WarnAsync(result.Check);
+            await ActiveRolloutWarning.WarnOfFolderAsync(client, prefix, cancelled);
+            await ValidationResultPrinter.WarnAsync(result.Check);
             Write(parsed, result, isTrial, hidesValues: secrets is not null);
-            CheckOutput.Summarize(parsed, result.Check);
+            ValidationResultPrinter.Summarize(parsed, result.Check);
             return ExitCode.Done;
         });
         return import;

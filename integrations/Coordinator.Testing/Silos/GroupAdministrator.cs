@@ -30,7 +30,7 @@ internal static class GroupAdministrator
                 break;
             case ClusterRequest.RequestOneofCase.ReportInstance:
             case ClusterRequest.RequestOneofCase.FindInstances:
-                onResponse(AskAboutInstances(group, silo, request));
+                onResponse(RequestInstances(group, silo, request));
                 break;
             default:
                 onResponse(new ClusterAnswer
@@ -42,7 +42,7 @@ internal static class GroupAdministrator
         }
     }
 
-    private static ClusterAnswer AskAboutInstances(TestGroup group, TestSilo silo, ClusterRequest request)
+    private static ClusterAnswer RequestInstances(TestGroup group, TestSilo silo, ClusterRequest request)
     {
         if (group.LeaderFor(silo) is not { } leader)
             return new ClusterAnswer { Error = ErrorCode.NoQuorum, Message = ErrorText.Of(ErrorCode.NoQuorum) };

@@ -4,7 +4,7 @@ using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Faults;
 using Coordinator.Simulation.Network;
 using Coordinator.Simulation.Partitions;
-using Coordinator.Simulation.Releases;
+using Coordinator.Simulation.Rollouts;
 
 namespace Coordinator.Simulation.Cluster;
 
@@ -106,10 +106,10 @@ internal sealed record Scenario
     public required bool HasJobs { get; init; }
 
     /// <summary>Whether library clients usually wait only until the leader has ordered a release.</summary>
-    public bool OrdersReleases => Seed is >= OrderedReleasesFrom and < ReleaseWorkload.FirstSeed;
+    public bool OrdersReleases => Seed is >= OrderedReleasesFrom and < RolloutWorkload.FirstSeed;
 
     /// <summary>Whether settings are rolled out to application instances.</summary>
-    public bool HasReleases => Seed >= ReleaseWorkload.FirstSeed && !HasPartitions;
+    public bool HasReleases => Seed >= RolloutWorkload.FirstSeed && !HasPartitions;
 
     public bool HasPartitions => Seed >= PartitionWorkload.FirstSeed;
 
@@ -128,7 +128,7 @@ internal sealed record Scenario
                 QuiesceElections = StreamOf(seed, nameof(ReplicaOptions.QuiesceElections)) is var rest && rest.Chance(0.6)
                     ? (int)rest.Between(1, 3)
                     : 0,
-                SharedRenewalsMin = seed >= SharedRenewalsFrom && seed < ReleaseWorkload.FirstSeed && seed % 2 == 0 ? 1 : int.MaxValue,
+                SharedRenewalsMin = seed >= SharedRenewalsFrom && seed < RolloutWorkload.FirstSeed && seed % 2 == 0 ? 1 : int.MaxValue,
                 // A long delay makes it likely that a leader fails with an unwritten release.
                 ReleaseDelayUs = StreamOf(seed, nameof(ReplicaOptions.ReleaseDelayUs)).Between(1, 400) * 1_000,
                 TailBytes = StreamOf(seed, nameof(ReplicaOptions.TailBytes)) is var tail && tail.Chance(0.3)
@@ -159,7 +159,7 @@ internal sealed record Scenario
         };
         if (seed is >= ArchiveFrom and < OrderedReleasesFrom)
             return ArchiveLimits.AddTo(drawn);
-        return drawn.HasPartitions ? PartitionWorkload.Of(drawn) : drawn.HasReleases ? ReleaseWorkload.Of(drawn) : drawn;
+        return drawn.HasPartitions ? PartitionWorkload.Of(drawn) : drawn.HasReleases ? RolloutWorkload.Of(drawn) : drawn;
     }
 
     /// <summary>

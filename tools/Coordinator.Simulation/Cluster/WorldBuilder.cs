@@ -8,7 +8,7 @@ using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Invariants;
 using Coordinator.Simulation.Network;
 using Coordinator.Simulation.Partitions;
-using Coordinator.Simulation.Releases;
+using Coordinator.Simulation.Rollouts;
 using Coordinator.Simulation.Storage;
 
 namespace Coordinator.Simulation.Cluster;
@@ -54,7 +54,7 @@ internal static class WorldBuilder
         {
             NodeClock clock = DrawClock(world, random);
             SimulatedClient? special = scenario.HasPartitions ? PartitionWorkload.MakeClient(world, i, clock, random)
-                : scenario.HasReleases ? ReleaseWorkload.MakeClient(world, i, clock, random) : null;
+                : scenario.HasReleases ? RolloutWorkload.MakeClient(world, i, clock, random) : null;
             world.Clients.Add(special ?? (random.Chance(0.5)
                 ? new PlainClient(world, i, clock, random.Fork())
                 : new LibraryClient(world, i, clock, random.Fork())));

@@ -172,18 +172,18 @@ internal enum Happening
     ScheduleStaysOut,
 
     // Settings rollouts, which are simulated only in a separate range of seeds
-    ReleasedToAll,
-    ReleasePutOut,
-    ReleasePublished,
-    ReleaseDropped,
-    PublishedReleaseDropped,
-    ReleaserDiedMidway,
-    ReleaseRefusedByInstance,
+    RolloutPublishedDirectly,
+    RolloutStarted,
+    RolloutPublished,
+    RolloutDropped,
+    PublishedRolloutDropped,
+    RolloutClientDiedMidway,
+    RolloutRejectedByInstance,
     InstanceStartedFromCopy,
     InstanceHadKeysAlone,
-    InstanceHadRelease,
-    InstanceCaughtUpWithRelease,
-    InstanceHadTwoReleases,
+    InstanceUsedRollout,
+    InstanceCaughtUpWithRollout,
+    InstanceUsedTwoRollouts,
 
     // Ordered releases, which are simulated only in a separate range of seeds
     ReleaseOrdered,

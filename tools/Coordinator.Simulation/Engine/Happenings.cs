@@ -8,7 +8,8 @@ namespace Coordinator.Simulation.Engine;
 internal sealed class Happenings
 {
     public static readonly Happening[] All = Enum.GetValues<Happening>();
-    public static readonly Happening[] OfReleases = [.. All.Where(one => one is >= Happening.ReleasedToAll and <= Happening.InstanceHadTwoReleases)];
+    public static readonly Happening[] OfReleases =
+        [.. All.Where(one => one is >= Happening.RolloutPublishedDirectly and <= Happening.InstanceUsedTwoRollouts)];
     public static readonly Happening[] OfOrderedReleases = [Happening.ReleaseOrdered, Happening.OrderedReleaseLost, Happening.CommandAwaitedRelease];
     public static readonly Happening[] OfArchive = [Happening.ArchiveRead, Happening.ArchiveEvicted];
     public static readonly FaultKind[] AllFaults = Enum.GetValues<FaultKind>();

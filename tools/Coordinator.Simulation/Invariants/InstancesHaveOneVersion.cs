@@ -1,7 +1,7 @@
 using Coordinator.Simulation.Clients;
 using Coordinator.Simulation.Cluster;
 using Coordinator.Simulation.Engine;
-using Coordinator.Simulation.Releases;
+using Coordinator.Simulation.Rollouts;
 
 namespace Coordinator.Simulation.Invariants;
 
@@ -15,7 +15,7 @@ namespace Coordinator.Simulation.Invariants;
 /// the keys in a single revision. At the end of the run, each instance must have the latest keys. It must also have
 /// every active rollout that targets it, unless it rejected the rollout.
 /// </remarks>
-internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedger config, Happenings happenings) : Invariant
+internal sealed class InstancesHaveOneVersion(RolloutModel rollouts, ConfigLedger config, Happenings happenings) : Invariant
 {
     protected override string Name => "instances have one released version";
 
@@ -23,46 +23,46 @@ internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedg
     {
         foreach ((string key, ConfigVersion version) in config.LastChanges)
         {
-            if (releases.Follow(key, version) is not var (release, state))
+            if (rollouts.Follow(key, version) is not var (rollout, state))
                 continue;
             happenings.Count(state switch
             {
-                "out" => Happening.ReleasePutOut,
-                "published" => release.First is null ? Happening.ReleasedToAll : Happening.ReleasePublished,
-                _ => release.WasPublished ? Happening.PublishedReleaseDropped : Happening.ReleaseDropped,
+                "out" => Happening.RolloutStarted,
+                "published" => rollout.First is null ? Happening.RolloutPublishedDirectly : Happening.RolloutPublished,
+                _ => rollout.WasPublished ? Happening.PublishedRolloutDropped : Happening.RolloutDropped,
             });
             Require(
-                state != "published" || release.Changes.All(change => ValueAt(change.Key, version.Revision) == change.Value),
-                () => $"revision {version.Revision} publishes {release.Id} without all of its changes");
+                state != "published" || rollout.Changes.All(change => ValueAt(change.Key, version.Revision) == change.Value),
+                () => $"revision {version.Revision} publishes {rollout.Id} without all of its changes");
         }
         foreach ((string key, ConfigVersion version) in config.LastChanges.Where(
             change => change.Key.StartsWith(KeyFamilies.Settings, StringComparison.Ordinal)))
         {
-            IntendedRelease? release = version.Entry is { } put ? releases.ReleaseOf(put.Value.ToStringUtf8()) : null;
-            Require(release is not { WasPublished: false },
-                () => $"revision {version.Revision} sets {key} to the value from {release!.Id}, which is not published");
+            IntendedRollout? rollout = version.Entry is { } put ? rollouts.RolloutOf(put.Value.ToStringUtf8()) : null;
+            Require(rollout is not { WasPublished: false },
+                () => $"revision {version.Revision} sets {key} to the value from {rollout!.Id}, which is not published");
         }
     }
 
     public override void SettingsTaken(InstanceProcess instance, long revision)
     {
-        IntendedRelease[] live = [.. LiveFor(instance, revision)];
-        IntendedRelease[]? found = Choices(live).FirstOrDefault(some => Has(instance, revision, some));
+        IntendedRollout[] live = [.. LiveFor(instance, revision)];
+        IntendedRollout[]? found = Choices(live).FirstOrDefault(some => Has(instance, revision, some));
         Require(found is not null,
             () => $"{Describe(instance)}. The keys at its revision {revision} are {string.Join(' ', Version(instance, revision, []))}, "
-                + $"and the active rollouts for it are: {string.Join(' ', live.Select(release => release.Id).DefaultIfEmpty("none"))}");
-        happenings.Count(found!.Length == 0 ? Happening.InstanceHadKeysAlone : Happening.InstanceHadRelease);
+                + $"and the active rollouts for it are: {string.Join(' ', live.Select(rollout => rollout.Id).DefaultIfEmpty("none"))}");
+        happenings.Count(found!.Length == 0 ? Happening.InstanceHadKeysAlone : Happening.InstanceUsedRollout);
         if (found.Length > 1)
-            happenings.Count(Happening.InstanceHadTwoReleases);
+            happenings.Count(Happening.InstanceUsedTwoRollouts);
     }
 
     public override string? FindMissingNotification(World world)
     {
-        if (world.Clients.OfType<Releaser>().FirstOrDefault(releaser => releaser.IsBusy) is { } busy)
+        if (world.Clients.OfType<RolloutClient>().FirstOrDefault(rolloutClient => rolloutClient.IsBusy) is { } busy)
             return $"releaser {busy.Number} has not finished";
         InstanceProcess? behind = world.Clients.OfType<SettingsInstance>().Select(instance => instance.Process).FirstOrDefault(instance =>
             instance.Settings is null
-                || !Has(instance, config.Revision, [.. LiveFor(instance, config.Revision).Where(release => !instance.Rejected.Contains(release.Id))]));
+                || !Has(instance, config.Revision, [.. LiveFor(instance, config.Revision).Where(rollout => !instance.Rejected.Contains(rollout.Id))]));
         return behind is null ? null : $"{Describe(behind)}, which is not the latest version that was rolled out to it";
     }
 
@@ -71,7 +71,7 @@ internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedg
     /// rollout, one rollout, or one rollout for each of the two settings prefixes. A rollout can be missing because the
     /// instance has not received it yet or has rejected it.
     /// </summary>
-    private static IEnumerable<IntendedRelease[]> Choices(IntendedRelease[] live) =>
+    private static IEnumerable<IntendedRollout[]> Choices(IntendedRollout[] live) =>
     [
         [],
         .. live.Select(one => new[] { one }),
@@ -82,17 +82,17 @@ internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedg
         $"{instance.Name} of {instance.Prefix} with the labels [{string.Join(' ', instance.Labels)}] has "
         + $"{(instance.Settings is { } all ? string.Join(' ', all) : "not started")}";
 
-    private IEnumerable<IntendedRelease> LiveFor(InstanceProcess instance, long revision) =>
-        releases.PutOut.Where(release => instance.Labels.Contains(release.First) && release.OutAt <= revision
-            && (release.EndedAt is null || release.EndedAt > revision));
+    private IEnumerable<IntendedRollout> LiveFor(InstanceProcess instance, long revision) =>
+        rollouts.PutOut.Where(rollout => instance.Labels.Contains(rollout.First) && rollout.OutAt <= revision
+            && (rollout.EndedAt is null || rollout.EndedAt > revision));
 
-    private bool Has(InstanceProcess instance, long revision, IntendedRelease[] onTop) => Version(instance, revision, onTop).SequenceEqual(instance.Settings!);
+    private bool Has(InstanceProcess instance, long revision, IntendedRollout[] onTop) => Version(instance, revision, onTop).SequenceEqual(instance.Settings!);
 
-    private IEnumerable<KeyValuePair<string, string>> Version(InstanceProcess instance, long revision, IntendedRelease[] onTop)
+    private IEnumerable<KeyValuePair<string, string>> Version(InstanceProcess instance, long revision, IntendedRollout[] onTop)
     {
-        foreach (string key in ReleaseWorkload.Keys.Where(key => key.StartsWith(instance.Prefix, StringComparison.Ordinal)).Order(StringComparer.Ordinal))
+        foreach (string key in RolloutWorkload.Keys.Where(key => key.StartsWith(instance.Prefix, StringComparison.Ordinal)).Order(StringComparer.Ordinal))
         {
-            string? value = onTop.SelectMany(release => release.Changes).Where(change => change.Key == key).Select(change => change.Value)
+            string? value = onTop.SelectMany(rollout => rollout.Changes).Where(change => change.Key == key).Select(change => change.Value)
                 .LastOrDefault(ValueAt(key, revision));
             if (value is not null)
                 yield return new(key, value);

@@ -7,7 +7,7 @@ using Coordinator.Replica.Storage;
 using Coordinator.Simulation.Clients;
 using Coordinator.Simulation.Cluster;
 using Coordinator.Simulation.Engine;
-using Coordinator.Simulation.Releases;
+using Coordinator.Simulation.Rollouts;
 using Coordinator.Simulation.Storage;
 
 namespace Coordinator.Simulation.Invariants;

@@ -2,7 +2,7 @@ using Coordinator.Client.Machine;
 using Coordinator.Contracts;
 using Coordinator.Simulation.Clients;
 using Coordinator.Simulation.Cluster;
-using Coordinator.Simulation.Releases;
+using Coordinator.Simulation.Rollouts;
 
 namespace Coordinator.Simulation.Invariants;
 

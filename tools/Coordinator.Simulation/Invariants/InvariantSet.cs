@@ -76,7 +76,7 @@ internal sealed partial class InvariantSet
             new QuiescedPeersHaveNothingPending(world), new PermissionsAreEnforced(Rights, Ledger, happenings),
             new QuotasAreEnforced(Rights, Ledger, Config, happenings), new EachDueRunIsStartedOnce(Ledger, world, happenings),
             new PartitionsHaveOneOwner(), new OrderedReleasesTakeEffect(Ledger, happenings),
-            new InstancesHaveOneVersion(Releases, Config, happenings), new SupersededPeersConfirmNoReads(),
+            new InstancesHaveOneVersion(Rollouts, Config, happenings), new SupersededPeersConfirmNoReads(),
         ];
     }
 
@@ -88,7 +88,7 @@ internal sealed partial class InvariantSet
 
     public RightsLedger Rights { get; } = new();
 
-    public ReleaseLedger Releases { get; } = new();
+    public RolloutModel Rollouts { get; } = new();
 
     /// <summary>
     /// The latest membership that is known to be committed. <see cref="MembershipIndex"/> is the index of its entry.

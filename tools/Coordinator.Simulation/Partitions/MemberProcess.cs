@@ -5,7 +5,7 @@ using Coordinator.Contracts;
 using Coordinator.Simulation.Cluster;
 using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Invariants;
-using Coordinator.Simulation.Releases;
+using Coordinator.Simulation.Rollouts;
 
 namespace Coordinator.Simulation.Partitions;
 

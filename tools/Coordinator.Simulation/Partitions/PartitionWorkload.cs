@@ -1,7 +1,7 @@
 using Coordinator.Simulation.Clients;
 using Coordinator.Simulation.Cluster;
 using Coordinator.Simulation.Engine;
-using Coordinator.Simulation.Releases;
+using Coordinator.Simulation.Rollouts;
 
 namespace Coordinator.Simulation.Partitions;
 
@@ -15,7 +15,7 @@ internal static class PartitionWorkload
     private const int UsualClients = 2;
     private const int Instances = 4;
 
-    public static Scenario Of(Scenario drawn) => ReleaseWorkload.Of(drawn) with { Clients = UsualClients + Instances };
+    public static Scenario Of(Scenario drawn) => RolloutWorkload.Of(drawn) with { Clients = UsualClients + Instances };
 
     /// <summary>Creates an instance, or returns <see langword="null"/> for an ordinary client.</summary>
     public static SimulatedClient? MakeClient(World world, int number, NodeClock clock, Prng random) =>

@@ -4,7 +4,7 @@ using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Failover;
 using Coordinator.Simulation.Partitions;
 using Coordinator.Simulation.Registers;
-using Coordinator.Simulation.Releases;
+using Coordinator.Simulation.Rollouts;
 
 namespace Coordinator.Simulation.Running;
 
@@ -46,7 +46,7 @@ internal static class BugHunt
         ulong first = bug.Seed >= RegisterSimulation.FirstSeed ? RegisterSimulation.FirstSeed
             : bug.Seed >= FailoverRun.FirstSeed ? FailoverRun.FirstSeed
             : bug.Seed >= PartitionWorkload.FirstSeed ? PartitionWorkload.FirstSeed
-            : bug.Seed >= ReleaseWorkload.FirstSeed ? ReleaseWorkload.FirstSeed
+            : bug.Seed >= RolloutWorkload.FirstSeed ? RolloutWorkload.FirstSeed
             : bug.Seed >= Scenario.OrderedReleasesFrom ? Scenario.OrderedReleasesFrom : 1;
         foreach (ulong seed in Enumerable.Range(0, (int)limit).Select(seed => first + (ulong)seed).Prepend(bug.Seed))
         {

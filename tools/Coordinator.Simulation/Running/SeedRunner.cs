@@ -3,7 +3,7 @@ using Coordinator.Simulation.Bugs;
 using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Faults;
 using Coordinator.Simulation.Partitions;
-using Coordinator.Simulation.Releases;
+using Coordinator.Simulation.Rollouts;
 
 namespace Coordinator.Simulation.Running;
 
@@ -74,7 +74,7 @@ internal static class SeedRunner
             CultureInfo.InvariantCulture,
             $"{count} seeds passed in {minutes:0.0} CPU minutes; {hours:0.0} simulated cluster-hours, {hours / minutes:0.0} per minute; "
             + $"{peerHours:0.0} peer-hours, {peerHours / minutes:0.0} per minute"));
-        return from >= PartitionWorkload.FirstSeed || AllHappened(count, from >= ReleaseWorkload.FirstSeed, total, output) ? 0 : 1;
+        return from >= PartitionWorkload.FirstSeed || AllHappened(count, from >= RolloutWorkload.FirstSeed, total, output) ? 0 : 1;
     }
 
     private static bool IsRepeated(ulong seed, RunResult first, TextWriter output)

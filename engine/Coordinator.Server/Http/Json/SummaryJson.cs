@@ -1,4 +1,4 @@
-using Coordinator.Client.Releases;
+using Coordinator.Client.Rollouts;
 using Coordinator.Contracts;
 
 namespace Coordinator.Server.Http;
@@ -25,7 +25,7 @@ internal sealed record SummaryJson(
     }
 
     private static int CountActiveRollouts(QueryAnswer response) =>
-        response.Entries.Count(entry => StoredRelease.Read(Client.ConfigEntry.Of(entry, response.Position)) is { State: ReleaseState.Out });
+        response.Entries.Count(entry => StoredRollout.Read(Client.ConfigEntry.Of(entry, response.Position)) is { State: RolloutState.Out });
 }
 
 /// <summary>A job that has failed or is overdue.</summary>

@@ -37,7 +37,7 @@ internal static class ConfigOperations
     private static readonly ApiField[] Validation =
     [
         Flag("unchecked", "Skips validation by the instances."),
-        Seconds("checkSeconds", "The time that instances have to validate the change.", ReleaseResource.MinCheck, ReleaseResource.MaxCheck),
+        Seconds("checkSeconds", "The time that instances have to validate the change.", RolloutResource.MinCheck, RolloutResource.MaxCheck),
     ];
 
     private static readonly ApiField[] ReadHeaders =

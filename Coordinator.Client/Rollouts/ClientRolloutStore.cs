@@ -1,0 +1,35 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Rollouts;
+
+/// <summary>
+/// An <see cref="IRolloutStore"/> that performs the operations of a settings rollout with a client's connection and
+/// identity.
+/// </summary>
+internal sealed class ClientRolloutStore(CoordinatorConfiguration configuration) : IRolloutStore
+{
+    public string Name => configuration.ClientName;
+
+    public Task<int> CountGroupsAsync(CancellationToken cancellationToken) => configuration.CountGroupsAsync(cancellationToken);
+
+    public Task<ConfigEntry?> GetAsync(string key, CancellationToken cancellationToken) =>
+        configuration.GetAsync(key, cancellationToken: cancellationToken);
+
+    public Task<ConfigEntry?> GetAtAsync(string key, long revision, CancellationToken cancellationToken) =>
+        configuration.GetAsync(key, new ReadOptions { Revision = revision }, cancellationToken);
+
+    public async Task<IReadOnlyList<ConfigEntry>> ListAsync(string prefix, CancellationToken cancellationToken) =>
+        (await configuration.SnapshotAsync(prefix, cancellationToken: cancellationToken).ConfigureAwait(false)).Entries;
+
+    public async Task<long?> ExecuteAsync(
+        IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ReleaseCheck? validation = null)
+    {
+        CommandAnswer response = await configuration.Transaction().If([.. checks]).Then([.. steps])
+            .SendAsync(validation?.Basis, cancellationToken).ConfigureAwait(false);
+        validation?.AddWarning(response.ValidationWarning);
+        return response.Result.Outcome == Outcome.DoneElse ? null : response.Result.Revision;
+    }
+
+    public Task<InstanceReports> FindInstancesAsync(FindInstances find, CancellationToken cancellationToken) =>
+        configuration.RequestInstancesAsync(find.Prefix, new ClusterRequest { FindInstances = find }, cancellationToken);
+}

@@ -1,0 +1,71 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Rollouts;
+
+/// <summary>Reads the settings that a rollout changes.</summary>
+internal static class RolloutSettingsReader
+{
+    /// <summary>
+    /// The number of keys above which listing the whole prefix is expected to be cheaper than reading each key.
+    /// </summary>
+    private const int MaxSingleReads = 32;
+
+    /// <summary>Returns the current entries of those keys that exist.</summary>
+    public static async Task<Dictionary<string, ConfigEntry>> ReadAsync(
+        IRolloutStore store, string prefix, IReadOnlyList<string> keys, CancellationToken cancellationToken)
+    {
+        if (keys.Count > MaxSingleReads)
+        {
+            return (await store.ListAsync(prefix, cancellationToken).ConfigureAwait(false))
+                .IntersectBy(keys, entry => entry.Key).ToDictionary(entry => entry.Key, StringComparer.Ordinal);
+        }
+        Dictionary<string, ConfigEntry> entries = new(StringComparer.Ordinal);
+        foreach (string key in keys)
+        {
+            if (await store.GetAsync(key, cancellationToken).ConfigureAwait(false) is { } entry)
+                entries[key] = entry;
+        }
+        return entries;
+    }
+
+    /// <summary>
+    /// Returns the changes that revert a published rollout. Settings that have changed since the publication are left
+    /// out.
+    /// </summary>
+    /// <param name="revision">The revision that published the rollout.</param>
+    /// <exception cref="CoordinatorException">The previous value of a secret has been compacted.</exception>
+    public static async Task<IReadOnlyList<RolloutChange>> FindReversalAsync(
+        IRolloutStore store, StoredRollout rollout, long revision, CancellationToken cancellationToken)
+    {
+        Dictionary<string, ConfigEntry> now = await ReadAsync(store, rollout.Prefix, [.. rollout.Keys], cancellationToken).ConfigureAwait(false);
+        List<RolloutChange> reversal =
+            [.. rollout.Changes.Where(change => IsUnchanged(change.Key, change.After is null)).Select(change => Restore(change.Key, change.Before))];
+        foreach (SecretChange secret in (rollout.Secrets ?? []).Where(secret => IsUnchanged(secret.Key, secret.IsDeletion)))
+            reversal.Add(Restore(secret.Key, secret.IsNew ? null : await ReadPreviousAsync(secret.Key).ConfigureAwait(false)));
+        return reversal;
+
+        // One transaction wrote both the record and the settings, so an unchanged setting has the record's revision.
+        bool IsUnchanged(string key, bool isDeletion) => RevisionOf(key) == (isDeletion ? 0 : revision);
+
+        long RevisionOf(string key) => now.GetValueOrDefault(key)?.ModifyRevision ?? 0;
+
+        RolloutChange Restore(string key, StoredValue? previous) => new(key, RevisionOf(key), null, previous);
+
+        async Task<StoredValue?> ReadPreviousAsync(string key)
+        {
+            try
+            {
+                return await store.GetAtAsync(key, revision - 1, cancellationToken).ConfigureAwait(false) is { } entry
+                    ? StoredValue.Of(entry.ContentType, entry.Value.Span)
+                    : null;
+            }
+            // Reverting only the other settings would produce a combination that no instance has validated.
+            catch (CoordinatorException e) when (e.Code == ErrorCode.Compacted)
+            {
+                throw Rejection.Of(ErrorCode.ConditionFailed,
+                    $"Rollout {rollout.Id} cannot be reverted because the previous value of the secret {key} is no longer in the history. "
+                    + "Nothing was changed. Roll out the previous values from a file instead.");
+            }
+        }
+    }
+}

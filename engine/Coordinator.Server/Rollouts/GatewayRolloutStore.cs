@@ -1,0 +1,78 @@
+using Coordinator.Client;
+using Coordinator.Client.Rollouts;
+using Coordinator.Contracts;
+using Coordinator.Server.Access;
+using ConfigEntry = Coordinator.Client.ConfigEntry;
+
+namespace Coordinator.Server.Rollouts;
+
+/// <summary>Reads and writes settings rollouts through the gateway, with the permissions of the given caller.</summary>
+internal sealed class GatewayRolloutStore(CheckedGateway gateway, Caller caller) : IRolloutStore
+{
+    private bool _hasFoundInstances;
+
+    public string Name => caller.Identity.Name.Length > 0 ? caller.Identity.Name : caller.Address;
+
+    public Task<int> CountGroupsAsync(CancellationToken cancellationToken) => Task.FromResult(gateway.Groups);
+
+    public Task<ConfigEntry?> GetAsync(string key, CancellationToken cancellationToken) => GetAtAsync(key, revision: 0, cancellationToken);
+
+    public async Task<ConfigEntry?> GetAtAsync(string key, long revision, CancellationToken cancellationToken)
+    {
+        Query query = new() { GetConfig = new GetConfig { Key = key, Revision = revision } };
+        QueryAnswer response = await gateway.QueryAsync(null, query, caller, cancellationToken);
+        return response.Error == ErrorCode.KeyNotFound ? null : ConfigEntry.Of(Checked(response).Entries[0], response.Position);
+    }
+
+    public async Task<IReadOnlyList<ConfigEntry>> ListAsync(string prefix, CancellationToken cancellationToken)
+    {
+        List<ConfigEntry> entries = [];
+        ListConfig list = new() { Prefix = prefix, Limit = Limits.PageItemsMax };
+        QueryAnswer page;
+        do
+        {
+            page = Checked(await gateway.QueryAsync(null, new Query { ListConfig = list.Clone() }, caller, cancellationToken));
+            entries.AddRange(page.Entries.Select(entry => ConfigEntry.Of(entry, page.Position)));
+            if (list.Revision == 0)
+                list.Revision = page.Position?.Revision ?? 0;
+            if (page.Entries.Count > 0)
+                list.AfterKey = page.Entries[^1].Key;
+        }
+        while (page.More && page.Entries.Count > 0);
+        return entries;
+    }
+
+    public async Task<long?> ExecuteAsync(
+        IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ReleaseCheck? validation = null)
+    {
+        Transaction transaction = new() { Compares = { checks.Select(check => check.Compare) }, Then = { steps.Select(step => step.Operation) } };
+        CommandAnswer response = await gateway.ExecuteAsync(
+            null, new Command { Transaction = transaction, ValidationBasis = validation?.Basis }, caller, cancellationToken);
+        validation?.AddWarning(response.ValidationWarning);
+        return response.Result.Error != ErrorCode.Ok ? throw Rejection.Of(response.Result.Error, response.Message, quota: response.Result.Quota)
+            : response.Result.Outcome == Outcome.DoneElse ? null
+            : response.Result.Revision;
+    }
+
+    public async Task<InstanceReports> FindInstancesAsync(FindInstances find, CancellationToken cancellationToken)
+    {
+        if (GroupOfName.OfPrefix(find.Prefix, gateway.Groups) is { } one)
+            return await FindInstancesAsync(one, find, cancellationToken);
+        InstanceReports all = new();
+        for (int group = 0; group < gateway.Groups; group++)
+            all.Summaries.AddRange((await FindInstancesAsync(group, find, cancellationToken)).Summaries);
+        return all;
+    }
+
+    private async Task<InstanceReports> FindInstancesAsync(int group, FindInstances find, CancellationToken cancellationToken)
+    {
+        // One request polls many times, but is charged to the caller's rate limit only for the first poll.
+        bool isCounted = !_hasFoundInstances;
+        _hasFoundInstances = true;
+        return CoordinatorConfiguration.ReportsOf(
+            await gateway.AdministerAsync(new ClusterRequest { Group = group, FindInstances = find }, caller, cancellationToken, isCounted));
+    }
+
+    private static QueryAnswer Checked(QueryAnswer response) =>
+        response.Error == ErrorCode.Ok ? response : throw Rejection.Of(response.Error, response.Message, response.CompactedRevision);
+}

@@ -1,0 +1,57 @@
+using Coordinator.Client.Rollouts;
+using Coordinator.Contracts;
+
+namespace Coordinator.Configuration.Provider;
+
+/// <summary>The settings of one configuration source without and with a change, from the same stored keys.</summary>
+internal sealed class ConfigurationSourcePreview
+{
+    private readonly string _prefix;
+    private readonly IReadOnlyList<RolloutChange> _changes;
+    private readonly IReadOnlyList<(string Key, long Revision)> _revisions;
+
+    /// <summary>Merges the settings.</summary>
+    /// <param name="applied">The changes of the rollouts that the source uses.</param>
+    /// <param name="changes">The changes to validate. Keys outside the prefix are ignored.</param>
+    public ConfigurationSourcePreview(
+        string prefix, SettingsView view, SettingsTable table, IEnumerable<RolloutChange> applied, IEnumerable<RolloutChange> changes)
+    {
+        (_prefix, View, _revisions) = (prefix, view, table.Revisions);
+        _changes = [.. changes.Where(change => change.Key.StartsWith(prefix, StringComparison.Ordinal))];
+        // A canary already uses the changes that are being published. Their problems must still count as new.
+        ILookup<string, StoredValue?> values = _changes.ToLookup(change => change.Key, change => change.After);
+        RolloutChange[] others = [.. applied.Where(change => !values[change.Key].Any(value => StoredValue.AreEqual(value, change.After)))];
+        Before = table.MergeWith(others, out _);
+        After = table.MergeWith([.. others, .. _changes], out string? unreadable);
+        Unreadable = unreadable;
+    }
+
+    public SettingsView View { get; }
+
+    public MergedSettings Before { get; }
+
+    public MergedSettings After { get; }
+
+    /// <summary>A description of the values that cannot be parsed, or null if there are none.</summary>
+    public string? Unreadable { get; }
+
+    public SettingReadTracker Reads { get; } = new();
+
+    /// <summary>The version of the stored keys that the validation has read.</summary>
+    public SettingsVersion Version => ValidationRules.VersionOf(_prefix, ValidationRules.SectionsOf(Reads.Paths), _revisions);
+
+    /// <summary>How the application uses each changed key.</summary>
+    public IEnumerable<(string Key, SettingUsage Use)> Uses => _changes.Select(change => (change.Key, UseOfKey(change.Key)));
+
+    public bool HasSameKeys(ConfigurationSourcePreview other) => _revisions.ToHashSet().SetEquals(other._revisions);
+
+    /// <summary>Returns the weakest evidence among the settings that a key changes.</summary>
+    private SettingUsage UseOfKey(string key)
+    {
+        string root = SettingPath.Of(key, _prefix);
+        string[] paths = [.. After.PathsFrom(root).Concat(Before.PathsFrom(root)).DefaultIfEmpty(root)];
+        string[] changed = Array.FindAll(paths, path => Before.GetValueOrDefault(path) != After.GetValueOrDefault(path));
+        return (changed.Length > 0 ? changed : paths)
+            .Min(path => Reads.UseOf(path) is var use && use == SettingUsage.NotRead && View.WasRead(path) ? SettingUsage.NotValidated : use);
+    }
+}

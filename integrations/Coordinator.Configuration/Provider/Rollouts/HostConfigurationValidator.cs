@@ -1,0 +1,88 @@
+using System.Runtime.CompilerServices;
+using Coordinator.Client;
+using Coordinator.Client.Rollouts;
+using Coordinator.Contracts;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+
+namespace Coordinator.Configuration.Provider;
+
+/// <summary>
+/// Validates the whole configuration that a change would give one host, across all of its Coordinator sources. The
+/// sources share this object, so each draft is validated once. This class is thread-safe.
+/// </summary>
+internal sealed class HostConfigurationValidator(OptionsValidationRunner options, IReadOnlyList<IRolloutTarget> sources)
+{
+    /// <summary>More problems would not fit in a report.</summary>
+    private const int MaxProblems = 50;
+
+    private static readonly TimeSpan ReloadTimeout = TimeSpan.FromSeconds(1);
+    private static readonly ConditionalWeakTable<IHost, HostConfigurationValidator> OfHosts = [];
+
+    private readonly Lock _gate = new();
+    private readonly OrderedDictionary<string, Task<ValidationResult>> _drafts = new(StringComparer.Ordinal);
+
+    public static HostConfigurationValidator Of(IHost host, HostHook hook) => OfHosts.GetValue(
+        host, _ => new HostConfigurationValidator(
+            new OptionsValidationRunner(host.Services, hook), [.. host.Services.GetServices<HostHook>().Select(one => one.Source)]));
+
+    /// <summary>Validates a draft or rollout.</summary>
+    /// <param name="clusterId">The cluster that stores the change. Sources of other clusters are unaffected.</param>
+    public Task<ValidationResult> ValidateAsync(InstanceRolloutStep.Validate step, string clusterId, CancellationToken stopping)
+    {
+        lock (_gate)
+        {
+            // A rollout has the ID of its first draft, but is validated against later settings.
+            if (step.Live is null && _drafts.TryGetValue(step.Rollout.Id, out Task<ValidationResult>? known) && !known.IsFaulted && !known.IsCanceled)
+                return known;
+            if (_drafts.Count > ClusterRules.ReportedChecksMax)
+                _drafts.RemoveAt(0);
+            return _drafts[step.Rollout.Id] = Task.Run(() => RunAsync(step, [.. sources.Where(source => source.ClusterId == clusterId)], stopping), stopping);
+        }
+    }
+
+    private async Task<ValidationResult> RunAsync(InstanceRolloutStep.Validate step, IRolloutTarget[] affected, CancellationToken stopping)
+    {
+        IReadOnlyList<RolloutChange> changes = step.Rollout.WholeChanges ?? (affected.Length == 1
+            ? step.Rollout.Changes
+            : [.. (await Task.WhenAll(affected.Select(source => source.ReadDraftAsync(step.Rollout.Id, stopping))).ConfigureAwait(false))
+                .Prepend(step.Rollout.Changes).SelectMany(part => part).DistinctBy(change => change.Key)]);
+        ConfigurationSourcePreview[] previews = await PreviewAsync(reload: false, stopping).ConfigureAwait(false);
+        ValidationResult result = await EvaluateAsync(previews, changes).ConfigureAwait(false);
+        if (result.Problem is null || step.Live is not null)
+            return result;
+        // A draft can arrive before an earlier change that makes it valid. The cluster detects an outdated acceptance,
+        // but a rejection must be confirmed here.
+        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        limit.CancelAfter(ReloadTimeout);
+        try
+        {
+            ConfigurationSourcePreview[] latest = await PreviewAsync(reload: true, limit.Token).ConfigureAwait(false);
+            return latest.Zip(previews).All(pair => pair.First.HasSameKeys(pair.Second)) ? result : await EvaluateAsync(latest, changes).ConfigureAwait(false);
+        }
+        // The rejection is correct for the settings that the instance uses.
+        catch (Exception e) when (e is CoordinatorException or TimeoutException or OperationCanceledException)
+        {
+            return result;
+        }
+
+        Task<ConfigurationSourcePreview[]> PreviewAsync(bool reload, CancellationToken cancellationToken) =>
+            Task.WhenAll(affected.Select(source => source.PreviewAsync(changes, reload, cancellationToken)));
+    }
+
+    private async Task<ValidationResult> EvaluateAsync(ConfigurationSourcePreview[] previews, IReadOnlyList<RolloutChange> changes)
+    {
+        if (previews.Select(preview => preview.Unreadable).FirstOrDefault(text => text is not null) is { } unreadable)
+            return new ValidationResult(ValidationErrorRedactor.RedactQuotes(unreadable));
+        // Ignore problems that also exist without the changes.
+        IReadOnlyList<(string Option, string Problem)> before = await options.FindProblemsAsync(previews, source => source.Before).ConfigureAwait(false);
+        IReadOnlyList<(string Option, string Problem)> after = await options.FindProblemsAsync(previews, source => source.After).ConfigureAwait(false);
+        string problem = string.Join(
+            ' ', after.Except(before).Take(MaxProblems).Select(one => $"{one.Option}: {ValidationErrorRedactor.Redact(one.Problem, changes)}"));
+        return problem.Length > 0 ? new ValidationResult(problem) : new ValidationResult
+        {
+            Sources = [.. previews.Select(preview => preview.Version).Where(version => version.Sections.Count > 0)],
+            Uses = previews.SelectMany(preview => preview.Uses).GroupBy(one => one.Key, one => one.Use).ToDictionary(uses => uses.Key, uses => uses.Max()),
+        };
+    }
+}

@@ -1,0 +1,45 @@
+using Coordinator.Client.Rollouts;
+
+namespace Coordinator.Configuration.Provider;
+
+/// <summary>Validates a draft or rollout against the application's options, without affecting them.</summary>
+internal sealed class RolloutValidator(IRolloutTarget settings, ApplicationHosts hosts)
+{
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
+
+    private const string NoHost = "No .NET host uses the configuration source. The host is not built yet, or another provider wraps the source.";
+    private const string NoRegistrations = "HostBuilder and Host.CreateDefaultBuilder do not expose their options. Use Host.CreateApplicationBuilder.";
+    private const string Disposed = "The host has been disposed.";
+
+    public async Task<ValidationResult> ValidateAsync(InstanceRolloutStep.Validate step, CancellationToken stopping)
+    {
+        ValidationResult result = await ValidateOptionsAsync(step, stopping).ConfigureAwait(false);
+        return step.NeedsHealth && result.Problem is null && await hosts.SampleAsync(stopping).ConfigureAwait(false) is { Phase: HostPhase.Running } sample
+            ? result with { Unhealthy = [.. sample.Failing.Keys] }
+            : result;
+    }
+
+    private async Task<ValidationResult> ValidateOptionsAsync(InstanceRolloutStep.Validate step, CancellationToken stopping)
+    {
+        ApplicationHost? host = hosts.Current;
+        if (host?.Validator is not { } validator)
+        {
+            return await settings.PreviewAsync(step.Rollout.Changes, reload: false, stopping).ConfigureAwait(false) is { Unreadable: { } unreadable }
+                ? new ValidationResult(ValidationErrorRedactor.RedactQuotes(unreadable))
+                : new ValidationResult(Skipped: host is null ? NoHost : NoRegistrations);
+        }
+        try
+        {
+            ValidationResult result = await validator.ValidateAsync(step, settings.ClusterId, stopping).WaitAsync(Timeout, stopping).ConfigureAwait(false);
+            return host.IsGone ? new ValidationResult(Skipped: Disposed) : result;
+        }
+        catch (TimeoutException)
+        {
+            return new ValidationResult($"The instance did not finish validating its options within {Timeout.TotalSeconds} s.");
+        }
+        catch (ObjectDisposedException)
+        {
+            return new ValidationResult(Skipped: Disposed);
+        }
+    }
+}
