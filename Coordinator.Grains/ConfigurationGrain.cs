@@ -17,7 +17,7 @@ internal sealed class ConfigurationGrain(IGrainGateway gateway) : Grain, IConfig
 {
     private string Name => this.GetPrimaryKeyString();
 
-    private GrainRequests Requests => new(gateway, Name);
+    private ApiGrainRequestSender Requests => new(gateway, Name);
 
     public async Task<ConfigurationValue?> GetAsync() => (await ReadAsync()).Value;
 
@@ -42,7 +42,7 @@ internal sealed class ConfigurationGrain(IGrainGateway gateway) : Grain, IConfig
 
     public async Task<ConfigurationChange?> WaitForChangeAsync(long knownRevision, TimeSpan wait, CancellationToken cancellationToken)
     {
-        GrainRequests.CheckWait(wait);
+        ApiGrainRequestSender.CheckWait(wait);
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, gateway.Stopping);
         ended.CancelAfter(wait);
         try
@@ -58,7 +58,7 @@ internal sealed class ConfigurationGrain(IGrainGateway gateway) : Grain, IConfig
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return gateway.Stopping.IsCancellationRequested ? throw GrainRequests.Failure(ErrorCode.Stopping) : null;
+            return gateway.Stopping.IsCancellationRequested ? throw ApiGrainRequestSender.Failure(ErrorCode.Stopping) : null;
         }
     }
 
@@ -69,10 +69,10 @@ internal sealed class ConfigurationGrain(IGrainGateway gateway) : Grain, IConfig
         {
             if (page.Events.Count > 0)
                 return;
-            if (page.Error is not (ErrorCode.Ok or ErrorCode.Compacted) && !GrainRequests.IsTransient(page.Error))
-                throw GrainRequests.Failure(page.Error, page.Message);
+            if (page.Error is not (ErrorCode.Ok or ErrorCode.Compacted) && !ApiGrainRequestSender.IsTransient(page.Error))
+                throw ApiGrainRequestSender.Failure(page.Error, page.Message);
         }
-        await Task.Delay(GrainRequests.RetryDelay, cancellationToken);
+        await Task.Delay(ApiGrainRequestSender.RetryDelay, cancellationToken);
     }
 
     private async Task<(ConfigurationValue? Value, long GroupRevision)> ReadAsync()

@@ -16,13 +16,13 @@ internal sealed class LeaseGrain(IGrainGateway gateway) : Grain, ILeaseGrain
 {
     private string Name => this.GetPrimaryKeyString();
 
-    private GrainRequests Requests => new(gateway, Name);
+    private ApiGrainRequestSender Requests => new(gateway, Name);
 
     public async Task<LeaseGrant?> TryAcquireAsync(LeaseRequest request)
     {
         ArgumentNullException.ThrowIfNull(request);
         AcquireLease acquire = new() { Name = Name, Owner = request.Label ?? "", TtlUs = (long)request.Ttl.TotalMicroseconds };
-        acquire.Nonce = GrainRequests.NonceOf(request.Nonce, acquire);
+        acquire.Nonce = ApiGrainRequestSender.NonceOf(request.Nonce, acquire);
         CommandResult result = await Requests.ExecuteAsync(new Command { AcquireLease = acquire }, ErrorCode.LockNotAcquired);
         return result.Outcome == Outcome.Granted ? new LeaseGrant(Name, result.Token, request.Ttl) : null;
     }

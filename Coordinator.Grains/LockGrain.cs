@@ -16,12 +16,12 @@ internal sealed class LockGrain(IGrainGateway gateway) : Grain, ILockGrain
 {
     private string Name => this.GetPrimaryKeyString();
 
-    private GrainRequests Requests => new(gateway, Name);
+    private ApiGrainRequestSender Requests => new(gateway, Name);
 
     public async Task<LockGrant?> TryAcquireAsync(LockRequest request, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(request);
-        GrainRequests.CheckWait(request.Wait);
+        ApiGrainRequestSender.CheckWait(request.Wait);
         Command acquire = new() { AcquireLock = new() { Name = Name, WaitUs = (long)request.Wait.TotalMicroseconds, Label = request.Label ?? "" } };
         await Requests.OpenSessionAsync(acquire, request.Nonce, request.Ttl);
         CommandResult result;
@@ -29,7 +29,7 @@ internal sealed class LockGrain(IGrainGateway gateway) : Grain, ILockGrain
         {
             result = await WaitAsync(acquire, request.Ttl, cancellationToken);
         }
-        catch (CoordinatorGrainException e) when (!GrainRequests.IsTransient(e.Code))
+        catch (CoordinatorGrainException e) when (!ApiGrainRequestSender.IsTransient(e.Code))
         {
             await CancelWaitAsync(acquire.SessionId);
             throw;
@@ -87,7 +87,7 @@ internal sealed class LockGrain(IGrainGateway gateway) : Grain, ILockGrain
     /// <summary>Closes the session unless the lock was granted, because a retry might hold that grant.</summary>
     private async Task CancelWaitAsync(long sessionId)
     {
-        Command cancel = new() { SessionId = sessionId, CancelWait = new() { RequestId = GrainRequests.RequestId } };
+        Command cancel = new() { SessionId = sessionId, CancelWait = new() { RequestId = ApiGrainRequestSender.RequestId } };
         if (await Requests.ExecuteAsync(cancel, ErrorCode.NotWaiting, ErrorCode.LockNotAcquired, ErrorCode.SessionNotFound) is { Outcome: not Outcome.Granted })
             await Requests.CloseSessionAsync(sessionId);
     }

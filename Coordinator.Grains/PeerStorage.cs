@@ -85,7 +85,7 @@ internal sealed class PeerStorage(
 
     /// <summary>Adds a peer to a database. Adding the first peer also joins the database to the cluster.</summary>
     public async Task AddPeerAsync(
-        string location, PeerDatabase database, Func<JoiningCluster?, Task> add, CancellationToken cancellationToken)
+        string location, PeerDatabase database, Func<ClusterJoinRecord?, Task> add, CancellationToken cancellationToken)
     {
         // Two groups can add their first peers to the database concurrently.
         await _adding.WaitAsync(cancellationToken);

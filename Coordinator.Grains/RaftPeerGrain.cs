@@ -26,9 +26,9 @@ namespace Coordinator.Grains;
 [GrainDirectory(OrleansGroups.ProviderName)]
 [PeerPlacement]
 [SuppressMessage("Reliability", "CA1001", Justification = "The token source has no timer or wait handle.")]
-internal sealed class RaftPeerGrain(IReadOnlyList<OrleansGroup> groups, ForwardedCalls forwarded) : Grain, IRaftPeerGrain
+internal sealed class RaftPeerGrain(IReadOnlyList<OrleansGroup> groups, ForwardedRequestTracker forwarded) : Grain, IRaftPeerGrain
 {
-    private readonly PartAssembler _parts = new();
+    private readonly MessageReassembler _parts = new();
     private readonly CancellationTokenSource _moving = new();
     private OrleansGroup? _group;
     private HostedPeer? _peer;

@@ -51,7 +51,7 @@ public class CoordinatorCluster
     public virtual async Task<GroupInfo> DescribeAsync(int group = 0, CancellationToken cancellationToken = default)
     {
         ClusterRequest request = new() { Group = group, Describe = new DescribeGroup() };
-        return ToInfo((await AskAsync(request, cancellationToken).ConfigureAwait(false)).Group);
+        return ToInfo((await RequestAsync(request, cancellationToken).ConfigureAwait(false)).Group);
     }
 
     /// <summary>Transfers the leadership of a group to another peer and waits until the new leader is known.</summary>
@@ -71,7 +71,7 @@ public class CoordinatorCluster
             ArgumentOutOfRangeException.ThrowIfNegativeOrZero(peer, nameof(toPeerId));
         TransferLeadership transfer = new() { ToPeerId = toPeerId ?? 0 };
         ClusterRequest request = new() { Group = group, TransferLeadership = transfer };
-        return ToInfo((await AskAsync(request, cancellationToken).ConfigureAwait(false)).Group);
+        return ToInfo((await RequestAsync(request, cancellationToken).ConfigureAwait(false)).Group);
     }
 
     /// <summary>Adds a peer to a group.</summary>
@@ -109,7 +109,7 @@ public class CoordinatorCluster
             Replaces = replaces ?? 0,
         };
         ClusterRequest request = new() { Group = group, AddPeer = grow };
-        return (await AskAsync(request, cancellationToken).ConfigureAwait(false)).PeerId;
+        return (await RequestAsync(request, cancellationToken).ConfigureAwait(false)).PeerId;
     }
 
     /// <summary>
@@ -124,7 +124,7 @@ public class CoordinatorCluster
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(peerId);
         ClusterRequest request = new() { Group = group, RemovePeer = new RemovePeer { PeerId = peerId } };
-        await AskAsync(request, cancellationToken).ConfigureAwait(false);
+        await RequestAsync(request, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Confirms an upgrade by raising the feature level of all groups.</summary>
@@ -149,11 +149,11 @@ public class CoordinatorCluster
         for (int group = 0; group < groups; group++)
         {
             ClusterRequest request = new() { Group = group, ConfirmUpgrade = new ConfirmUpgrade { Level = level } };
-            await AskAsync(request, cancellationToken).ConfigureAwait(false);
+            await RequestAsync(request, cancellationToken).ConfigureAwait(false);
         }
     }
 
-    private async Task<ClusterAnswer> AskAsync(ClusterRequest request, CancellationToken cancellationToken)
+    private async Task<ClusterAnswer> RequestAsync(ClusterRequest request, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(request.Group, "group");
         Completion completion =

@@ -156,7 +156,7 @@ public partial class CoordinatorConfiguration
         {
             Query query = Read(options);
             query.ListConfig = list.Clone();
-            Completion.Read read = await AskAsync(query, Scope.OfPrefix(prefix), cancellationToken).ConfigureAwait(false);
+            Completion.Read read = await RequestAsync(query, Scope.OfPrefix(prefix), cancellationToken).ConfigureAwait(false);
             yield return read;
             page = read.Response;
             if (list.Revision == 0)
@@ -184,9 +184,9 @@ public partial class CoordinatorConfiguration
         await ReadAsync(query, scope, cancellationToken).ConfigureAwait(false);
 
     private async Task<QueryAnswer> ReadAsync(Query query, Scope scope, CancellationToken cancellationToken, bool isProbe = false) =>
-        (await AskAsync(query, scope, cancellationToken, isProbe).ConfigureAwait(false)).Response;
+        (await RequestAsync(query, scope, cancellationToken, isProbe).ConfigureAwait(false)).Response;
 
-    private async Task<Completion.Read> AskAsync(Query query, Scope scope, CancellationToken cancellationToken, bool isProbe = false)
+    private async Task<Completion.Read> RequestAsync(Query query, Scope scope, CancellationToken cancellationToken, bool isProbe = false)
     {
         var read = (Completion.Read)
             await _groups.RunAsync(new QueryOperation(query) { IsProbe = isProbe }, scope, cancellationToken).ConfigureAwait(false);

@@ -109,7 +109,7 @@ internal sealed class BlockingWebSocket(
     {
         if (Interlocked.Exchange(ref _pong, null) is { } asked)
             SendControl(OpCode.Pong, asked);
-        (LivenessAction sign, TimeSpan wait) = _life.Look(Now);
+        (LivenessAction sign, TimeSpan wait) = _life.Check(Now);
         if (sign == LivenessAction.Dead)
             throw new WebSocketException("The server did not respond to a ping.");
         if (sign != LivenessAction.None)

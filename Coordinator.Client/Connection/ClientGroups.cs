@@ -117,7 +117,7 @@ internal sealed class ClientGroups : IAsyncDisposable
     public ClientRuntime? Find(int group)
     {
         ClientRuntime?[] runtimes = Volatile.Read(ref _runtimes);
-        return Volatile.Read(ref runtimes[group]) ?? Make(group);
+        return Volatile.Read(ref runtimes[group]) ?? Create(group);
     }
 
     /// <summary>
@@ -175,7 +175,7 @@ internal sealed class ClientGroups : IAsyncDisposable
     private ClientRuntime At(int group) =>
         Find(group) ?? throw new ObjectDisposedException(nameof(CoordinatorClient));
 
-    private ClientRuntime? Make(int group)
+    private ClientRuntime? Create(int group)
     {
         lock (_gate)
         {

@@ -77,7 +77,7 @@ internal sealed class ConnectionLiveness(TimeSpan interval, TimeSpan timeout, Ti
 
     /// <summary>Evaluates the state of the connection.</summary>
     /// <returns>The action to take now, and the maximum time until the next call.</returns>
-    public (LivenessAction Sign, TimeSpan Wait) Look(TimeSpan now)
+    public (LivenessAction Sign, TimeSpan Wait) Check(TimeSpan now)
     {
         if (interval <= TimeSpan.Zero)
             return (LivenessAction.None, Timeout.InfiniteTimeSpan);

@@ -41,7 +41,7 @@ internal sealed class HostAddresses(Func<IPAddress[]> resolve)
     public IPAddress[] Next(CancellationToken aborted)
     {
         // If an earlier connection's DNS lookup is still pending, use the cached addresses.
-        IPAddress[] found = _known is { } known && _lookup.IsUnderWay ? known : _lookup.Get(Resolve, aborted);
+        IPAddress[] found = _known is { } known && _lookup.IsInProgress ? known : _lookup.Get(Resolve, aborted);
         lock (_gate)
         {
             foreach (IPAddress gone in _tried.Keys.Except(found).ToArray())

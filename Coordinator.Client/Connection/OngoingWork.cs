@@ -16,7 +16,7 @@ internal sealed class OngoingWork<T>(TimeSpan maxAge)
     private TaskCompletionSource<T>? _begun;
     private long _begunAt;
 
-    public bool IsUnderWay
+    public bool IsInProgress
     {
         get
         {

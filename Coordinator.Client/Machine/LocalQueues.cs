@@ -193,7 +193,7 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
                 continue;
             queue.IsLookedAt = true;
             Query query = new() { Serializable = true, GetLock = new GetLock { Kind = queue.Key.Kind, Name = queue.Key.Name } };
-            open.AddForLater(new QueryOperation(query) { Id = open.NewId(), LooksAt = queue, RetryAt = clock.Monotonic + MachineOptions.LookInterval });
+            open.AddForLater(new QueryOperation(query) { Id = open.NewId(), LooksAt = queue, RetryAt = clock.Monotonic + MachineOptions.PollInterval });
         }
     }
 

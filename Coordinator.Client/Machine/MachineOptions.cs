@@ -156,7 +156,7 @@ internal sealed record MachineOptions
     /// The interval at which the client checks whether another client's writer is still waiting for a lock, while local
     /// readers are delayed in favor of that writer.
     /// </summary>
-    public static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
     public TimeSpan Validity(TimeSpan ttl) => ttl - ttl * DriftMarginRatio - DriftMargin;
 

@@ -11,7 +11,7 @@ internal sealed class DraftValidation(IRolloutStore store, TimeProvider time, Fu
     /// </summary>
     public const int MaxStoredBytes = Limits.ValueBytesMax - 1024;
 
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
     /// Waits before the next poll for instance reports. The delay is proportional to the duration of the last poll,
@@ -19,7 +19,7 @@ internal sealed class DraftValidation(IRolloutStore store, TimeProvider time, Fu
     /// </summary>
     /// <param name="looked">The timestamp at which the last poll started.</param>
     public Task PauseAsync(long looked, CancellationToken cancellationToken) =>
-        Task.Delay(time.GetElapsedTime(looked) * 4 is var pause && pause > LookInterval ? pause : LookInterval, time, cancellationToken);
+        Task.Delay(time.GetElapsedTime(looked) * 4 is var pause && pause > PollInterval ? pause : PollInterval, time, cancellationToken);
 
     /// <summary>Returns whether all affected instances can receive a draft of this size.</summary>
     public static bool CanSend(StoredRollout draft, InstanceReports known) => Fits(draft)
@@ -78,7 +78,7 @@ internal sealed class DraftValidation(IRolloutStore store, TimeProvider time, Fu
             TimeSpan passed = time.GetElapsedTime(asked);
             InstanceReports reports = await store
                 .FindInstancesAsync(DraftValidationResults.Query(draft, time.GetElapsedTime(began)), cancellationToken).ConfigureAwait(false);
-            if (reports.GatheredMs + LookInterval.TotalMilliseconds < passed.TotalMilliseconds)
+            if (reports.GatheredMs + PollInterval.TotalMilliseconds < passed.TotalMilliseconds)
             {
                 responses.LeaderChanged();
                 return false;

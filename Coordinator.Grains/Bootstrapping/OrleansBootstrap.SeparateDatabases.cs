@@ -31,12 +31,12 @@ internal sealed partial class OrleansBootstrap
     /// Returns the data that makes a database part of the cluster. The caller stores this data together with the
     /// database's first peer. Returns <see langword="null"/> if the database already belongs to the cluster.
     /// </summary>
-    public async Task<JoiningCluster?> JoiningAsync(string location, PeerDatabase database, CancellationToken cancellationToken)
+    public async Task<ClusterJoinRecord?> JoiningAsync(string location, PeerDatabase database, CancellationToken cancellationToken)
     {
         if (locations.IsShared)
             return null;
         StoredSilo stored = await ClaimAsync(location, database, cancellationToken);
-        return stored.Bootstrap is not null ? null : new JoiningCluster(
+        return stored.Bootstrap is not null ? null : new ClusterJoinRecord(
             new Guid(_bootstrap!.ClusterId.Span), options.Groups, stored with { Bootstrap = _bootstrap.ToByteArray() });
     }
 
@@ -139,7 +139,7 @@ internal sealed partial class OrleansBootstrap
                 if (e.Message != logged)
                     OrleansLog.DatabaseWaits(log, late.Place, logged = e.Message);
             }
-            await Task.Delay(AskAgain, time, cancellationToken);
+            await Task.Delay(RetryDelay, time, cancellationToken);
             claimed = ClaimAsync(late.Place, cancellationToken);
         }
     }
@@ -167,8 +167,8 @@ internal sealed partial class OrleansBootstrap
                 $"A new cluster requires an odd number of databases, but {stored.Count} are configured. "
                 + $"An even number tolerates no additional failures. You can add more databases later.");
         }
-        restore.SawNone();
-        if (await EarlierStorage.FindBootstrapProblemAsync(marker, restores: options.Restore is not null, cancellationToken) is { } emptied)
+        restore.RecordNoCluster();
+        if (await PreviousStorageDetector.FindBootstrapProblemAsync(marker, restores: options.Restore is not null, cancellationToken) is { } emptied)
             throw new GroupStartException(emptied);
         if (!await one.CanBootstrapAsync(cancellationToken))
             return null;

@@ -21,10 +21,10 @@ namespace Coordinator.Grains;
 /// a database is emptied later, its storage ID changes, so its initial peers are not created again.
 /// </remarks>
 internal sealed partial class OrleansBootstrap(
-    PeerDatabases databases, PeerStorageLocations locations, OrleansGroupOptions options, OrleansRestore restore, OneCluster one,
+    PeerDatabases databases, PeerStorageLocations locations, OrleansGroupOptions options, OrleansRestoreCheck restore, ClusterIdentityCheck one,
     WitnessOptions marker, TimeProvider time, ILogger log)
 {
-    private static readonly TimeSpan AskAgain = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     private readonly Bootstrapper _bootstrapper = new(options.Groups, options.State, options.Restore, marker, log);
     private readonly ConcurrentDictionary<string, StoredSilo> _settled = new(StringComparer.Ordinal);
@@ -85,7 +85,7 @@ internal sealed partial class OrleansBootstrap(
                 // error. The next iteration reloads the stored state.
                 OrleansLog.FoundingWaits(log, e.Message);
             }
-            await Task.Delay(AskAgain, time, cancellationToken);
+            await Task.Delay(RetryDelay, time, cancellationToken);
         }
     }
 
@@ -131,13 +131,13 @@ internal sealed partial class OrleansBootstrap(
             var cluster = new ClusterBootstrap
             {
                 ClusterId = ByteString.CopyFrom(stored.ClusterId.ToByteArray()),
-                Restore = await OrleansRestore.ReadAsync(database, cancellationToken),
+                Restore = await OrleansRestoreCheck.ReadAsync(database, cancellationToken),
             };
             if (!await restore.AgreesAsync(cluster, [database], lacking: [], cancellationToken))
                 return null;
-            if (KnownCluster.Problem(marker, stored.ClusterId, isRestored: cluster.Restore is not null) is { } exchanged)
+            if (ClusterIdFile.Problem(marker, stored.ClusterId, isRestored: cluster.Restore is not null) is { } exchanged)
                 throw new GroupStartException(exchanged);
-            KnownCluster.Remember(marker, stored.ClusterId);
+            ClusterIdFile.Remember(marker, stored.ClusterId);
             // Delete the old marker files now, because `TrustStorage` applies only to this startup. Otherwise,
             // an old marker would cause a peer to be quarantined when the peer later moves to this silo.
             foreach (StoredPeer peer in marker.TrustStorage ? stored.Peers : [])
@@ -145,8 +145,8 @@ internal sealed partial class OrleansBootstrap(
             LearnShared(stored.Peers.Select(peer => peer.Key));
             return stored.ClusterId;
         }
-        restore.SawNone();
-        if (EarlierStorage.BootstrapProblem(marker, restores: options.Restore is not null) is { } emptied)
+        restore.RecordNoCluster();
+        if (PreviousStorageDetector.BootstrapProblem(marker, restores: options.Restore is not null) is { } emptied)
             throw new GroupStartException(emptied);
         if (!await one.CanBootstrapAsync(cancellationToken))
             return null;

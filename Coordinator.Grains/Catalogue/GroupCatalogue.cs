@@ -67,7 +67,7 @@ internal sealed class CatalogueEntry
 [GrainType("coordinator.catalogue")]
 internal sealed class GroupCatalogueGrain(
     [PersistentState("catalogue", OrleansGroups.ProviderName)] IPersistentState<CatalogueEntry> state,
-    RemotePeerReports reports, PeerGrains peers, ILogger<GroupCatalogueGrain> log) : Grain, IGroupCatalogueGrain, IRemindable
+    RemotePeerReports reports, PeerGrainClient peers, ILogger<GroupCatalogueGrain> log) : Grain, IGroupCatalogueGrain, IRemindable
 {
     private const string Reminder = "wake the peers";
 

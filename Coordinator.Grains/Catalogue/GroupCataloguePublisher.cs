@@ -11,7 +11,7 @@ namespace Coordinator.Grains;
 /// whenever the members change.
 /// </summary>
 internal sealed class GroupCataloguePublisher(
-    IReadOnlyList<OrleansGroup> groups, PeerGrains calls, MembershipStore? membership, IGrainFactory grains, TimeProvider time, ILogger log)
+    IReadOnlyList<OrleansGroup> groups, PeerGrainClient calls, MembershipStore? membership, IGrainFactory grains, TimeProvider time, ILogger log)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
@@ -34,7 +34,7 @@ internal sealed class GroupCataloguePublisher(
             {
                 return;
             }
-            await Polling.DelayAsync(Interval, time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await AlignedPolling.DelayAsync(Interval, time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

@@ -15,7 +15,8 @@ namespace Coordinator.Grains;
 /// being replaced or has left the group does not count. A shared database can store any number of peers.
 /// </remarks>
 internal sealed class DatabaseStorageLocation(
-    OrleansGroup group, PeerStorageLocations locations, PeerStorage storage, PeerGrains grains, string location, PeerDatabase database) : IPeerStorageLocation
+    OrleansGroup group, PeerStorageLocations locations, PeerStorage storage, PeerGrainClient grains, string location, PeerDatabase database)
+        : IPeerStorageLocation
 {
     public int Group => group.Group;
 
@@ -25,7 +26,7 @@ internal sealed class DatabaseStorageLocation(
 
     public PeerDatabase Storage => database;
 
-    public bool IsMade(PeerId peer) =>
+    public bool IsCreated(PeerId peer) =>
         group.Hosted.View().Facts.Any(fact => fact.PeerId == peer.Value && fact.Purpose is not null);
 
     public PeerId? Other(PeerPurpose purpose)
@@ -42,7 +43,7 @@ internal sealed class DatabaseStorageLocation(
     public Task PrepareAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken) =>
         storage.PrepareAsync(key, storageId, database, cancellationToken);
 
-    public Task AddAsync(Func<JoiningCluster?, Task> add, CancellationToken cancellationToken) =>
+    public Task AddAsync(Func<ClusterJoinRecord?, Task> add, CancellationToken cancellationToken) =>
         storage.AddPeerAsync(location, database, add, cancellationToken);
 
     public async Task RunAsync(PeerAddition addition, CancellationToken cancellationToken)

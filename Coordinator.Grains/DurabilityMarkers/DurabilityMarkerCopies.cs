@@ -49,8 +49,8 @@ internal sealed class DurabilityMarkerCopies : IAsyncDisposable
     public IDurabilityMarker Of(PeerKey key, Guid storageId) => new ReplicatedDurabilityMarker(this, key, storageId, _folder, _log);
 
     /// <summary>Returns whether any peer has voted or has acknowledged an entry. Waits for all databases.</summary>
-    public async Task<bool> HasPromisesAsync(CancellationToken cancellationToken) =>
-        (await Task.WhenAll(Tables.Select(table => table.HasPromisesAsync(cancellationToken)))).Contains(true);
+    public async Task<bool> HasVotesOrAcksAsync(CancellationToken cancellationToken) =>
+        (await Task.WhenAll(Tables.Select(table => table.HasVotesOrAcksAsync(cancellationToken)))).Contains(true);
 
     /// <summary>
     /// Waits for a sufficient response or for a majority of the tables, and then briefly for the remaining tables.

@@ -22,7 +22,7 @@ internal static class DurabilityMarkerStatements
 {
     private const string Table = $"{OrleansTables.Schema}.peer_witness";
 
-    /// <summary>The upper half of an origin (see <see cref="RowOrigin"/>).</summary>
+    /// <summary>The upper half of an origin (see <see cref="DatabaseCopyFingerprint"/>).</summary>
     private const string DatabaseOid = "(SELECT oid::bigint << 32 FROM pg_database WHERE datname = current_database())";
 
     private const string HasOtherOrigin = $"w.system_id <> ({DatabaseOid} | w.xmin::text::bigint)";
@@ -172,7 +172,7 @@ internal static class DurabilityMarkerStatements
     /// Returns whether any peer has voted or has acknowledged a log entry. A durability marker that records no writes
     /// does not count, because such a marker is left over from an interrupted bootstrap.
     /// </summary>
-    public static async Task<bool> HavePromisesAsync(NpgsqlConnection connection)
+    public static async Task<bool> HaveVotesOrAcksAsync(NpgsqlConnection connection)
     {
         await using var command = new NpgsqlCommand($"SELECT EXISTS (SELECT FROM {Table} WHERE write_seq > 0 OR verdict <> '')", connection);
         return (bool)(await command.ExecuteScalarAsync())!;

@@ -37,17 +37,17 @@ internal sealed class DurabilityMarkerStores
             AcceptsReset = options.AcceptsReset,
             IsShared = locations.IsShared,
             Renews = options.RenewsStorage,
-            Memory = options.StorageMemory ?? new(),
+            Memory = options.CommittedPositionCache ?? new(),
             Folder = options.DurabilityMarkerFolder,
             Rows = _copies is not null ? _copies.Of : SharedMarker,
-            HasPromisesAsync = _copies is null ? null : _copies.HasPromisesAsync,
+            HasVotesOrAcksAsync = _copies is null ? null : _copies.HasVotesOrAcksAsync,
         };
         if (options.TrustStorage)
             HostLog.StorageTrusted(log);
 
         IDurabilityMarker SharedMarker(PeerKey key, Guid storageId) => options.RenewsStorage
-            ? new RenewableDurabilityMarker(_table!, key, storageId, options.DurabilityMarkerFolder, log)
-            : new OriginDurabilityMarker(_table!, key, storageId, options.DurabilityMarkerFolder, log);
+            ? new SinglePeerDurabilityMarker(_table!, key, storageId, options.DurabilityMarkerFolder, log)
+            : new SharedDatabaseDurabilityMarker(_table!, key, storageId, options.DurabilityMarkerFolder, log);
     }
 
     public WitnessOptions Options { get; }

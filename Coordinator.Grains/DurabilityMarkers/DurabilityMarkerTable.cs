@@ -18,7 +18,7 @@ namespace Coordinator.Grains;
 /// Invariants: the storage position in a row never moves backward, even if a write arrives late (see
 /// <see cref="DurabilityMarkerStatements"/>). A marker can prove that a peer's storage is intact only if the marker and
 /// the storage are on different PostgreSQL servers. On one server, both would be rolled back together.
-/// <see cref="RenewableDurabilityMarker"/> is the exception to this rule. Writes are batched, so a silo uses at most
+/// <see cref="SinglePeerDurabilityMarker"/> is the exception to this rule. Writes are batched, so a silo uses at most
 /// two connections regardless of how many peers it hosts. During an outage, the queue holds one change for each row.
 /// </remarks>
 internal sealed class DurabilityMarkerTable : IAsyncDisposable
@@ -62,7 +62,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
         _connections = new DatabaseConnections(database, time);
         _connectionString = database.ConnectionString;
         _isOnSameServer = isOnSameServer;
-        _time = ContextTime.For(time);
+        _time = SingleThreadTimeProvider.For(time);
         _log = log;
         _writing = _connections.RunInBackground(WriteAllAsync);
     }
@@ -97,7 +97,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     {
         try
         {
-            return await AskAsync(
+            return await RequestAsync(
                 async connection =>
                 {
                     long server = await SystemOfAsync(connection);
@@ -108,18 +108,18 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
         }
         catch (CorruptRowException)
         {
-            await AskAsync(connection => DurabilityMarkerStatements.DeleteAsync(connection, key, storageId), cancellationToken);
+            await RequestAsync(connection => DurabilityMarkerStatements.DeleteAsync(connection, key, storageId), cancellationToken);
             throw;
         }
     }
 
     /// <inheritdoc cref="DurabilityMarkerStatements.IsRestoredAsync"/>
     public Task<bool> IsRestoredAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken) =>
-        AskAsync(connection => DurabilityMarkerStatements.IsRestoredAsync(connection, key, storageId), cancellationToken);
+        RequestAsync(connection => DurabilityMarkerStatements.IsRestoredAsync(connection, key, storageId), cancellationToken);
 
     /// <summary>Returns whether any peer has voted or has acknowledged a log entry.</summary>
-    public Task<bool> HasPromisesAsync(CancellationToken cancellationToken) =>
-        AskAsync(DurabilityMarkerStatements.HavePromisesAsync, cancellationToken);
+    public Task<bool> HasVotesOrAcksAsync(CancellationToken cancellationToken) =>
+        RequestAsync(DurabilityMarkerStatements.HaveVotesOrAcksAsync, cancellationToken);
 
     /// <summary>
     /// Writes a durability marker and waits for the write to commit. If the row already contains a later storage
@@ -247,11 +247,11 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     /// the extra query would delay a peer that is moving between silos.
     /// </summary>
     private async Task<long> SystemOfAsync(NpgsqlConnection connection) =>
-        Server = _isOnSameServer ? 0 : (await ServerHistory.ReadMomentAsync(connection)).System;
+        Server = _isOnSameServer ? 0 : (await WalPositionReader.ReadMomentAsync(connection)).System;
 
     /// <summary>Runs a command that is not queued. Such commands run one at a time.</summary>
     /// <returns>The command's result, or the default value if the table is missing.</returns>
-    private async Task<T?> AskAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken)
+    private async Task<T?> RequestAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken)
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
         async Task<T?> TryAsync()

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Grains;
 
-/// <summary>Gives the peers of the embedded or cluster host an <see cref="OriginDurabilityMarker"/>.</summary>
+/// <summary>Gives the peers of the embedded or cluster host an <see cref="SharedDatabaseDurabilityMarker"/>.</summary>
 /// <remarks>Dispose this object after the groups, because it owns their connections.</remarks>
 internal sealed class OriginCheck : IAsyncDisposable
 {
@@ -15,7 +15,8 @@ internal sealed class OriginCheck : IAsyncDisposable
         Options = options with
         {
             Database = options.Database with { Connections = _table.Connections },
-            Witness = options.Witness with { Rows = (key, storageId) => new OriginDurabilityMarker(_table, key, storageId, options.Witness.Folder, log) },
+            Witness =
+                options.Witness with { Rows = (key, storageId) => new SharedDatabaseDurabilityMarker(_table, key, storageId, options.Witness.Folder, log) },
         };
     }
 

@@ -46,7 +46,7 @@ internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopies copies, 
         // The other voters can verify one restored database, but not if they were restored too. Then only a file that
         // knows the last activation can rule out a rollback.
         if (rows.Count > 1 && rows.TrueForAll(row => row.IsRestored) && local?.Mark.Epoch != _read!.Mark.Epoch)
-            Merge(_read with { Verdict = StorageRenewal.CopiedWithAdvice });
+            Merge(_read with { Verdict = DataLossRecovery.CopiedWithAdvice });
         return _read;
     }
 

@@ -53,14 +53,14 @@ internal sealed partial class OrleansGroup
         ?? (_locations.IsShared ? (int.MaxValue, null) : (0, "No peer can start or move without the database of the grain directory."));
 
     /// <summary>Lists a voter's dependencies. A peer that runs away from its database needs two machines.</summary>
-    private IEnumerable<Dependency> DependenciesOf(GroupView view, PeerId voter)
+    private IEnumerable<PeerDependency> DependenciesOf(GroupView view, PeerId voter)
     {
         SiloAddress? host = FindSilo(voter);
-        return _reports.Silos().Select(other => (other.Address, other.Facts.Machine)).Append((Address: _address, Machine: ProcessMark.MachineId))
+        return _reports.Silos().Select(other => (other.Address, other.Facts.Machine)).Append((Address: _address, Machine: ProcessIdentity.MachineId))
             .Where(one => one.Address.Equals(host) || _abilities.IsNextToDatabase(one.Address, new(Group, voter)))
-            .Select(one => Dependency.Machine(one.Machine))
-            .Prepend(Dependency.Server(host?.ToString()))
-            .Prepend(_locations.IsShared ? Dependency.SharedDatabase : Dependency.PostgreSql(ServerOf(view, voter)));
+            .Select(one => PeerDependency.Machine(one.Machine))
+            .Prepend(PeerDependency.Server(host?.ToString()))
+            .Prepend(_locations.IsShared ? PeerDependency.SharedDatabase : PeerDependency.PostgreSql(ServerOf(view, voter)));
     }
 
     private static PeerId[] IdsOf(GroupView view, Func<MemberFact, bool> isWanted) =>
@@ -73,6 +73,6 @@ internal sealed partial class OrleansGroup
     private string? ServerOf(GroupView view, PeerId voter) =>
         view.Members.FirstOrDefault(member => member.PeerId == voter.Value) is { } member
         && view.FactOf(member) is { } fact && PeerStatusReport.Runs(fact)
-            ? OtherSilos.NameOf(_storage.DatabaseAt(member.Silo)?.Health.System ?? 0)
+            ? RemoteSiloReports.NameOf(_storage.DatabaseAt(member.Silo)?.Health.System ?? 0)
             : null;
 }

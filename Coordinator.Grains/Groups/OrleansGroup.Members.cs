@@ -34,7 +34,7 @@ internal sealed partial class OrleansGroup : IPeerHost
 
     public TimeSpan? ReplaceLostAfter => _locations.IsShared ? TimeSpan.Zero : Options.ReplaceLostPeersAfter;
 
-    public IReadOnlyList<SiloLevel> GetSupportedLevels() => _names.SupportedLevels();
+    public IReadOnlyList<SiloFeatureLevel> GetSupportedLevels() => _names.SupportedLevels();
 
     public IReadOnlyList<SiloSecretKey> GetSecretKeys() => _names.SecretKeys();
 
@@ -60,7 +60,7 @@ internal sealed partial class OrleansGroup : IPeerHost
         ? PeerStorageLocations.SharedLocation(membership.NextPeerId)
         : membership.Find(replaced)?.Silo ?? "";
 
-    public ClusterAnswer? WhyUnusable(string location)
+    public ClusterAnswer? GetUnusableReason(string location)
     {
         if (location.Length == 0)
             return PeerAdministrator.Rejected(ErrorCode.SiloNotFound, "Specify the database for the new peer in \"silo\".");
@@ -74,12 +74,12 @@ internal sealed partial class OrleansGroup : IPeerHost
             : null;
     }
 
-    public async Task<PeerMade> MakeAsync(string location, PeerId id, PeerPurpose purpose, CancellationToken cancellationToken)
+    public async Task<PeerMade> CreateAsync(string location, PeerId id, PeerPurpose purpose, CancellationToken cancellationToken)
     {
         if (_storage.DatabaseAt(location) is not { } database)
-            return PeerMaker.Rejected(ErrorCode.SiloUnreachable, $"Database {location} is unreachable.");
-        var maker = new PeerMaker(new DatabaseStorageLocation(this, _locations, _storage, _grains, location, database), _log);
-        PeerMade made = await MakeInTimeAsync(maker, id, purpose, cancellationToken);
+            return PeerCreator.Rejected(ErrorCode.SiloUnreachable, $"Database {location} is unreachable.");
+        var maker = new PeerCreator(new DatabaseStorageLocation(this, _locations, _storage, _grains, location, database), _log);
+        PeerMade made = await CreateWithTimeoutAsync(maker, id, purpose, cancellationToken);
         if (_locations.IsShared && made.PeerId != 0)
             made.Silo = PeerStorageLocations.SharedLocation(new PeerId(made.PeerId));
         return made;
@@ -89,17 +89,17 @@ internal sealed partial class OrleansGroup : IPeerHost
     /// Creates a peer with a timeout. Otherwise, an unavailable grain directory database would block this and all other
     /// membership changes indefinitely.
     /// </summary>
-    private async Task<PeerMade> MakeInTimeAsync(PeerMaker maker, PeerId id, PeerPurpose purpose, CancellationToken cancellationToken)
+    private async Task<PeerMade> CreateWithTimeoutAsync(PeerCreator maker, PeerId id, PeerPurpose purpose, CancellationToken cancellationToken)
     {
         using var timeout = new CancellationTokenSource(LeaderTimeout * 2, Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         try
         {
-            return await maker.MakeAsync(id, purpose, either.Token);
+            return await maker.CreateAsync(id, purpose, either.Token);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return PeerMaker.Rejected(
+            return PeerCreator.Rejected(
                 ErrorCode.OutcomeUnknown,
                 "A database, possibly that of the grain directory, is not responding. The peer may or may not have been created. It is safe to retry.");
         }

@@ -15,16 +15,16 @@ internal sealed partial class OrleansGroup
     /// How long idle followers wait before they forget a leader that is missing from the status reports of all silos. A
     /// new leader appears in the reports within one or two polling intervals.
     /// </summary>
-    private static readonly TimeSpan MaxUnheard = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MissingLeaderTimeout = TimeSpan.FromSeconds(1);
 
     private readonly Lock _publishing = new();
     private readonly Dictionary<PeerId, RemotePeer> _remotePeers = [];
-    private PeerId _unheard;
-    private long _unheardSince;
+    private PeerId _missingLeader;
+    private long _leaderMissingSince;
     private int _reportedLevel;
 
     /// <summary>Whether all peers of the group are running and one of them is the leader.</summary>
-    public bool AllRun => Hosted.View().IsCalm;
+    public bool AllRun => Hosted.View().IsStable;
 
     /// <summary>
     /// The group's feature level, or 0 if no peer has reported it yet. The level never decreases, so the last reported
@@ -88,9 +88,9 @@ internal sealed partial class OrleansGroup
         {
             PeerId leader = follower.Status.Leader;
             if (leader == peer)
-                LostLeader.Forget(follower, peer, other => IsUp(other.Id), Time);
+                LostLeaderHandler.Forget(follower, peer, other => IsUp(other.Id), Time);
             if (leader == peer || leader.IsNone)
-                LostLeader.RetrySplitVote(follower, peer, other => IsUp(other.Id), Time);
+                LostLeaderHandler.RetrySplitVote(follower, peer, other => IsUp(other.Id), Time);
         }
     }
 
@@ -110,7 +110,7 @@ internal sealed partial class OrleansGroup
     /// heartbeats, and the Orleans host has no connection that closes on such a failure. If the leader is in fact
     /// alive, the resulting election fails and the followers resume following the leader.
     /// </remarks>
-    public void LookForLeader()
+    public void CheckForMissingLeader()
     {
         PeerId missing = default;
         foreach (PeerLoop peer in Peers)
@@ -121,11 +121,11 @@ internal sealed partial class OrleansGroup
                 missing = status.Leader;
             }
         }
-        if (missing != _unheard)
-            (_unheard, _unheardSince) = (missing, Time.GetTimestamp());
-        if (missing.IsNone || Time.GetElapsedTime(_unheardSince) < MaxUnheard)
+        if (missing != _missingLeader)
+            (_missingLeader, _leaderMissingSince) = (missing, Time.GetTimestamp());
+        if (missing.IsNone || Time.GetElapsedTime(_leaderMissingSince) < MissingLeaderTimeout)
             return;
-        _unheard = default;
+        _missingLeader = default;
         foreach (PeerLoop peer in Peers)
             peer.Post(replica => replica.ForgetLeader(missing));
     }
@@ -233,12 +233,12 @@ internal sealed partial class OrleansGroup
                 request, FindSilo(peer), (numbered, ended) => leader.ServeForwardedAsync(numbered.ToByteArray(), ended), abandoned);
             ForwardedAnswer parsed = ForwardedAnswer.Parser.ParseFrom(response);
             if (parsed.Failure is not null || parsed.Command?.Result?.Error is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown)
-                _pace.Hurry();
+                _pace.ResumeFastPolling();
             return parsed;
         }
         catch (Exception e) when (!abandoned.IsCancellationRequested)
         {
-            _pace.Hurry();
+            _pace.ResumeFastPolling();
             return ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, $"The leader's silo did not respond: {e.Message}");
         }
     }

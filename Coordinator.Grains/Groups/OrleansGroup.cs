@@ -24,28 +24,29 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
     private readonly OrleansGroupList _groups;
     private readonly ClusterIdentity _cluster;
     private readonly SiloAddress _address;
-    private readonly SiloNames _names;
-    private readonly SiloAbilities _abilities;
+    private readonly SiloNameResolver _names;
+    private readonly SiloEligibility _abilities;
     private readonly RemotePeerReports _reports;
-    private readonly PollingPace _pace;
-    private readonly ForwardedCalls _forwarded;
+    private readonly AdaptivePollInterval _pace;
+    private readonly ForwardedRequestTracker _forwarded;
     private readonly PeerStorageLocations _locations;
     private readonly PeerDatabases _databases;
-    private readonly PeerGrains _grains;
+    private readonly PeerGrainClient _grains;
     private readonly PeerStorage _storage;
-    private readonly OtherSilos _others;
+    private readonly RemoteSiloReports _others;
     private readonly ILogger _log;
     private readonly ConcurrentDictionary<PeerId, HostedPeer> _hostedPeers = [];
 
     public OrleansGroup(
         int group, HostedGroups hosted, OrleansGroupList groups, OrleansGroupOptions options, ClusterIdentity cluster, ILocalSiloDetails silo,
-        SiloNames names, SiloAbilities abilities, RemotePeerReports reports, PollingPace pace, PeerGrains grains, ForwardedCalls forwarded,
-        PeerTombstones tombstones, PeerStorage storage, PeerStorageLocations locations, PeerDatabases databases, ILogger log)
+        SiloNameResolver names, SiloEligibility abilities, RemotePeerReports reports, AdaptivePollInterval pace, PeerGrainClient grains,
+        ForwardedRequestTracker forwarded,
+        PeerActivationBackoff tombstones, PeerStorage storage, PeerStorageLocations locations, PeerDatabases databases, ILogger log)
     {
         (Group, Options, Tombstones, _groups, _cluster, _log) = (group, options, tombstones, groups, cluster, log);
         (_address, _names, _abilities, _reports, _pace) = (silo.SiloAddress, names, abilities, reports, pace);
         (_grains, _forwarded, _storage, _locations, _databases) = (grains, forwarded, storage, locations, databases);
-        _others = new OtherSilos(own: "", Members(), group, Transport(), member => LocationOf(member.Id));
+        _others = new RemoteSiloReports(own: "", Members(), group, Transport(), member => LocationOf(member.Id));
         Hosted = new HostedGroup(group, hosted, this, _others, Time, log);
         Gateway.AddSilos = status => names.AddSilos(group, status);
     }
@@ -63,7 +64,7 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
 
     public TimeProvider Time { get; } = TimeProvider.System;
 
-    public PeerTombstones Tombstones { get; }
+    public PeerActivationBackoff Tombstones { get; }
 
     /// <summary>The peers whose grains are active on this silo, including those that are not running yet.</summary>
     public IEnumerable<HostedPeer> HostedPeers => _hostedPeers.Values;
@@ -135,7 +136,7 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
     /// </summary>
     public GroupFact[] Facts()
     {
-        IReadOnlyList<GroupFact> here = Hosted.View().Here;
+        IReadOnlyList<GroupFact> here = Hosted.View().LocalPeers;
         GroupFact[] facts = [.. _hostedPeers.Keys.Order().Select(peer =>
             here.FirstOrDefault(fact => fact.PeerId == peer.Value) ?? new GroupFact { Group = Group, PeerId = peer.Value })];
         foreach (GroupFact fact in facts)
@@ -154,6 +155,6 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
     {
         Hosted.Changed();
         Publish(peer);
-        _pace.Hurry();
+        _pace.ResumeFastPolling();
     }
 }

@@ -14,7 +14,7 @@ namespace Coordinator.Grains;
 [SuppressMessage("Reliability", "CA2213", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class OrleansGroupRunner(
     OrleansGroupList groups, OrleansGroupOptions options, ClusterIdentity cluster, DatabaseOwnership ownership, OrleansBootstrap bootstrap,
-    PeerStorage storage, PeerDatabases databases, DurabilityMarkerStores markers, PeerGrains peers, RemotePeerReports reports, PeerSupervisor supervisor,
+    PeerStorage storage, PeerDatabases databases, DurabilityMarkerStores markers, PeerGrainClient peers, RemotePeerReports reports, PeerSupervisor supervisor,
     PeerBalancer balancer, IGrainFactory grains, ILocalSiloDetails silo, ILogger log) : IAsyncDisposable
 {
     private readonly HostedGroups _hosted = groups.Hosted;
@@ -74,7 +74,7 @@ internal sealed class OrleansGroupRunner(
                 balancer.RunAsync(_stopping.Token), catalogue.RunAsync(_stopping.Token),
                 bootstrap.FollowAsync(_stopping.Token),
                 options.Membership is { } store
-                    ? new MembershipMaintenance(store, groups.Gateways[0], storage.DatabaseAt, log).RunAsync(_stopping.Token)
+                    ? new MembershipMigrator(store, groups.Gateways[0], storage.DatabaseAt, log).RunAsync(_stopping.Token)
                     : Task.CompletedTask);
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)

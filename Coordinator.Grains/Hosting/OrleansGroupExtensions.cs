@@ -36,7 +36,7 @@ internal static class OrleansGroupExtensions
         }
         else
         {
-            builder.AddGrainDirectory(OrleansGroups.ProviderName, (services, _) => new ActivationTable(
+            builder.AddGrainDirectory(OrleansGroups.ProviderName, (services, _) => new PeerGrainDirectory(
                 OrleansTables.SourceOf(services), services.GetRequiredService<IOptions<ClusterOptions>>().Value.ClusterId));
             AddStorage(builder);
         }
@@ -49,16 +49,16 @@ internal static class OrleansGroupExtensions
         AddGroups(builder.Services);
         builder.Services.AddSingleton<PeerDirectory>();
         builder.AddGrainService<PeersHereService>();
-        builder.Services.AddSingleton<PeersHereClient>();
+        builder.Services.AddSingleton<SiloPeerReportClient>();
         builder.Services.AddSingleton(services => new OwnMembershipMonitor(
             services.GetRequiredService<IClusterMembershipService>(), services.GetRequiredService<ISiloStatusOracle>(),
             services.GetRequiredService<OrleansGroupOptions>().IsCompact, TimeProvider.System, OrleansLog.For<OwnMembershipMonitor>(services)));
-        builder.Services.AddSingleton(_ => new SiloConnections(TimeProvider.System));
-        builder.Services.AddOptions<SiloConnectionOptions>().Configure<SiloConnections>((connections, known) => known.Follow(connections));
-        builder.Services.TryAddSingleton(_ => new SiloSigns(TimeProvider.System));
-        builder.Services.AddSingleton<SiloProbes>();
+        builder.Services.AddSingleton(_ => new SiloDisconnectMonitor(TimeProvider.System));
+        builder.Services.AddOptions<SiloConnectionOptions>().Configure<SiloDisconnectMonitor>((connections, known) => known.Follow(connections));
+        builder.Services.TryAddSingleton(_ => new MembershipHeartbeats(TimeProvider.System));
+        builder.Services.AddSingleton<SiloProbeResults>();
         builder.Services.AddSingleton(CreateWithLogger<SiloPoller>);
-        builder.Services.TryAddSingleton<IHeartbeats, ApplicationMembership>();
+        builder.Services.TryAddSingleton<IHeartbeatStore, ApplicationMembership>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(CreateWithLogger<FailureDetector>);
         builder.Services.AddSingleton(CreateWithLogger<PeerSupervisor>);
         builder.Services.AddSingleton(CreateWithLogger<PeerBalancer>);
@@ -82,16 +82,16 @@ internal static class OrleansGroupExtensions
         .AddSingleton(CreateGroupList)
         .AddSingleton<IReadOnlyList<OrleansGroup>>(services => services.GetRequiredService<OrleansGroupList>())
         .AddSingleton(services => services.GetRequiredService<OrleansGroupList>().Gateways)
-        .AddSingleton(CreateWithGroupLogger<PeerGrains>)
-        .AddSingleton(_ => new PeerTombstones(TimeProvider.System))
-        .AddSingleton<ForwardedCalls>()
-        .AddSingleton<PollingPace>()
-        .AddSingleton<OwnSiloLimits>()
-        .AddSingleton<SiloNames>()
+        .AddSingleton(CreateWithGroupLogger<PeerGrainClient>)
+        .AddSingleton(_ => new PeerActivationBackoff(TimeProvider.System))
+        .AddSingleton<ForwardedRequestTracker>()
+        .AddSingleton<AdaptivePollInterval>()
+        .AddSingleton<LocalSiloCapabilities>()
+        .AddSingleton<SiloNameResolver>()
         .AddSingleton<LocalPeerReports>()
         .AddSingleton(CreateWithGroupLogger<RemotePeerReports>)
-        .AddSingleton(services => Create<SiloAbilities>(
-            services, services.GetRequiredService<ILocalSiloDetails>().SiloAddress, (Delegate)services.GetRequiredService<OwnSiloLimits>().Read))
+        .AddSingleton(services => Create<SiloEligibility>(
+            services, services.GetRequiredService<ILocalSiloDetails>().SiloAddress, (Delegate)services.GetRequiredService<LocalSiloCapabilities>().Read))
         .AddSingleton(CreateWithGroupLogger<OrleansGroupRunner>)
         .AddSingleton(services => new OrleansGroups(
             services.GetRequiredService<OrleansGroupList>(), services.GetRequiredService<ClusterIdentity>(),
@@ -110,10 +110,11 @@ internal static class OrleansGroupExtensions
     {
         OrleansGroupList groups = services.GetRequiredService<OrleansGroupList>();
         RemoteClusterQuery others = services.GetRequiredService<RemoteClusterQuery>();
-        BootstrapNotice notice = new(text => groups.Hosted.Notice(text), GroupLogger(services));
+        BootstrapWaitReporter notice = new(text => groups.Hosted.Notice(text), GroupLogger(services));
         return Create<OrleansBootstrap>(
-            services, new OrleansRestore(services.GetRequiredService<OrleansGroupOptions>().Restore, others.AskOthersAsync, notice),
-            new OneCluster(others.AskOthersAsync, notice, TimeProvider.System), MarkersOf(services), TimeProvider.System, GroupLogger(services));
+            services, new OrleansRestoreCheck(services.GetRequiredService<OrleansGroupOptions>().Restore, others.QueryOtherSilosAsync, notice),
+            new ClusterIdentityCheck(others.QueryOtherSilosAsync, notice, TimeProvider.System), MarkersOf(services),
+            TimeProvider.System, GroupLogger(services));
     }
 
     private static WitnessOptions MarkersOf(IServiceProvider services) => services.GetRequiredService<DurabilityMarkerStores>().Options;
@@ -172,7 +173,7 @@ internal sealed class OrleansGroupLifecycle(
         if (!options.OwnsMembership)
             MembershipSettings.WarnAboutDifferences(services, log);
         foreach (GroupGateway gateway in gateways)
-            gateway.Doubt = standing.Doubt;
+            gateway.GetUncertainty = standing.GetUncertainty;
         _standing = Task.Run(() => standing.RunAsync(_stopping.Token), cancellationToken);
         groups.Start();
         return Task.CompletedTask;

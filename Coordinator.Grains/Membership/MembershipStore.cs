@@ -87,7 +87,7 @@ internal sealed class MembershipStore : IAsyncDisposable
             return null;
         TimeSpan timeout = Original.Problem is null ? Timeout.InfiniteTimeSpan : UnresponsiveTimeout;
         (_, List<bool>? stored) = await MembershipDatabase.EachAsync(
-            [Original], one => one.QueryAsync(MemberRows.KeyDecisionSql, row => row.GetBoolean(0)).WaitAsync(timeout))
+            [Original], one => one.QueryAsync(AdoNetMembershipTables.KeyDecisionSql, row => row.GetBoolean(0)).WaitAsync(timeout))
             .SingleAsync(cancellationToken);
         MembershipRecord membership = await Register.ChangeAsync(
             known => stored is [bool wanted] && known?.UsesAutomaticKeys == !wanted ? known with { UsesAutomaticKeys = wanted } : known,
@@ -132,7 +132,7 @@ internal sealed class MembershipStore : IAsyncDisposable
         if (Register.Problems is { Length: > 0 } problems)
             throw new IOException($"The server membership moves to the peer databases when all of them are available.{problems}");
         await Register.ChangeAsync(known => known ?? MembershipRecord.Placeholder, voters: null, cancellationToken);
-        await MemberRows.SealAsync(Original, Cluster);
+        await AdoNetMembershipTables.SealAsync(Original, Cluster);
     }
 
     /// <summary>
@@ -195,7 +195,7 @@ internal sealed class MembershipStore : IAsyncDisposable
         // Only Coordinator's own servers announce a heartbeat timeout.
         List<(string Name, string Host)> active = await Original.QueryAsync(
             "SELECT name, host FROM coordinator_orleans.member WHERE deployment = $1 AND status = 3", row => (row.GetString(0), row.GetString(1)), Cluster);
-        if (active.Find(silo => SiloSigns.ParseHost(silo.Host).Timeout is null).Name is not { } name)
+        if (active.Find(silo => MembershipHeartbeats.ParseHost(silo.Host).Timeout is null).Name is not { } name)
             return null;
         await Original.ExecuteAsync("INSERT INTO coordinator_orleans.OrleansQuery VALUES ($1, $2) ON CONFLICT DO NOTHING", ApplicationSiloKey, name);
         return name;
@@ -221,11 +221,11 @@ internal sealed class MembershipStore : IAsyncDisposable
 
     private async Task<bool> CompleteIfSealedAsync(CancellationToken cancellationToken)
     {
-        if (await MemberRows.ReadSealedAsync(Original, Cluster) is not { } membership)
+        if (await AdoNetMembershipTables.ReadSealedAsync(Original, Cluster) is not { } membership)
             return HasMoved;
         // An unavailable database misses its directory rows. If a peer is then activated twice, its epoch decides.
         if (!await Register.ExistsAsync())
-            await ActivationTable.CopyAsync(Original, Peers.Where(one => one.Problem is null), Cluster);
+            await PeerGrainDirectory.CopyAsync(Original, Peers.Where(one => one.Problem is null), Cluster);
         await Register.ChangeAsync(known => known is { IsPlaceholder: false } ? known : membership, voters: null, cancellationToken);
         _moved.TrySetResult();
         return true;

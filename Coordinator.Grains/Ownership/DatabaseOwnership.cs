@@ -26,7 +26,7 @@ internal sealed class DatabaseOwnership(OwnershipTable table, OrleansGroupOption
 
     private volatile TaskCompletionSource _owned = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private (string Signs, long Since)? _observed;
-    private List<DatabaseUser> _listed = [];
+    private List<DatabaseUsageClaim> _listed = [];
     private bool _hasOwned;
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
@@ -71,7 +71,7 @@ internal sealed class DatabaseOwnership(OwnershipTable table, OrleansGroupOption
                 if (failures >= FailureThreshold && !Owned.IsCompleted)
                     SetProblem($"This silo cannot determine which Orleans cluster uses the database: {e.Message}", notice);
             }
-            await Polling.DelayAsync(Interval, Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await AlignedPolling.DelayAsync(Interval, Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         if (!options.OwnsMembership)
             await ReleaseAsync();
@@ -85,9 +85,9 @@ internal sealed class DatabaseOwnership(OwnershipTable table, OrleansGroupOption
         if (options.Membership is { HasMoved: true } || (_hasOwned && await table.TryClaimAsync()))
             return null;
         SiloAddress[] members = [.. silos.GetActiveSilos()];
-        bool IsMember(DatabaseUser user) => user.Cluster == table.Cluster && members.Contains(SiloAddress.FromParsableString(user.Silo));
-        List<DatabaseUser> claims = await table.ReadClaimsAsync(), directory = await table.ReadDirectoryAsync();
-        List<DatabaseUser> others = claims.FindAll(user => user.Cluster != table.Cluster);
+        bool IsMember(DatabaseUsageClaim user) => user.Cluster == table.Cluster && members.Contains(SiloAddress.FromParsableString(user.Silo));
+        List<DatabaseUsageClaim> claims = await table.ReadClaimsAsync(), directory = await table.ReadDirectoryAsync();
+        List<DatabaseUsageClaim> others = claims.FindAll(user => user.Cluster != table.Cluster);
         if (others.Count == 0 && !claims.Concat(directory).Any(IsMember))
         {
             // Remember the rows, because they disappear while the other cluster moves its peers.
@@ -98,7 +98,7 @@ internal sealed class DatabaseOwnership(OwnershipTable table, OrleansGroupOption
             return $"The Orleans cluster \"{other.Cluster}\" runs Coordinator on this database. This cluster, \"{table.Cluster}\", takes over when "
                 + "that cluster stops. To run both at once, give them the same ClusterId or separate databases.";
         }
-        foreach (DatabaseUser stale in claims.Where(user => !IsMember(user)).Concat(directory.Where(user => user.Cluster != table.Cluster)))
+        foreach (DatabaseUsageClaim stale in claims.Where(user => !IsMember(user)).Concat(directory.Where(user => user.Cluster != table.Cluster)))
             await table.DeleteAsync(stale);
         if (!options.OwnsMembership && !await table.TryClaimAsync())
             return "Another Orleans cluster has just claimed this database.";
@@ -106,18 +106,18 @@ internal sealed class DatabaseOwnership(OwnershipTable table, OrleansGroupOption
         return null;
     }
 
-    private async Task<bool> MightRunAsync(List<DatabaseUser> others, SiloAddress[] members)
+    private async Task<bool> MightRunAsync(List<DatabaseUsageClaim> others, SiloAddress[] members)
     {
         string signs = string.Join(' ', others);
         bool isListening = false;
-        foreach (DatabaseUser other in others.Where(other => other.Heartbeat is null))
+        foreach (DatabaseUsageClaim other in others.Where(other => other.Heartbeat is null))
         {
             string? heartbeats = await table.ReadHeartbeatsAsync(other.Cluster);
             signs += $" {heartbeats} {await table.ReadPeerWritesAsync()}";
             // An idle cluster with its own membership provider writes nothing.
             var endpoint = SiloAddress.FromParsableString(other.Silo).Endpoint;
             isListening |= heartbeats is null && !members.Any(member => member.Endpoint.Equals(endpoint))
-                && await SiloEndpoint.ProbeAsync(endpoint, CancellationToken.None) == PortState.Open;
+                && await SiloPortProbe.ProbeAsync(endpoint, CancellationToken.None) == PortState.Open;
         }
         if (!isListening && _observed is var (known, since) && known == signs)
             return Time.GetElapsedTime(since) < OwnerTimeout;

@@ -6,7 +6,7 @@ namespace Coordinator.Grains;
 
 /// <summary>Evidence that a silo of an Orleans cluster uses the database.</summary>
 /// <param name="Heartbeat">The counter of a claim, or null if only the peer directory lists the silo.</param>
-internal sealed record DatabaseUser(string Cluster, string Silo, int? Heartbeat);
+internal sealed record DatabaseUsageClaim(string Cluster, string Silo, int? Heartbeat);
 
 /// <summary>
 /// Stores the claims of <see cref="DatabaseOwnership"/>, one per silo. Invariant: all claims name the same cluster.
@@ -26,9 +26,9 @@ internal sealed class OwnershipTable(NpgsqlDataSource tables, string clusterId, 
 
     private string Address => silo.ToParsableString();
 
-    public Task<List<DatabaseUser>> ReadClaimsAsync() => ReadAsync($"SELECT grain_type, key_text, version FROM {Table} WHERE service = {Service}");
+    public Task<List<DatabaseUsageClaim>> ReadClaimsAsync() => ReadAsync($"SELECT grain_type, key_text, version FROM {Table} WHERE service = {Service}");
 
-    public Task<List<DatabaseUser>> ReadDirectoryAsync() =>
+    public Task<List<DatabaseUsageClaim>> ReadDirectoryAsync() =>
         ReadAsync($"SELECT DISTINCT cluster, silo, NULL::integer FROM coordinator_orleans.activation WHERE provider = '{OrleansGroups.ProviderName}'");
 
     /// <summary>Returns the heartbeats of a cluster's members, or null if its membership is stored elsewhere.</summary>
@@ -41,7 +41,7 @@ internal sealed class OwnershipTable(NpgsqlDataSource tables, string clusterId, 
         : await ExecuteAsync("SELECT sum(epoch + write_seq)::text FROM coordinator.peer");
 
     /// <summary>Deletes the row of a failed silo, unless the silo has renewed its claim since the read.</summary>
-    public Task DeleteAsync(DatabaseUser user) => user.Heartbeat is { } heartbeat
+    public Task DeleteAsync(DatabaseUsageClaim user) => user.Heartbeat is { } heartbeat
         ? ExecuteAsync($"DELETE FROM {Table} WHERE {OwnClaim} AND version = $3", user.Cluster, user.Silo, heartbeat)
         : ExecuteAsync("DELETE FROM coordinator_orleans.activation WHERE cluster = $1 AND silo = $2", user.Cluster, user.Silo);
 
@@ -65,13 +65,13 @@ internal sealed class OwnershipTable(NpgsqlDataSource tables, string clusterId, 
 
     public Task ReleaseAsync() => ExecuteAsync($"DELETE FROM {Table} WHERE {OwnClaim}", Cluster, Address);
 
-    private async Task<List<DatabaseUser>> ReadAsync(string sql)
+    private async Task<List<DatabaseUsageClaim>> ReadAsync(string sql)
     {
         await using NpgsqlCommand command = tables.CreateCommand($"{sql} ORDER BY 1, 2");
         await using NpgsqlDataReader row = await command.ExecuteReaderAsync();
-        List<DatabaseUser> users = [];
+        List<DatabaseUsageClaim> users = [];
         while (await row.ReadAsync())
-            users.Add(new DatabaseUser(row.GetString(0), row.GetString(1), row[2] as int?));
+            users.Add(new DatabaseUsageClaim(row.GetString(0), row.GetString(1), row[2] as int?));
         return users;
     }
 

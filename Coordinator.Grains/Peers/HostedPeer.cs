@@ -176,7 +176,7 @@ internal sealed class HostedPeer : IAsyncDisposable
         if (Interlocked.Exchange(ref _isOver, 1) != 0)
             return;
         TimeSpan ran = _ranSince == 0 ? TimeSpan.Zero : _group.Time.GetElapsedTime(_ranSince);
-        TimeSpan delay = _group.Tombstones.Lay(Key, ran);
+        TimeSpan delay = _group.Tombstones.Start(Key, ran);
         string peer = Key.ToString();
         OrleansLog.Tombstone(_log, level, peer, DurationFormat.Of(delay), why);
         BeginLeaving(why);

@@ -14,8 +14,10 @@ namespace Coordinator.Grains;
 /// <remarks>Invariant: idle groups add no data to a call.</remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed partial class PeerSupervisor(
-    OrleansGroupList groups, PeerDirectory whereabouts, PeersHereClient others, SiloConnections connections, SiloPoller poller, PollingPace pace,
-    RemotePeerReports reports, ForwardedCalls forwarded, PeerGrains peers, SiloAbilities abilities, IClusterMembershipService membership, ILogger log)
+    OrleansGroupList groups, PeerDirectory whereabouts, SiloPeerReportClient others, SiloDisconnectMonitor connections, SiloPoller poller,
+    AdaptivePollInterval pace,
+    RemotePeerReports reports, ForwardedRequestTracker forwarded, PeerGrainClient peers, SiloEligibility abilities,
+    IClusterMembershipService membership, ILogger log)
 {
     /// <summary>
     /// The time for which only one designated silo tries to activate an inactive peer. Each peer has its own designated
@@ -51,11 +53,11 @@ internal sealed partial class PeerSupervisor(
                 // This silo is stopping.
             }
             if (!groups.IsReady)
-                pace.Hurry();
-            await Task.WhenAny(connectionEnded, disturbed, Polling.DelayAsync(pace.Interval, TimeProvider.System, stopping));
+                pace.ResumeFastPolling();
+            await Task.WhenAny(connectionEnded, disturbed, AlignedPolling.DelayAsync(pace.Interval, TimeProvider.System, stopping));
             mayBeDead = connectionEnded.IsCompleted;
             if (mayBeDead)
-                pace.Hurry();
+                pace.ResumeFastPolling();
         }
         await Task.WhenAll(_asked.Values.Concat(_begun.Values));
     }
@@ -68,7 +70,7 @@ internal sealed partial class PeerSupervisor(
             // Orleans also publishes a snapshot in which only the heartbeats are newer.
             if (snapshot.Version != known)
             {
-                pace.Hurry();
+                pace.ResumeFastPolling();
                 // The peers of a silo that has left can be activated now.
                 pace.PollNow();
             }
@@ -93,7 +95,7 @@ internal sealed partial class PeerSupervisor(
                 _asked[other] = PollAsync(other, stopping);
         }
         foreach (OrleansGroup group in groups)
-            group.LookForLeader();
+            group.CheckForMissingLeader();
         if (reports.FindInactive(elsewhere) is { } nowhere)
             ActivateMissing(nowhere, [.. live.Where(abilities.IsOfCluster)], stopping);
     }
@@ -102,7 +104,7 @@ internal sealed partial class PeerSupervisor(
     {
         await poller.PollAsync(other, stopping);
         if (!groups.IsReady)
-            pace.Hurry();
+            pace.ResumeFastPolling();
     }
 
     private void ActivateMissing(IReadOnlyList<PeerKey> nowhere, SiloAddress[] live, CancellationToken stopping)

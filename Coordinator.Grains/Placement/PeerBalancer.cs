@@ -13,13 +13,13 @@ namespace Coordinator.Grains;
 /// the peer's database, or if the peer is in a backoff period (tombstone).
 /// </summary>
 internal sealed class PeerBalancer(
-    IReadOnlyList<OrleansGroup> groups, SiloAbilities abilities, RemotePeerReports reports, PeerStorageLocations locations, OrleansGroupOptions options,
+    IReadOnlyList<OrleansGroup> groups, SiloEligibility abilities, RemotePeerReports reports, PeerStorageLocations locations, OrleansGroupOptions options,
     PeerDirectory whereabouts, ILogger log)
 {
     /// <summary>The maximum number of groups that move a peer concurrently.</summary>
     private const int MaxMoves = 16;
 
-    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// The time that a group's only peer has to reconnect. Only its running activation can confirm that a failover lost
@@ -34,12 +34,12 @@ internal sealed class PeerBalancer(
     {
         while (true)
         {
-            await Polling.DelayAsync(LookInterval, TimeProvider.System, stopping);
+            await AlignedPolling.DelayAsync(PollInterval, TimeProvider.System, stopping);
             try
             {
                 abilities.CheckUnreachedDatabases();
-                await LookForStrandedAsync();
-                await LookAsync(stopping);
+                await MoveStrandedAsync();
+                await CheckAsync(stopping);
             }
             catch (Exception e) when (!stopping.IsCancellationRequested)
             {
@@ -49,7 +49,7 @@ internal sealed class PeerBalancer(
         }
     }
 
-    private async Task LookAsync(CancellationToken stopping)
+    private async Task CheckAsync(CancellationToken stopping)
     {
         // Exclude silos that reach fewer databases than this silo or that run too old a version. Balancing never moves
         // peers to them.
@@ -89,7 +89,7 @@ internal sealed class PeerBalancer(
     /// Moves peers that cannot currently run on this silo to a silo that can run them. Otherwise, these peers could
     /// wait here indefinitely.
     /// </summary>
-    private async Task LookForStrandedAsync()
+    private async Task MoveStrandedAsync()
     {
         PeerKey[] stranded = [.. groups.SelectMany(group => group.HostedPeers).Where(IsStranded).Select(hosted => hosted.Key)];
         foreach (PeerKey key in _strandedSince.Keys.Except(stranded).ToArray())

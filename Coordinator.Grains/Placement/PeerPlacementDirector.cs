@@ -14,10 +14,10 @@ internal sealed class PeerPlacementAttribute() : PlacementAttribute(PeerPlacemen
 /// <summary>Distributes the peers of each group across the silos.</summary>
 /// <remarks>
 /// Invariants: the locations of the group's other peers are read from the grain directory in PostgreSQL, because a
-/// cache could still list a dead silo. Only the silos with the highest <see cref="PeerAbility"/> for the peer are
+/// cache could still list a dead silo. Only the silos with the highest <see cref="PeerEligibility"/> for the peer are
 /// candidates, even if other silos have fewer peers. Among them, silos next to the peer's database take precedence.
 /// </remarks>
-internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, IReadOnlyList<OrleansGroup> groups, SiloAbilities abilities, SiloProbes probes)
+internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, IReadOnlyList<OrleansGroup> groups, SiloEligibility abilities, SiloProbeResults probes)
     : IPlacementDirector
 {
     /// <summary>Shorter than the response timeout of the call that causes the placement.</summary>
@@ -38,7 +38,7 @@ internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, IReadOnly
         IReadOnlyDictionary<PeerId, SiloAddress> placed = await whereabouts.ReadAsync(key.Group);
         // For a peer that is being moved, the hint is the silo that the balancer chose.
         return IPlacementDirector.GetPlacementHint(target.RequestContextData, able) is { } wanted
-            && PeerPlacementPolicy.MayHave(wanted, key.Peer, hosts, placed)
+            && PeerPlacementPolicy.CanHost(wanted, key.Peer, hosts, placed)
                 ? wanted
                 : PeerPlacementPolicy.Choose(key, hosts, placed, whereabouts.PeersWith(key));
     }
@@ -50,7 +50,7 @@ internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, IReadOnly
         IReadOnlyList<SiloAddress> others = whereabouts.OtherPossibleSilos();
         bool mightBeUnable = groups[key.Group].FeatureLevel == 0
             ? !others.Any(abilities.IsOfCluster)
-            : abilities.AbilityOf(whereabouts.Own, key) == PeerAbility.EarlierProgram;
+            : abilities.AbilityOf(whereabouts.Own, key) == PeerEligibility.EarlierProgram;
         return mightBeUnable && others.Any(other => !abilities.IsOfCluster(other) && probes.PortOf(other) == PortState.Open);
     }
 }

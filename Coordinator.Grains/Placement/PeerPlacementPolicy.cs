@@ -44,7 +44,7 @@ internal static class PeerPlacementPolicy
     /// Returns whether the peer may be placed on the silo. Placement is allowed if no other silo runs fewer peers of
     /// the same group. The given peer is not counted.
     /// </summary>
-    public static bool MayHave<T>(
+    public static bool CanHost<T>(
         T silo, PeerId peer, IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyDictionary<PeerId, T> placed)
         where T : notnull
     {
@@ -83,7 +83,7 @@ internal static class PeerPlacementPolicy
         bool isApart = true;
         foreach (PlacedGroup<T> group in groups)
         {
-            if (Giver(hosts, group.Taken) is not { } giver)
+            if (FindOverloadedSilo(hosts, group.Taken) is not { } giver)
                 continue;
             isApart = false;
             if (giver.Silo.Equals(own) && moves.Count < most && Movable(group).Any())
@@ -134,7 +134,7 @@ internal static class PeerPlacementPolicy
     /// Returns the silo that must move one of the group's peers away, or <see langword="null"/> if the group is spread
     /// evenly enough. Among the silos with the most peers of the group, the first silo is chosen.
     /// </summary>
-    private static ZonedSilo<T>? Giver<T>(IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyList<T> taken)
+    private static ZonedSilo<T>? FindOverloadedSilo<T>(IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyList<T> taken)
         where T : notnull => hosts.Any(host => On(host, taken) == 0)
             ? hosts.Where(host => On(host, taken) > 1).MaxBy(host => On(host, taken))
             : null;

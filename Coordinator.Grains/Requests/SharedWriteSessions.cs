@@ -23,12 +23,15 @@ internal static class SharedWriteSessions
 
     private static readonly TimeSpan RetryWindow = TimeSpan.FromMinutes(1);
 
-    public static async Task<CommandResult> ExecuteAsync(GrainRequests requests, Command write, Guid nonce, params ErrorCode[] expected)
+    public static async Task<CommandResult> ExecuteAsync(ApiGrainRequestSender requests, Command write, Guid nonce, params ErrorCode[] expected)
     {
         if (nonce.Version != 7)
-            throw GrainRequests.Failure(ErrorCode.InvalidRequest, $"The nonce {nonce} contains no time. Omit it, or create it with Guid.CreateVersion7().");
-        GrainRequests.Validate(write);
-        write.RequestId = Math.Max(1, BinaryPrimitives.ReadInt64BigEndian(GrainRequests.NonceOf(nonce, write).Span) & long.MaxValue);
+        {
+            throw ApiGrainRequestSender.Failure(
+                ErrorCode.InvalidRequest, $"The nonce {nonce} contains no time. Omit it, or create it with Guid.CreateVersion7().");
+        }
+        ApiGrainRequestSender.Validate(write);
+        write.RequestId = Math.Max(1, BinaryPrimitives.ReadInt64BigEndian(ApiGrainRequestSender.NonceOf(nonce, write).Span) & long.MaxValue);
         // The first 48 bits of a version 7 GUID are its creation time in milliseconds.
         long interval = BinaryPrimitives.ReadInt64BigEndian(nonce.ToByteArray(bigEndian: true)) >>> (16 + IntervalBits);
         for (int bits = 0; ; bits += OverflowBits)

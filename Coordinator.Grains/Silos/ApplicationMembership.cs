@@ -7,7 +7,7 @@ namespace Coordinator.Grains;
 /// The membership of an application's own silos. Orleans' votes decide there, because not every silo runs Coordinator.
 /// Every heartbeat therefore counts as new, and only an exit causes a verdict.
 /// </summary>
-internal sealed class ApplicationMembership(PeerDirectory directory, IClusterMembershipService membership) : IHeartbeats
+internal sealed class ApplicationMembership(PeerDirectory directory, IClusterMembershipService membership) : IHeartbeatStore
 {
     private long _reads;
 
@@ -23,5 +23,5 @@ internal sealed class ApplicationMembership(PeerDirectory directory, IClusterMem
 
     // A closed port proves nothing if this silo's own port is closed too, as with the transport of Orleans' test host.
     private async Task<bool> TryMarkDeadAsync(FailoverVerdict<SiloAddress> verdict, CancellationToken cancellationToken) =>
-        await SiloEndpoint.ProbeAsync(directory.Own.Endpoint, cancellationToken) != PortState.Closed && await membership.TryKill(verdict.Evidence.Member);
+        await SiloPortProbe.ProbeAsync(directory.Own.Endpoint, cancellationToken) != PortState.Closed && await membership.TryKill(verdict.Evidence.Member);
 }

@@ -15,7 +15,7 @@ namespace Coordinator.Grains;
 /// <remarks>Invariant: each read leads to at most one write of a verdict, which is never retried.</remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class FailureDetector(
-    IHeartbeats heartbeats, SiloProbes probes, SiloNames names, IClusterMembershipService membership, ISiloStatusOracle silos, ILogger log)
+    IHeartbeatStore heartbeats, SiloProbeResults probes, SiloNameResolver names, IClusterMembershipService membership, ISiloStatusOracle silos, ILogger log)
     : ILifecycleParticipant<ISiloLifecycle>
 {
     /// <summary>The stage in which the silo is listening, but Orleans has not read the membership table yet.</summary>
@@ -28,7 +28,7 @@ internal sealed class FailureDetector(
     private readonly HashSet<SiloAddress> _marked = [];
     private Task _running = Task.CompletedTask;
     private Task _refreshing = Task.CompletedTask;
-    private bool _isCalm;
+    private bool _isStable;
 
     private static TimeSpan Now => Stopwatch.GetElapsedTime(0);
 
@@ -54,17 +54,17 @@ internal sealed class FailureDetector(
             TimeSpan delay = heartbeats.Interval;
             try
             {
-                if (!_isCalm || !heartbeats.CanSkip)
+                if (!_isStable || !heartbeats.CanSkip)
                     delay = await DetectAsync(stopping);
             }
             catch (Exception e)
             {
-                _isCalm = false;
+                _isStable = false;
                 _policy.OnReadFailed();
                 OrleansLog.HeartbeatFailed(log, e.Message);
             }
-            if (await Task.WhenAny(exited, Polling.DelayAsync(delay, TimeProvider.System, stopping)) == exited)
-                _isCalm = false;
+            if (await Task.WhenAny(exited, AlignedPolling.DelayAsync(delay, TimeProvider.System, stopping)) == exited)
+                _isStable = false;
         }
     }
 
@@ -79,7 +79,7 @@ internal sealed class FailureDetector(
         probes.RetainOnly(listed);
         _marked.IntersectWith(listed);
         FailoverDecision<SiloAddress> decision = _policy.OnRead(startedAt, Now, [.. reading.Others.Select(WithProbes)], reading.IsPrimary);
-        _isCalm = decision is { IsAnyLate: false, Verdicts: [] };
+        _isStable = decision is { IsAnyLate: false, Verdicts: [] };
         // An application's membership accepts a verdict before it is written, and can lose it in a conflict. Such a
         // silo is marked again at the normal interval.
         if (decision.Verdicts.OrderBy(one => _marked.Contains(one.Evidence.Member)).FirstOrDefault() is { } verdict)

@@ -8,7 +8,8 @@ namespace Coordinator.Grains;
 /// type is thread-safe.
 /// </summary>
 /// <remarks>Invariant: a silo that has applied a response knows all changes up to that response's version.</remarks>
-internal sealed class LocalPeerReports(OrleansGroupList groups, SiloNames names, OwnSiloLimits limits, PeerGrains peers, OrleansBootstrap bootstrap)
+internal sealed class LocalPeerReports(
+    OrleansGroupList groups, SiloNameResolver names, LocalSiloCapabilities limits, PeerGrainClient peers, OrleansBootstrap bootstrap)
 {
     private readonly Lock _gate = new();
     private readonly GroupChangeDetector[] _detectors =

@@ -46,7 +46,7 @@ public static class MembershipSettings
     /// liveness checks and indirect probes are disabled. Each silo writes a heartbeat to the membership table and
     /// refreshes the table every 5 seconds.
     /// <para>These values are defaults. A value that the application sets takes precedence, in any order.</para>
-    /// <para>The membership table is wrapped in <see cref="ObservedMembershipTable"/>, so that a wrong clock cannot
+    /// <para>The membership table is wrapped in <see cref="SkewTolerantMembershipTable"/>, so that a wrong clock cannot
     /// invalidate the votes of other silos.</para>
     /// </remarks>
     public static ISiloBuilder UseCoordinatorMembership(this ISiloBuilder builder)
@@ -95,7 +95,7 @@ public static class MembershipSettings
         // Wrap the last IMembershipTable registration, because that is the one that Orleans uses.
         if (services.LastOrDefault(one => one.ServiceType == typeof(IMembershipTable)) is not { } known)
             return;
-        services.TryAddSingleton(_ => new SiloSigns(TimeProvider.System));
+        services.TryAddSingleton(_ => new MembershipHeartbeats(TimeProvider.System));
         services.AddSingleton<IMembershipTable>(provider =>
         {
             var table = (IMembershipTable)(known.ImplementationInstance ?? known.ImplementationFactory?.Invoke(provider)
@@ -105,8 +105,8 @@ public static class MembershipSettings
             // this table.
             Lazy<IClusterMembershipService> membership = new(provider.GetRequiredService<IClusterMembershipService>);
             MembershipRollback rollback = new(table, own, () => membership.Value.CurrentSnapshot, OrleansLog.For<MembershipRollback>(provider));
-            return new ObservedMembershipTable(
-                table, rollback, provider.GetRequiredService<SiloSigns>(), own,
+            return new SkewTolerantMembershipTable(
+                table, rollback, provider.GetRequiredService<MembershipHeartbeats>(), own,
                 provider.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value.NumVotesForDeathDeclaration);
         });
     }
@@ -125,7 +125,7 @@ public static class MembershipSettings
             OrleansLog.MembershipDiffers(log, nameof(membership.EnableIndirectProbes), true, false);
         if (Property(ConnectionCheck)?.GetValue(membership) is true)
             OrleansLog.MembershipDiffers(log, ConnectionCheck, true, false);
-        if (services.GetService<IMembershipTable>() is not (null or ObservedMembershipTable))
+        if (services.GetService<IMembershipTable>() is not (null or SkewTolerantMembershipTable))
             OrleansLog.MembershipNotObserved(log);
     }
 

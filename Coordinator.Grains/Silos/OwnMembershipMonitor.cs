@@ -21,22 +21,22 @@ internal sealed class OwnMembershipMonitor(
     /// If the process is paused for longer than this time, the silo must check that it is still a cluster member. This
     /// time is shorter than the time after which an unresponsive silo is declared dead.
     /// </summary>
-    internal static readonly TimeSpan MaxStill = TimeSpan.FromSeconds(2);
+    internal static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan CompactInterval = TimeSpan.FromMilliseconds(500);
 
     private long _movedAt = time.GetTimestamp();
 
-    private TimeSpan Still => time.GetElapsedTime(Volatile.Read(ref _movedAt));
+    private TimeSpan PausedFor => time.GetElapsedTime(Volatile.Read(ref _movedAt));
 
     /// <summary>
     /// Returns the reason why this silo might no longer be a cluster member, or <see langword="null"/> if the silo is
     /// still a member.
     /// </summary>
-    public string? Doubt() =>
+    public string? GetUncertainty() =>
         silos.CurrentStatus == MemberStatus.Dead ? "The other silos have declared this silo dead."
-        : Still > MaxStill ? "This silo was paused and is checking whether the other silos have declared it dead."
+        : PausedFor > MaxPause ? "This silo was paused and is checking whether the other silos have declared it dead."
         : null;
 
     public async Task RunAsync(CancellationToken stopping)
@@ -44,15 +44,15 @@ internal sealed class OwnMembershipMonitor(
         Moved();
         while (true)
         {
-            await Polling.DelayAsync(isCompact ? CompactInterval : Interval, time, stopping);
-            if (Still <= MaxStill || await IsMemberAsync(stopping))
+            await AlignedPolling.DelayAsync(isCompact ? CompactInterval : Interval, time, stopping);
+            if (PausedFor <= MaxPause || await IsMemberAsync(stopping))
                 Moved();
         }
     }
 
     private async Task<bool> IsMemberAsync(CancellationToken stopping)
     {
-        OrleansLog.SiloStoodStill(log, DurationFormat.Of(Still));
+        OrleansLog.SiloStoodStill(log, DurationFormat.Of(PausedFor));
         try
         {
             await membership.Refresh(default, stopping);

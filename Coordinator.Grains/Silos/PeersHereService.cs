@@ -48,8 +48,8 @@ internal interface IPeersHereService : IGrainService
 
 /// <inheritdoc cref="IPeersHereService"/>
 internal sealed class PeersHereService(
-    GrainId id, global::Orleans.Runtime.Silo silo, ILoggerFactory logs, LocalPeerReports reports, ForwardedCalls calls,
-    PeerDirectory whereabouts, SiloProbes probes)
+    GrainId id, global::Orleans.Runtime.Silo silo, ILoggerFactory logs, LocalPeerReports reports, ForwardedRequestTracker calls,
+    PeerDirectory whereabouts, SiloProbeResults probes)
     : GrainService(id, silo, logs), IPeersHereService
 {
     // Run outside the silo's scheduler to avoid delaying its other work.
@@ -57,7 +57,7 @@ internal sealed class PeersHereService(
 
     public Task<bool> IsDesertedAsync(string silo) => Task.Run(async () =>
         SiloAddress.FromParsableString(silo) is var asked && whereabouts.OtherPossibleSilos().Contains(asked)
-        && await SiloEndpoint.ProbeAsync(asked.Endpoint, CancellationToken.None) == PortState.Closed);
+        && await SiloPortProbe.ProbeAsync(asked.Endpoint, CancellationToken.None) == PortState.Closed);
 
     public Task<bool> IsUnresponsiveAsync(string silo) =>
         Task.FromResult(probes.ContactOf(SiloAddress.FromParsableString(silo)) is not (MemberContact.Unknown or MemberContact.Responsive));
@@ -66,11 +66,11 @@ internal sealed class PeersHereService(
 }
 
 /// <summary>Calls the <see cref="IPeersHereService"/> of other silos.</summary>
-internal sealed class PeersHereClient(IServiceProvider services) : GrainServiceClient<IPeersHereService>(services)
+internal sealed class SiloPeerReportClient(IServiceProvider services) : GrainServiceClient<IPeersHereService>(services)
 {
-    public Task<byte[]> AskAsync(SiloAddress silo, long since) => GetGrainService(silo).GetChangesAsync(since);
+    public Task<byte[]> RequestAsync(SiloAddress silo, long since) => GetGrainService(silo).GetChangesAsync(since);
 
-    public Task<bool> IsDesertedAsync(SiloAddress silo, SiloAddress other) =>
+    public Task<bool> IsUnreachableFromAsync(SiloAddress silo, SiloAddress other) =>
         GetGrainService(silo).IsDesertedAsync(other.ToParsableString());
 
     public Task<bool> IsUnresponsiveAsync(SiloAddress silo, SiloAddress other) =>

@@ -7,7 +7,8 @@ using MemberStatus = Orleans.Runtime.SiloStatus;
 namespace Coordinator.Grains;
 
 /// <summary>The heartbeats of standalone servers, which need only an <see cref="IMembershipTable"/>.</summary>
-internal sealed class ServerHeartbeats(IMembershipTable table, SiloSigns signs, ILocalSiloDetails own, IClusterMembershipService membership) : IHeartbeats
+internal sealed class ServerHeartbeats(IMembershipTable table, MembershipHeartbeats heartbeats, ILocalSiloDetails own, IClusterMembershipService membership)
+    : IHeartbeatStore
 {
     public TimeSpan Interval => FailoverTimeouts.ServerInterval;
 
@@ -18,7 +19,7 @@ internal sealed class ServerHeartbeats(IMembershipTable table, SiloSigns signs, 
         MembershipTableData listed = await LimitAsync(
             async limit =>
             {
-                await ((ObservedMembershipTable)table).WriteHeartbeatAsync(Now, limit);
+                await ((SkewTolerantMembershipTable)table).WriteHeartbeatAsync(Now, limit);
                 return await table.ReadAllAsync(limit);
             },
             cancellationToken);
@@ -50,8 +51,8 @@ internal sealed class ServerHeartbeats(IMembershipTable table, SiloSigns signs, 
 
     private MemberEvidence<SiloAddress> EvidenceOf(MembershipEntry reported)
     {
-        MembershipEntry stored = signs.Restore(reported, own.SiloAddress);
-        return new MemberEvidence<SiloAddress>(stored.SiloAddress, stored.IAmAliveTime.Ticks, SiloSigns.ParseHost(stored.HostName).Timeout)
+        MembershipEntry stored = heartbeats.Restore(reported, own.SiloAddress);
+        return new MemberEvidence<SiloAddress>(stored.SiloAddress, stored.IAmAliveTime.Ticks, MembershipHeartbeats.ParseHost(stored.HostName).Timeout)
         {
             Age = Now - stored.IAmAliveTime,
             Role = stored.Status < MemberStatus.Active ? MemberRole.Joining : MemberRole.Server,

@@ -9,12 +9,12 @@ namespace Coordinator.Grains;
 
 /// <summary>
 /// Polls another silo for its peers. While a response is late, the poller probes the silo's port and reports the result
-/// to <see cref="SiloProbes"/>.
+/// to <see cref="SiloProbeResults"/>.
 /// </summary>
 /// <remarks>Invariant: probes are counted instead of timed, so a pause of this process counts only once.</remarks>
 internal sealed class SiloPoller(
-    OrleansGroupList groups, OrleansGroupOptions options, RemotePeerReports reports, OwnSiloLimits limits, ForwardedCalls forwarded,
-    PeerDirectory directory, PeersHereClient others, SiloProbes probes, SiloSigns signs, IServiceProvider services, ILogger log)
+    OrleansGroupList groups, OrleansGroupOptions options, RemotePeerReports reports, LocalSiloCapabilities limits, ForwardedRequestTracker forwarded,
+    PeerDirectory directory, SiloPeerReportClient others, SiloProbeResults probes, MembershipHeartbeats heartbeats, IServiceProvider services, ILogger log)
 {
     /// <summary>The number of probes during one poll after which its connection counts as broken.</summary>
     private const int ProbesOfLostPoll = 5;
@@ -31,7 +31,7 @@ internal sealed class SiloPoller(
     {
         try
         {
-            SiloFacts facts = SiloFacts.Parser.ParseFrom(await AskAsync(other, stopping));
+            SiloFacts facts = SiloFacts.Parser.ParseFrom(await RequestAsync(other, stopping));
             probes.Report(other, MemberContact.Responsive, PortState.Open);
             reports.Update(other, facts);
         }
@@ -50,13 +50,13 @@ internal sealed class SiloPoller(
     /// <summary>Checks whether the silo has exited. Call this method when a connection has closed.</summary>
     public async Task CheckExitAsync(SiloAddress other, CancellationToken stopping)
     {
-        if (await SiloEndpoint.ProbeAsync(other.Endpoint, stopping) == PortState.Closed)
+        if (await SiloPortProbe.ProbeAsync(other.Endpoint, stopping) == PortState.Closed)
             await ReportAsync(other, PortState.Closed, isLost: true, stopping);
     }
 
-    private async Task<byte[]> AskAsync(SiloAddress other, CancellationToken stopping)
+    private async Task<byte[]> RequestAsync(SiloAddress other, CancellationToken stopping)
     {
-        Task<byte[]> response = others.AskAsync(other, reports.VersionOf(other));
+        Task<byte[]> response = others.RequestAsync(other, reports.VersionOf(other));
         response.Ignore();
         PortState port = PortState.Open;
         for (int probe = 1; ; probe++)
@@ -64,14 +64,14 @@ internal sealed class SiloPoller(
             if (port != PortState.Unreachable)
                 await ((Task)response).WaitAsync(MaxResponse, TimeProvider.System, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (!response.IsCompletedSuccessfully)
-                port = await SiloEndpoint.ProbeAsync(other.Endpoint, stopping);
+                port = await SiloPortProbe.ProbeAsync(other.Endpoint, stopping);
             if (response.IsCompletedSuccessfully)
                 return await response;
             bool hasReturned = probes.PortOf(other) == PortState.Unreachable && !reports.IsReached(other);
             await ReportAsync(other, port, isLost: probe >= ProbesOfLostPoll, stopping);
             // TCP would retransmit only after a delay as long as the outage, and never notices a dropped connection.
             if (options.OwnsMembership && port == PortState.Open && !response.IsCompletedSuccessfully
-                && (hasReturned || (response.IsFaulted && probe >= ProbesOfLostPoll)) && SiloConnections.TryClose(services, other))
+                && (hasReturned || (response.IsFaulted && probe >= ProbesOfLostPoll)) && SiloDisconnectMonitor.TryClose(services, other))
             {
                 forwarded.Fail(other);
                 throw new TimeoutException("The silo accepts connections, but did not respond on the existing ones. They were closed.");
@@ -103,9 +103,9 @@ internal sealed class SiloPoller(
     /// <summary>A firewall also closes a port, so the process table or a second silo must confirm the exit.</summary>
     private async Task<bool> HasExitedAsync(SiloAddress other, CancellationToken stopping)
     {
-        for (int check = 0; check < ExitChecks && signs.HasEnded(other) == false; check++)
+        for (int check = 0; check < ExitChecks && heartbeats.HasEnded(other) == false; check++)
             await Task.Delay(ExitCheckInterval, TimeProvider.System, stopping);
-        return signs.HasEnded(other) ?? (await AskThirdSilosAsync(other, others.IsDesertedAsync, stopping)).Contains(true);
+        return heartbeats.HasEnded(other) ?? (await QueryThirdSilosAsync(other, others.IsUnreachableFromAsync, stopping)).Contains(true);
     }
 
     private async Task<bool> IsIsolatedAsync(SiloAddress other, PortState port, bool isLost, CancellationToken stopping)
@@ -121,13 +121,13 @@ internal sealed class SiloPoller(
         // A silo that responds to every poll, however late, is only slow.
         if (port == PortState.Open && reports.IsReached(other))
             return false;
-        bool?[] confirmations = await AskThirdSilosAsync(other, others.IsUnresponsiveAsync, stopping);
+        bool?[] confirmations = await QueryThirdSilosAsync(other, others.IsUnresponsiveAsync, stopping);
         // Require a majority of all silos, so that the two sides of a partition do not remove each other.
         return !confirmations.Contains(false) && 2 * (confirmations.Count(one => one == true) + 1) > confirmations.Length + 2;
     }
 
     /// <returns>The response of each third silo, or null for a silo that did not respond in time.</returns>
-    private Task<bool?[]> AskThirdSilosAsync(SiloAddress other, Func<SiloAddress, SiloAddress, Task<bool>> ask, CancellationToken stopping) =>
+    private Task<bool?[]> QueryThirdSilosAsync(SiloAddress other, Func<SiloAddress, SiloAddress, Task<bool>> ask, CancellationToken stopping) =>
         Task.WhenAll(directory.OtherPossibleSilos().Where(third => !third.Equals(other)).Select(async Task<bool?> (third) =>
         {
             if (probes.PortOf(third) != PortState.Open)

@@ -98,7 +98,7 @@ public static partial class OrleansTables
     }
 
     /// <summary>Returns the silo's data source in the form that the Orleans ADO.NET providers need.</summary>
-    internal static ProviderDataSource ProviderSourceOf(IServiceProvider services) => new(SourceOf(services));
+    internal static OrleansProviderDataSource ProviderSourceOf(IServiceProvider services) => new(SourceOf(services));
 
     /// <summary>Returns the silo's data source, which all Orleans providers share.</summary>
     internal static NpgsqlDataSource SourceOf(IServiceProvider services) =>

@@ -28,8 +28,8 @@ internal sealed class PeerDatabaseDirectory(MembershipStore store, OrleansGroupL
 
     public Task UnregisterSilos(List<SiloAddress> siloAddresses) => DeleteAsync(store.Peers, table => table.UnregisterSilos(siloAddresses));
 
-    private Task<T> UseAsync<T>(MembershipDatabase database, Func<ActivationTable, Task<T>> operation) =>
-        database.UseAsync(source => operation(new ActivationTable(source, store.Cluster)));
+    private Task<T> UseAsync<T>(MembershipDatabase database, Func<PeerGrainDirectory, Task<T>> operation) =>
+        database.UseAsync(source => operation(new PeerGrainDirectory(source, store.Cluster)));
 
     private async Task<GrainAddress?> LookupInPeerDatabaseAsync(GrainId grain)
     {
@@ -50,14 +50,14 @@ internal sealed class PeerDatabaseDirectory(MembershipStore store, OrleansGroupL
     }
 
     /// <summary>Deletes rows from the available databases. Orleans replaces a stale row when it meets one.</summary>
-    private Task<bool> DeleteAsync(IEnumerable<MembershipDatabase> databases, Func<ActivationTable, Task> delete)
+    private Task<bool> DeleteAsync(IEnumerable<MembershipDatabase> databases, Func<PeerGrainDirectory, Task> delete)
     {
         return store.RouteAsync(
             () => UseAsync(store.Original, DeleteRowsAsync),
             async () => await MembershipDatabase.EachAsync(databases.Where(one => one.Problem is null), one => UseAsync(one, DeleteRowsAsync)).CountAsync() > 0,
             CancellationToken.None);
 
-        async Task<bool> DeleteRowsAsync(ActivationTable table)
+        async Task<bool> DeleteRowsAsync(PeerGrainDirectory table)
         {
             await delete(table);
             return true;

@@ -17,7 +17,7 @@ namespace Coordinator.Silo.Backups;
 /// </remarks>
 internal sealed class BackupSchedule : IAsyncDisposable
 {
-    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan BusyDelay = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(1);
@@ -90,10 +90,10 @@ internal sealed class BackupSchedule : IAsyncDisposable
         {
             while (true)
             {
-                TimeSpan pause = LookInterval;
+                TimeSpan pause = PollInterval;
                 try
                 {
-                    await MakeIfDueAsync();
+                    await BackUpIfDueAsync();
                     Failure = null;
                 }
                 // Catch every exception to keep the schedule running. If the schedule stopped, operators would not
@@ -114,7 +114,7 @@ internal sealed class BackupSchedule : IAsyncDisposable
         }
     }
 
-    private async Task MakeIfDueAsync()
+    private async Task BackUpIfDueAsync()
     {
         DateTimeOffset now = _time.GetUtcNow();
         DateTimeOffset? latest = _folder.Latest();
@@ -124,7 +124,7 @@ internal sealed class BackupSchedule : IAsyncDisposable
         if ((latest is { } madeAt && (now - madeAt).Duration() < _options.Every) || !_isBackupOwner())
             return;
         TraversableFolder.Create(_options.Folder);
-        using NewSnapshotFolder backup = NewSnapshotFolder.Create(_folder.PathOf(now));
+        using PendingSnapshotFolder backup = PendingSnapshotFolder.Create(_folder.PathOf(now));
         long bytes = 0;
         for (int group = 0; group < _groups.Count; group++)
         {

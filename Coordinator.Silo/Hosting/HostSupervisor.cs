@@ -17,7 +17,7 @@ namespace Coordinator.Silo.Hosting;
 /// </summary>
 /// <remarks>
 /// Invariants: a host stops before its replacement starts. A restore and <c>TrustStorage</c> apply only until the
-/// server is first ready. All hosts share <see cref="CoordinatorOptions.StorageMemory"/>.
+/// server is first ready. All hosts share <see cref="CoordinatorOptions.CommittedPositionCache"/>.
 /// </remarks>
 internal sealed class HostSupervisor(
     string connectionString, CoordinatorOptions options, ClusterRestore? restore, WebServer web, SiloWarningChecks monitor, ILogger logger, TimeProvider time)
@@ -70,7 +70,7 @@ internal sealed class HostSupervisor(
             {
                 await DiscardHostAsync(e, stopping);
                 await StartAsync(stopping);
-                _host!.Notify(new SiloReport { Program = ProgramVersion.Number });
+                _host!.Notify(new SiloReport { Program = BuildVersion.Number });
                 logger.Rejoined();
             }
         }

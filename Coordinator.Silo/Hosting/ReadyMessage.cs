@@ -26,8 +26,8 @@ internal static class ReadyMessage
         string url = ListenAddress.ReachableFromHere(address).GetLeftPart(UriPartial.Authority);
         string? authority = options.Certificate switch
         {
-            { IsCreated: true } own => OwnCertificate.AuthorityOf(own),
-            { } given when container is null => AuthorityBeside(given, new Uri(url).Host),
+            { IsCreated: true } own => SelfSignedCertificate.AuthorityOf(own),
+            { } given when container is null => FindAdjacentAuthority(given, new Uri(url).Host),
             _ => null,
         };
         string? token = TokenFile(options);
@@ -78,9 +78,9 @@ internal static class ReadyMessage
     /// Returns null if the file is missing, if that authority did not issue the server certificate, or if the server
     /// certificate does not match the host name.
     /// </summary>
-    private static string? AuthorityBeside(CertificateOptions certificate, string host)
+    private static string? FindAdjacentAuthority(CertificateOptions certificate, string host)
     {
-        string file = OwnCertificate.AuthorityOf(certificate);
+        string file = SelfSignedCertificate.AuthorityOf(certificate);
         if (!File.Exists(file))
             return null;
         try

@@ -31,20 +31,20 @@ internal sealed class SiloLifetime : IDisposable
     private readonly ClusterRestore? _restore;
     private readonly WebServer _web;
     private readonly ILogger _logger;
-    private readonly PrivateServers _postgres;
-    private readonly ServiceManager _manager;
+    private readonly PrivatePostgresServers _postgres;
+    private readonly SystemdNotifier _manager;
     private SiloWarningChecks? _monitor;
     private SiloGauges? _gauges;
     private HostSupervisor? _host;
 
     private SiloLifetime(CoordinatorOptions options, ClusterRestore? restore, WebServer web)
     {
-        _options = options with { StorageMemory = new() };
+        _options = options with { CommittedPositionCache = new() };
         _restore = restore;
         _web = web;
         _logger = web.Loggers.CreateLogger("Coordinator");
-        _manager = new ServiceManager(new SystemdNotifier(), _logger, _time);
-        _postgres = new PrivateServers(options.SharedFolder, options.Postgres, _logger, _time);
+        _manager = new SystemdNotifier(new SystemdNotifier(), _logger, _time);
+        _postgres = new PrivatePostgresServers(options.SharedFolder, options.Postgres, _logger, _time);
     }
 
     /// <summary>Runs the silo until it stops.</summary>
@@ -53,13 +53,13 @@ internal sealed class SiloLifetime : IDisposable
     {
         try
         {
-            if (CommandLine.AsksForVersion(args))
+            if (CommandLine.RequestsVersion(args))
             {
-                Console.WriteLine(ProgramVersion.Line);
+                Console.WriteLine(BuildVersion.Line);
                 return ExitCode.Stopped;
             }
 
-            if (CommandLine.AsksForHelp(args))
+            if (CommandLine.RequestsHelp(args))
             {
                 Console.WriteLine(CommandLine.Usage);
                 return ExitCode.Stopped;
@@ -70,12 +70,12 @@ internal sealed class SiloLifetime : IDisposable
             // Open the backup to restore first, so that an invalid backup is detected before any folder or database is
             // created.
             ClusterRestore? restore = options.Restore?.Open(options.Groups);
-            await BootstrapCheck.CheckAsync(options);
-            ImageDefaults.Find((IConfigurationRoot)configuration, AppContext.BaseDirectory)?.Keep();
+            await BootstrapSettingsCheck.CheckAsync(options);
+            ContainerImageDefaults.Find((IConfigurationRoot)configuration, AppContext.BaseDirectory)?.Keep();
             using DataFolder folder = OpenFolder(configuration, ref options);
             if (options.OperatorToken is null)
-                options = OperatorTokenFile.ReadOrMake(options);
-            OwnCertificate.EnsureFor(options, TimeProvider.System);
+                options = OperatorTokenFile.ReadOrCreate(options);
+            SelfSignedCertificate.EnsureFor(options, TimeProvider.System);
             await using WebServer web = new(configuration, options);
             using SiloLifetime silo = new(options, restore, web);
             return await silo.RunAsync(asked);
@@ -107,11 +107,11 @@ internal sealed class SiloLifetime : IDisposable
                 ExitCode.BadOptions, $"The folder {first} does not exist. --join must name the data folder of a server on this machine.");
         }
 
-        (DataFolder folder, int number) = SiloConfiguration.IsGiven(configuration, "DataFolder")
-            ? (DataFolder.Open(options.DataFolder), DataFolder.FirstBeside)
-            : DataFolder.OpenBeside(first);
+        (DataFolder folder, int number) = SiloConfiguration.IsExplicit(configuration, "DataFolder")
+            ? (DataFolder.Open(options.DataFolder), DataFolder.FirstAdditional)
+            : DataFolder.OpenAdditional(first);
         options = options with { DataFolder = folder.Path };
-        if (!SiloConfiguration.IsGiven(configuration, "Listen"))
+        if (!SiloConfiguration.IsExplicit(configuration, "Listen"))
         {
             IPEndPoint wanted = new(options.Listen.Address, options.Listen.Port + number - 1);
             options = options with { Listen = ListenAddress.FirstFree(wanted) };
@@ -198,7 +198,7 @@ internal sealed class SiloLifetime : IDisposable
         _host = new HostSupervisor(connectionString, options, _restore, _web, _monitor!, _logger, _time);
         await _host.StartAsync(stopping);
         if (_web.IsLogHumanReadable)
-            await Console.Out.WriteLineAsync(ReadyMessage.For(_web.Address, _options, ImageDefaults.IsImage ? Environment.MachineName : null));
+            await Console.Out.WriteLineAsync(ReadyMessage.For(_web.Address, _options, ContainerImageDefaults.IsImage ? Environment.MachineName : null));
         else
             _logger.Ready(ListenAddress.ReachableFromHere(_web.Address).GetLeftPart(UriPartial.Authority));
     }
@@ -211,9 +211,9 @@ internal sealed class SiloLifetime : IDisposable
     {
         if (_options is not { ConnectionString: null, Join: null })
             return;
-        if (FolderOrigin.FindCopied(_options.DataFolder) is { } original)
+        if (CopiedFolderDetector.FindCopied(_options.DataFolder) is { } original)
             _logger.FolderCopied(_options.DataFolder, original);
-        FolderOrigin.Keep(_options.DataFolder);
+        CopiedFolderDetector.Keep(_options.DataFolder);
     }
 
     private void NoteAddress() =>

@@ -47,7 +47,7 @@ internal sealed class WebServer : IAsyncDisposable
         builder.Services.AddSingleton(Warnings);
 
         // Replace the default host lifetime, because StopSignals handles Ctrl-C and the other stop signals.
-        builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
+        builder.Services.AddSingleton<IHostLifetime, NoOpHostLifetime>();
         builder.Services.AddCoordinatorHttp(http =>
         {
             http.AllowedHosts = options.AllowedHosts;

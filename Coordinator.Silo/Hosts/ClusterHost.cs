@@ -28,7 +28,7 @@ internal sealed class ClusterHost : SiloHost
     private OriginCheck? _origin;
     private SiloGroups _groups = null!;
     private SiloLinks _links = null!;
-    private AbandonedSessions? _abandoned;
+    private AbandonedSessionExpirer? _abandoned;
     private Task _joining = Task.CompletedTask;
     private Guid _clusterId;
 
@@ -83,7 +83,7 @@ internal sealed class ClusterHost : SiloHost
             throw;
         }
         serve(host);
-        host._abandoned = new AbandonedSessions(host.Gateways, host._clusterKnown.Task, loggers);
+        host._abandoned = new AbandonedSessionExpirer(host.Gateways, host._clusterKnown.Task, loggers);
         host._joining = host.JoinAsync();
         return host;
     }
@@ -169,7 +169,7 @@ internal sealed class ClusterHost : SiloHost
         SecureListener = certificate is null || !(_options.IsLinkSecured || options!.AcceptsPlaintext)
             ? null
             : listen => TlsListener.Use(listen, () => certificate, options!.AcceptsPlaintext),
-        SecureDialer = _options.CertificateAuthority is { } authority ? dialer => TlsDialer.Trust(dialer, authority) : null,
+        SecureDialer = _options.CertificateAuthority is { } authority ? dialer => OutgoingTlsOptions.Trust(dialer, authority) : null,
         ClusterName = _options.Name,
         SiloId = _options.SiloId,
         Secret = default,

@@ -17,14 +17,14 @@ internal sealed class EmbeddedHost : SiloHost
     private readonly OriginCheck _origin;
     private readonly SiloGroups _groups;
     private readonly string _siloId;
-    private readonly AbandonedSessions _abandoned;
+    private readonly AbandonedSessionExpirer _abandoned;
 
     private EmbeddedHost(OriginCheck origin, SiloGroups groups, string siloId, ILoggerFactory loggers)
     {
         _origin = origin;
         _groups = groups;
         _siloId = siloId;
-        _abandoned = new AbandonedSessions(groups.Gateways, Task.FromResult(groups.ClusterId), loggers);
+        _abandoned = new AbandonedSessionExpirer(groups.Gateways, Task.FromResult(groups.ClusterId), loggers);
     }
 
     protected override IReadOnlyList<GroupGateway> Gateways => _groups.Gateways;

@@ -36,7 +36,7 @@ internal sealed class LinkEndpoint : IAsyncDisposable
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(
             new WebApplicationOptions { ContentRootPath = AppContext.BaseDirectory });
         builder.Services.AddSingleton(loggers);
-        builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
+        builder.Services.AddSingleton<IHostLifetime, NoOpHostLifetime>();
         builder.WebHost.UseKestrelCore().ConfigureKestrel(ConfigureKestrel);
         _app = builder.Build();
         _app.UseWebSockets(new WebSocketOptions { KeepAliveInterval = TimeSpan.Zero });
@@ -85,19 +85,19 @@ internal sealed class LinkEndpoint : IAsyncDisposable
     {
         if (RequestTarget.Of(http).Segments is not ["v1", "link"])
         {
-            await Problems.WriteAsync(http, ErrorCode.UnknownPath, "This port accepts only links from other Coordinator servers.");
+            await ProblemDetailsWriter.WriteAsync(http, ErrorCode.UnknownPath, "This port accepts only links from other Coordinator servers.");
             return;
         }
         // A silo sends no Origin header, but a browser always does.
         if (http.Request.Headers.Origin.Count > 0)
         {
-            await Problems.WriteAsync(http, ErrorCode.ForbiddenOrigin, "This port does not accept requests from browsers.");
+            await ProblemDetailsWriter.WriteAsync(http, ErrorCode.ForbiddenOrigin, "This port does not accept requests from browsers.");
             return;
         }
         if (!http.WebSockets.IsWebSocketRequest)
         {
             http.Response.Headers.Upgrade = "websocket";
-            await Problems.WriteAsync(http, ErrorCode.InvalidRequest, "This path requires a WebSocket connection.",
+            await ProblemDetailsWriter.WriteAsync(http, ErrorCode.InvalidRequest, "This path requires a WebSocket connection.",
                 status: StatusCodes.Status426UpgradeRequired);
             return;
         }

@@ -60,8 +60,8 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
 
     public IAsyncEnumerable<ForwardedAnswer> ForwardAsync(ForwardedRequest request, CancellationToken abandoned) =>
         _current is { } connection
-            ? connection.Forwards.AskAsync(request, abandoned)
-            : new[] { OutgoingForwards.NotReached(peer.SiloId) }.ToAsyncEnumerable();
+            ? connection.Forwards.RequestAsync(request, abandoned)
+            : new[] { OutgoingForwardedRequests.NotReached(peer.SiloId) }.ToAsyncEnumerable();
 
     /// <summary>
     /// Reconnects to the other silo whenever the link is down, until <paramref name="stopping"/> is canceled. If the
@@ -70,7 +70,7 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
     /// </summary>
     public async Task RunAsync(CancellationToken stopping)
     {
-        HandshakeDialer dialer = new(context, peer);
+        HandshakeInitiator dialer = new(context, peer);
         while (!stopping.IsCancellationRequested)
         {
             if (_current is { } connection)
@@ -168,20 +168,20 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
         await connection.FinishAsync();
     }
 
-    private async Task HandleDialAsync(DialOutcome outcome, CancellationToken stopping)
+    private async Task HandleDialAsync(ConnectOutcome outcome, CancellationToken stopping)
     {
         switch (outcome)
         {
-            case DialOutcome.Agreed({ Purpose: LinkPurpose.OpenLink } handshake):
+            case ConnectOutcome.Agreed({ Purpose: LinkPurpose.OpenLink } handshake):
                 await RunConnectionAsync(handshake, stopping);
                 break;
-            case DialOutcome.Rejected(LinkRefusal rejection, string message, bool proved):
+            case ConnectOutcome.Rejected(LinkRefusal rejection, string message, bool proved):
                 if (context.LogLimiter.Allows(peer.SiloId, rejection))
                     context.Log.RefusedBy(peer.SiloId, rejection, message);
                 if (proved)
                     context.Handlers.Refused(peer.SiloId, rejection, message);
                 break;
-            case DialOutcome.NotReached(string reason):
+            case ConnectOutcome.NotReached(string reason):
                 if (!stopping.IsCancellationRequested && context.LogLimiter.Allows(peer.SiloId, LinkProblem.NotReached))
                     context.Log.NotReached(peer.SiloId, peer.Address, reason);
                 break;

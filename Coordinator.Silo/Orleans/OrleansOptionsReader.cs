@@ -47,7 +47,7 @@ internal static class OrleansOptionsReader
             Url = ReadUrl(settings),
             GatewayPort = settings.Number("Orleans:GatewayPort", 0, 0, IPEndPoint.MaxPort),
             Tls = settings.Choice("Orleans:Tls", isGuarded ? OrleansTlsMode.Require : OrleansTlsMode.None, "None, Accept, Prefer or Require"),
-            CertificateAuthority = settings.Path("Orleans:CertificateAuthority") ?? AuthorityBeside(certificate),
+            CertificateAuthority = settings.Path("Orleans:CertificateAuthority") ?? FindAdjacentAuthority(certificate),
             CertificateNames = ReadCertificateNames(settings),
             Zone = settings.OptionalText("Orleans:Zone"),
             Databases = databases,
@@ -72,7 +72,7 @@ internal static class OrleansOptionsReader
             text => Uri.TryCreate(text, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https" && url.AbsolutePath == "/" ? url : null,
             "http://NAME:PORT or https://NAME:PORT (the address at which clients reach this server)");
 
-    private static string? AuthorityBeside(CertificateOptions? certificate) =>
+    private static string? FindAdjacentAuthority(CertificateOptions? certificate) =>
         certificate is not null && Path.Combine(Path.GetDirectoryName(certificate.File)!, CertificatesCommand.Authority) is var file
         && (certificate.IsCreated || File.Exists(file))
             ? file

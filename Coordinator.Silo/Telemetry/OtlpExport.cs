@@ -27,7 +27,7 @@ internal static class OtlpExport
         // Add the environment detector last, so that environment variables override the service attributes.
         OpenTelemetryBuilder telemetry = builder.Services.AddOpenTelemetry().ConfigureResource(resource => resource.Clear()
             .AddService(
-                "coordinator", serviceVersion: ProgramVersion.Number, autoGenerateServiceInstanceId: false,
+                "coordinator", serviceVersion: BuildVersion.Number, autoGenerateServiceInstanceId: false,
                 serviceInstanceId: $"{Environment.MachineName}:{Environment.ProcessId}")
             .AddTelemetrySdk().AddEnvironmentVariableDetector());
         if (settings.SendsMetrics)
@@ -37,7 +37,7 @@ internal static class OtlpExport
         }
         if (settings.SendsTraces)
         {
-            HttpSpans.AskForTags();
+            HttpSpans.EnableTags();
             telemetry.WithTracing(tracing => tracing.AddSource(RequestSpans.SourceName, HttpSpans.SourceName));
         }
         // This enables the exporter for metrics, traces and logs. Metrics and traces are sent only if their sources
@@ -46,7 +46,7 @@ internal static class OtlpExport
         if (!settings.SendsLogs)
             builder.Logging.AddFilter<OpenTelemetryLoggerProvider>(null, LogLevel.None);
         builder.Services.Configure<OpenTelemetryLoggerOptions>(logs => logs.IncludeFormattedMessage = true);
-        // Register OtlpFailures before the exporters are created, so that it also logs their configuration errors.
-        builder.Services.Insert(0, ServiceDescriptor.Singleton<IHostedService, OtlpFailures>());
+        // Register OtlpFailureLogger before the exporters are created, so that it also logs their configuration errors.
+        builder.Services.Insert(0, ServiceDescriptor.Singleton<IHostedService, OtlpFailureLogger>());
     }
 }

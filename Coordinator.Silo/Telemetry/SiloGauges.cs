@@ -11,7 +11,7 @@ namespace Coordinator.Silo.Telemetry;
 internal sealed class SiloGauges : IDisposable
 {
     private readonly Meter _meter = new(PeerMetrics.MeterName);
-    private readonly Disks _disks;
+    private readonly DiskSpaceReader _disks;
 
     /// <summary>Creates the gauges.</summary>
     /// <param name="folders">The folders that the silo writes to, by purpose.</param>
@@ -39,14 +39,14 @@ internal sealed class SiloGauges : IDisposable
     public void Dispose() => _meter.Dispose();
 
     private void OfDisks(string name, string description, Func<IEnumerable<KeyValuePair<string, string>>> folders, Func<DiskSpace, long> read) =>
-        _meter.CreateObservableGauge(name, () => Look(folders(), read), "By", description);
+        _meter.CreateObservableGauge(name, () => Measure(folders(), read), "By", description);
 
     /// <summary>Creates a gauge in seconds.</summary>
     /// <param name="read">Returns the value, or null to report no measurement.</param>
     private void OfTime(string name, string description, Func<TimeSpan?> read) => _meter.CreateObservableGauge(
         name, () => read() is { } time ? [new Measurement<double>(time.TotalSeconds)] : Array.Empty<Measurement<double>>(), "s", description);
 
-    private List<Measurement<long>> Look(IEnumerable<KeyValuePair<string, string>> folders, Func<DiskSpace, long> read)
+    private List<Measurement<long>> Measure(IEnumerable<KeyValuePair<string, string>> folders, Func<DiskSpace, long> read)
     {
         List<Measurement<long>> disks = [];
         foreach ((string purpose, string folder) in folders)

@@ -59,7 +59,7 @@ public sealed class LimitsPageTests
         [nameof(QuotaRules.QuotasMax)] = ("Quotas |", Number(QuotaRules.QuotasMax)),
         [nameof(AccessTokenTable.MaxTokens)] = ("Access tokens", Number(AccessTokenTable.MaxTokens)),
 
-        [nameof(HoldingTable.MaxKeptOut)] = ("Names blocked by", Number(HoldingTable.MaxKeptOut)),
+        [nameof(LockTable.MaxDelayedResources)] = ("Names blocked by", Number(LockTable.MaxDelayedResources)),
         [nameof(ReplicaOptions.ConfigurationLimit)] = ("Configuration size", Bytes(ReplicaOptions.ConfigurationLimit)),
         [nameof(ReplicaOptions.StateBytesMax)] = ("Total state", Bytes(new ReplicaOptions().StateBytesMax)),
 

@@ -18,7 +18,7 @@ public sealed class BlockingDisposeTests
             .BuildServiceProvider();
         LockHandle held = services.GetRequiredService<LockHandle>();
         services.GetRequiredService<HoldingHandle>();
-        Assert.Equal(2, silo.Look(cluster => cluster.Held.Count()));
+        Assert.Equal(2, silo.Check(cluster => cluster.Held.Count()));
 
         Thread thread = new(() =>
         {
@@ -29,7 +29,7 @@ public sealed class BlockingDisposeTests
         await Task.Run(thread.Join).WaitAsync(TimeSpan.FromSeconds(30));
 
         Assert.False(held.IsHeld);
-        Assert.Empty(silo.Look(cluster => cluster.Sessions.Keys.ToArray()));
+        Assert.Empty(silo.Check(cluster => cluster.Sessions.Keys.ToArray()));
     }
 
     [Fact]

@@ -35,7 +35,7 @@ public sealed class BlockingWorkTests
         program.Write("enough");
         if (await reported != "kept")
             return await reported;
-        Assert.Equal("a", Assert.Single(silo.Look(cluster => cluster.Held.ToArray())).Name);
+        Assert.Equal("a", Assert.Single(silo.Check(cluster => cluster.Held.ToArray())).Name);
         return null;
     });
 
@@ -50,7 +50,7 @@ public sealed class BlockingWorkTests
             // This client's keep-alives advance the fake server's clock.
             SessionTtl = TimeSpan.FromSeconds(6),
         });
-        long holder = silo.Look(cluster => cluster.Held.Single().Session);
+        long holder = silo.Check(cluster => cluster.Held.Single().Session);
         silo.Intercept = (frame, _) => frame.KeepAlive?.SessionId == holder;
         await using LockHandle handle = await next.Locks.AcquireAsync("a", WaitTimeout);
         long granted = Stopwatch.GetTimestamp();
@@ -137,7 +137,7 @@ public sealed class BlockingWorkTests
                 unblock.Wait();
             });
         }
-        silo.Look(cluster =>
+        silo.Check(cluster =>
         {
             foreach (FakeSession session in cluster.Sessions.Values.ToArray())
                 cluster.End(session);

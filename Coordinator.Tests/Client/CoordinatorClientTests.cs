@@ -103,7 +103,7 @@ public sealed class CoordinatorClientTests
             Assert.Equal("orders/42", (await Assert.ThrowsAsync<LockNotAcquiredException>(
                 () => first.Locks.AcquireAsync("orders/42", TimeSpan.FromMilliseconds(1)))).Name);
         }
-        Assert.Empty(silo.Look(cluster => cluster.Held.ToArray()));
+        Assert.Empty(silo.Check(cluster => cluster.Held.ToArray()));
         await using LockHandle? next = await second.Locks.TryAcquireAsync("orders/42");
         Assert.NotNull(next);
     }
@@ -124,7 +124,7 @@ public sealed class CoordinatorClientTests
         await client.DisposeAsync();
         Assert.True(kept.LostToken.IsCancellationRequested);
         await kept.ReleaseAsync();
-        Assert.Empty(silo.Look(cluster => cluster.Sessions.Keys.ToArray()));
+        Assert.Empty(silo.Check(cluster => cluster.Sessions.Keys.ToArray()));
         Assert.Null(client.SessionId);
         await Assert.ThrowsAsync<ObjectDisposedException>(() => client.Locks.AcquireAsync("a", WaitTimeout));
     }
@@ -203,14 +203,14 @@ public sealed class CoordinatorClientTests
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = Connect(silo);
         await client.Configuration.PutAsync("k", "0");
-        int executed = silo.Look(cluster => cluster.Executed);
+        int executed = silo.Check(cluster => cluster.Executed);
         int seen = 0;
         silo.Intercept = (frame, _) =>
         {
             // The first write request is executed, but the connection breaks before its response is sent.
             if (frame.Command?.PutConfig is null || Interlocked.Increment(ref seen) > 1)
                 return false;
-            silo.Look(cluster =>
+            silo.Check(cluster =>
             {
                 cluster.Execute(frame.Command, _ => { });
                 return 0;
@@ -221,7 +221,7 @@ public sealed class CoordinatorClientTests
         Assert.Equal(new ConfigRevision(2, 2), await client.Configuration.PutAsync("k", "1"));
         Assert.Equal(2, seen);
         Assert.Equal(2, silo.Accepted);
-        Assert.Equal(executed + 1, silo.Look(cluster => cluster.Executed));
+        Assert.Equal(executed + 1, silo.Check(cluster => cluster.Executed));
     }
 
     [Fact]
@@ -364,7 +364,7 @@ public sealed class CoordinatorClientTests
         LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
         if (!isKept)
         {
-            silo.Look(cluster =>
+            silo.Check(cluster =>
             {
                 cluster.End(cluster.Sessions[handle.SessionId]);
                 return 0;
@@ -452,7 +452,7 @@ public sealed class CoordinatorClientTests
         };
         await client.Configuration.GetAsync("k");
         Assert.True(old.LostToken.IsCancellationRequested);
-        silo.Look(cluster =>
+        silo.Check(cluster =>
         {
             cluster.End(cluster.Sessions[old.SessionId]);
             return 0;
@@ -461,7 +461,7 @@ public sealed class CoordinatorClientTests
         Assert.True(next.FencingToken > old.FencingToken);
         Assert.NotEqual(old.SessionId, next.SessionId);
         await old.DisposeAsync();
-        Assert.Single(silo.Look(cluster => cluster.Held.ToArray()));
+        Assert.Single(silo.Check(cluster => cluster.Held.ToArray()));
     }
 
     [Fact]
@@ -485,7 +485,7 @@ public sealed class CoordinatorClientTests
         }))).WaitAsync(WaitTimeout);
         Assert.Equal(1, silo.Accepted);
         Assert.InRange(silo.Messages, 1, 9_000);
-        Assert.Empty(silo.Look(cluster => cluster.Held.ToArray()));
+        Assert.Empty(silo.Check(cluster => cluster.Held.ToArray()));
     }
 
     [Fact]

@@ -73,7 +73,7 @@ internal sealed class FakeSilo : IAsyncDisposable
             socket.Abort();
     }
 
-    public T Look<T>(Func<FakeCluster, T> look, int group = 0)
+    public T Check<T>(Func<FakeCluster, T> look, int group = 0)
     {
         lock (_clusters)
             return look(_clusters[group]);

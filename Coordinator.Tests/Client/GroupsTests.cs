@@ -73,7 +73,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
             Assert.True(handle.FencingToken > last);
             last = handle.FencingToken;
         }
-        Assert.Empty(_silo.Look(cluster => cluster.Sessions.Keys.ToArray()));
+        Assert.Empty(_silo.Check(cluster => cluster.Sessions.Keys.ToArray()));
     }
 
     [Fact]
@@ -248,8 +248,8 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
             [await _client.Locks.AcquireAsync(OfGroup0, WaitTimeout), await _client.Locks.AcquireAsync(OfGroup2, WaitTimeout)];
         await _client.DisposeAsync();
         Assert.All(held, handle => Assert.True(handle.LostToken.IsCancellationRequested));
-        Assert.Empty(_silo.Look(cluster => cluster.Sessions.Keys.ToArray()));
-        Assert.Empty(_silo.Look(cluster => cluster.Sessions.Keys.ToArray(), group: 2));
+        Assert.Empty(_silo.Check(cluster => cluster.Sessions.Keys.ToArray()));
+        Assert.Empty(_silo.Check(cluster => cluster.Sessions.Keys.ToArray(), group: 2));
         await Assert.ThrowsAsync<ObjectDisposedException>(() => _client.Locks.AcquireAsync(OfGroup1, WaitTimeout));
         await Assert.ThrowsAsync<ObjectDisposedException>(() => _client.Locks.AcquireAsync(OfGroup0, WaitTimeout));
     }
@@ -267,7 +267,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
         await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => client.Locks.AcquireAllAsync([OfGroup0, OfGroup1]));
     }
 
-    private string[] Held(int group) => _silo.Look(cluster => cluster.Held.Select(held => held.Name).ToArray(), group);
+    private string[] Held(int group) => _silo.Check(cluster => cluster.Held.Select(held => held.Name).ToArray(), group);
 
     private static async Task<CoordinatorException> RejectedAsync(
         Func<Task> asked, ErrorCode code = ErrorCode.SpansGroups)

@@ -26,7 +26,7 @@ public sealed class LeaderMoveRunTests
                 return false;
             if (frame.Command.PutConfig?.Key == "after the move")
                 handedOn++;
-            return other.Look(state =>
+            return other.Check(state =>
             {
                 state.Execute(frame.Command, response =>
                 {

@@ -11,19 +11,19 @@ public sealed class SignsOfLifeTests
     public void With_a_response_pending_the_server_is_declared_dead_after_just_over_a_second_of_silence()
     {
         _life.Sent(Ms(1000));
-        Assert.Equal((LivenessAction.None, Ms(250)), _life.Look(Ms(1000)));
-        Assert.Equal((LivenessAction.Ask, Ms(1000)), _life.Look(Ms(1250)));
-        Assert.Equal((LivenessAction.None, Ms(1)), _life.Look(Ms(2249)));
-        Assert.Equal(LivenessAction.Dead, _life.Look(Ms(2250)).Sign);
+        Assert.Equal((LivenessAction.None, Ms(250)), _life.Check(Ms(1000)));
+        Assert.Equal((LivenessAction.Ask, Ms(1000)), _life.Check(Ms(1250)));
+        Assert.Equal((LivenessAction.None, Ms(1)), _life.Check(Ms(2249)));
+        Assert.Equal(LivenessAction.Dead, _life.Check(Ms(2250)).Sign);
     }
 
     [Fact]
     public void During_a_lock_wait_the_server_is_pinged_once_and_then_only_at_the_normal_interval()
     {
         _life.Sent(Ms(0));
-        Assert.Equal(LivenessAction.Ask, _life.Look(Ms(250)).Sign);
+        Assert.Equal(LivenessAction.Ask, _life.Check(Ms(250)).Sign);
         _life.Heard(Ms(251));
-        Assert.Equal((LivenessAction.None, Interval - Ms(9)), _life.Look(Ms(260)));
+        Assert.Equal((LivenessAction.None, Interval - Ms(9)), _life.Check(Ms(260)));
     }
 
     [Fact]
@@ -31,9 +31,9 @@ public sealed class SignsOfLifeTests
     {
         _life.Sent(Ms(0));
         _life.Sent(Ms(200));
-        Assert.Equal(LivenessAction.Ask, _life.Look(Ms(250)).Sign);
+        Assert.Equal(LivenessAction.Ask, _life.Check(Ms(250)).Sign);
         _life.Sent(Ms(1200));
-        Assert.Equal(LivenessAction.Dead, _life.Look(Ms(1250)).Sign);
+        Assert.Equal(LivenessAction.Dead, _life.Check(Ms(1250)).Sign);
     }
 
     [Fact]
@@ -41,29 +41,29 @@ public sealed class SignsOfLifeTests
     {
         _life.Sent(Ms(0));
         _life.Took(Ms(200));
-        Assert.Equal((LivenessAction.Ask, Interval), _life.Look(Ms(250)));
+        Assert.Equal((LivenessAction.Ask, Interval), _life.Check(Ms(250)));
         _life.Took(Ms(4000));
-        Assert.Equal(LivenessAction.None, _life.Look(Ms(5500)).Sign);
-        Assert.Equal(LivenessAction.Dead, _life.Look(Ms(9000)).Sign);
+        Assert.Equal(LivenessAction.None, _life.Check(Ms(5500)).Sign);
+        Assert.Equal(LivenessAction.Dead, _life.Check(Ms(9000)).Sign);
     }
 
     [Fact]
     public void An_idle_connection_uses_the_normal_ping_interval_and_ping_timeout()
     {
-        Assert.Equal((LivenessAction.None, Interval), _life.Look(Ms(0)));
-        Assert.Equal((LivenessAction.Ask, Interval), _life.Look(Ms(5000)));
-        Assert.Equal((LivenessAction.None, Ms(1)), _life.Look(Ms(9999)));
-        Assert.Equal(LivenessAction.Dead, _life.Look(Ms(10000)).Sign);
+        Assert.Equal((LivenessAction.None, Interval), _life.Check(Ms(0)));
+        Assert.Equal((LivenessAction.Ask, Interval), _life.Check(Ms(5000)));
+        Assert.Equal((LivenessAction.None, Ms(1)), _life.Check(Ms(9999)));
+        Assert.Equal(LivenessAction.Dead, _life.Check(Ms(10000)).Sign);
     }
 
     [Fact]
     public void A_client_that_was_paused_reads_pending_data_before_it_declares_the_server_dead()
     {
         _life.Sent(Ms(0));
-        Assert.Equal((LivenessAction.Ask, Ms(1000)), _life.Look(Ms(250)));
+        Assert.Equal((LivenessAction.Ask, Ms(1000)), _life.Check(Ms(250)));
         // The client was paused for a minute, so the response may have arrived long ago.
-        Assert.Equal((LivenessAction.None, Ms(1000)), _life.Look(Ms(60_000)));
-        Assert.Equal(LivenessAction.Dead, _life.Look(Ms(61_000)).Sign);
+        Assert.Equal((LivenessAction.None, Ms(1000)), _life.Check(Ms(60_000)));
+        Assert.Equal(LivenessAction.Dead, _life.Check(Ms(61_000)).Sign);
     }
 
     [Fact]
@@ -71,9 +71,9 @@ public sealed class SignsOfLifeTests
     {
         ConnectionLiveness life = new(Interval, Timeout.InfiniteTimeSpan, TimeSpan.Zero);
         life.Sent(Ms(0));
-        Assert.Equal((LivenessAction.None, Interval), life.Look(Ms(0)));
-        Assert.Equal((LivenessAction.Tell, Interval), life.Look(Ms(5000)));
-        Assert.Equal((LivenessAction.None, Interval - Ms(1)), life.Look(Ms(5001)));
+        Assert.Equal((LivenessAction.None, Interval), life.Check(Ms(0)));
+        Assert.Equal((LivenessAction.Tell, Interval), life.Check(Ms(5000)));
+        Assert.Equal((LivenessAction.None, Interval - Ms(1)), life.Check(Ms(5001)));
     }
 
     [Fact]
@@ -81,7 +81,7 @@ public sealed class SignsOfLifeTests
     {
         ConnectionLiveness life = new(TimeSpan.Zero, Interval, TimeSpan.Zero);
         life.Sent(Ms(0));
-        Assert.Equal((LivenessAction.None, Timeout.InfiniteTimeSpan), life.Look(Ms(60_000)));
+        Assert.Equal((LivenessAction.None, Timeout.InfiniteTimeSpan), life.Check(Ms(60_000)));
     }
 
     private static TimeSpan Ms(int milliseconds) => TimeSpan.FromMilliseconds(milliseconds);

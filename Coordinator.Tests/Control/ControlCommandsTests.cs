@@ -769,7 +769,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         await using StateGateway state = new();
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(
             [state], options => (options.RequireAuthentication, options.OperatorToken) = (true, Operator),
-            new HurriedTime(only: Coordinator.Server.Access.Caller.LookInterval));
+            new HurriedTime(only: Coordinator.Server.Access.Caller.PollInterval));
         (string id, string token) = await MakeTokenAsync();
         string file = FileOf("batch.token", token, new UTF8Encoding(false)), begun = Path.Combine(_folder, "begun"), end = Path.Combine(_folder, "end");
         using Process held = new ControlProgram(silo.Address.ToString()).Start(

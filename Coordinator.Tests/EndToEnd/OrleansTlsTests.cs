@@ -25,7 +25,7 @@ public sealed class OrleansTlsTests : IDisposable
     [Fact]
     public async Task A_silo_that_requires_TLS_rejects_callers_without_a_certificate_from_its_authority()
     {
-        string own = await MakeAsync("own"), other = await MakeAsync("other");
+        string own = await CreateAsync("own"), other = await CreateAsync("other");
         using SiloHome home = new();
         await using SiloProcess silo = SiloProcess.Start(
             home, "--certificate", Path.Combine(own, "silo.pem"), "--Coordinator:Certificate:AcceptPlaintext", "true",
@@ -66,7 +66,7 @@ public sealed class OrleansTlsTests : IDisposable
         await first.StopAsync();
     }
 
-    private async Task<string> MakeAsync(string name)
+    private async Task<string> CreateAsync(string name)
     {
         string folder = Path.Combine(_folder, name);
         await CertificatesCommand.RunAsync(folder, [], TextWriter.Null);

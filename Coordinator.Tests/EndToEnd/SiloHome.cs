@@ -57,7 +57,7 @@ internal sealed class SiloHome : IDisposable
     /// <summary>Opens a connection to the private PostgreSQL in the same way as the server does.</summary>
     public async Task<NpgsqlConnection> ConnectAsync()
     {
-        NpgsqlConnection connection = new(await ConnectionStringAsync(ServerAddress.Database) + ";Pooling=false");
+        NpgsqlConnection connection = new(await ConnectionStringAsync(PostgresAddress.Database) + ";Pooling=false");
         await connection.OpenAsync();
         return connection;
     }
@@ -66,7 +66,7 @@ internal sealed class SiloHome : IDisposable
     {
         string password = await File.ReadAllTextAsync(Path.Combine(DataFolder, "postgres.password"));
         using Postmaster postmaster = FindPostmaster() ?? throw new InvalidOperationException("No postmaster runs.");
-        return ServerAddress.Of(postmaster.File).ConnectionString(database, password);
+        return PostgresAddress.Of(postmaster.File).ConnectionString(database, password);
     }
 
     public string ReadPostgresLog() => string.Concat(
@@ -78,7 +78,7 @@ internal sealed class SiloHome : IDisposable
         string[] folders = elsewhere == DataFolder ? [Folder] : [Folder, elsewhere];
         foreach (string folder in folders)
         {
-            foreach (string pidFile in Directory.EnumerateFiles(folder, PostmasterFile.Name, SearchOption.AllDirectories))
+            foreach (string pidFile in Directory.EnumerateFiles(folder, PostmasterPidFile.Name, SearchOption.AllDirectories))
             {
                 StopServerOf(Path.GetDirectoryName(pidFile)!);
             }
@@ -90,7 +90,7 @@ internal sealed class SiloHome : IDisposable
     private static void StopServerOf(string clusterFolder)
     {
         using Postmaster? leftOver = Postmaster.Find(clusterFolder);
-        PostmasterFile? file = PostmasterFile.Read(clusterFolder);
+        PostmasterPidFile? file = PostmasterPidFile.Read(clusterFolder);
         if (leftOver is not null)
         {
             // Request an immediate shutdown, which, unlike a kill, releases all shared memory. Also send SIGCONT,

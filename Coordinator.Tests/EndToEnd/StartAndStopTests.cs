@@ -75,7 +75,7 @@ public sealed class StartAndStopTests
         await using SiloProcess second = SiloProcess.Start(home);
         await second.ReadyAsync();
         Assert.Contains("has exited. It is now marked as dead", second.Output, StringComparison.Ordinal);
-        string pidFile = Path.Combine(home.ClusterFolder, PostmasterFile.Name);
+        string pidFile = Path.Combine(home.ClusterFolder, PostmasterPidFile.Name);
         string[] lines = await File.ReadAllLinesAsync(pidFile);
         await second.KillAsync();
         home.FindPostmaster()!.Kill();
@@ -101,7 +101,7 @@ public sealed class StartAndStopTests
         await fourth.WroteAsync("started, pid", 2);
         using Postmaster next = home.FindPostmaster()!;
         Assert.NotEqual(killed.Pid, next.Pid);
-        Assert.Equal(ServerAddress.Of(killed.File), ServerAddress.Of(next.File));
+        Assert.Equal(PostgresAddress.Of(killed.File), PostgresAddress.Of(next.File));
         await ExecuteAsync(home, "SELECT 1");
 
         UnixSignals.Send(next.Pid, UnixSignal.Stop);

@@ -32,7 +32,7 @@ internal sealed class FuzzTarget(Uri address, long sparedSession)
     {
         for (int i = 0; i < SessionCount; i++)
         {
-            HttpReply response = await AskAsync("POST", "/v1/sessions", """{"ttlSeconds":3600}""");
+            HttpReply response = await RequestAsync("POST", "/v1/sessions", """{"ttlSeconds":3600}""");
             Assert.Equal(HttpStatusCode.OK, response.Status);
             _sessions[i] = long.Parse(response.Json.GetProperty("sessionId").GetString()!, CultureInfo.InvariantCulture);
         }
@@ -45,7 +45,7 @@ internal sealed class FuzzTarget(Uri address, long sparedSession)
         return tcp;
     }
 
-    public async Task<HttpReply> AskAsync(string method, string target, string? json = null)
+    public async Task<HttpReply> RequestAsync(string method, string target, string? json = null)
     {
         using HttpClient client = new() { BaseAddress = address };
         using HttpRequestMessage request = new(new HttpMethod(method), target);

@@ -26,8 +26,8 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
         {
             // A server can close a connection after any response. If the connection was closed, retry on a new one.
             bool reused = _tcp is not null;
-            if (!await AskAsync(sent, reused, counts))
-                await AskAsync(sent, reused: false, counts);
+            if (!await RequestAsync(sent, reused, counts))
+                await RequestAsync(sent, reused: false, counts);
         }
         else
         {
@@ -41,7 +41,7 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
     /// <returns>
     /// <see langword="false"/> if the connection was <paramref name="reused"/> and had already been closed.
     /// </returns>
-    private async Task<bool> AskAsync(HttpCase sent, bool reused, FuzzCounts counts)
+    private async Task<bool> RequestAsync(HttpCase sent, bool reused, FuzzCounts counts)
     {
         await ConnectAsync();
         using CancellationTokenSource deadline = new(sent.MayWait ? WaitTimeout : ResponseTimeout);

@@ -9,7 +9,7 @@ namespace Coordinator.Tests.Fuzz;
 internal sealed class VoterRestorer(CoordinatorClient client)
 {
     private const int Voters = 3;
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The number of membership changes that this class made to undo the fuzzing clients' changes.</summary>
     public int Repairs { get; private set; }
@@ -19,7 +19,7 @@ internal sealed class VoterRestorer(CoordinatorClient client)
         while (!stopping.IsCancellationRequested)
         {
             await RepairAsync();
-            await Task.Delay(LookInterval, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(PollInterval, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -28,7 +28,7 @@ internal sealed class VoterRestorer(CoordinatorClient client)
     {
         using var hangs = new CancellationTokenSource(timeout);
         while (!await RepairAsync())
-            await Task.Delay(LookInterval, hangs.Token);
+            await Task.Delay(PollInterval, hangs.Token);
     }
 
     /// <summary>Makes one membership change if necessary.</summary>

@@ -73,8 +73,8 @@ public sealed class CommandLineTests
     [InlineData(false, "--listen", "version")]
     public void The_version_is_printed_only_if_it_is_the_sole_argument(bool asks, params string[] args)
     {
-        Assert.Equal(asks, CommandLine.AsksForVersion(args));
-        Assert.Matches(@"^Coordinator \d+\.\d+\.\d+\S*$", ProgramVersion.Line);
+        Assert.Equal(asks, CommandLine.RequestsVersion(args));
+        Assert.Matches(@"^Coordinator \d+\.\d+\.\d+\S*$", BuildVersion.Line);
     }
 
     [Theory]

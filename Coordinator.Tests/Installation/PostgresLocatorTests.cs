@@ -18,7 +18,7 @@ public sealed class PostgresLocatorTests : IDisposable
     {
         StubManager manager = new("15.4");
 
-        PostgresPrograms[] found = await Task.WhenAll(Enumerable.Range(0, 3).Select(_ => LocateAsync([manager])));
+        PostgresBinaries[] found = await Task.WhenAll(Enumerable.Range(0, 3).Select(_ => LocateAsync([manager])));
 
         Assert.Equal(1, manager.Downloads);
         Assert.Equal(await LocateAsync([]), Assert.Single(found.Distinct()));
@@ -27,7 +27,7 @@ public sealed class PostgresLocatorTests : IDisposable
     [Fact]
     public async Task An_interrupted_download_is_not_used_and_is_removed()
     {
-        string interrupted = new PostgresCache(_root).CreateEntry();
+        string interrupted = new PostgresDownloadCache(_root).CreateEntry();
         await new StubManager("16.1").DownloadAsync(null, interrupted, NullLogger.Instance, CancellationToken.None);
 
         Assert.Equal(15, (await LocateAsync([new StubManager("15.4")])).Version.Major);
@@ -37,10 +37,10 @@ public sealed class PostgresLocatorTests : IDisposable
     [Fact]
     public async Task Package_managers_are_tried_until_one_provides_the_version_of_the_data()
     {
-        PostgresPrograms other = await LocateAsync([new StubManager("17.1")]);
+        PostgresBinaries other = await LocateAsync([new StubManager("17.1")]);
 
         Assert.Equal(15, (await LocateAsync([new StubManager(null), new StubManager("16.1"), new StubManager("15.4")], major: 15)).Version.Major);
-        Assert.True(PostgresPrograms.AreIn(other.Folder));
+        Assert.True(PostgresBinaries.AreIn(other.Folder));
     }
 
     [Fact]
@@ -60,7 +60,7 @@ public sealed class PostgresLocatorTests : IDisposable
     public async Task A_system_installer_runs_only_after_confirmation(string reply, bool isInstalled)
     {
         using StringReader input = new(reply);
-        SystemInstaller installer = new(_ => InstallCommand(Path.Combine(_root, "system"), "17.1"), input, TextWriter.Null);
+        SystemPackageInstaller installer = new(_ => InstallCommand(Path.Combine(_root, "system"), "17.1"), input, TextWriter.Null);
 
         Exception? failure = await Record.ExceptionAsync(() => LocateAsync([], installer: installer));
 
@@ -90,10 +90,10 @@ public sealed class PostgresLocatorTests : IDisposable
         "sh", "-ec", """mkdir "$0"; cd "$0"; printf '#!/bin/sh\necho "(PostgreSQL) %s"' "$1" | tee initdb pg_ctl >postgres; chmod +x *""", folder, version,
     ];
 
-    private Task<PostgresPrograms> LocateAsync(IPackageManager[] managers, int? major = null, SystemInstaller? installer = null)
+    private Task<PostgresBinaries> LocateAsync(IPackageManager[] managers, int? major = null, SystemPackageInstaller? installer = null)
     {
-        PostgresCache cache = new(_root);
-        ProgramSearch search = new(binFolder: null, pathVariable: null, [Path.Combine(_root, "system")], cache);
+        PostgresDownloadCache cache = new(_root);
+        PostgresBinarySearch search = new(binFolder: null, pathVariable: null, [Path.Combine(_root, "system")], cache);
         return new PostgresLocator(search, cache, managers, installer, NullLogger.Instance).LocateAsync(major, CancellationToken.None);
     }
 
@@ -109,7 +109,7 @@ public sealed class PostgresLocatorTests : IDisposable
             Downloads++;
             string bin = Path.Combine(folder, "bin");
             string[] command = InstallCommand(bin, version ?? throw new IOException("The network is down."));
-            await ChildProgram.ReadOutputAsync(new(command[0], command[1..]), cancellationToken);
+            await ChildProcessRunner.ReadOutputAsync(new(command[0], command[1..]), cancellationToken);
             return bin;
         }
     }

@@ -111,12 +111,12 @@ public sealed class CoordinatorClientServiceTests
             await host.StartAsync();
             client = host.Services.GetRequiredService<CoordinatorClient>();
             LockHandle held = await client.Locks.AcquireAsync("a", WaitTimeout);
-            Assert.Single(silo.Look(cluster => cluster.Held.ToArray()));
+            Assert.Single(silo.Check(cluster => cluster.Held.ToArray()));
             Assert.True(held.IsHeld);
             await host.StopAsync();
         }
 
-        Assert.Empty(silo.Look(cluster => cluster.Sessions.Keys.ToArray()));
+        Assert.Empty(silo.Check(cluster => cluster.Sessions.Keys.ToArray()));
         await Assert.ThrowsAsync<ObjectDisposedException>(() => client.Configuration.GetAsync("a"));
         Assert.Contains(log.Lines, line => line.Id == 4000);
     }
@@ -134,7 +134,7 @@ public sealed class CoordinatorClientServiceTests
         await host.Services.GetRequiredKeyedService<CoordinatorClient>("one").Configuration.PutAsync("a", "1");
         await host.Services.GetRequiredKeyedService<CoordinatorClient>("two").Configuration.PutAsync("a", "2");
 
-        Assert.Equal((1, 1), (first.Look(cluster => cluster.Executed), second.Look(cluster => cluster.Executed)));
+        Assert.Equal((1, 1), (first.Check(cluster => cluster.Executed), second.Check(cluster => cluster.Executed)));
         Assert.NotSame(host.Services.GetRequiredService<CoordinatorClient>(), host.Services.GetRequiredKeyedService<CoordinatorClient>("one"));
         await host.StopAsync();
     }

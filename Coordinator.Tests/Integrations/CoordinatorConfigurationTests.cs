@@ -183,7 +183,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
             QueryAnswer response = new() { Error = ErrorCode.NoQuorum };
             if (query.Serializable)
             {
-                response = silo.Look(cluster => cluster.Read(query)).Clone();
+                response = silo.Check(cluster => cluster.Read(query)).Clone();
                 (response.Entries[0].Value, response.Entries[0].Version, response.Entries[0].ModifyRevision) =
                     (ByteString.CopyFromUtf8("""{"Max":10}"""), 1, 2);
             }

@@ -122,7 +122,7 @@ public sealed class ImportFormatTests : IDisposable
             .. Enumerable.Range(0, Count).Select(i => Entry($"app/Lists/L{i}", "[1]")),
         ];
 
-        ImportResult result = ImportPlan.Make("app/", lists, present, deletesOthers: false).ToResult();
+        ImportResult result = ImportPlan.Create("app/", lists, present, deletesOthers: false).ToResult();
 
         Assert.Equal((Count / 2, 0, Count / 2), (result.Written.Count, result.Deleted.Count, result.Unchanged));
 

@@ -41,19 +41,19 @@ public class InApplicationConsoleTests(PostgresServer server) : InApplicationTes
             app.MapCoordinator("/all").AllowAnonymous();
         });
         Assert.Matches("default authorization policy .* at /users/", await _logs.FirstAsync(4530).WaitAsync(WaitTimeout));
-        (HttpStatusCode status, string text) = await AskAsync(app, "/coordinator/v1/config", "vera");
+        (HttpStatusCode status, string text) = await RequestAsync(app, "/coordinator/v1/config", "vera");
         Assert.Equal(HttpStatusCode.Forbidden, status);
         Assert.Contains("app.MapCoordinator().RequireAuthorization()", text, StringComparison.Ordinal);
 
-        Assert.Equal(HttpStatusCode.Unauthorized, (await AskAsync(app, "/users/v1/config")).Status);
-        Assert.Equal(HttpStatusCode.OK, (await AskAsync(app, "/users/v1/config", "vera")).Status);
-        Assert.Equal(HttpStatusCode.Forbidden, (await AskAsync(app, "/operators/locks/v1/config", "vera")).Status);
-        Assert.Equal(HttpStatusCode.OK, (await AskAsync(app, "/operators/locks/v1/config", "olaf")).Status);
-        Assert.Contains("<html", (await AskAsync(app, "/operators/locks", "olaf", accept: "text/html")).Text, StringComparison.Ordinal);
+        Assert.Equal(HttpStatusCode.Unauthorized, (await RequestAsync(app, "/users/v1/config")).Status);
+        Assert.Equal(HttpStatusCode.OK, (await RequestAsync(app, "/users/v1/config", "vera")).Status);
+        Assert.Equal(HttpStatusCode.Forbidden, (await RequestAsync(app, "/operators/locks/v1/config", "vera")).Status);
+        Assert.Equal(HttpStatusCode.OK, (await RequestAsync(app, "/operators/locks/v1/config", "olaf")).Status);
+        Assert.Contains("<html", (await RequestAsync(app, "/operators/locks", "olaf", accept: "text/html")).Text, StringComparison.Ordinal);
 
         await using CoordinatorClient client = new(app.Urls.Single() + "/all");
         await client.Configuration.PutAsync("names/a%2Fb", "1");
-        Assert.Equal((HttpStatusCode.OK, "1"), await AskAsync(app, "/all/v1/config/names/a%252Fb"));
+        Assert.Equal((HttpStatusCode.OK, "1"), await RequestAsync(app, "/all/v1/config/names/a%252Fb"));
     }
 
     [Fact]
@@ -62,8 +62,8 @@ public class InApplicationConsoleTests(PostgresServer server) : InApplicationTes
         await using WebApplication app = await StartAsync(
             app => app.MapCoordinator(), options => options.FallbackPolicy = new AuthorizationPolicyBuilder().RequireAuthenticatedUser().Build());
         Assert.Matches("fallback authorization policy .* at /coordinator/", await _logs.FirstAsync(4530).WaitAsync(WaitTimeout));
-        Assert.Equal(HttpStatusCode.Unauthorized, (await AskAsync(app, "/coordinator/v1/config")).Status);
-        Assert.Equal(HttpStatusCode.OK, (await AskAsync(app, "/coordinator/v1/config", "vera")).Status);
+        Assert.Equal(HttpStatusCode.Unauthorized, (await RequestAsync(app, "/coordinator/v1/config")).Status);
+        Assert.Equal(HttpStatusCode.OK, (await RequestAsync(app, "/coordinator/v1/config", "vera")).Status);
     }
 
     [Fact]
@@ -73,21 +73,21 @@ public class InApplicationConsoleTests(PostgresServer server) : InApplicationTes
         await using CoordinatorClient writer = ClientOf(app, "olaf"), reader = ClientOf(app, "vera");
         await writer.Configuration.PutAsync("a", "1");
 
-        Assert.Equal(HttpStatusCode.Unauthorized, (await AskAsync(app, "/coordinator/v1/config/a")).Status);
-        Assert.Equal((HttpStatusCode.OK, "1"), await AskAsync(app, "/coordinator/v1/config/a", "vera"));
-        Assert.Equal(HttpStatusCode.OK, (await AskAsync(app, "/coordinator/v1/status", "vera")).Status);
+        Assert.Equal(HttpStatusCode.Unauthorized, (await RequestAsync(app, "/coordinator/v1/config/a")).Status);
+        Assert.Equal((HttpStatusCode.OK, "1"), await RequestAsync(app, "/coordinator/v1/config/a", "vera"));
+        Assert.Equal(HttpStatusCode.OK, (await RequestAsync(app, "/coordinator/v1/status", "vera")).Status);
         Assert.NotNull(await reader.Configuration.GetAsync("a"));
         foreach ((HttpMethod method, string path) in ((HttpMethod, string)[])[(HttpMethod.Delete, "config/a"), (HttpMethod.Get, "groups/0/snapshot")])
         {
-            (HttpStatusCode status, string text) = await AskAsync(app, $"/coordinator/v1/{path}", "vera", method: method);
+            (HttpStatusCode status, string text) = await RequestAsync(app, $"/coordinator/v1/{path}", "vera", method: method);
             Assert.Equal(HttpStatusCode.Forbidden, status);
             Assert.Contains("write policy", text, StringComparison.Ordinal);
         }
         CoordinatorException rejected = await Assert.ThrowsAnyAsync<CoordinatorException>(() => reader.Locks.AcquireAsync("orders/1"));
         Assert.Equal(Coordinator.Contracts.ErrorCode.PermissionDenied, rejected.Code);
-        Assert.Equal((HttpStatusCode.OK, "1"), await AskAsync(app, "/coordinator/v1/config/a", "olaf"));
-        Assert.Contains("\"readOnly\":true", (await AskAsync(app, "/coordinator/v1/access/me", "vera")).Text, StringComparison.Ordinal);
-        Assert.DoesNotContain("readOnly", (await AskAsync(app, "/coordinator/v1/access/me", "olaf")).Text, StringComparison.Ordinal);
+        Assert.Equal((HttpStatusCode.OK, "1"), await RequestAsync(app, "/coordinator/v1/config/a", "olaf"));
+        Assert.Contains("\"readOnly\":true", (await RequestAsync(app, "/coordinator/v1/access/me", "vera")).Text, StringComparison.Ordinal);
+        Assert.DoesNotContain("readOnly", (await RequestAsync(app, "/coordinator/v1/access/me", "olaf")).Text, StringComparison.Ordinal);
         Assert.False(_logs.FirstAsync(4530).IsCompleted);
     }
 
@@ -105,8 +105,8 @@ public class InApplicationConsoleTests(PostgresServer server) : InApplicationTes
                 options.AddPolicy("byCookie", policy => policy.AddAuthenticationSchemes("employees").RequireAuthenticatedUser());
                 options.AddPolicy("byHeader", policy => policy.AddAuthenticationSchemes("test").RequireAuthenticatedUser());
             });
-        Assert.Equal(HttpStatusCode.Forbidden, (await AskAsync(app, "/cookie/v1/config/a", "vera", method: HttpMethod.Put)).Status);
-        Assert.Equal(HttpStatusCode.OK, (await AskAsync(app, "/header/v1/config/a", "vera", method: HttpMethod.Put)).Status);
+        Assert.Equal(HttpStatusCode.Forbidden, (await RequestAsync(app, "/cookie/v1/config/a", "vera", method: HttpMethod.Put)).Status);
+        Assert.Equal(HttpStatusCode.OK, (await RequestAsync(app, "/header/v1/config/a", "vera", method: HttpMethod.Put)).Status);
     }
 
     [Fact]
@@ -130,7 +130,7 @@ public class InApplicationConsoleTests(PostgresServer server) : InApplicationTes
         ConfigureWebSocket = socket => socket.SetRequestHeader(UserHeader, user),
     });
 
-    private static async Task<(HttpStatusCode Status, string Text)> AskAsync(
+    private static async Task<(HttpStatusCode Status, string Text)> RequestAsync(
         WebApplication app, string path, string? user = null, string accept = "*/*", HttpMethod? method = null)
     {
         using HttpClient client = new();

@@ -60,7 +60,7 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
         await StartAsync(builder);
         InstanceDatabase database = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString });
 
-        await UntilAsync(async () => (await StoredState.ReadAsync(database, CancellationToken.None)).Config.Archive.Secrets.All is ["app/Vault/"]);
+        await UntilAsync(async () => (await StoredStateReader.ReadAsync(database, CancellationToken.None)).Config.Archive.Secrets.All is ["app/Vault/"]);
     }
 
     [Fact]

@@ -183,16 +183,16 @@ public sealed class InApplicationResetTests(PostgresServer server) : InApplicati
     [Fact]
     public async Task An_emptied_schema_of_every_version_is_rejected_until_it_is_repaired()
     {
-        Assert.Equal(SchemaMigrations.Version, EmptiedSchema.ColumnOfStep.Length);
+        Assert.Equal(SchemaMigrations.Version, EmptiedSchemaDetector.ColumnOfStep.Length);
         SchemaStep[] steps = [.. SchemaMigrations.Steps.Select(step => new SchemaStep(step.Sql))];
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
         for (int version = 1; version <= steps.Length; version++)
         {
-            await Migrator.MigrateAsync(connection, steps[..version]);
+            await SchemaMigrator.MigrateAsync(connection, steps[..version]);
             await TruncateAsync();
-            await Assert.ThrowsAsync<EmptiedSchemaException>(() => Migrator.MigrateAsync(connection, steps));
-            await EmptiedSchema.RepairAsync(connection, CancellationToken.None);
-            Assert.Equal(version, await Migrator.ReadVersionAsync(connection, steps.Length));
+            await Assert.ThrowsAsync<EmptiedSchemaException>(() => SchemaMigrator.MigrateAsync(connection, steps));
+            await EmptiedSchemaDetector.RepairAsync(connection, CancellationToken.None);
+            Assert.Equal(version, await SchemaMigrator.ReadVersionAsync(connection, steps.Length));
         }
     }
 

@@ -41,7 +41,7 @@ public class InApplicationSettingsTests(PostgresServer server) : InApplicationTe
         await using (NpgsqlConnection connection = new(ConnectionString))
         {
             await connection.OpenAsync();
-            await Migrator.MigrateAsync(connection, SchemaMigrations.Steps);
+            await SchemaMigrator.MigrateAsync(connection, SchemaMigrations.Steps);
         }
         HostApplicationBuilder first = Builder();
         first.Configuration.AddCoordinator("app/");

@@ -84,8 +84,8 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         IHost primary = await StartAsync();
         await PutAsync(primary, "1");
         IPEndPoint port = await FindOnlyPortAsync();
-        await using InstanceKeys listed = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
-        await using InstanceKeys unlisted = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await using SiloTlsKeys listed = await SiloTlsKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await using SiloTlsKeys unlisted = await SiloTlsKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
         await ExecuteAsync($"DELETE FROM coordinator_orleans.instance_key WHERE hash = '\\x{Convert.ToHexString(SHA256.HashData(unlisted.Own.RawData))}'");
         HttpInterfaceOptions different = new() { SecretPrefixes = ["private/"] };
 
@@ -130,7 +130,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         using UserProcess primary = StarvingInstance.Start(ConnectionString, Folder);
         await primary.ReadAsync("ready");
         IPEndPoint port = await FindOnlyPortAsync();
-        await using InstanceKeys keys = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await using SiloTlsKeys keys = await SiloTlsKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
         primary.Write("");
         await primary.ReadAsync("starved");
         CoordinatorClientOptions options = new() { Endpoints = ["http://unused"], SessionTtl = WaitTimeout, RequestTimeout = WaitTimeout };
@@ -165,10 +165,10 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
     private async Task<IPEndPoint> FindOnlyPortAsync()
     {
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
-        return Assert.Single(await InstanceReach.ReadAsync(connection, CancellationToken.None)).Place;
+        return Assert.Single(await UnreachableInstanceDetector.ReadAsync(connection, CancellationToken.None)).Place;
     }
 
-    private static Task ConnectAsync(IPEndPoint port, InstanceKeys keys, HttpInterfaceOptions options) => Task.Factory.StartNew(
+    private static Task ConnectAsync(IPEndPoint port, SiloTlsKeys keys, HttpInterfaceOptions options) => Task.Factory.StartNew(
         () =>
         {
             using ClientStream stream = new(WaitTimeout, () => { }, _ => { });
@@ -177,7 +177,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).WaitAsync(WaitTimeout);
 
     // A handshake can exceed its time limit on a busy machine.
-    private static async Task ConnectUntilAcceptedAsync(IPEndPoint port, InstanceKeys keys)
+    private static async Task ConnectUntilAcceptedAsync(IPEndPoint port, SiloTlsKeys keys)
     {
         using CancellationTokenSource timeout = new(WaitTimeout);
         while (await Record.ExceptionAsync(() => ConnectAsync(port, keys, new HttpInterfaceOptions())) is not null)

@@ -123,7 +123,7 @@ public sealed class InApplicationTakeoverTests(PostgresServer server) : InApplic
         IHost joined = await StartReadyAsync(InstanceConnections.Direct);
 
         Assert.True(await IsTrueAsync($"SELECT status = 3 AND suspicions IS NULL FROM coordinator_orleans.member WHERE port = {port}"));
-        Assert.True(SiloConnections.TryClose(
+        Assert.True(SiloDisconnectMonitor.TryClose(
             ((OrleansHost)HostOf(joined)!).Services, ((OrleansHost)HostOf(primary)!).Services.GetRequiredService<ILocalSiloDetails>().SiloAddress));
         await PutAsync(joined, "1");
         await ExecuteAsync($"UPDATE coordinator_orleans.member SET status = 6 WHERE port = {port}");

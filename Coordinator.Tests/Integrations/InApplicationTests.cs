@@ -49,8 +49,8 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     [Fact]
     public async Task An_instance_is_trusted_only_while_its_TLS_key_is_listed_in_the_database()
     {
-        await using InstanceKeys one = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
-        await using InstanceKeys other = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await using SiloTlsKeys one = await SiloTlsKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await using SiloTlsKeys other = await SiloTlsKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
         Assert.True(one.IsListed(other.Own));
         await ExecuteAsync("DELETE FROM coordinator_orleans.instance_key");
         Assert.False(other.IsListed(one.Own));
@@ -59,12 +59,12 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     [Fact]
     public async Task A_reachability_probe_accepts_only_instances_whose_TLS_key_is_listed_in_the_database()
     {
-        await using InstanceKeys one = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
-        await using InstanceKeys other = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await using SiloTlsKeys one = await SiloTlsKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await using SiloTlsKeys other = await SiloTlsKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
         using TcpListener listener = new(IPAddress.Loopback, 0);
         listener.Start();
         IPEndPoint place = (IPEndPoint)listener.LocalEndpoint;
-        async Task<bool> AskAsync()
+        async Task<bool> RequestAsync()
         {
             Task<bool> asking = one.IsRespondingAsync(place, CancellationToken.None);
             using TcpClient accepted = await listener.AcceptTcpClientAsync();
@@ -74,12 +74,12 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
         }
 
         await ExecuteAsync("ALTER TABLE coordinator_orleans.instance_key RENAME TO away");
-        await Assert.ThrowsAsync<PostgresException>(AskAsync);
+        await Assert.ThrowsAsync<PostgresException>(RequestAsync);
         await ExecuteAsync("ALTER TABLE coordinator_orleans.away RENAME TO instance_key; CREATE TABLE kept AS TABLE coordinator_orleans.instance_key");
         await ExecuteAsync("DELETE FROM coordinator_orleans.instance_key");
-        Assert.False(await AskAsync());
+        Assert.False(await RequestAsync());
         await ExecuteAsync("INSERT INTO coordinator_orleans.instance_key TABLE kept");
-        Assert.True(await AskAsync());
+        Assert.True(await RequestAsync());
         listener.Stop();
         Assert.False(await one.IsRespondingAsync(place, CancellationToken.None));
     }
@@ -90,7 +90,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
         StoppedTime time = new();
         IPEndPoint lives = new(IPAddress.Loopback, 1), ended = new(IPAddress.Loopback, 2), reached = new(IPAddress.Loopback, 3);
         bool isDatabaseAway = false;
-        InstanceReach reach = new(
+        UnreachableInstanceDetector reach = new(
             (place, _) => isDatabaseAway ? Task.FromException<bool>(new NpgsqlException()) : Task.FromResult(place.Equals(reached)), time);
         Task<IPEndPoint?> CallAsync()
         {

@@ -166,7 +166,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         InstanceDatabase database = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString });
         await using (NpgsqlDataSource tables = database.OpenTables())
             await OrleansTables.InstallAsync(tables, CancellationToken.None);
-        TaskCompletionSource<MessageSocket> accepted = new();
+        TaskCompletionSource<MessageTableSocket> accepted = new();
         await using MessageTable here = await MessageTable.OpenAsync(database, accepted.SetResult, CancellationToken.None);
         using CancellationTokenSource timeout = new(WaitTimeout);
         Guid conversation = Guid.NewGuid();
@@ -179,7 +179,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
                 SELECT '{here.Address}', '{conversation}', number, '{Guid.NewGuid()}', decode(lpad(number::text, 2, '0'), 'hex')
                 FROM unnest(ARRAY[{2 * i}, {(2 * i) - 1}]) AS one (number)
                 """);
-            MessageSocket socket = await accepted.Task.WaitAsync(timeout.Token);
+            MessageTableSocket socket = await accepted.Task.WaitAsync(timeout.Token);
             foreach (int number in (int[])[(2 * i) - 1, 2 * i])
             {
                 Assert.Equal(1, (await socket.ReceiveAsync(buffer, timeout.Token)).Length);
@@ -194,7 +194,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         await using NpgsqlDataSource source = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString }).OpenMessages();
         AdaptiveTimeout timeout = new(TimeSpan.FromMilliseconds(100), WaitTimeout, TimeProvider.System);
         await using NpgsqlConnection connection = source.CreateConnection();
-        await using MessageConnection shared = new(connection, timeout);
+        await using MessageTableConnection shared = new(connection, timeout);
         await shared.OpenAsync(CancellationToken.None);
         Task listening = shared.ListenAsync();
         await using NpgsqlCommand sleep = new("SELECT pg_sleep(600)", connection);
@@ -214,7 +214,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         await using MessageTable here = await MessageTable.OpenAsync(database, _ => { }, CancellationToken.None);
         await using MessageTable paused = await MessageTable.OpenAsync(database, _ => { }, CancellationToken.None);
         using CancellationTokenSource timeout = new(WaitTimeout);
-        MessageSocket socket = paused.Connect(here.Address);
+        MessageTableSocket socket = paused.Connect(here.Address);
         // Send messages 7 and 8 without the earlier ones. To the receiver, this looks like a conversation that ended
         // long ago.
         await Task.WhenAll(paused.Post(socket, 7, [1]), paused.Post(socket, 8, [1])).WaitAsync(timeout.Token);

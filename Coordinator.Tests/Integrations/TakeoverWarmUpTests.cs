@@ -22,8 +22,8 @@ public sealed class TakeoverWarmUpTests
 
         Assert.All(
             [
-                typeof(Activations), typeof(PeerLoader), typeof(LogReader), typeof(DurabilityMarkerStatements), typeof(DurabilityMarkerFile),
-                typeof(PeerLoop), typeof(PeerStorageWorker), typeof(AppendCommands), typeof(EpochReader), typeof(GrantWaiter),
+                typeof(PeerActivationStore), typeof(PeerLoader), typeof(LogReader), typeof(DurabilityMarkerStatements), typeof(DurabilityMarkerFile),
+                typeof(PeerLoop), typeof(PeerStorageWorker), typeof(FastAppendCommands), typeof(EpochReader), typeof(GrantWaiter),
             ],
             type => Assert.Contains(compiled, method => method.DeclaringType == type));
         Assert.Contains(compiled, method => method.DeclaringType!.Name.StartsWith("AsyncStateMachineBox", StringComparison.Ordinal));
@@ -32,7 +32,7 @@ public sealed class TakeoverWarmUpTests
     [Fact]
     public void A_precompiled_method_is_not_run_and_its_first_call_compiles_nothing()
     {
-        new Precompiler(type => type == typeof(Sample)).Compile(typeof(Sample), nameof(Sample.Run));
+        new JitPrecompiler(type => type == typeof(Sample)).Compile(typeof(Sample), nameof(Sample.Run));
         Assert.Equal(0, Sample.Calls);
 
         long before = JitInfo.GetCompiledMethodCount(currentThread: true);

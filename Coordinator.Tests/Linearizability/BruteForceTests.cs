@@ -13,7 +13,7 @@ public sealed class BruteForceTests(ITestOutputHelper output)
     public void On_register_histories_the_checker_agrees_with_brute_force() => Compare(new RegisterModel(), random =>
     {
         int? value = null;
-        return RandomHistory.Make<RegisterInput, RegisterOutput>(random,
+        return RandomHistory.Create<RegisterInput, RegisterOutput>(random,
             () => random.Next(3) switch
             {
                 0 => new RegisterInput.Read(),
@@ -47,7 +47,7 @@ public sealed class BruteForceTests(ITestOutputHelper output)
     public void On_key_value_histories_the_checker_agrees_with_brute_force() => Compare(new KeyValueModel(), random =>
     {
         string value = "";
-        return RandomHistory.Make<KeyValueInput, KeyValueOutput>(random,
+        return RandomHistory.Create<KeyValueInput, KeyValueOutput>(random,
             () => random.Next(5) switch
             {
                 0 or 1 => new KeyValueInput.Get("k"),
@@ -71,7 +71,7 @@ public sealed class BruteForceTests(ITestOutputHelper output)
     public void On_configuration_histories_the_checker_agrees_with_brute_force() => Compare(new ConfigModel(), random =>
     {
         TrueConfig truth = new(random);
-        return RandomHistory.Make<ConfigInput, ConfigOutput>(random,
+        return RandomHistory.Create<ConfigInput, ConfigOutput>(random,
             truth.Ask, truth.Apply, (_, right) => right switch
             {
                 ConfigOutput.Found found => found with { Revision = found.Revision + random.Next(-1, 2) },
@@ -88,7 +88,7 @@ public sealed class BruteForceTests(ITestOutputHelper output)
     public void On_lock_histories_the_checker_agrees_with_brute_force() => Compare(new LockModel(), random =>
     {
         TrueLock truth = new(random);
-        return RandomHistory.Make<LockInput, LockOutput>(random,
+        return RandomHistory.Create<LockInput, LockOutput>(random,
             truth.Ask, truth.Apply, (_, right) => right switch
             {
                 LockOutput.Granted granted => new LockOutput.Granted(granted.Token - random.Next(2)),

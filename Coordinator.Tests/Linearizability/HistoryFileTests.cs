@@ -14,7 +14,7 @@ public sealed class HistoryFileTests
         {
             TrueConfig truth = new(new Random(seed));
             IReadOnlyList<HistoryEvent<ConfigInput, ConfigOutput>> history =
-                RandomHistory.Make<ConfigInput, ConfigOutput>(
+                RandomHistory.Create<ConfigInput, ConfigOutput>(
                     new Random(seed), truth.Ask, truth.Apply, (_, _) => new ConfigOutput.NotFound());
             string text = Write(model, history);
             Assert.True(history.SequenceEqual(HistoryFile.Read(new StringReader(text), model)), $"seed {seed}");

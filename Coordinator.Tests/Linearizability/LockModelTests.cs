@@ -13,12 +13,12 @@ public sealed class LockModelTests
         Run(Acquire(2), new LockOutput.NotAcquired());
         Run(Acquire(1), new LockOutput.AlreadyHeld());
         int waiting = recorder.Invoke(2, Acquire(2));
-        Run(Look, new LockOutput.Holder(1, 4));
+        Run(Check, new LockOutput.Holder(1, 4));
         Run(Release(1, 4), new LockOutput.Released());
         recorder.Return(waiting, new LockOutput.Granted(6));
         Run(Release(1, 4), new LockOutput.NotHeld());
         Run(Release(2, 0), new LockOutput.Released());
-        Run(Look, new LockOutput.Free());
+        Run(Check, new LockOutput.Free());
         Expect(Verdict.Linearizable);
     }
 
@@ -66,7 +66,7 @@ public sealed class LockModelTests
     {
         Run(Acquire(1), new LockOutput.Granted(4));
         recorder.Invoke(1, new LockInput.EndSession(1));
-        Run(Look, new LockOutput.Holder(1, 4));
+        Run(Check, new LockOutput.Holder(1, 4));
         Run(Acquire(2), new LockOutput.Granted(6));
         Expect(Verdict.Linearizable);
     }
@@ -98,7 +98,7 @@ public sealed class LockModelTests
         recorder.GiveUp(recorder.Invoke(2, Acquire(2)));
         Run(Release(1, 4), new LockOutput.Released());
         Run(Acquire(3), new LockOutput.NotAcquired());
-        Run(Look, new LockOutput.Holder(2, 7));
+        Run(Check, new LockOutput.Holder(2, 7));
         recorder.GiveUp(recorder.Invoke(2, Release(2, 0)));
         Run(Acquire(3), new LockOutput.Granted(8));
         Expect(Verdict.Linearizable);
@@ -121,7 +121,7 @@ public sealed class LockModelTests
     {
         int acquire = recorder.Invoke(1, Acquire(1));
         Run(new LockInput.EndSession(1), new LockOutput.Ended());
-        Run(Look, new LockOutput.Free());
+        Run(Check, new LockOutput.Free());
         Run(Acquire(2), new LockOutput.Granted(6));
         recorder.Return(acquire, new LockOutput.Granted(8));
         Expect(Verdict.NotLinearizable);
@@ -173,15 +173,15 @@ public sealed class LockModelTests
     public void The_checker_needs_few_steps_when_an_observed_holder_matches_only_one_acquire_request()
     {
         int[] unheard = [.. Enumerable.Range(10, 40).Select(session => recorder.Invoke(0, Acquire(session)))];
-        Run(Look, new LockOutput.Holder(30, 7));
+        Run(Check, new LockOutput.Holder(30, 7));
         Run(Release(30, 0), new LockOutput.Released(7));
-        Run(Look, new LockOutput.Free());
+        Run(Check, new LockOutput.Free());
         CheckResult result = LinearizabilityChecker.Check(new LockModel(), recorder.History());
         Assert.Equal(Verdict.Linearizable, result.Verdict);
         Assert.InRange(result.Steps, 1, unheard.Length);
     }
 
-    private static LockInput Look => new LockInput.Look("l");
+    private static LockInput Check => new LockInput.Look("l");
 
     private static LockInput.Acquire Acquire(long session) => new("l", session);
 

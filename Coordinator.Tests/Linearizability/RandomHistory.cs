@@ -18,7 +18,7 @@ internal static class RandomHistory
     /// <summary>Generates one history.</summary>
     /// <param name="apply">Applies an input to the reference implementation and returns its result.</param>
     /// <param name="falsify">Returns a different result for the input, which may happen to be valid.</param>
-    public static IReadOnlyList<HistoryEvent<TInput, TOutput>> Make<TInput, TOutput>(
+    public static IReadOnlyList<HistoryEvent<TInput, TOutput>> Create<TInput, TOutput>(
         Random random, Func<TInput> input, Func<TInput, TOutput> apply,
         Func<TInput, TOutput, TOutput> falsify)
         where TInput : class

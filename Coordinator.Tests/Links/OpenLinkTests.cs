@@ -47,8 +47,8 @@ public sealed class OpenLinkTests : IAsyncLifetime
         using RawLink a = await RawLink.ConnectAsync(_b.Links.Address);
         LinkHmac seal = await OpenAsync(a);
         LinkFrame frame = new() { Envelope = EnvelopeCodec.ToWire(EnvelopeSource.Small(1, 7)) };
-        byte[] message = new byte[FrameLane.WriteFrame(frame, frame.CalculateSize(), new byte[1000]) + LinkHmac.Bytes];
-        FrameLane.WriteFrame(frame, frame.CalculateSize(), message);
+        byte[] message = new byte[FrameSendQueue.WriteFrame(frame, frame.CalculateSize(), new byte[1000]) + LinkHmac.Bytes];
+        FrameSendQueue.WriteFrame(frame, frame.CalculateSize(), message);
         seal.Write(message.AsSpan(0, message.Length - LinkHmac.Bytes), message.AsSpan(message.Length - LinkHmac.Bytes));
         await a.SendBytesAsync(message);
         await UntilAsync(() => _b.Received.Count == 1);
@@ -80,7 +80,7 @@ public sealed class OpenLinkTests : IAsyncLifetime
 
     private static async Task<LinkHmac> OpenAsync(RawLink caller)
     {
-        (LinkVerdict? verdict, LinkProofs proofs) =
+        (LinkVerdict? verdict, LinkAuthentication proofs) =
             await caller.ShakeHandsAsync(RawLink.Hello(), "a secret of the tests' own");
         Assert.Equal(LinkRefusal.Accepted, verdict?.Refusal);
         return proofs.SealToListener();

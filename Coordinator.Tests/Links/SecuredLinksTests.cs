@@ -17,7 +17,7 @@ public sealed class SecuredLinksTests : IDisposable
     [Fact]
     public async Task TLS_and_plaintext_silos_can_connect_while_plaintext_is_still_allowed()
     {
-        ServerCertificate certificate = await MakeAsync();
+        ServerCertificate certificate = await CreateAsync();
         await using LinkedCluster cluster = new("a", "b", "c");
         // Silos a and b connect to other silos over TLS. Silo c still connects in plaintext.
         LinkedSilo a = await cluster.StartAsync("a", options => Secured(options, certificate, calls: true, acceptsPlaintext: true));
@@ -36,7 +36,7 @@ public sealed class SecuredLinksTests : IDisposable
     [Fact]
     public async Task A_link_fails_if_the_connecting_silo_uses_plaintext_or_does_not_trust_the_certificate()
     {
-        ServerCertificate certificate = await MakeAsync();
+        ServerCertificate certificate = await CreateAsync();
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo a = await cluster.StartAsync("a", options => Secured(options, certificate, calls: false, acceptsPlaintext: false));
         LinkedSilo b = await cluster.StartAsync(
@@ -51,7 +51,7 @@ public sealed class SecuredLinksTests : IDisposable
     [InlineData("-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n")]
     public async Task Silos_connect_after_an_unreadable_certificate_authority_file_is_fixed(string broken)
     {
-        ServerCertificate certificate = await MakeAsync();
+        ServerCertificate certificate = await CreateAsync();
         string authority = File.ReadAllText(Authority);
         File.WriteAllText(Authority, broken);
         await using LinkedCluster cluster = new("a", "b");
@@ -63,7 +63,7 @@ public sealed class SecuredLinksTests : IDisposable
         await LinkedCluster.UntilLinkedAsync(a, b);
     }
 
-    private async Task<ServerCertificate> MakeAsync()
+    private async Task<ServerCertificate> CreateAsync()
     {
         await CertificatesCommand.RunAsync(_folder, [], TextWriter.Null);
         return new ServerCertificate(
@@ -73,7 +73,7 @@ public sealed class SecuredLinksTests : IDisposable
     private LinkOptions Secured(LinkOptions options, ServerCertificate certificate, bool calls, bool acceptsPlaintext) => options with
     {
         SecureListener = listen => TlsListener.Use(listen, () => certificate, acceptsPlaintext),
-        SecureDialer = dialer => TlsDialer.Trust(dialer, Authority),
+        SecureDialer = dialer => OutgoingTlsOptions.Trust(dialer, Authority),
         Peers = [.. options.Peers.Select(peer => calls
             ? peer with { Address = new UriBuilder(peer.Address) { Scheme = Uri.UriSchemeWss }.Uri }
             : peer)],

@@ -12,7 +12,7 @@ public sealed class ConnectionGrainTests
     [Fact]
     public async Task A_deactivated_connection_grain_disposes_its_linked_cancellation_token_source()
     {
-        using SiloEnding silo = new();
+        using SiloStoppingSignal silo = new();
         ConnectionGrain grain = new([], new(), Options.Create(new HttpInterfaceOptions()), silo, null!, NullLoggerFactory.Instance);
         CancellationTokenSource linked = StoppingOf(grain);
 

@@ -28,7 +28,7 @@ public sealed class DamagedDatabaseTests(PostgresServer server) : SiloScenario(s
         await using (NpgsqlConnection connection = await ConnectAsync(options.Databases[Location]))
         {
             // Add a row to the peer_addition table, because an empty table has no page to damage.
-            await PeerAdditions.WriteAsync(connection, new PeerAddition(new(0, new(9)), Guid.NewGuid(), Guid.NewGuid(), StaysLearner: false));
+            await PeerAdditionStore.WriteAsync(connection, new PeerAddition(new(0, new(9)), Guid.NewGuid(), Guid.NewGuid(), StaysLearner: false));
             await using NpgsqlCommand list = new(
                 """
                 SELECT string_agg(oid::regclass::text, ' ') FROM pg_class

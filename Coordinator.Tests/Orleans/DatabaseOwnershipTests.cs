@@ -56,7 +56,7 @@ public sealed class DatabaseOwnershipTests(PostgresServer server) : SiloScenario
         using (TcpListener earlier = new(IPAddress.Loopback, FreePort.Find()))
         {
             earlier.Start();
-            await new ActivationTable(tables, "earlier").Register(new GrainAddress
+            await new PeerGrainDirectory(tables, "earlier").Register(new GrainAddress
             {
                 GrainId = GrainId.Create("peer", "0/1"),
                 SiloAddress = SiloAddress.New((IPEndPoint)earlier.LocalEndpoint, 1),

@@ -164,7 +164,7 @@ public sealed class DurabilityMarkerTableTests(PostgresServer server) : StorageT
     {
         await using DurabilityMarkerTable table = await OpenTableAsync();
         IDurabilityMarker row = table.Of(Key(1), StorageId);
-        DatabaseMoment here = await ServerHistory.ReadMomentAsync(Admin);
+        DatabaseMoment here = await WalPositionReader.ReadMomentAsync(Admin);
         await WriteAsync(row, Known(9, 5, "why") with { Moment = here });
         StorageWitness stored = (await ReadAsync(row))!;
         Assert.Equal(Known(9, 5, "why") with { Moment = default }, stored);
@@ -183,7 +183,7 @@ public sealed class DurabilityMarkerTableTests(PostgresServer server) : StorageT
         await OrleansTables.InstallAsync(own.ConnectionString, CancellationToken.None);
         await using DurabilityMarkerTable table = new(own, isOnSameServer: true, TimeProvider.System, new EventLog(_events));
         string unusable = Path.Combine(typeof(DurabilityMarkerTableTests).Assembly.Location, "witness");
-        RenewableDurabilityMarker marker = new(table, Key(1), StorageId, unusable, new EventLog(_events));
+        SinglePeerDurabilityMarker marker = new(table, Key(1), StorageId, unusable, new EventLog(_events));
         StorageWitness written = Known(7, 9) with { Moment = Elsewhere with { Origin = 4 } };
 
         await marker.PrepareAsync(Elsewhere, CancellationToken.None);

@@ -48,7 +48,7 @@ public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(s
         }
         await held.DisposeAsync();
 
-        await UntilAsync(async () => to.Equals(await AskAsync(account.WhereAsync)), "it has moved");
+        await UntilAsync(async () => to.Equals(await RequestAsync(account.WhereAsync)), "it has moved");
         Assert.Equal(105, (await account.GetAsync()).Balance);
     }
 
@@ -72,7 +72,7 @@ public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(s
     /// <summary>
     /// Calls the grain. Returns <see langword="null"/> if the call times out because the grain is moving between silos.
     /// </summary>
-    private static async Task<T?> AskAsync<T>(Func<Task<T>> ask) where T : class
+    private static async Task<T?> RequestAsync<T>(Func<Task<T>> ask) where T : class
     {
         try
         {

@@ -9,7 +9,7 @@ namespace Coordinator.Tests.Orleans;
 public sealed class ForwardedCallsTests
 {
     private static readonly SiloAddress Target = SiloAddress.New(IPAddress.Loopback, 1, 1);
-    private readonly ForwardedCalls _here = new(), _there = new();
+    private readonly ForwardedRequestTracker _here = new(), _there = new();
     private readonly TaskCompletionSource<ForwardedAnswer> _response = new();
 
     [Fact]

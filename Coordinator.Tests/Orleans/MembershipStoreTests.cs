@@ -42,15 +42,16 @@ public sealed class MembershipStoreTests(PostgresServer server) : IClassFixture<
         await earlier.InitializeMembershipTableAsync(true, default);
         Assert.True(await TryInsertAsync(earlier, 2));
         GrainAddress peer = new() { GrainId = GrainId.Create("coordinator.peer", "0/2"), SiloAddress = Address(1), ActivationId = ActivationId.NewId() };
-        await store.Original.UseAsync(source => new ActivationTable(source, Cluster).Register(peer));
+        await store.Original.UseAsync(source => new PeerGrainDirectory(source, Cluster).Register(peer));
 
-        await MemberRows.SealAsync(store.Original, Cluster);
+        await AdoNetMembershipTables.SealAsync(store.Original, Cluster);
 
         Assert.False(await TryInsertAsync(earlier, 3));
         await Assert.ThrowsAsync<PostgresException>(() => store.Original.ExecuteAsync("UPDATE coordinator_orleans.membership SET version = version + 1"));
         MembershipTableData moved = await table.ReadAllAsync(default);
         Assert.Equal((true, 2, 2), (store.HasMoved, moved.Version.Version, moved.Members.Count));
-        Assert.Equal(peer.ActivationId, (await store.Find("b")!.UseAsync(source => new ActivationTable(source, Cluster).Lookup(peer.GrainId)))?.ActivationId);
+        Assert.Equal(
+            peer.ActivationId, (await store.Find("b")!.UseAsync(source => new PeerGrainDirectory(source, Cluster).Lookup(peer.GrainId)))?.ActivationId);
     }
 
     [Fact]
@@ -153,7 +154,7 @@ public sealed class MembershipStoreTests(PostgresServer server) : IClassFixture<
 
         (MembershipStore store, _) = await JoinAsync(2);
         MembershipRecord known = store.Register.Recent!.Content;
-        await MemberRows.WriteHeartbeatAsync(store.Original, Cluster, known.Members[0], known, store.Register.IsVoter(store.Original));
+        await AdoNetMembershipTables.WriteHeartbeatAsync(store.Original, Cluster, known.Members[0], known, store.Register.IsVoter(store.Original));
 
         Assert.Empty((await foreign.ReadAllAsync(default)).Members);
         Assert.True(await TryInsertAsync(foreign, 3));
@@ -178,7 +179,7 @@ public sealed class MembershipStoreTests(PostgresServer server) : IClassFixture<
     {
         SiloAddress = Address(silo),
         SiloName = $"silo{silo}",
-        HostName = AnnouncedTimeout.Append("host", TimeSpan.FromSeconds(3)),
+        HostName = HeartbeatTimeoutSuffix.Append("host", TimeSpan.FromSeconds(3)),
         Status = MemberStatus.Active,
         StartTime = DateTime.UtcNow,
         IAmAliveTime = DateTime.UtcNow,

@@ -77,7 +77,7 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
         await using var take = new NpgsqlCommand(
             "UPDATE coordinator.peer SET epoch = epoch + 1, owner = 'another' WHERE peer_id = 2 RETURNING epoch", connection);
         await using var look = new NpgsqlCommand("SELECT epoch FROM coordinator.peer WHERE peer_id = 2", connection);
-        PeerTombstones tombstones = Running[0].Group.Tombstones;
+        PeerActivationBackoff tombstones = Running[0].Group.Tombstones;
         PeerKey fenced = new(0, new PeerId(2));
         long taken, found;
         do

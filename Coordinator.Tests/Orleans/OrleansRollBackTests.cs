@@ -145,10 +145,10 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
         {
             var databases = new PeerDatabases(options, places, shared: null, TimeProvider.System, NullLoggerFactory.Instance, NullLogger.Instance);
             Task<IReadOnlyList<RemoteClusterReport>> Alone(CancellationToken _) => Task.FromResult<IReadOnlyList<RemoteClusterReport>>([]);
-            var notice = new BootstrapNotice(_ => { }, NullLogger.Instance);
+            var notice = new BootstrapWaitReporter(_ => { }, NullLogger.Instance);
             var bootstrap = new OrleansBootstrap(
-                databases, places, options, new OrleansRestore(null, Alone, notice),
-                new OneCluster(Alone, notice, TimeProvider.System), new WitnessOptions { Rows = table.Of },
+                databases, places, options, new OrleansRestoreCheck(null, Alone, notice),
+                new ClusterIdentityCheck(Alone, notice, TimeProvider.System), new WitnessOptions { Rows = table.Of },
                 TimeProvider.System, NullLogger.Instance);
             await bootstrap.SettleAsync(CancellationToken.None).WaitAsync(WaitTimeout);
             await databases.CloseAsync();

@@ -91,8 +91,8 @@ public sealed class PeerPlacementPolicyTests
     {
         var placed = new Dictionary<PeerId, char> { [new(1)] = 'a', [new(2)] = 'b', [new(3)] = 'b' };
         ZonedSilo<char>[] spots = Spots("a b c d");
-        Assert.Equal("acd", string.Concat("abcd".Where(silo => PeerPlacementPolicy.MayHave(silo, new(1), spots, placed))));
-        Assert.Equal("cd", string.Concat("abcd".Where(silo => PeerPlacementPolicy.MayHave(silo, new(2), spots, placed))));
+        Assert.Equal("acd", string.Concat("abcd".Where(silo => PeerPlacementPolicy.CanHost(silo, new(1), spots, placed))));
+        Assert.Equal("cd", string.Concat("abcd".Where(silo => PeerPlacementPolicy.CanHost(silo, new(2), spots, placed))));
     }
 
     [Fact]

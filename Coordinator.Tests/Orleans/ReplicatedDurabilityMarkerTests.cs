@@ -55,7 +55,7 @@ public sealed class ReplicatedDurabilityMarkerTests(PostgresServer server) : Sto
         await using DurabilityMarkerCopies copies = await OpenAsync();
         await WriteFirstAsync(copies, Known(1, 1));
         await ExecuteAsync("DROP SCHEMA coordinator_orleans CASCADE");
-        Assert.False(await copies.HasPromisesAsync(CancellationToken.None).WaitAsync(WaitTimeout));
+        Assert.False(await copies.HasVotesOrAcksAsync(CancellationToken.None).WaitAsync(WaitTimeout));
         await WriteAsync(copies, Known(1, 2));
         await UntilAsync(async () => await copies.Tables[0].ReadAsync(Key(1), StorageId, CancellationToken.None) == Known(1, 2), "the copy exists");
         Assert.Empty(_events);

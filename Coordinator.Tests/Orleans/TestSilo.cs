@@ -81,8 +81,8 @@ internal sealed class TestSilo : IAsyncDisposable
         IEnumerable<string> peers = GroupList.SelectMany(group => group.HostedPeers).Select(hosted => hosted.Loop is { Status: var status }
             ? $"{hosted.Key} is {status.Service} as {status.Role} of {status.Leader.Value}, term {status.Term.Value}. {status.Detail}"
             : $"{hosted.Key} is not running yet.");
-        PeerTombstones blocked = Get<PeerTombstones>();
-        IEnumerable<string> tombstones = blocked.Standing().Select(key => $"{key} has a tombstone for another {blocked.LeftOf(key)}.");
+        PeerActivationBackoff blocked = Get<PeerActivationBackoff>();
+        IEnumerable<string> tombstones = blocked.GetBlocked().Select(key => $"{key} has a tombstone for another {blocked.LeftOf(key)}.");
         return string.Join(' ', [$"Silo {Address}, ready: {Groups.IsReady}.", .. peers, .. tombstones]);
     }
 

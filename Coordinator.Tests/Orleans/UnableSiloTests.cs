@@ -41,12 +41,12 @@ public sealed class UnableSiloTests(PostgresServer server) : SiloScenario(server
         // Temporarily block one peer from running on the first silo. The only other silo has an older version and
         // cannot run the peer. The peer must wait for the first silo instead of moving to the older silo.
         HostedPeer failed = first.HostedPeers.First();
-        first.Tombstones.Lay(failed.Key, ran: TimeSpan.Zero);
+        first.Tombstones.Start(failed.Key, ran: TimeSpan.Zero);
         await failed.LeaveAsync("The test forces a new placement.");
         await UntilAsync(() => Task.FromResult(first.FindHosted(failed.Key.Peer) is { } again && again != failed), "the first silo hosts the peer again");
         Assert.Empty(earlier.Group.HostedPeers);
         // A tombstone on the older silo would show that a peer was started there and then failed.
-        Assert.Empty(earlier.Get<PeerTombstones>().Standing());
+        Assert.Empty(earlier.Get<PeerActivationBackoff>().GetBlocked());
     }
 
     /// <summary>

@@ -19,7 +19,7 @@ public sealed class ClockOffsetTests
     {
         TimeSpan found = ClockOffset.AtLeast(At(10), At(reported), At(12));
         Assert.Equal(TimeSpan.FromSeconds(offset), found);
-        Assert.Equal(isAlarming, ClockOffset.IsAlarming(found));
+        Assert.Equal(isAlarming, ClockOffset.IsExcessive(found));
     }
 
     private static DateTimeOffset At(double seconds) => DateTimeOffset.UnixEpoch.AddSeconds(seconds);

@@ -90,7 +90,7 @@ public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixtu
         peer.Post(new PeerInput.Halt(ServiceState.Stopped, "stopped by the test"));
 
     /// <summary>Creates the storage rows of a peer that is not yet a member, and starts the peer.</summary>
-    private protected async Task MakeAsync(PeerId peer, Guid storageId, PeerAddition? addition)
+    private protected async Task CreateAsync(PeerId peer, Guid storageId, PeerAddition? addition)
     {
         var blank = new ArrayBufferWriter<byte>();
         CoordinationState.CreateBlank(Group.ClusterId, 0).WriteSnapshot(blank);

@@ -60,7 +60,7 @@ public sealed class EmbeddedRestTests(PostgresServer server) : EmbeddedGroupScen
         await SleepAsync();
 
         bool isAny = true;
-        LeaderCount<int> late = new(status => isAny && status.Jobs > 0, replica => replica.CountLateJobs(), TimeProvider.System);
+        LeaderStatisticCache<int> late = new(status => isAny && status.Jobs > 0, replica => replica.CountLateJobs(), TimeProvider.System);
         PeerLoop leader = Leader();
         Assert.Null(late.Read(leader));
         await UntilAsync(() => late.Read(leader) == 1);

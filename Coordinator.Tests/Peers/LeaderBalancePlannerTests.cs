@@ -10,7 +10,7 @@ public sealed class LeaderBalancePlannerTests
     public void Silo_that_leads_two_more_groups_than_another_transfers_one()
     {
         LeaderBalancePlan plan = LeaderBalancePlanner.Plan("a", Led(("a", 2), ("b", 1), ("c", 0)), 0, Movable("a", "b", "c"));
-        Assert.Equal([new LeaderMove(0, "c", 2)], plan.Steps);
+        Assert.Equal([new PlannedLeaderTransfer(0, "c", 2)], plan.Steps);
     }
 
     [Fact]
@@ -123,8 +123,8 @@ public sealed class LeaderBalancePlannerTests
             for (int look = 0; look < 2_000; look++)
             {
                 string own = Silos[random.Next(Silos.Length)];
-                Hear(known[own], coming[own], random.Next(8));
-                foreach (LeaderMove step in Plan(own, known[own], Silos).Steps)
+                Observe(known[own], coming[own], random.Next(8));
+                foreach (PlannedLeaderTransfer step in Plan(own, known[own], Silos).Steps)
                 {
                     Assert.Equal(own, leaders[step.Group]);
                     leaders[step.Group] = step.Silo;
@@ -141,7 +141,7 @@ public sealed class LeaderBalancePlannerTests
         }
     }
 
-    private static void Hear(string?[] known, List<(int Group, string Leader)> coming, int count)
+    private static void Observe(string?[] known, List<(int Group, string Leader)> coming, int count)
     {
         count = Math.Min(count, coming.Count);
         foreach ((int group, string leader) in coming.Take(count))
@@ -158,12 +158,12 @@ public sealed class LeaderBalancePlannerTests
         {
             LeaderBalancePlan[] plans = [.. all.Select(own => Plan(own, leaders, all))];
             Assert.Single(plans.Select(plan => plan.IsUneven).Distinct());
-            LeaderMove[] steps = [.. plans.SelectMany(plan => plan.Steps)];
+            PlannedLeaderTransfer[] steps = [.. plans.SelectMany(plan => plan.Steps)];
             Assert.Equal(plans[0].IsUneven ? 1 : 0, plans.Count(plan => plan.Steps.Count > 0));
             if (steps.Length == 0)
                 return moves;
             Assert.True(looks < maxLooks);
-            foreach (LeaderMove step in steps)
+            foreach (PlannedLeaderTransfer step in steps)
                 leaders[step.Group] = step.Silo;
             moves += steps.Length;
         }

@@ -22,7 +22,7 @@ public sealed class MembershipReconcilerTests(PostgresServer server) : EmbeddedG
     public async Task Stored_peer_that_is_not_yet_a_member_replaces_a_lost_peer()
     {
         var storageId = Guid.NewGuid();
-        await MakeAsync(new PeerId(4), storageId, addition: null);
+        await CreateAsync(new PeerId(4), storageId, addition: null);
         await DeleteRowAsync(2);
 
         await UntilVotersAreAsync(1, 3, 4);
@@ -39,7 +39,7 @@ public sealed class MembershipReconcilerTests(PostgresServer server) : EmbeddedG
             {
                 var id = new PeerId(peer);
                 var addition = new PeerAddition(new PeerKey(0, id), Guid.NewGuid(), Guid.NewGuid(), StaysLearner: false);
-                await MakeAsync(id, addition.StorageId, addition);
+                await CreateAsync(id, addition.StorageId, addition);
             }
         }
         finally

@@ -58,10 +58,10 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
 
         foreach (int level in new[] { FeatureLevels.First, FeatureLevels.Known, FeatureLevels.Known })
         {
-            ClusterAnswer confirmed = await AskAsync(Confirm(level));
+            ClusterAnswer confirmed = await RequestAsync(Confirm(level));
             Assert.Equal((ErrorCode.Ok, FeatureLevels.Known), (confirmed.Error, confirmed.Group.FeatureLevel));
         }
-        ClusterAnswer rejected = await AskAsync(Confirm(FeatureLevels.Known + 1));
+        ClusterAnswer rejected = await RequestAsync(Confirm(FeatureLevels.Known + 1));
         Assert.Equal(ErrorCode.MemberNotUpgraded, rejected.Error);
         Assert.Equal(FeatureLevels.Known, (await DescribeAsync()).FeatureLevel);
     }
@@ -71,10 +71,10 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     {
         foreach (long to in new long[] { 3, 1, 2, 2 })
         {
-            ClusterAnswer named = await AskAsync(Transfer(to));
+            ClusterAnswer named = await RequestAsync(Transfer(to));
             Assert.Equal((ErrorCode.Ok, "", to), (named.Error, named.Message, named.Group?.LeaderPeerId));
         }
-        ClusterAnswer any = await AskAsync(Transfer(0));
+        ClusterAnswer any = await RequestAsync(Transfer(0));
         Assert.Equal(ErrorCode.Ok, any.Error);
         Assert.NotEqual(2, any.Group.LeaderPeerId);
     }
@@ -88,9 +88,9 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         await UntilAsync(() => stopped.Status.Service == ServiceState.Stopped);
         long leader = (await DescribeAsync()).LeaderPeerId;
 
-        Assert.Equal(ErrorCode.PeerNotFound, (await AskAsync(Transfer(learner))).Error);
-        Assert.Equal(ErrorCode.PeerNotFound, (await AskAsync(Transfer(99))).Error);
-        Assert.Equal(ErrorCode.PeerChangeRefused, (await AskAsync(Transfer(stopped.Peer.Value))).Error);
+        Assert.Equal(ErrorCode.PeerNotFound, (await RequestAsync(Transfer(learner))).Error);
+        Assert.Equal(ErrorCode.PeerNotFound, (await RequestAsync(Transfer(99))).Error);
+        Assert.Equal(ErrorCode.PeerChangeRefused, (await RequestAsync(Transfer(stopped.Peer.Value))).Error);
         Assert.Equal(leader, (await DescribeAsync()).LeaderPeerId);
     }
 
@@ -115,7 +115,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     {
         var nonce = Guid.NewGuid();
         Assert.Equal(4, await AddAsync(nonce, learner: true));
-        Assert.Equal(ErrorCode.RequestMismatch, (await AskAsync(Add(nonce, learner: false))).Error);
+        Assert.Equal(ErrorCode.RequestMismatch, (await RequestAsync(Add(nonce, learner: false))).Error);
 
         await ExecuteAsync("DELETE FROM coordinator.peer WHERE peer_id = 2");
 
@@ -150,7 +150,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         await Group.Hosted.Changing.WaitAsync();
         try
         {
-            await MakeAsync(addition.Key.Peer, addition.StorageId, addition);
+            await CreateAsync(addition.Key.Peer, addition.StorageId, addition);
             ClusterAnswer repeated = await AddDirectlyAsync(addition.Nonce, learner: true);
             Assert.Equal((ErrorCode.Ok, 4L), (repeated.Error, repeated.PeerId));
         }
@@ -172,11 +172,11 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
 
         Assert.Equal(ErrorCode.Ok, (await AskToRemoveAsync(4)).Error);
         Assert.Equal(ErrorCode.Ok, (await AskToRemoveAsync(4)).Error);
-        Assert.Equal(ErrorCode.PeerNotFound, (await AskAsync(Remove(9))).Error);
+        Assert.Equal(ErrorCode.PeerNotFound, (await RequestAsync(Remove(9))).Error);
 
         await UntilMembersAreAsync([1, 2, 3], []);
         // Neither the peer ID nor the operator's nonce can be reused.
-        Assert.Equal(ErrorCode.PeerChangeRefused, (await AskAsync(Add(nonce, learner: false))).Error);
+        Assert.Equal(ErrorCode.PeerChangeRefused, (await RequestAsync(Add(nonce, learner: false))).Error);
         Assert.Equal(5, await AddAsync(Guid.NewGuid(), learner: true));
     }
 
@@ -192,7 +192,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
             await UntilAsync(() => Group.Peers.Count == left && Group.Hosted.SettledLeader() is not null);
             await PutAsync($"with {left}");
         }
-        ClusterAnswer last = await AskAsync(Remove((await DescribeAsync()).LeaderPeerId));
+        ClusterAnswer last = await RequestAsync(Remove((await DescribeAsync()).LeaderPeerId));
         Assert.Equal(ErrorCode.PeerChangeRefused, last.Error);
         await PutAsync("still");
     }
@@ -208,7 +208,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
 
         // The leader considers the stopped peer responsive until it logs this warning.
         await UntilAsync(() => _events.ContainsKey(FollowerUnresponsive));
-        ClusterAnswer rejected = await AskAsync(Remove(other));
+        ClusterAnswer rejected = await RequestAsync(Remove(other));
 
         Assert.Equal(ErrorCode.QuorumAtRisk, rejected.Error);
         Assert.Equal(3, (await DescribeAsync()).Peers.Count);
@@ -222,7 +222,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         Stop(leader);
         await UntilAsync(() => leader.Status.Service == ServiceState.Stopped);
 
-        ClusterAnswer rejected = await RepeatAsync(() => AskAsync(Remove(other.Peer.Value)));
+        ClusterAnswer rejected = await RepeatAsync(() => RequestAsync(Remove(other.Peer.Value)));
 
         Assert.Equal(ErrorCode.QuorumAtRisk, rejected.Error);
         Assert.Equal(3, (await DescribeAsync()).Peers.Count);
@@ -234,7 +234,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         for (int peer = 4; peer <= Limits.PeersPerGroupMax; peer++)
             Assert.Equal(peer, await AddAsync(Guid.NewGuid(), learner: true));
 
-        ClusterAnswer rejected = await AskAsync(Add(Guid.NewGuid(), learner: true));
+        ClusterAnswer rejected = await RequestAsync(Add(Guid.NewGuid(), learner: true));
 
         Assert.Equal(ErrorCode.PeerChangeRefused, rejected.Error);
         Assert.Equal(Limits.PeersPerGroupMax, (await DescribeAsync()).Peers.Count);
@@ -243,10 +243,10 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     [Fact]
     public async Task Requests_for_an_unknown_or_stopped_group_are_rejected_with_specific_errors()
     {
-        ClusterAnswer other = await AskAsync(new ClusterRequest { Group = 1, Describe = new DescribeGroup() });
+        ClusterAnswer other = await RequestAsync(new ClusterRequest { Group = 1, Describe = new DescribeGroup() });
         Assert.Equal(ErrorCode.InvalidRequest, other.Error);
         await Silo.DisposeAsync();
-        Assert.Equal(ErrorCode.Stopping, (await AskAsync(Transfer(1))).Error);
+        Assert.Equal(ErrorCode.Stopping, (await RequestAsync(Transfer(1))).Error);
         Silo = await StartAsync();
     }
 
@@ -275,7 +275,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     private async Task RemoveAsync(long peer)
     {
         using var timeout = new CancellationTokenSource(WaitTimeout);
-        while ((await AskAsync(Remove(peer))).Error != ErrorCode.Ok)
+        while ((await RequestAsync(Remove(peer))).Error != ErrorCode.Ok)
             await Task.Delay(20, timeout.Token);
     }
 
@@ -291,7 +291,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         AddPeer = new GrowGroup { Nonce = ByteString.CopyFrom(nonce.ToByteArray(bigEndian: true)), Learner = learner },
     };
 
-    private Task<ClusterAnswer> AskAsync(ClusterRequest request) =>
+    private Task<ClusterAnswer> RequestAsync(ClusterRequest request) =>
         Group.Gateway.AdministerAsync(request, CancellationToken.None);
 
     /// <summary>
@@ -300,21 +300,21 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     /// </summary>
     private async Task<ClusterAnswer> AskToRemoveAsync(long peer)
     {
-        ClusterAnswer response = await AskAsync(Remove(peer));
+        ClusterAnswer response = await RequestAsync(Remove(peer));
         for (int more = 0; more < 20 && response.Error == ErrorCode.QuorumAtRisk; more++)
         {
             await Task.Delay(100);
-            response = await AskAsync(Remove(peer));
+            response = await RequestAsync(Remove(peer));
         }
         return response;
     }
 
     private async Task<GroupDescription> DescribeAsync() =>
-        (await AskAsync(new ClusterRequest { Describe = new DescribeGroup() })).Group;
+        (await RequestAsync(new ClusterRequest { Describe = new DescribeGroup() })).Group;
 
     private async Task<long> AddAsync(Guid nonce, bool learner = false)
     {
-        ClusterAnswer response = await RepeatAsync(() => AskAsync(Add(nonce, learner)));
+        ClusterAnswer response = await RepeatAsync(() => RequestAsync(Add(nonce, learner)));
         Assert.Equal(ErrorCode.Ok, response.Error);
         return response.PeerId;
     }

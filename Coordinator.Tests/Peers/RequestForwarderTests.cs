@@ -17,11 +17,11 @@ public sealed class RequestForwarderTests
 
     public RequestForwarderTests()
     {
-        OtherSilos others = new("a", [new ClusterMember("a", ""), new ClusterMember("b", "")], group: 0, new ClusterTransport
+        RemoteSiloReports others = new("a", [new ClusterMember("a", ""), new ClusterMember("b", "")], group: 0, new ClusterTransport
         {
             Send = (_, _) => { },
             IsUp = _ => true,
-            AskAsync = AskAsync,
+            AskAsync = RequestAsync,
             Tell = _ => { },
             ClusterKnown = _ => { },
         });
@@ -31,7 +31,7 @@ public sealed class RequestForwarderTests
     [Fact]
     public async Task Request_to_an_unresponsive_silo_ends_when_another_silo_becomes_the_leader()
     {
-        Task<ForwardedAnswer> asked = _requests.AskAsync("b", Wait, CancellationToken.None);
+        Task<ForwardedAnswer> asked = _requests.RequestAsync("b", Wait, CancellationToken.None);
         _isUnresponsive = true;
         _requests.LeadershipChanged();
         Assert.Empty(_probes);
@@ -46,7 +46,7 @@ public sealed class RequestForwarderTests
     [Fact]
     public async Task Waiting_request_stays_on_a_responsive_silo_after_the_leader_changes()
     {
-        Task<ForwardedAnswer> asked = _requests.AskAsync("b", Wait, CancellationToken.None);
+        Task<ForwardedAnswer> asked = _requests.RequestAsync("b", Wait, CancellationToken.None);
         _isSuperseded = true;
         _requests.LeadershipChanged();
         _requests.LeadershipChanged();
@@ -62,7 +62,7 @@ public sealed class RequestForwarderTests
     public async Task Request_sent_to_an_unresponsive_silo_after_the_leader_change_also_ends()
     {
         _isUnresponsive = _isSuperseded = true;
-        ForwardedAnswer response = await _requests.AskAsync("b", Wait, CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(30));
+        ForwardedAnswer response = await _requests.RequestAsync("b", Wait, CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(30));
         Assert.Equal(ErrorCode.OutcomeUnknown, response.Failure.Code);
     }
 
@@ -70,12 +70,12 @@ public sealed class RequestForwarderTests
     public async Task Request_canceled_by_its_caller_throws_OperationCanceledException()
     {
         using CancellationTokenSource abandoned = new();
-        Task<ForwardedAnswer> asked = _requests.AskAsync("b", Wait, abandoned.Token);
+        Task<ForwardedAnswer> asked = _requests.RequestAsync("b", Wait, abandoned.Token);
         await abandoned.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => asked);
     }
 
-    private async Task<ForwardedAnswer> AskAsync(string silo, ForwardedRequest request, CancellationToken abandoned)
+    private async Task<ForwardedAnswer> RequestAsync(string silo, ForwardedRequest request, CancellationToken abandoned)
     {
         if (request.Command is not null)
             return await _granted.Task.WaitAsync(abandoned);

@@ -134,7 +134,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         foreach (string silo in SilosInMemory.Ids)
         {
             await UntilAsync(
-                () => _silos.On(silo).Founding!.Waiting.Contains("TrustStorage", StringComparison.Ordinal), $"silo {silo} reports the problem");
+                () => _silos.On(silo).Bootstrap!.Waiting.Contains("TrustStorage", StringComparison.Ordinal), $"silo {silo} reports the problem");
         }
 
         await _silos.StopAsync(SilosInMemory.Ids);

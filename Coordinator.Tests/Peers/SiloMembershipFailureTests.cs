@@ -25,7 +25,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
         Silos.Interfere = (own, _, request) => request.MakePeer is null || own != leader
             ? null
             : Killed(ref killed, leader, SilosInMemory.Failure(ErrorCode.NoQuorum));
-        await AskAsync(leader, Add("d", 0, _nonce));
+        await RequestAsync(leader, Add("d", 0, _nonce));
         await killed!;
         Silos.Interfere = (_, _, _) => null;
         await PutAsync(other, "another one leads");
@@ -52,7 +52,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
         (string leader, string other) = await LeaderAndOtherAsync();
         Silos.Swallow = (_, _, request) =>
             request.MakePeer is null ? null : SilosInMemory.Failure(ErrorCode.OutcomeUnknown);
-        Assert.Equal(ErrorCode.OutcomeUnknown, (await AskAsync(other, Add("d", 0, _nonce))).Error);
+        Assert.Equal(ErrorCode.OutcomeUnknown, (await RequestAsync(other, Add("d", 0, _nonce))).Error);
         Silos.Swallow = (_, _, _) => null;
         Guid made = PeerOf("d").StorageId;
 
@@ -108,7 +108,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
         Silos.Swallow = (_, silo, request) => request.MakePeer is null
             ? null
             : Killed(ref killed, silo, SilosInMemory.Failure(ErrorCode.OutcomeUnknown));
-        Assert.Equal(ErrorCode.OutcomeUnknown, (await AskAsync(other, Add("d", 0, _nonce))).Error);
+        Assert.Equal(ErrorCode.OutcomeUnknown, (await RequestAsync(other, Add("d", 0, _nonce))).Error);
         await killed!;
         Silos.Swallow = (_, _, _) => null;
         Assert.Equal(4, Assert.Single(await StoredPeersAsync("d")));
@@ -125,7 +125,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
         (string leader, _) = await LeaderAndOtherAsync();
         foreach (string silo in (string[])["d", "e"])
         {
-            ForwardedAnswer made = await Silos[silo].RespondAsync(Make(4), CancellationToken.None);
+            ForwardedAnswer made = await Silos[silo].RespondAsync(Create(4), CancellationToken.None);
             Assert.Equal((ErrorCode.Ok, 4L), (made.PeerMade.Error, made.PeerMade.PeerId));
         }
 
@@ -138,7 +138,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     [Fact]
     public async Task A_peer_created_by_a_late_request_from_a_former_leader_is_deleted()
     {
-        ForwardedAnswer late = await Silos["d"].RespondAsync(Make(2), CancellationToken.None);
+        ForwardedAnswer late = await Silos["d"].RespondAsync(Create(2), CancellationToken.None);
         Assert.Equal((ErrorCode.Ok, 2L), (late.PeerMade.Error, late.PeerMade.PeerId));
 
         await UntilNothingIsStoredAsync("d");
@@ -150,7 +150,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     [Fact]
     public async Task A_request_from_another_cluster_creates_no_peer()
     {
-        ForwardedRequest foreign = Make(4);
+        ForwardedRequest foreign = Create(4);
         foreign.MakePeer.ClusterId = ByteString.CopyFrom(Guid.NewGuid().ToByteArray());
         ForwardedAnswer rejected = await Silos["d"].RespondAsync(foreign, CancellationToken.None);
         Assert.Equal(ErrorCode.SiloUnreachable, rejected.PeerMade.Error);
@@ -193,7 +193,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
         Silos.Swallow = (own, _, forwarded) => forwarded.MakePeer is null || own != leader
             ? null
             : Killed(ref killed, leader, SilosInMemory.Failure(ErrorCode.OutcomeUnknown));
-        await AskAsync(leader, request);
+        await RequestAsync(leader, request);
         await killed!;
         Silos.Swallow = (_, _, _) => null;
     }
@@ -208,7 +208,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
         return response;
     }
 
-    private ForwardedRequest Make(long peer) => new()
+    private ForwardedRequest Create(long peer) => new()
     {
         MakePeer = new MakePeer
         {
@@ -219,7 +219,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     };
 
     private Task UntilMemberAsync(string asked, long peer) => UntilAsync(
-        async () => (await AskAsync(asked, new ClusterRequest { Describe = new DescribeGroup() })).Group?.Peers
+        async () => (await RequestAsync(asked, new ClusterRequest { Describe = new DescribeGroup() })).Group?.Peers
             .Any(one => one.PeerId == peer) == true,
         () => $"peer {peer} is a member");
 

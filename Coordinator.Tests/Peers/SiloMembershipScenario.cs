@@ -85,7 +85,7 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
         using var limit = new CancellationTokenSource(WaitTimeout);
         while (true)
         {
-            ClusterAnswer response = await AskAsync(asked, request);
+            ClusterAnswer response = await RequestAsync(asked, request);
             if (response.Error == ErrorCode.Ok)
                 return response.PeerId;
             Assert.True(PeerChangeErrors.IsRetryable(response.Error), $"{response.Error}: {response.Message}");
@@ -96,10 +96,10 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
     private protected async Task RemoveAsync(string asked, long peer)
     {
         ErrorCode last = ErrorCode.Ok;
-        await UntilAsync(async () => (last = (await AskAsync(asked, Remove(peer))).Error) == ErrorCode.Ok, () => $"removed: {last}");
+        await UntilAsync(async () => (last = (await RequestAsync(asked, Remove(peer))).Error) == ErrorCode.Ok, () => $"removed: {last}");
     }
 
-    private protected Task<ClusterAnswer> AskAsync(string asked, ClusterRequest request) =>
+    private protected Task<ClusterAnswer> RequestAsync(string asked, ClusterRequest request) =>
         Silos[asked].Gateway.AdministerAsync(request.Clone(), CancellationToken.None);
 
     private protected static ClusterRequest Remove(long peer) => new() { RemovePeer = new RemovePeer { PeerId = peer } };

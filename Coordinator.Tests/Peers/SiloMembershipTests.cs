@@ -12,7 +12,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     public async Task A_silo_that_lost_its_database_gets_a_new_peer_with_one_command()
     {
         await LostDatabase.IsMadeUpForAsync(this, isAsked: true);
-        Assert.Equal(ErrorCode.PeerNotFound, (await AskAsync("c", Add("", replaces: 1, Guid.NewGuid()))).Error);
+        Assert.Equal(ErrorCode.PeerNotFound, (await RequestAsync("c", Add("", replaces: 1, Guid.NewGuid()))).Error);
 
         // Verify that the new peers are full members. Two of them must form a quorum, even after one of the two has
         // restarted.
@@ -179,7 +179,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
         // With one of three voters offline, the quorum needs both of the others.
         await Silos.StopAsync(followers[0]);
         await UntilAsync(
-            async () => (await AskAsync("d", Remove(PeerOf(followers[1]).Peer.Value))).Error == ErrorCode.QuorumAtRisk,
+            async () => (await RequestAsync("d", Remove(PeerOf(followers[1]).Peer.Value))).Error == ErrorCode.QuorumAtRisk,
             () => "removing a voter that the quorum needs is rejected");
         Assert.Equal([1, 2, 3, 4], (await MembershipAsync()).Peers.Select(peer => peer.Id.Value));
     }
@@ -192,7 +192,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
         string leader = await LeaderAsync();
         long replaced = PeerOf(SilosInMemory.Ids.First(silo => silo != leader)).Peer.Value;
         Assert.Equal(4, await AddAsync("e", "d", replaces: replaced));
-        ClusterAnswer second = await AskAsync("e", Add("e", replaced, Guid.NewGuid()));
+        ClusterAnswer second = await RequestAsync("e", Add("e", replaced, Guid.NewGuid()));
         Assert.Contains(second.Error, new[] { ErrorCode.PeerChangeInProgress, ErrorCode.PeerNotFound });
         await UntilAsync(
             async () => await MembershipAsync() is { Peers.Count: 3 } membership && membership.ConfState.Voters.Contains(new PeerId(4)),
@@ -210,7 +210,8 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     {
         ClusterAnswer response = new();
         await UntilAsync(
-            async () => (response = await AskAsync(asked, request)).Error is not (ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.PeerChangeInProgress),
+            async () => (response = await RequestAsync(asked, request))
+                .Error is not (ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.PeerChangeInProgress),
             () => response.Error.ToString());
         Assert.Equal(code, response.Error);
         Assert.Contains(text, response.Message, StringComparison.Ordinal);

@@ -204,7 +204,7 @@ internal sealed class SilosInMemory(PostgresServer server)
                 other.Received(own, envelope);
         },
         IsUp = silo => _up.ContainsKey(silo) && !IsCut(own, silo),
-        AskAsync = (silo, request, abandoned) => AskAsync(own, silo, request, abandoned),
+        AskAsync = (silo, request, abandoned) => RequestAsync(own, silo, request, abandoned),
         Tell = facts =>
         {
             _reported[own] = facts;
@@ -221,7 +221,7 @@ internal sealed class SilosInMemory(PostgresServer server)
         ClusterKnown = _ => { },
     };
 
-    private async Task<ForwardedAnswer> AskAsync(
+    private async Task<ForwardedAnswer> RequestAsync(
         string own, string silo, ForwardedRequest request, CancellationToken abandoned)
     {
         if (Interfere(own, silo, request) is { } response)

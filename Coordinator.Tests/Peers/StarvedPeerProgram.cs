@@ -57,7 +57,8 @@ internal static class StarvedPeerProgram
         Console.WriteLine("expired");
 
         using var sleep = new NpgsqlCommand("SELECT pg_sleep(600)", sleeper) { CommandTimeout = 0 };
-        Exception? ended = Record.Exception(() => Watchdog.Run(sleeper, sleep.ExecuteNonQuery, TimeSpan.FromMilliseconds(100), TimeProvider.System));
+        Exception? ended = Record.Exception(
+            () => CommandTimeoutWatchdog.Run(sleeper, sleep.ExecuteNonQuery, TimeSpan.FromMilliseconds(100), TimeProvider.System));
         Console.WriteLine($"watchdog: {ended?.GetType().Name}");
     }
 

@@ -15,15 +15,15 @@ namespace Coordinator.Tests.Peers;
 public sealed class UpgradeReadinessTests
 {
     private const int Next = 100;
-    private static readonly SiloLevel[] Upgraded = [new("b", Next), new("c", Next)];
+    private static readonly SiloFeatureLevel[] Upgraded = [new("b", Next), new("c", Next)];
 
     [Theory]
     [InlineData(10, "Server c supports feature level 10, but 100 is required. Upgrade it first.")]
     [InlineData(0, "Server c runs an older version. Upgrade it first.")]
     public void The_upgrade_check_includes_silos_that_host_no_Raft_peer(int level, string why)
     {
-        SiloLevel[] silos = [new("b", Next), new("c", level)];
-        Assert.Equal(why, UpgradeReadiness.WhyNot(Next, silos, []));
+        SiloFeatureLevel[] silos = [new("b", Next), new("c", level)];
+        Assert.Equal(why, UpgradeReadiness.GetRejectionReason(Next, silos, []));
         Assert.Equal(FeatureLevels.Known, UpgradeReadiness.PossibleLevel(Group(possible: Next), silos));
         Assert.Equal(Next, UpgradeReadiness.PossibleLevel(Group(possible: Next), Upgraded));
     }
@@ -31,16 +31,16 @@ public sealed class UpgradeReadinessTests
     [Fact]
     public void No_group_is_upgraded_while_another_group_would_reject_the_feature_level()
     {
-        Assert.Null(UpgradeReadiness.WhyNot(Next, Upgraded, [Group(possible: Next), Group(possible: Next)]));
+        Assert.Null(UpgradeReadiness.GetRejectionReason(Next, Upgraded, [Group(possible: Next), Group(possible: Next)]));
         Assert.Equal(
             "Not all members of group 1 support feature level 100, and all groups must be upgraded together.",
-            UpgradeReadiness.WhyNot(Next, Upgraded, [Group(possible: Next), Group(possible: FeatureLevels.Known)]));
+            UpgradeReadiness.GetRejectionReason(Next, Upgraded, [Group(possible: Next), Group(possible: FeatureLevels.Known)]));
         Assert.Equal(
             "Peer 2 of group 1 (c) is not responding, so its supported feature level is unknown.",
-            UpgradeReadiness.WhyNot(Next, Upgraded, [Group(possible: Next, unresponsive: true)]));
+            UpgradeReadiness.GetRejectionReason(Next, Upgraded, [Group(possible: Next, unresponsive: true)]));
         Assert.Equal(
             "Group 1 currently has no leader, and all groups must be upgraded together.",
-            UpgradeReadiness.WhyNot(Next, Upgraded, [Group(possible: 0, state: "follower")]));
+            UpgradeReadiness.GetRejectionReason(Next, Upgraded, [Group(possible: 0, state: "follower")]));
     }
 
     [Theory]
@@ -53,7 +53,7 @@ public sealed class UpgradeReadinessTests
 
     [Fact]
     public void A_group_that_already_has_the_feature_level_is_not_checked_again() =>
-        Assert.Null(UpgradeReadiness.WhyNot(Next, Upgraded, [Group(level: Next, possible: 0, unresponsive: true)]));
+        Assert.Null(UpgradeReadiness.GetRejectionReason(Next, Upgraded, [Group(level: Next, possible: 0, unresponsive: true)]));
 
     [Theory]
     [InlineData(9, 10, 10)]
@@ -78,7 +78,7 @@ public sealed class UpgradeReadinessTests
             Tell = _ => { },
             ClusterKnown = _ => { },
         };
-        var others = new OtherSilos("a", [new ClusterMember("a", ""), new ClusterMember("b", ""), new ClusterMember("c", "")], group: 1, transport);
+        var others = new RemoteSiloReports("a", [new ClusterMember("a", ""), new ClusterMember("b", ""), new ClusterMember("c", "")], group: 1, transport);
         GroupFact leader = Fact(1, state, level);
         (leader.LeaderPeerId, leader.PossibleLevel) = (state == "leader" ? 1 : 0, possible);
         leader.Members.Add(new MemberFact { PeerId = 1, StorageId = leader.StorageId, Silo = "b", Voter = true });

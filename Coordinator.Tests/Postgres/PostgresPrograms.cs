@@ -14,11 +14,11 @@ namespace Coordinator.Tests.Postgres;
 /// </summary>
 internal static class PostgresPrograms
 {
-    private static readonly Lazy<Task<(string Folder, ServerAccount Account)>> Setup = new(() => Task.Run(LocateAsync));
+    private static readonly Lazy<Task<(string Folder, PostgresOsAccount Account)>> Setup = new(() => Task.Run(LocateAsync));
 
     public static string Folder => Setup.Value.GetAwaiter().GetResult().Folder;
 
-    private static ServerAccount Account => Setup.Value.GetAwaiter().GetResult().Account;
+    private static PostgresOsAccount Account => Setup.Value.GetAwaiter().GetResult().Account;
 
     /// <summary>Finds or downloads PostgreSQL, so that the other members do not block.</summary>
     public static Task PrepareAsync() => Setup.Value;
@@ -27,20 +27,20 @@ internal static class PostgresPrograms
     /// <param name="program">The name of a PostgreSQL executable, or a full path.</param>
     public static ProcessStartInfo StartInfo(string program, params string[] arguments)
     {
-        ProcessStartInfo start = Account.Command(Coordinator.Installation.Postgres.PostgresPrograms.PathOf(Folder, program), arguments, "/");
+        ProcessStartInfo start = Account.Command(Coordinator.Installation.Postgres.PostgresBinaries.PathOf(Folder, program), arguments, "/");
         start.RedirectStandardInput = start.RedirectStandardOutput = start.RedirectStandardError = true;
         return start;
     }
 
     public static Task RunAsync(string program, params string[] arguments) =>
-        ChildProgram.ReadOutputAsync(StartInfo(program, arguments), CancellationToken.None);
+        ChildProcessRunner.ReadOutputAsync(StartInfo(program, arguments), CancellationToken.None);
 
     /// <summary>Creates a folder that is owned by and accessible to the user that runs the programs.</summary>
     public static async Task<string> CreateFolderAsync(string parent, string name)
     {
         // PostgreSQL treats a backslash in a setting as an escape character.
         string folder = Path.Combine(parent, name).Replace('\\', '/');
-        await Account.MakeFolderAsync(folder, CancellationToken.None);
+        await Account.CreateFolderAsync(folder, CancellationToken.None);
         if (Account.Name is not null && !OperatingSystem.IsWindows())
             File.SetUnixFileMode(parent, (UnixFileMode)0b111_101_101);
         return folder;
@@ -49,7 +49,7 @@ internal static class PostgresPrograms
     /// <summary>Copies the data directory of a stopped server.</summary>
     public static async Task CopyAsync(string source, string target)
     {
-        await Account.MakeFolderAsync(target, CancellationToken.None);
+        await Account.CreateFolderAsync(target, CancellationToken.None);
         foreach (FileSystemInfo entry in new DirectoryInfo(source).EnumerateFileSystemInfos("*", SearchOption.AllDirectories))
         {
             string copy = Path.Combine(target, Path.GetRelativePath(source, entry.FullName));
@@ -60,7 +60,7 @@ internal static class PostgresPrograms
         }
 
         if (Account.Name is { } owner)
-            await ChildProgram.ReadOutputAsync(new("chown", ["-R", $"{owner}:", target]), CancellationToken.None);
+            await ChildProcessRunner.ReadOutputAsync(new("chown", ["-R", $"{owner}:", target]), CancellationToken.None);
     }
 
     /// <summary>Signals a PostgreSQL process if it still exists. On Windows, STOP and CONT have no effect.</summary>
@@ -89,7 +89,7 @@ internal static class PostgresPrograms
         remove.WaitForExit();
     }
 
-    private static async Task<(string Folder, ServerAccount Account)> LocateAsync()
+    private static async Task<(string Folder, PostgresOsAccount Account)> LocateAsync()
     {
         IConfiguration environment = new ConfigurationBuilder().AddEnvironmentVariables().Build();
         SettingReader settings = new(environment.GetSection(StorageOptions.SectionName));
@@ -99,6 +99,6 @@ internal static class PostgresPrograms
         using ILoggerFactory console = LoggerFactory.Create(logging => logging.AddSimpleConsole(format => format.SingleLine = true));
         PostgresLocator locator = PostgresLocator.Create(options, console.CreateLogger("Tests"));
         return ((await locator.LocateAsync(major: null, CancellationToken.None)).Folder,
-            await ServerAccount.ChooseAsync(options.RunAs, CancellationToken.None));
+            await PostgresOsAccount.ChooseAsync(options.RunAs, CancellationToken.None));
     }
 }

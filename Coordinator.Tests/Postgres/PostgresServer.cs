@@ -55,7 +55,7 @@ public sealed class PostgresServer : IAsyncLifetime
         if (_primary is not null)
             await CopyAsync(_primary);
         else if (_isApart)
-            await MakeAsync(_folder);
+            await CreateAsync(_folder);
         else
             await PostgresPrograms.CopyAsync(Path.Combine(template, "data"), DataFolder);
         await StartAsync();
@@ -216,13 +216,13 @@ public sealed class PostgresServer : IAsyncLifetime
         await StopAsync();
         string old = Path.Combine(_folder, "old"), programs = PostgresPrograms.Folder;
         Directory.Move(DataFolder, old);
-        await MakeAsync(_folder);
+        await CreateAsync(_folder);
         ProcessStartInfo upgrade = PostgresPrograms.StartInfo(
             "pg_upgrade", "--link", "-U", UserName, "-b", programs, "-B", programs, "-d", old, "-D", DataFolder);
         // pg_upgrade creates its sockets and scripts in the working directory.
         upgrade.WorkingDirectory = _folder;
         upgrade.Environment["PGPASSWORD"] = Password;
-        await ChildProgram.ReadOutputAsync(upgrade, CancellationToken.None);
+        await ChildProcessRunner.ReadOutputAsync(upgrade, CancellationToken.None);
         Directory.Delete(old, recursive: true);
         await StartAsync();
     }
@@ -269,7 +269,7 @@ public sealed class PostgresServer : IAsyncLifetime
         {
             // PostgreSQL rejects administrator rights, and only pg_ctl drops them.
             string options = string.Join(' ', arguments.Select(word => $"\"{word}\""));
-            await ChildProgram.RunAsync(
+            await ChildProcessRunner.RunAsync(
                 PostgresPrograms.StartInfo("pg_ctl", "start", "-D", DataFolder, "-o", options), CancellationToken.None, leavesServer: true);
             using Postmaster? started = Postmaster.Find(DataFolder);
             _process = started is null ? null : Process.GetProcessById(started.Pid);
@@ -318,11 +318,11 @@ public sealed class PostgresServer : IAsyncLifetime
     private static async Task<string> MakeTemplateAsync()
     {
         string folder = await CreateFolderAsync();
-        await MakeAsync(folder);
+        await CreateAsync(folder);
         return folder;
     }
 
-    private static async Task MakeAsync(string folder)
+    private static async Task CreateAsync(string folder)
     {
         string passwordFile = Path.Combine(folder, "password");
         await File.WriteAllTextAsync(passwordFile, Password);

@@ -46,7 +46,7 @@ public sealed class CompactionTests
         StoredSnapshot snapshot = new(new SnapshotPointer(1, 1, Snapshot, term, 0, 0), default);
         MemoryStorage mirror = MemoryStorage.Load(hardState, new ConfState(), new Snapshot(Snapshot, term, new ConfState(), default), log);
         WritePipeline writes = new(
-            new LoadedPeer(new PeerKey(0, new PeerId(1)), Guid.Empty, 2, 0, hardState, snapshot, log), mirror, new Sightings(), options);
+            new LoadedPeer(new PeerKey(0, new PeerId(1)), Guid.Empty, 2, 0, hardState, snapshot, log), mirror, new ObservedPeerPositions(), options);
         List<long> compacted = [];
         while (writes.TryBegin(0) is { } write)
         {

@@ -80,8 +80,8 @@ public sealed class LeaderClockTests
     [Fact]
     public void Continues_from_the_value_reported_by_the_previous_leader()
     {
-        _clock.Hear(new Term(1), 5_000_000);
-        _clock.Hear(new Term(1), 4_900_000);
+        _clock.Observe(new Term(1), 5_000_000);
+        _clock.Observe(new Term(1), 4_900_000);
         Start(1_000, nowUs: 0);
         Assert.Equal(5_000_000, _clock.ValueUs);
     }
@@ -103,7 +103,7 @@ public sealed class LeaderClockTests
     [Fact]
     public void Clock_value_from_an_earlier_leader_is_ignored_if_the_log_ends_in_a_later_term()
     {
-        _clock.Hear(new Term(1), 5_000_000);
+        _clock.Observe(new Term(1), 5_000_000);
         _clock.Start(new Term(3), lastTerm: new Term(2), highestStampUs: 1_000, nowUs: 0);
         Assert.Equal(1_000, _clock.ValueUs);
     }

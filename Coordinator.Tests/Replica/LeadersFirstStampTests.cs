@@ -9,7 +9,7 @@ namespace Coordinator.Tests.Replica;
 /// </summary>
 public sealed class LeadersFirstStampTests
 {
-    private const long HeardUs = 5_000_000;
+    private const long LastContactUs = 5_000_000;
 
     private readonly MachineUnderTest _peer = new(MachineUnderTest.ThreeVoters);
 
@@ -21,10 +21,10 @@ public sealed class LeadersFirstStampTests
         Command command = hasSession
             ? new Command { CreateSession = new CreateSession { TtlUs = 20_000_000 } }
             : new Command { PutConfig = new PutConfig { Key = "a" } };
-        long[] stamps = StampsAfter(HeardUs, command);
+        long[] stamps = StampsAfter(LastContactUs, command);
 
         if (hasSession)
-            Assert.InRange(Assert.Single(stamps), HeardUs, HeardUs + 1_000);
+            Assert.InRange(Assert.Single(stamps), LastContactUs, LastContactUs + 1_000);
         else
             Assert.Empty(stamps);
     }
@@ -39,9 +39,9 @@ public sealed class LeadersFirstStampTests
         long[] stamps = StampsAfter(
             0,
             new Command { CreateSession = new CreateSession { TtlUs = 20_000_000 } },
-            new Command { KeepAlive = new KeepAlive { AsOfUs = HeardUs, SessionIds = { MachineUnderTest.FirstIndex } } });
+            new Command { KeepAlive = new KeepAlive { AsOfUs = LastContactUs, SessionIds = { MachineUnderTest.FirstIndex } } });
 
-        Assert.InRange(Assert.Single(stamps), HeardUs, HeardUs + 1_000);
+        Assert.InRange(Assert.Single(stamps), LastContactUs, LastContactUs + 1_000);
     }
 
     /// <summary>
@@ -51,11 +51,11 @@ public sealed class LeadersFirstStampTests
     [Fact]
     public void New_leader_continues_from_the_last_keep_alive_even_if_an_earlier_one_has_a_higher_timestamp()
     {
-        const long LaterLeadersUs = HeardUs / 5;
+        const long LaterLeadersUs = LastContactUs / 5;
         long[] stamps = StampsAfter(
             0,
             new Command { CreateSession = new CreateSession { TtlUs = 2_000_000 } },
-            new Command { KeepAlive = new KeepAlive { AsOfUs = HeardUs, SessionIds = { MachineUnderTest.FirstIndex - 1 } } },
+            new Command { KeepAlive = new KeepAlive { AsOfUs = LastContactUs, SessionIds = { MachineUnderTest.FirstIndex - 1 } } },
             new Command { KeepAlive = new KeepAlive { AsOfUs = LaterLeadersUs, SessionIds = { MachineUnderTest.FirstIndex } } });
 
         Assert.InRange(Assert.Single(stamps), LaterLeadersUs, LaterLeadersUs + 1_000);

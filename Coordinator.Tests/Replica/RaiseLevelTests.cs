@@ -22,13 +22,13 @@ public sealed class RaiseLevelTests
     public void Feature_level_is_raised_when_an_operator_confirms_and_every_member_supports_it()
     {
         MachineUnderTest peer = Leader(WithLearner);
-        Hear(peer, Old);
+        Observe(peer, Old);
         CommandAnswer early = Confirm(peer);
         Assert.Equal(ErrorCode.MemberNotUpgraded, early.Result.Error);
         Assert.Equal($"Peer 2 (silo) supports feature level 1, but level {FeatureLevels.Known} is required. Upgrade it first.", early.Message);
         Assert.Equal(FeatureLevels.First, peer.Machine.GetStatus().PossibleLevel);
 
-        Hear(peer, New);
+        Observe(peer, New);
         peer.WriteAll();
         Assert.Equal(FeatureLevels.Known, peer.Machine.GetStatus().PossibleLevel);
         Assert.Equal((0, FeatureLevels.First), (RaisesIn(peer), peer.Machine.State.FeatureLevel));
@@ -43,7 +43,7 @@ public sealed class RaiseLevelTests
     public void Feature_level_upgrade_is_rejected_while_a_member_does_not_respond()
     {
         MachineUnderTest peer = Leader(WithLearner);
-        Hear(peer, New);
+        Observe(peer, New);
         long timeoutUs = new ReplicaOptions().ElectionTimeoutUs + 1;
         CommandTicket raise = Raise();
         peer.Turn(machine => machine.Submit(raise), afterUs: timeoutUs);
@@ -60,7 +60,7 @@ public sealed class RaiseLevelTests
     public void Feature_level_that_a_peer_reported_before_its_restart_is_ignored()
     {
         var peer = new MachineUnderTest(WithLearner, featureLevel: FeatureLevels.First);
-        Hear(peer, New);
+        Observe(peer, New);
         peer.Turn(machine => machine.Receive(peer.From(Heartbeat(peer)) with { Epoch = 2, Report = Old }));
         peer.Elect(voter: 0);
         peer.WriteAll();
@@ -167,7 +167,7 @@ public sealed class RaiseLevelTests
         return peer;
     }
 
-    private static void Hear(MachineUnderTest peer, PeerReport report) =>
+    private static void Observe(MachineUnderTest peer, PeerReport report) =>
         peer.Turn(machine => machine.Receive(peer.From(Heartbeat(peer)) with { Report = report }));
 
     private static Message Heartbeat(MachineUnderTest peer) =>

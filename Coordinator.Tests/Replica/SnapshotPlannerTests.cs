@@ -32,7 +32,7 @@ public sealed class SnapshotPlannerTests
     public void Requested_snapshot_is_due_immediately()
     {
         SnapshotPlanner planner = After(1_000 * Mebibyte);
-        planner.AskFor();
+        planner.Request();
         Assert.True(planner.IsDue);
     }
 

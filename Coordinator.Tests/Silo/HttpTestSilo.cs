@@ -80,7 +80,7 @@ internal sealed class HttpTestSilo : IAsyncDisposable
     /// <summary>Creates a router without a server, for inspecting its route table.</summary>
     public static HttpRouter CreateRouter()
     {
-        CheckedGateway gateway = new([new HttpMemoryGateway()], new(), NullLogger.Instance);
+        ValidatingGateway gateway = new([new HttpMemoryGateway()], new(), NullLogger.Instance);
         HttpInterfaceOptions options = new();
         return new HttpRouter(gateway, options,
             new EventStreams(gateway, options, TimeProvider.System, NullLogger.Instance, CancellationToken.None),
@@ -178,7 +178,7 @@ internal sealed record HttpReply(HttpStatusCode Status, IReadOnlyDictionary<stri
     public void AssertProblem(ErrorCode code)
     {
         Assert.Equal(code.ToString(), Code);
-        Assert.Equal(Problems.StatusOf(code), (int)Status);
+        Assert.Equal(ProblemDetailsWriter.StatusOf(code), (int)Status);
         Assert.Equal((int)Status, Json.GetProperty("status").GetInt32());
         Assert.Equal($"urn:coordinator:error:{code}", Json.GetProperty("type").GetString());
         Assert.NotEmpty(Json.GetProperty("title").GetString()!);

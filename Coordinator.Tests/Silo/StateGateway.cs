@@ -39,7 +39,7 @@ internal sealed class StateGateway(StateSettings? settings = null) : GroupGatewa
         lock (_lock)
         {
             var ticket = new CommandTicket(command, default);
-            JobTimes.Set(ticket, UnixMs);
+            JobCommandTimestamper.Set(ticket, UnixMs);
             Command timed = ticket.Command.Clone();
             timed.UnixMs = UnixMs > 1 ? UnixMs : 0;
             ApplyResult applied = Log.Apply(timed);
@@ -84,7 +84,8 @@ internal sealed class StateGateway(StateSettings? settings = null) : GroupGatewa
             ErrorCode error = AccessChecks.Check(Log.State, watch);
             page = error != ErrorCode.Ok
                 ? new WatchPage { Error = error }
-                : WatchPages.Next(Log.State, new WatchTicket(watch), 1024, Log.State.LogTimeUs) ?? new WatchPage { NextRevision = Log.State.Revision + 1 };
+                : WatchPageBuilder.Next(Log.State, new WatchTicket(watch), 1024, Log.State.LogTimeUs)
+                    ?? new WatchPage { NextRevision = Log.State.Revision + 1 };
             page.Position = new Position();
         }
         yield return page;

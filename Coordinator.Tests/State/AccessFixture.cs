@@ -34,18 +34,18 @@ internal sealed class AccessFixture
         Apply(new Command { PutAccessPolicy = new PutAccessPolicy { Policy = policy } }, Operator);
         foreach (Identity user in Users)
             _sessions[user.Name] = Apply(NewSession(), user).Result.SessionId;
-        long holder = Make(NewSession());
-        OthersSession = Make(NewSession());
+        long holder = Create(NewSession());
+        OthersSession = Create(NewSession());
         foreach (string name in Names)
         {
-            Make(new Command { PutConfig = new PutConfig { Key = name } });
-            Make(InSession(holder, new AcquireLock { Name = name }));
-            Make(InSession(holder, new AcquireLock { Kind = HoldingKind.Semaphore, Name = name, Permits = 1, Limit = Limit }));
-            Make(InSession(holder, new AcquireLock { Kind = HoldingKind.Election, Name = name }));
-            _leases[name] = Make(new Command { AcquireLease = new AcquireLease { Name = name, TtlUs = Group.Second } });
+            Create(new Command { PutConfig = new PutConfig { Key = name } });
+            Create(InSession(holder, new AcquireLock { Name = name }));
+            Create(InSession(holder, new AcquireLock { Kind = HoldingKind.Semaphore, Name = name, Permits = 1, Limit = Limit }));
+            Create(InSession(holder, new AcquireLock { Kind = HoldingKind.Election, Name = name }));
+            _leases[name] = Create(new Command { AcquireLease = new AcquireLease { Name = name, TtlUs = Group.Second } });
         }
-        Make(InSession(OthersSession, new AcquireLock { Name = Names[0], WaitUs = Group.Unbounded }, WaitingRequest));
-        Make(new Command { CreateAccessToken = new CreateAccessToken { Hash = TokenHash, Identity = "x" } });
+        Create(InSession(OthersSession, new AcquireLock { Name = Names[0], WaitUs = Group.Unbounded }, WaitingRequest));
+        Create(new Command { CreateAccessToken = new CreateAccessToken { Hash = TokenHash, Identity = "x" } });
     }
 
     public Group Group { get; } = new();
@@ -68,7 +68,7 @@ internal sealed class AccessFixture
         return Group.Apply(command);
     }
 
-    private long Make(Command command)
+    private long Create(Command command)
     {
         ApplyResult made = Apply(_areThere ? command : new Command { AdvanceTime = new AdvanceTime() }, Operator);
         Assert.Equal(ErrorCode.Ok, made.Result.Error);

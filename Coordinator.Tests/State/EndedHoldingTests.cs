@@ -94,17 +94,18 @@ public sealed class EndedHoldingTests
     {
         long session = _group.Create(ttl: 600 * Group.Second);
         HoldAndRelease(session, "long", stamp: _group.State.LogTimeUs + Group.Second);
-        int count = EndedHoldings.ShortKept + (2 * EndedList.BlockSize);
+        int count = PastGrantHistory.RetainedShortGrants + (2 * PastGrantBuffer.BlockSize);
         for (int i = 0; i < count; i++)
             HoldAndRelease(session, "short", stamp: 0);
 
-        Assert.InRange(_group.State.Holdings.Ended.Short.Count, EndedHoldings.ShortKept, EndedHoldings.ShortKept + EndedList.BlockSize);
+        Assert.InRange(
+            _group.State.Holdings.Ended.Short.Count, PastGrantHistory.RetainedShortGrants, PastGrantHistory.RetainedShortGrants + PastGrantBuffer.BlockSize);
         Assert.Equal("long", Assert.Single(Past(new ListPastHoldings { Prefix = "lo" })).Name);
 
         // A replica that is loaded from a snapshot must evict the same history records at the same log entry as the
         // original.
         Group copy = _group.Copy();
-        for (int i = 0; i <= EndedList.BlockSize; i++)
+        for (int i = 0; i <= PastGrantBuffer.BlockSize; i++)
         {
             HoldAndRelease(session, "short", stamp: 0, _group, copy);
             Assert.Equal(_group.State.ContentsHash(), copy.State.ContentsHash());
@@ -116,11 +117,11 @@ public sealed class EndedHoldingTests
     public void The_history_keeps_fewer_records_when_names_and_labels_are_long()
     {
         long session = _group.Create(ttl: 600 * Group.Second);
-        var list = new EndedList(kept: int.MaxValue);
+        var list = new PastGrantBuffer(kept: int.MaxValue);
         string label = new('x', 1000);
         for (int i = 1; i <= 5000; i++)
         {
-            list.Add(new EndedHolding
+            list.Add(new PastGrant
             {
                 Number = i,
                 Kind = HoldingKind.Lock,
@@ -137,7 +138,7 @@ public sealed class EndedHoldingTests
                 EndedBy = "",
             });
         }
-        Assert.InRange(list.Count * 1001L, EndedList.MaxLength - (EndedList.BlockSize * 1001L), EndedList.MaxLength);
+        Assert.InRange(list.Count * 1001L, PastGrantBuffer.MaxLength - (PastGrantBuffer.BlockSize * 1001L), PastGrantBuffer.MaxLength);
     }
 
     [Fact]

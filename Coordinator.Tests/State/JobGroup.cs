@@ -118,6 +118,6 @@ internal sealed class JobGroup(Group group)
     /// Returns the next batch of job updates for a session that watches its jobs, or <see langword="null"/> if there is
     /// none.
     /// </summary>
-    public WatchPage? Reported(long session, long seenIndex) => WatchPages.Next(
+    public WatchPage? Reported(long session, long seenIndex) => WatchPageBuilder.Next(
         Log.State, new WatchTicket(new Watch { Jobs = new ObserveJobs { SessionId = session, SeenIndex = seenIndex } }), 1024, Log.State.LogTimeUs);
 }

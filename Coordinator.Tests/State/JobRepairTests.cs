@@ -16,7 +16,7 @@ public sealed class JobRepairTests
 
     public JobRepairTests() => _session = _jobs.Follow();
 
-    private int Late => LateJobs.Count(_jobs.Log.State.Jobs, _jobs.NowMs);
+    private int Late => OverdueJobFinder.Count(_jobs.Log.State.Jobs, _jobs.NowMs);
 
     [Fact]
     public void A_manual_run_neither_replaces_a_retry_nor_repairs_the_failed_run()
@@ -50,12 +50,12 @@ public sealed class JobRepairTests
         Group.IsRejected(_jobs.Rerun(Due + 1), ErrorCode.RunNotDue);
         Group.IsRejected(_jobs.Rerun(Due), ErrorCode.RunAlreadyStarted);
         Group.IsRejected(_jobs.Rerun(0), ErrorCode.InvalidRequest);
-        for (int i = 1; i <= RunRequests.MaxReruns; i++)
+        for (int i = 1; i <= ManualRunQueue.MaxReruns; i++)
             Assert.Equal(ErrorCode.Ok, _jobs.Rerun(Due - i).Result.Error);
 
         Group.IsRejected(_jobs.Rerun(Due - 100), ErrorCode.TooManyWaiters);
         Assert.Equal(ErrorCode.Ok, _jobs.Rerun(Due - 1).Result.Error);
-        Assert.Equal(RunRequests.MaxReruns - 1, _jobs.Copy().Info()!.AlsoPending.Count);
+        Assert.Equal(ManualRunQueue.MaxReruns - 1, _jobs.Copy().Info()!.AlsoPending.Count);
     }
 
     [Fact]

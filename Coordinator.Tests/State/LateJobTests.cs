@@ -9,11 +9,11 @@ namespace Coordinator.Tests.State;
 /// </summary>
 public sealed class LateJobTests
 {
-    private const long WaitTimeout = LateJobs.TimeoutMs;
+    private const long WaitTimeout = OverdueJobFinder.TimeoutMs;
 
     private readonly JobGroup _jobs = new();
 
-    private int Late => LateJobs.Count(_jobs.Log.State.Jobs, _jobs.NowMs);
+    private int Late => OverdueJobFinder.Count(_jobs.Log.State.Jobs, _jobs.NowMs);
 
     [Theory]
     [InlineData(true)]
@@ -29,9 +29,9 @@ public sealed class LateJobTests
 
         JobGroup paused = _jobs.Copy();
         paused.Change(JobChange.Pause);
-        Assert.Equal(0, LateJobs.Count(paused.Log.State.Jobs, paused.NowMs));
+        Assert.Equal(0, OverdueJobFinder.Count(paused.Log.State.Jobs, paused.NowMs));
         paused.Change(JobChange.Resume);
-        Assert.Equal(0, LateJobs.Count(paused.Log.State.Jobs, paused.NowMs));
+        Assert.Equal(0, OverdueJobFinder.Count(paused.Log.State.Jobs, paused.NowMs));
 
         _jobs.Log.End(session);
         Assert.Equal(once ? 1 : 0, Late);
@@ -51,7 +51,7 @@ public sealed class LateJobTests
         resumed.NowMs++;
         resumed.Change(JobChange.Pause);
         resumed.Change(JobChange.Resume);
-        Assert.Equal(0, LateJobs.Count(resumed.Log.State.Jobs, resumed.NowMs));
+        Assert.Equal(0, OverdueJobFinder.Count(resumed.Log.State.Jobs, resumed.NowMs));
 
         RunAndEnd(session, RunOutcome.Succeeded);
         Assert.Equal(0, Late);

@@ -146,7 +146,7 @@ public sealed class LeastHoldTests
     [Trait("Category", "Slow")]
     public void The_number_of_released_locks_that_are_blocked_by_a_minimum_hold_time_is_limited()
     {
-        for (int i = 0; i < HoldingTable.MaxKeptOut; i++)
+        for (int i = 0; i < LockTable.MaxDelayedResources; i++)
         {
             _group.Acquire(_a, AtLeast($"{i}"));
             _group.Release(_a, $"{i}");

@@ -128,8 +128,8 @@ internal sealed partial class NaiveModel(StateSettings settings)
             return same ? known.Response : Answer.Rejected(ErrorCode.RequestMismatch);
         }
         bool kept = command.CancelWait is null && command.EndSession is null;
-        bool givesBack = GivesBack(what);
-        bool isFull = kept && session.Requests.Values.Count(request => GivesBack(request.What) == givesBack) >= settings.OpenRequestsPerSession;
+        bool givesBack = IsReleaseOrDowngrade(what);
+        bool isFull = kept && session.Requests.Values.Count(request => IsReleaseOrDowngrade(request.What) == givesBack) >= settings.OpenRequestsPerSession;
         // If the session has reached its limit of open requests, allow only requests that actually release or downgrade
         // a lock.
         if (isFull && (!givesBack || (command.DowngradeLock is { } downgrade && !EndsExclusive(session, downgrade))))
@@ -142,7 +142,7 @@ internal sealed partial class NaiveModel(StateSettings settings)
         return response;
     }
 
-    private static bool GivesBack(string what) =>
+    private static bool IsReleaseOrDowngrade(string what) =>
         what.StartsWith("release ", StringComparison.Ordinal) || what.StartsWith("downgrade ", StringComparison.Ordinal);
 
     private Answer InSession(ModelSession session, Command command)
@@ -189,7 +189,7 @@ internal sealed partial class NaiveModel(StateSettings settings)
                 return Answer.Rejected(ErrorCode.RequestMismatch);
             return known.Response.Outcome == Outcome.Cancelled ? known.Response : Answer.Rejected(ErrorCode.NotWaiting);
         }
-        if (session.Requests.Values.Count(taken => !GivesBack(taken.What)) >= settings.OpenRequestsPerSession)
+        if (session.Requests.Values.Count(taken => !IsReleaseOrDowngrade(taken.What)) >= settings.OpenRequestsPerSession)
             return Answer.Rejected(ErrorCode.TooManyOpenRequests);
         var cancelled = new Answer(ErrorCode.Ok, Outcome.Cancelled);
         session.Requests.Add(request, new ModelRequest("acquire *", cancelled));

@@ -35,7 +35,7 @@ internal sealed class NaiveRights(AccessPolicy asked, AccessFixture things)
         { Election: { } election } => _policy.May(who, Permission.Observe, AccessKind.Election, election.Name) ? ErrorCode.Ok : Denied(who),
         { Jobs: { } jobs } => IsSeen(who, jobs.SessionId) ? ErrorCode.Ok : ErrorCode.SessionNotFound,
         { Audit: not null } => _policy.MaySomewhere(who, Permission.Administer) ? ErrorCode.Ok : Denied(who),
-        _ => MayRead(who, watch.Config.Key) ? ErrorCode.Ok : Denied(who),
+        _ => CanRead(who, watch.Config.Key) ? ErrorCode.Ok : Denied(who),
     };
 
     private static ErrorCode Denied(Identity who) => who.Name.Length == 0 ? ErrorCode.Unauthenticated : ErrorCode.PermissionDenied;
@@ -44,20 +44,20 @@ internal sealed class NaiveRights(AccessPolicy asked, AccessFixture things)
 
     private bool May(Identity who, Command command) => command switch
     {
-        { CreateSession: not null } => _policy.MayHaveSession(who),
-        { PutConfig: { } put } => MayWrite(who, put.Key),
-        { DeleteConfig: { } delete } => MayWrite(who, delete.Key),
-        { RollBackConfig: { } back } => MayRead(who, back.Prefix) && MayWrite(who, back.Prefix),
-        { Transaction: { } transaction } => transaction.Compares.All(compare => MayRead(who, compare.Key))
+        { CreateSession: not null } => _policy.CanCreateSession(who),
+        { PutConfig: { } put } => CanWrite(who, put.Key),
+        { DeleteConfig: { } delete } => CanWrite(who, delete.Key),
+        { RollBackConfig: { } back } => CanRead(who, back.Prefix) && CanWrite(who, back.Prefix),
+        { Transaction: { } transaction } => transaction.Compares.All(compare => CanRead(who, compare.Key))
             && transaction.Then.Concat(transaction.Else).All(operation => MayDo(who, operation)),
-        { AcquireLock: { } acquire } => MayHold(who, acquire.Kind, acquire.Name) && acquire.Also.All(also => MayHold(who, also.Kind, also.Name)),
-        { AcquireLease: { } lease } => MayHold(who, HoldingKind.Lease, lease.Name),
-        { RenewLease: { } lease } => MayHold(who, HoldingKind.Lease, lease.Name),
-        { ReleaseLease: { } lease } => MayHold(who, HoldingKind.Lease, lease.Name),
-        { RequestRelease: { } request } => MayHold(who, request.Kind, request.Name),
+        { AcquireLock: { } acquire } => CanHold(who, acquire.Kind, acquire.Name) && acquire.Also.All(also => CanHold(who, also.Kind, also.Name)),
+        { AcquireLease: { } lease } => CanHold(who, HoldingKind.Lease, lease.Name),
+        { RenewLease: { } lease } => CanHold(who, HoldingKind.Lease, lease.Name),
+        { ReleaseLease: { } lease } => CanHold(who, HoldingKind.Lease, lease.Name),
+        { RequestRelease: { } request } => CanHold(who, request.Kind, request.Name),
         { ForceRelease: { } force } => _policy.May(who, Permission.Force, force.Kind, force.Name),
         { SetSemaphoreLimit: { } set } => _policy.May(who, Permission.Force, AccessKind.Semaphore, set.Name),
-        { PutJob: { } put } => MayHold(who, HoldingKind.Lock, put.Name),
+        { PutJob: { } put } => CanHold(who, HoldingKind.Lock, put.Name),
         { ChangeJob: { } change } =>
             _policy.May(who, change.Change is JobChange.RunNow or JobChange.Rerun ? Permission.Hold : Permission.Force, AccessKind.Lock, change.Name),
         { CompactConfig: not null } or { PutAccessPolicy: not null } or { CreateAccessToken: not null } or { EndAccessToken: not null }
@@ -71,16 +71,16 @@ internal sealed class NaiveRights(AccessPolicy asked, AccessFixture things)
 
     private bool May(Identity who, Query query) => query switch
     {
-        { GetConfig: { } get } => MayRead(who, get.Key),
-        { ListConfig: { } list } => MayRead(who, list.Prefix),
+        { GetConfig: { } get } => CanRead(who, get.Key),
+        { ListConfig: { } list } => CanRead(who, list.Prefix),
         { GetLock: { } get } => _policy.May(who, Permission.Observe, get.Kind, get.Name),
         { ListLocks: { } list } => _policy.May(who, Permission.Observe, list.Kind, list.Prefix),
         { ListJobs: { Name.Length: > 0 } list } => _policy.May(who, Permission.Observe, AccessKind.Lock, list.Name),
         { ListJobs: { } list } => _policy.May(who, Permission.Observe, AccessKind.Lock, list.Prefix),
-        { FindKeys: { } find } => MayRead(who, find.Prefix),
+        { FindKeys: { } find } => CanRead(who, find.Prefix),
         { FindHoldings: { HasKind: true } find } => _policy.May(who, Permission.Observe, find.Kind, find.Prefix),
         { FindHoldings: { } find } => Enum.GetValues<HoldingKind>().All(kind => _policy.May(who, Permission.Observe, kind, find.Prefix)),
-        { FindRevision: { } find } => MayRead(who, find.Prefix),
+        { FindRevision: { } find } => CanRead(who, find.Prefix),
         { ListPastHoldings: { HasKind: true } list } => _policy.May(who, Permission.Observe, list.Kind, list.Name + list.Prefix),
         { ListPastHoldings: { } list } => Enum.GetValues<HoldingKind>().All(kind => _policy.May(who, Permission.Observe, kind, list.Name + list.Prefix)),
         { ListSessions: not null } or { ListForcedReleases: not null } => _policy.MayObserveAll(who),
@@ -102,15 +102,15 @@ internal sealed class NaiveRights(AccessPolicy asked, AccessFixture things)
 
     private bool MayDo(Identity who, ConfigOperation operation) => operation switch
     {
-        { Get: { } get } => MayRead(who, get.Key),
-        { Put: { } put } => MayWrite(who, put.Key),
-        { Delete: { } delete } => MayWrite(who, delete.Key),
-        _ => MayWrite(who, operation.DeletePrefix.Prefix),
+        { Get: { } get } => CanRead(who, get.Key),
+        { Put: { } put } => CanWrite(who, put.Key),
+        { Delete: { } delete } => CanWrite(who, delete.Key),
+        _ => CanWrite(who, operation.DeletePrefix.Prefix),
     };
 
-    private bool MayRead(Identity who, string prefix) => _policy.May(who, Permission.Read, AccessKind.Config, SettingsOf(prefix));
+    private bool CanRead(Identity who, string prefix) => _policy.May(who, Permission.Read, AccessKind.Config, SettingsOf(prefix));
 
-    private bool MayWrite(Identity who, string prefix) => _policy.May(who, Permission.Write, AccessKind.Config, SettingsOf(prefix));
+    private bool CanWrite(Identity who, string prefix) => _policy.May(who, Permission.Write, AccessKind.Config, SettingsOf(prefix));
 
     /// <summary>
     /// Maps the key that stores a settings rollout to the key prefix of the settings that the rollout changes. A
@@ -119,5 +119,5 @@ internal sealed class NaiveRights(AccessPolicy asked, AccessFixture things)
     private static string SettingsOf(string name) =>
         name.StartsWith("~releases/", StringComparison.Ordinal) ? name["~releases/".Length..] : name;
 
-    private bool MayHold(Identity who, HoldingKind kind, string name) => _policy.May(who, Permission.Hold, kind, name);
+    private bool CanHold(Identity who, HoldingKind kind, string name) => _policy.May(who, Permission.Hold, kind, name);
 }

@@ -122,9 +122,9 @@ public sealed class QuotaPropertyTests
             var counts = new Dictionary<(string?, string?, QuotaKind), long>();
             foreach (Session session in state.Sessions.ById.All())
                 Add(NameOf(session.Owner), null, QuotaKind.Sessions, 1);
-            foreach (Claim claim in state.Holdings.Claims().Where(claim => claim.IsHolding || !claim.IsUpgrade))
+            foreach (LockClaim claim in state.Holdings.Claims().Where(claim => claim.IsHolding || !claim.IsUpgrade))
             {
-                foreach (ClaimPart part in claim.Parts)
+                foreach (LockClaimPart part in claim.Parts)
                 {
                     string? owner = NameOf(claim.Session?.Owner ?? claim.Lease!.Owner);
                     if (!claim.IsHolding)
@@ -132,7 +132,7 @@ public sealed class QuotaPropertyTests
                     Add(owner, part.Resource.Name, QuotaKind.Holdings, 1);
                 }
             }
-            SortedBlocks<string, ConfigRecord, OrdinalOrder>.Cursor records = state.Config.Records.All();
+            BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = state.Config.Records.All();
             while (records.MoveNext())
             {
                 Add(writers[records.Key], records.Key, QuotaKind.Keys, 1);

@@ -23,7 +23,7 @@ public sealed class SearchTests
             _group.Acquire(session, Group.Permits(name, 1, 2));
         }
 
-        (HoldingKind, string)[] all = [.. names.SelectMany(name => HoldingSearch.Kinds.Where(kind => kind != HoldingKind.Lease).Select(kind => (kind, name)))];
+        (HoldingKind, string)[] all = [.. names.SelectMany(name => LockSearch.Kinds.Where(kind => kind != HoldingKind.Lease).Select(kind => (kind, name)))];
         for (int limit = 1; limit <= all.Length + 1; limit++)
         {
             Assert.Equal(all, FindAll(new FindHoldings { Limit = limit }));
@@ -57,13 +57,13 @@ public sealed class SearchTests
     [Fact]
     public void Search_over_many_keys_stops_at_its_scan_limit_and_resumes_from_the_cursor()
     {
-        for (int i = 0; i <= HoldingSearch.MaxLooks; i++)
+        for (int i = 0; i <= LockSearch.MaxExamined; i++)
             _group.Put($"k/{i:00000}", "");
-        QueryAnswer first = _group.State.Query(new Query { FindKeys = new FindKeys { Text = $"{HoldingSearch.MaxLooks}" } });
+        QueryAnswer first = _group.State.Query(new Query { FindKeys = new FindKeys { Text = $"{LockSearch.MaxExamined}" } });
         Assert.Empty(first.Entries);
         Assert.True(first.More);
-        QueryAnswer rest = _group.State.Query(new Query { FindKeys = new FindKeys { Text = $"{HoldingSearch.MaxLooks}", AfterKey = first.LastName } });
-        Assert.Equal($"k/{HoldingSearch.MaxLooks}", Assert.Single(rest.Entries).Key);
+        QueryAnswer rest = _group.State.Query(new Query { FindKeys = new FindKeys { Text = $"{LockSearch.MaxExamined}", AfterKey = first.LastName } });
+        Assert.Equal($"k/{LockSearch.MaxExamined}", Assert.Single(rest.Entries).Key);
         Assert.False(rest.More);
     }
 

@@ -99,7 +99,7 @@ public sealed class StatePropertyTests
                 continue;
             foreach (CoordinationState counted in (CoordinationState[])[group.State, copy.State])
             {
-                ILookup<bool, Claim> claims = counted.Holdings.Claims().ToLookup(claim => claim.IsHolding);
+                ILookup<bool, LockClaim> claims = counted.Holdings.Claims().ToLookup(claim => claim.IsHolding);
                 Assert.Equal((claims[true].Count(), claims[false].Count()), (counted.HoldingCount, counted.WaitingCount));
             }
             Assert.Equal(group.Snapshot(), copy.Snapshot());

@@ -36,9 +36,9 @@ public sealed class SummaryTests
     public void Locks_beyond_the_scan_limit_are_counted_and_marked_as_approximate()
     {
         long session = _group.Create(Hour);
-        for (int i = 0; i < HoldingSearch.MaxLooks + 300; i++)
+        for (int i = 0; i < LockSearch.MaxExamined + 300; i++)
             _group.Acquire(session, $"orders/{i}");
-        Assert.Equal(new Summary { Locks = HoldingSearch.MaxLooks + 300, Approximate = true, HasActivity = true }, Summarize(_group));
+        Assert.Equal(new Summary { Locks = LockSearch.MaxExamined + 300, Approximate = true, HasActivity = true }, Summarize(_group));
     }
 
     [Fact]
@@ -145,11 +145,11 @@ public sealed class SummaryTests
         long session = _group.Create(Hour);
         for (int i = 0; i < 400; i++)
         {
-            SetClock(Noon + (i * ActivityHistory.IntervalMs));
+            SetClock(Noon + (i * LockActivityHistory.IntervalMs));
             _group.Acquire(session, $"{i}");
         }
         Assert.Equal(360, Summarize(_group, unixMs: 0).Activity.Count);
-        Assert.Empty(Summarize(_group, Noon + (3 * ActivityHistory.RetentionMs)).Activity);
+        Assert.Empty(Summarize(_group, Noon + (3 * LockActivityHistory.RetentionMs)).Activity);
 
         SetClock(Noon);
         _group.Acquire(session, "earlier");

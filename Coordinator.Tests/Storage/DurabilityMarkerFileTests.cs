@@ -91,9 +91,9 @@ public sealed class DurabilityMarkerFileTests(PostgresServer server) : StorageTe
     [Fact]
     public async Task Any_role_can_read_the_WAL_position_and_the_position_only_advances()
     {
-        DatabaseMoment before = await ServerHistory.ReadMomentAsync(Admin);
+        DatabaseMoment before = await WalPositionReader.ReadMomentAsync(Admin);
         await ExecuteAsync("CREATE ROLE nobody_in_particular; CREATE TABLE something AS SELECT 1 AS one; SET ROLE nobody_in_particular");
-        DatabaseMoment now = await ServerHistory.ReadMomentAsync(Admin);
+        DatabaseMoment now = await WalPositionReader.ReadMomentAsync(Admin);
         await ExecuteAsync("RESET ROLE; DROP ROLE nobody_in_particular");
         Assert.True(now.Continues(before));
         Assert.True(now.Lsn > before.Lsn, $"{now} after {before}");

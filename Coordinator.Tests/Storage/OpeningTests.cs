@@ -145,7 +145,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
 
         await ActivateAsync(await OpenAsync(), 1);
         Assert.Equal(SchemaMigrations.Version, await VersionAsync());
-        await Assert.ThrowsAsync<SchemaTooNewException>(() => Migrator.MigrateAsync(Admin, [.. SchemaMigrations.Steps.Take(ReleasedVersion)]));
+        await Assert.ThrowsAsync<SchemaTooNewException>(() => SchemaMigrator.MigrateAsync(Admin, [.. SchemaMigrations.Steps.Take(ReleasedVersion)]));
     }
 
     private async Task<int> VersionAsync() => (int)await QueryAsync<long>("SELECT count(*) FROM coordinator.schema_version");

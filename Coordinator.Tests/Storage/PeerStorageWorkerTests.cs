@@ -67,7 +67,7 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
 
         string why = await PostedAsync() switch
         {
-            PeerInput.WentBack found => found.Why,
+            PeerInput.RolledBack found => found.Why,
             PeerInput.Halt { State: ServiceState.Stopped } stopped => stopped.Why,
             var other => $"{other}",
         };

@@ -210,8 +210,8 @@ public sealed class PoolerTests(PostgresServer server) : StorageTest(server)
         PostgresException postgres = new("invalid memory alloc request size", "ERROR", "ERROR", PostgresErrorCodes.InternalError, file: "mcxt.c");
 
         Assert.True(pooler.IsPoolerOutage());
-        Assert.Null(DamagedStorage.DescribeIfPersistent(pooler));
-        Assert.NotNull(DamagedStorage.DescribeIfPersistent(postgres));
+        Assert.Null(CorruptionDetector.DescribeIfPersistent(pooler));
+        Assert.NotNull(CorruptionDetector.DescribeIfPersistent(postgres));
     }
 
     private PeerDatabaseOptions Through(PgBouncer pooler) => Options() with { ConnectionString = pooler.ConnectionString(Database) };

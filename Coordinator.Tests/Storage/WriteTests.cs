@@ -41,7 +41,7 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
-        var tails = new LastStoredEntries();
+        var tails = new StoredLogRanges();
         PeerSighting[] seen = [];
         for (int i = 1; i <= 4; i++)
         {
@@ -57,7 +57,8 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
     }
 
     private async Task<IReadOnlyList<PeerSighting>> StoredSightingsAsync(PeerKey key) =>
-        SightingsCodec.Decode(key, await QueryAsync<byte[]>($"SELECT sightings FROM coordinator.peer WHERE group_id = {key.Group} AND peer_id = {key.Peer}"));
+        ObservedPositionsCodec.Decode(
+            key, await QueryAsync<byte[]>($"SELECT sightings FROM coordinator.peer WHERE group_id = {key.Group} AND peer_id = {key.Peer}"));
 
     [Fact]
     public async Task Consecutive_writes_of_one_activation_all_commit()

@@ -71,7 +71,7 @@ public sealed class SpansTests : IDisposable
         Guid mark = Guid.NewGuid();
         foreach (string parent in (string[])["", "00-nonsense"])
         {
-            ServerFrame response = await client.AskAsync(new ClientFrame
+            ServerFrame response = await client.RequestAsync(new ClientFrame
             {
                 CorrelationId = 1,
                 TraceParent = parent,

@@ -46,7 +46,7 @@ internal static class StoredData
     /// Creates a data folder and loads the dump into the folder's private PostgreSQL server. The result looks like the
     /// folder of a stopped silo.
     /// </summary>
-    public static async Task MakeFolderAsync(SiloHome home, string name)
+    public static async Task CreateFolderAsync(SiloHome home, string name)
     {
         TraversableFolder.Create(home.DataFolder);
         using PrivatePostgres postgres = PrivateServer.Of(home);

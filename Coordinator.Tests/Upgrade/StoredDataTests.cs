@@ -23,7 +23,7 @@ public sealed class StoredDataTests
     public async Task Data_folder_of_an_embedded_host_opens_with_all_its_state(params string[] words)
     {
         using SiloHome home = new();
-        await StoredData.MakeFolderAsync(home, StoredData.Embedded);
+        await StoredData.CreateFolderAsync(home, StoredData.Embedded);
         await using (SiloProcess silo = SiloProcess.Start(home, words))
         {
             await silo.ReadyAsync();
@@ -42,7 +42,7 @@ public sealed class StoredDataTests
     {
         const string Version = "SELECT max(version)::bigint FROM coordinator.schema_version";
         using SiloHome home = new();
-        await StoredData.MakeFolderAsync(home, StoredData.Embedded);
+        await StoredData.CreateFolderAsync(home, StoredData.Embedded);
         await RunAsync(async () =>
         {
             await PutAsync("before");
@@ -119,7 +119,7 @@ public sealed class StoredDataTests
         try
         {
             await Task.WhenAll(RunningCluster.All.Select(
-                silo => StoredData.MakeFolderAsync(cluster.Home(silo), RunningCluster.IdOf(silo))));
+                silo => StoredData.CreateFolderAsync(cluster.Home(silo), RunningCluster.IdOf(silo))));
             await cluster.InitializeAsync();
             foreach (int silo in RunningCluster.All)
                 await StoredData.CheckAsync(cluster.Home(silo).Address, StoredData.Cluster);

@@ -13,13 +13,13 @@ public static class QueryRules
     {
         Query.QueryOneofCase.GetConfig =>
             CheckName(query.GetConfig.Key) ?? CheckRevision(query.GetConfig.Revision),
-        Query.QueryOneofCase.GetLock => HoldingRules.CheckKind(query.GetLock.Kind) ?? CheckName(query.GetLock.Name),
+        Query.QueryOneofCase.GetLock => LockCommandRules.CheckKind(query.GetLock.Kind) ?? CheckName(query.GetLock.Name),
         Query.QueryOneofCase.GetSession => CheckSession(query.GetSession.SessionId),
         Query.QueryOneofCase.ListConfig =>
             CheckPage(query.ListConfig.Prefix, query.ListConfig.AfterKey, query.ListConfig.Limit)
             ?? CheckRevision(query.ListConfig.Revision),
         Query.QueryOneofCase.ListLocks =>
-            HoldingRules.CheckKind(query.ListLocks.Kind)
+            LockCommandRules.CheckKind(query.ListLocks.Kind)
             ?? CheckPage(query.ListLocks.Prefix, query.ListLocks.AfterName, query.ListLocks.Limit),
         Query.QueryOneofCase.ListSessions =>
             CheckSession(query.ListSessions.AfterSessionId) ?? CheckPage("", "", query.ListSessions.Limit),
@@ -73,7 +73,7 @@ public static class QueryRules
         fromMs < 0 || toMs < 0 ? (ErrorCode.InvalidRequest, "Times must not be earlier than 1970.") : null;
 
     private static (ErrorCode, string)? CheckPastHoldings(ListPastHoldings list) =>
-        HoldingRules.CheckKind(list.Kind) ?? CheckNumber(list.BeforeNumber) ?? CheckTimes(list.FromUnixMs, list.ToUnixMs)
+        LockCommandRules.CheckKind(list.Kind) ?? CheckNumber(list.BeforeNumber) ?? CheckTimes(list.FromUnixMs, list.ToUnixMs)
         ?? CheckPage(list.Prefix, "", list.Limit)
         ?? (list.Name.Length == 0 ? null
             : list.Prefix.Length > 0 ? (ErrorCode.InvalidRequest, "Specify either a name or a prefix, but not both.")
@@ -88,7 +88,7 @@ public static class QueryRules
         list.AfterNumber < 0 ? (ErrorCode.InvalidRequest, "The number of a forced release must not be negative.") : null;
 
     private static (ErrorCode, string)? CheckSearch(FindHoldings find) =>
-        HoldingRules.CheckKind(find.Kind) ?? HoldingRules.CheckKind(find.AfterKind)
+        LockCommandRules.CheckKind(find.Kind) ?? LockCommandRules.CheckKind(find.AfterKind)
         ?? CheckPage(find.Prefix, find.AfterName, find.Limit) ?? CheckText(find.Text);
 
     private static (ErrorCode, string)? CheckSearch(FindKeys find) =>

@@ -94,7 +94,7 @@ public sealed partial class RawNode
     /// Whether this peer is a leader with nothing to send. This means that every peer has the leader's complete log,
     /// all entries are committed and applied, and no read, leadership transfer or joint configuration is in progress.
     /// </summary>
-    public bool IsLeaderAtRest => _core.IsLeaderAtRest && !HasReady;
+    public bool IsLeaderAtRest => _core.IsLeaderIdle && !HasReady;
 
     /// <summary>Starts an election, unless this peer is already the leader or is not eligible.</summary>
     public void Campaign() => _core.Step(new Message { Type = MessageType.Hup, From = Id });

@@ -21,25 +21,25 @@ namespace Coordinator.Replica;
 public sealed class ReplicaMachine
 {
     private readonly ReplicaContext _replica;
-    private readonly ReplicaService _service;
-    private readonly HeardPeers _peers;
+    private readonly ReplicaAvailability _service;
+    private readonly PeerContactTracker _peers;
     private readonly LogTime _time;
-    private readonly HoldBackEnd _holdBack;
+    private readonly GracePeriodEnd _holdBack;
     private readonly EpochChecks _epochs;
-    private readonly StorageHistoryCheck _history;
-    private readonly StorageStall _stall;
+    private readonly StorageRollbackDetector _history;
+    private readonly StorageStallDetector _stall;
     private readonly Quiescence _quiescence;
-    private readonly ElectionAttempts _elections;
+    private readonly ElectionTimingOverride _elections;
     private readonly LeadershipTransfer _transfer;
     private readonly LeaderWarnings _warnings;
-    private readonly StateComparison _comparison;
+    private readonly StateHashComparison _comparison;
     private readonly ReplicaSnapshots _snapshots;
-    private readonly CommandResponses _commands;
-    private readonly OrderedReleases _ordered;
-    private readonly Proposer _proposer;
-    private readonly FeatureLevelRaises _raises;
-    private readonly ReadResponses _reads;
-    private readonly WatchResponses _watches;
+    private readonly CommandResponder _commands;
+    private readonly EarlyReleaseAcknowledger _ordered;
+    private readonly CommandProposer _proposer;
+    private readonly FeatureLevelUpgrader _raises;
+    private readonly ReadResponder _reads;
+    private readonly WatchResponder _watches;
     private readonly EntryApplier _applier;
     private readonly IncomingMessages _incoming;
     private readonly OutgoingMessages _outgoing;
@@ -69,35 +69,35 @@ public sealed class ReplicaMachine
             loaded = loaded.WithBlankState();
         _replica = new ReplicaContext(options, loaded.Key, CoordinationState.ReadSnapshot(loaded.Snapshot.Data), nowUs);
         _tickedUs = nowUs;
-        var checks = new StateChecks(options);
+        var checks = new StateHashSchedule(options);
         var rounds = new ReadRounds(options.TickUs * options.HeartbeatTicks * 2);
-        _peers = new HeardPeers(_replica, checks);
+        _peers = new PeerContactTracker(_replica, checks);
         _time = new LogTime(_replica, _peers);
-        _holdBack = new HoldBackEnd(_replica, _time);
-        var envelopes = new Envelopes(_replica, _peers, checks, _time);
+        _holdBack = new GracePeriodEnd(_replica, _time);
+        var envelopes = new EnvelopeFactory(_replica, _peers, checks, _time);
         _epochs = new EpochChecks(_replica, rounds);
-        _history = new StorageHistoryCheck(_replica, _peers, envelopes, _epochs);
-        _stall = new StorageStall(_replica, _epochs);
+        _history = new StorageRollbackDetector(_replica, _peers, envelopes, _epochs);
+        _stall = new StorageStallDetector(_replica, _epochs);
         _quiescence = new Quiescence(_replica, _peers, envelopes, Woken);
-        _elections = new ElectionAttempts(_replica);
+        _elections = new ElectionTimingOverride(_replica);
         _transfer = new LeadershipTransfer(_replica, _stall);
         _warnings = new LeaderWarnings(_replica, _peers);
-        _comparison = new StateComparison(_replica, _peers, checks, _time);
+        _comparison = new StateHashComparison(_replica, _peers, checks, _time);
         _snapshots = new ReplicaSnapshots(_replica, _peers);
-        _commands = new CommandResponses(_replica, _time);
-        _raises = new FeatureLevelRaises(_replica, _peers, _commands);
+        _commands = new CommandResponder(_replica, _time);
+        _raises = new FeatureLevelUpgrader(_replica, _peers, _commands);
         var peerChanges = new PeerChangeRequests(_replica, _peers, _quiescence, _commands);
-        _ordered = new OrderedReleases(_replica, _commands, rounds);
-        _proposer = new Proposer(_replica, _time, _commands, new CommandChecks(_replica, _commands), _transfer, peerChanges, _raises, _ordered);
-        _watches = new WatchResponses(_replica, rounds, _quiescence, _time);
-        _reads = new ReadResponses(_replica, rounds, _epochs, _time, _snapshots, _watches);
-        _service = new ReplicaService(_replica, _quiescence, _time, _history, _commands, _proposer, _reads, _watches);
+        _ordered = new EarlyReleaseAcknowledger(_replica, _commands, rounds);
+        _proposer = new CommandProposer(_replica, _time, _commands, new CommandPreconditions(_replica, _commands), _transfer, peerChanges, _raises, _ordered);
+        _watches = new WatchResponder(_replica, rounds, _quiescence, _time);
+        _reads = new ReadResponder(_replica, rounds, _epochs, _time, _snapshots, _watches);
+        _service = new ReplicaAvailability(_replica, _quiescence, _time, _history, _commands, _proposer, _reads, _watches);
         _applier = new EntryApplier(_replica, _service, _history, _comparison, _quiescence, _commands, _watches);
         _incoming = new IncomingMessages(_replica, _service, _peers, _history, _epochs, _quiescence, _time, _commands, DrainRaft);
         _outgoing = new OutgoingMessages(_replica, envelopes, _epochs, _stall, _quiescence, _snapshots);
 
         _applier.StateLoaded();
-        _history.Sightings.Load(loaded.Sightings);
+        _history.ObservedPositions.Load(loaded.Sightings);
         Activate(loaded);
         if (level > options.SupportedLevel)
             Halt(ServiceState.Stopped, FeatureLevels.Unsupported(level, options.SupportedLevel));
@@ -142,7 +142,7 @@ public sealed class ReplicaMachine
     internal bool IsInstalling => _replica.Writes.Installing is not null;
 
     /// <summary>An observer of applied entries, for invariant checks.</summary>
-    internal AppliedHook? Applied
+    internal EntryAppliedCallback? Applied
     {
         get => _applier.Hook;
         set => _applier.Hook = value;
@@ -234,10 +234,10 @@ public sealed class ReplicaMachine
     /// Counts the scheduled jobs that are overdue for a successful run. This method scans all jobs and does not wake an
     /// idle group.
     /// </summary>
-    public int CountLateJobs() => LateJobs.Count(State.Jobs, _replica.UnixMs);
+    public int CountLateJobs() => OverdueJobFinder.Count(State.Jobs, _replica.UnixMs);
 
     /// <summary>Counts the scheduled jobs that cannot run because no instance registers them.</summary>
-    public int CountUnregisteredJobs() => UnregisteredJobs.Count(State, "");
+    public int CountUnregisteredJobs() => UnregisteredJobCounter.Count(State, "");
 
     /// <summary>
     /// Finds the acquire requests that have waited long enough to need an operator's attention. This method scans all
@@ -358,7 +358,7 @@ public sealed class ReplicaMachine
         _reads.Submit(ticket);
     }
 
-    /// <inheritdoc cref="WatchResponses.Submit"/>
+    /// <inheritdoc cref="WatchResponder.Submit"/>
     public void Submit(WatchTicket ticket)
     {
         ArgumentNullException.ThrowIfNull(ticket);
@@ -484,7 +484,7 @@ public sealed class ReplicaMachine
             return;
         if (loaded.Snapshot.Pointer.Index > State.AppliedIndex)
             _applier.Replace(CoordinationState.ReadSnapshot(loaded.Snapshot.Data));
-        _history.Sightings.StoreAgain(_replica.NowUs);
+        _history.ObservedPositions.StoreAgain(_replica.NowUs);
         Activate(loaded);
         _service.Run();
         _applier.MembershipChanged();
@@ -515,7 +515,7 @@ public sealed class ReplicaMachine
     }
 
     /// <summary>Quarantines the replica because its storage was rolled back (safety rule 4).</summary>
-    public void WentBack(string why) => _service.WentBack(why);
+    public void WentBack(string why) => _service.OnRolledBack(why);
 
     /// <summary>
     /// Takes this replica out of service. Pending requests that may still take effect complete with an unknown outcome.
@@ -548,7 +548,7 @@ public sealed class ReplicaMachine
     private void Activate(LoadedPeer loaded)
     {
         _replica.Activation = new Activation(
-            _replica.Options, loaded, State, _applier.Terms, _history.Sightings, ++_activationCount, () => _snapshots.ToSend(_applier.MembershipIndex));
+            _replica.Options, loaded, State, _applier.Terms, _history.ObservedPositions, ++_activationCount, () => _snapshots.ToSend(_applier.MembershipIndex));
         _epochs.Reset();
         _peers.ForgetTimes();
     }
@@ -559,7 +559,7 @@ public sealed class ReplicaMachine
 
     // Both a quorum and the database must have responded recently. A stalled database cannot confirm this activation's
     // epoch, so neither reads nor writes could complete.
-    private bool HasRecentResponses => _replica.NowUs - Math.Max(_peers.QuorumHeardUs(), _quiescence.WokenUs) <= _replica.Options.ElectionTimeoutUs
+    private bool HasRecentResponses => _replica.NowUs - Math.Max(_peers.QuorumContactUs(), _quiescence.WokenUs) <= _replica.Options.ElectionTimeoutUs
         && _replica.NowUs - _epochs.ConfirmedUs <= 2 * _replica.Options.ElectionTimeoutUs + _epochs.ExtraIntervalUs;
 
     private bool IsSinglePeer => _epochs.ExtraIntervalUs > 0;
@@ -650,7 +650,7 @@ public sealed class ReplicaMachine
             ConfirmAfterReleases(message);
         else if (message.To != PeerId.LocalAppendThread)
             _outgoing.Send(message);
-        else if (message.Snapshot is not { } snapshot || _applier.MayInstall(snapshot))
+        else if (message.Snapshot is not { } snapshot || _applier.CanInstall(snapshot))
             _outgoing.Store(message);
     }
 

@@ -13,7 +13,7 @@ public static class CoordinatorGrainExtensions
 {
     private static readonly ConditionalWeakTable<IGrainFactory, CoordinatorClient> Clients = [];
     private static readonly ConditionalWeakTable<IGrainFactory, Func<bool>> Reaches = [];
-    private static readonly ConditionalWeakTable<IGrainFactory, OpenCalls> Calls = [];
+    private static readonly ConditionalWeakTable<IGrainFactory, PendingGrainCalls> Calls = [];
 
     /// <summary>
     /// Gets the shared Coordinator client of a grain factory. The client communicates through grain calls.
@@ -58,7 +58,7 @@ public static class CoordinatorGrainExtensions
     /// another silo and never close.
     /// </param>
     internal static Task DrainAsync(this IGrainFactory grains, bool isAlone) =>
-        Calls.GetOrCreateValue(grains).DrainAsync(isAlone ? OpenCalls.WaitTimeout : OpenCalls.WaitTimeout / 10);
+        Calls.GetOrCreateValue(grains).DrainAsync(isAlone ? PendingGrainCalls.WaitTimeout : PendingGrainCalls.WaitTimeout / 10);
 
     /// <summary>Registers a check for whether grain calls are possible.</summary>
     /// <param name="reaches">

@@ -14,7 +14,7 @@ namespace Coordinator.Client.Orleans;
 internal sealed class GrainChannel : IMessageChannel
 {
     private readonly IGrainFactory _grains;
-    private readonly OpenCalls _calls;
+    private readonly PendingGrainCalls _calls;
     private readonly IConnectionGrain _grain;
     private long _sent;
     private long _received;
@@ -22,7 +22,7 @@ internal sealed class GrainChannel : IMessageChannel
 
     /// <summary>Creates a connection that a new connection grain serves.</summary>
     /// <param name="calls">Tracks the open connection and its pending grain calls.</param>
-    public GrainChannel(IGrainFactory grains, OpenCalls calls)
+    public GrainChannel(IGrainFactory grains, PendingGrainCalls calls)
     {
         _grains = grains;
         _calls = calls;
@@ -68,7 +68,7 @@ internal sealed class GrainChannel : IMessageChannel
 
     private async Task SendCountedAsync(byte[] message)
     {
-        using OpenCalls.Scope call = _calls.Open();
+        using PendingGrainCalls.Scope call = _calls.Open();
         ThrowIfEnded();
         long number = _sent++;
         try
@@ -83,7 +83,7 @@ internal sealed class GrainChannel : IMessageChannel
 
     private async Task<byte[]?> ReceiveCountedAsync()
     {
-        using OpenCalls.Scope call = _calls.Open();
+        using PendingGrainCalls.Scope call = _calls.Open();
         ThrowIfEnded();
         try
         {

@@ -33,7 +33,7 @@ internal sealed class SiloApi : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    public Task<JsonObject> GetAsync(string path, CancellationToken cancelled) => AskAsync(HttpMethod.Get, path, null, isRepeatable: true, cancelled);
+    public Task<JsonObject> GetAsync(string path, CancellationToken cancelled) => RequestAsync(HttpMethod.Get, path, null, isRepeatable: true, cancelled);
 
     /// <summary>Reads all pages of a listing.</summary>
     /// <param name="path">The path, including a query string.</param>
@@ -63,7 +63,7 @@ internal sealed class SiloApi : IDisposable
     /// A change was sent, but no response confirmed its outcome.
     /// </exception>
     /// <exception cref="CoordinatorTimeoutException">No server responded, and nothing was changed.</exception>
-    public async Task<JsonObject> AskAsync(HttpMethod method, string path, JsonNode? body, bool isRepeatable, CancellationToken cancelled)
+    public async Task<JsonObject> RequestAsync(HttpMethod method, string path, JsonNode? body, bool isRepeatable, CancellationToken cancelled)
     {
         long begun = Stopwatch.GetTimestamp();
         using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancelled);

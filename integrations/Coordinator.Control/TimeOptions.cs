@@ -9,7 +9,7 @@ namespace Coordinator.Control;
 /// </summary>
 internal static class TimeOptions
 {
-    public static Option<ReadTime?> Make(string name, string description) => new(name)
+    public static Option<ReadTime?> Create(string name, string description) => new(name)
     {
         Description = $"{description} Examples: {TimeText.Examples}. The default time zone is this machine's.",
         HelpName = "time",

@@ -33,7 +33,7 @@ internal sealed class ApplicationSilo(IServiceProvider services, InstanceSetting
     {
         (SiloHost host, Task<Guid> bootstrapped, _, CancellationToken ending) = _running!;
         HttpInterfaceOptions interfaces = services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value;
-        return OwnConnection.Open(host.Groups, interfaces, await bootstrapped.WaitAsync(cancellationToken), LocalHosting.LogOf(services), ending);
+        return InProcessConnection.Open(host.Groups, interfaces, await bootstrapped.WaitAsync(cancellationToken), LocalHosting.LogOf(services), ending);
     }
 
     /// <summary>Creates a missing database before Orleans uses it.</summary>
@@ -59,7 +59,7 @@ internal sealed class ApplicationSilo(IServiceProvider services, InstanceSetting
         ILocalSiloDetails silo = services.GetRequiredService<ILocalSiloDetails>();
         _running = new RunningHost(
             new GroupsHost(groups, services.GetRequiredService<DatabaseOwnership>(), silo.Name), groups.Founded, silo.SiloAddress.Endpoint.Address,
-            services.GetRequiredService<SiloEnding>().Token);
+            services.GetRequiredService<SiloStoppingSignal>().Token);
         Database.Tables = OrleansTables.SourceOf(services);
         availability.BeginStart();
         _following = availability.FollowAsync(_running, Database);

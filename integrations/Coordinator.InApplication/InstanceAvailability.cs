@@ -123,7 +123,7 @@ internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable
                         Report(DatabaseReturned, logsChange: false);
                 }
                 TimeSpan interval = hasJoined ? CheckInterval : IsStarting ? StartCheckInterval : 10 * StartCheckInterval;
-                await Polling.DelayAsync(interval, TimeProvider.System, running.Ending);
+                await AlignedPolling.DelayAsync(interval, TimeProvider.System, running.Ending);
             }
         }
         catch (OperationCanceledException) when (running.Ending.IsCancellationRequested)

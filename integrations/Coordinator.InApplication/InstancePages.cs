@@ -38,7 +38,7 @@ internal sealed class InstancePages(ILocalSilo silo, IEndpointRouteBuilder endpo
         Endpoint endpoint = context.GetEndpoint()!;
         if (!await IsAuthorizationConfiguredAsync(endpoint, context))
         {
-            await Problems.WriteAsync(context, ErrorCode.PermissionDenied, Forgotten);
+            await ProblemDetailsWriter.WriteAsync(context, ErrorCode.PermissionDenied, Forgotten);
             return;
         }
         context.Features.Set(await CallerOfAsync(context));

@@ -21,7 +21,7 @@ internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceColle
     private readonly TaskCompletionSource<ILocalSilo> _running = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // The sources of a starting application share one read of the database, without keeping the state in memory.
-    private readonly WeakReference<StoredSilo[]> _stored = new(null!);
+    private readonly WeakReference<StoredStateGateway[]> _stored = new(null!);
     private volatile HttpInterfaceOptions _interfaces = new();
 
     /// <summary>Whether the peers run in the application's own Orleans silos.</summary>
@@ -54,12 +54,13 @@ internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceColle
 
     private async Task<IMessageChannel> OpenStoredAsync(CancellationToken cancellationToken)
     {
-        if (_running.Task.IsCompleted || !_stored.TryGetTarget(out StoredSilo[]? groups))
+        if (_running.Task.IsCompleted || !_stored.TryGetTarget(out StoredStateGateway[]? groups))
         {
-            groups = [.. (await StoredState.ReadGroupsAsync(InstanceDatabase.Of(read()), cancellationToken)).Select(state => new StoredSilo(state))];
+            groups =
+                [.. (await StoredStateReader.ReadGroupsAsync(InstanceDatabase.Of(read()), cancellationToken)).Select(state => new StoredStateGateway(state))];
             _stored.SetTarget(groups);
         }
-        return OwnConnection.Open(groups, _interfaces, groups[0].ClusterId, NullLogger.Instance, CancellationToken.None);
+        return InProcessConnection.Open(groups, _interfaces, groups[0].ClusterId, NullLogger.Instance, CancellationToken.None);
     }
 
     private async Task<IMessageChannel> OpenAsync(CancellationToken cancellationToken) =>
@@ -70,7 +71,7 @@ internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceColle
         if (IsInApplicationSilo)
             throw new InvalidOperationException("Its Orleans silo is not running. Drop the rollout in the console or with coordctl.");
         InstanceOptions options = read();
-        await new InstanceRun(
+        await new InstanceSiloRunner(
             options, _interfaces, InstanceDatabase.Of(options), IsResettable, NullLoggerFactory.Instance, ServeAsync, _ => { }, cancellationToken).RunAsync();
 
         async Task ServeAsync(RunningHost running, CancellationTokenSource ending)
@@ -78,7 +79,7 @@ internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceColle
             Guid cluster = await running.Bootstrapped.WaitAsync(ending.Token);
             CoordinatorClientOptions connection = new();
             OwnService.Connect(
-                connection, _ => Task.FromResult(OwnConnection.Open(running.Host.Groups, _interfaces, cluster, NullLogger.Instance, running.Ending)));
+                connection, _ => Task.FromResult(InProcessConnection.Open(running.Host.Groups, _interfaces, cluster, NullLogger.Instance, running.Ending)));
             await using CoordinatorClient client = new(connection);
             await use(client);
         }

@@ -76,7 +76,7 @@ internal sealed class InstanceSilo(
     {
         Start();
         (SiloHost host, Task<Guid> bootstrapped, _, CancellationToken ending) = await _running.Task.WaitAsync(cancellationToken);
-        return OwnConnection.Open(host.Groups, interfaces.Value, await bootstrapped.WaitAsync(cancellationToken), _log, ending);
+        return InProcessConnection.Open(host.Groups, interfaces.Value, await bootstrapped.WaitAsync(cancellationToken), _log, ending);
     }
 
     /// <summary>
@@ -107,7 +107,7 @@ internal sealed class InstanceSilo(
     public Task StartedAsync(CancellationToken cancellationToken)
     {
         if (!_stopping.IsCancellationRequested && Running?.Groups.Any(group => group.Leader() is not null) != true)
-            TakeoverWarmUp.Start(new GuardedLogger(_log));
+            TakeoverWarmUp.Start(new ExceptionSafeLogger(_log));
         return Task.CompletedTask;
     }
 
@@ -202,7 +202,7 @@ internal sealed class InstanceSilo(
 
     private async Task RunAsync()
     {
-        InstanceRun? run = null;
+        InstanceSiloRunner? run = null;
         TimeSpan pause = MinPause;
         while (!_stopping.IsCancellationRequested)
         {
@@ -210,7 +210,7 @@ internal sealed class InstanceSilo(
             InstanceFailure failure;
             try
             {
-                run ??= new InstanceRun(
+                run ??= new InstanceSiloRunner(
                     options.Value, interfaces.Value, Database, availability.IsResettable, loggers, ServeAsync, availability.Report, _stopping.Token)
                 {
                     SessionTtl = services.GetRequiredService<IOptionsMonitor<CoordinatorClientOptions>>().CurrentValue.SessionTtl,

@@ -16,8 +16,8 @@ namespace Coordinator.InApplication;
 /// <param name="policies">The authorization policies that the user must continue to satisfy.</param>
 internal sealed class SignInCheck(HttpContext request, string[] schemes, DateTimeOffset? expires, string[] policies, ILogger log)
 {
-    private readonly TimeProvider _time = InterfaceServices.TimeOf(request);
-    private readonly long _begunAt = InterfaceServices.TimeOf(request).GetTimestamp();
+    private readonly TimeProvider _time = ClientInterfaceServices.TimeOf(request);
+    private readonly long _begunAt = ClientInterfaceServices.TimeOf(request).GetTimestamp();
     private TimeSpan _checkedAfter;
     private bool _isValid = true;
     private bool _hasFailed;
@@ -35,7 +35,7 @@ internal sealed class SignInCheck(HttpContext request, string[] schemes, DateTim
     public async Task<bool> IsStillValidAsync(CancellationToken abandoned)
     {
         TimeSpan elapsed = _time.GetElapsedTime(_begunAt);
-        if (!_isValid || elapsed - _checkedAfter < Caller.LookInterval / 2)
+        if (!_isValid || elapsed - _checkedAfter < Caller.PollInterval / 2)
             return _isValid;
         _checkedAfter = elapsed;
         // Cancel only the wait. The check uses a copy of the request, so it can outlive the request.

@@ -24,17 +24,17 @@ internal static class OperatorTokenFile
     /// </summary>
     /// <returns>The options with the token and the file's path filled in.</returns>
     /// <exception cref="StartupException">The file cannot be read or written.</exception>
-    public static CoordinatorOptions ReadOrMake(CoordinatorOptions options)
+    public static CoordinatorOptions ReadOrCreate(CoordinatorOptions options)
     {
         string path = options.OperatorTokenPath ?? PathIn(options.DataFolder);
-        return options with { OperatorToken = ReadOrMake(path, mayMake: options.OperatorTokenPath is null), OperatorTokenPath = path };
+        return options with { OperatorToken = ReadOrCreate(path, mayMake: options.OperatorTokenPath is null), OperatorTokenPath = path };
     }
 
     /// <summary>Reads the token from an existing file.</summary>
     /// <exception cref="StartupException">The file cannot be read or the token is too short.</exception>
-    public static string Read(string path) => ReadOrMake(path, mayMake: false);
+    public static string Read(string path) => ReadOrCreate(path, mayMake: false);
 
-    private static string ReadOrMake(string path, bool mayMake)
+    private static string ReadOrCreate(string path, bool mayMake)
     {
         try
         {

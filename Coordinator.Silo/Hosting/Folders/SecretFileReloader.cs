@@ -31,7 +31,7 @@ internal sealed class SecretFileReloader(CoordinatorOptions options, Action<Coor
         _stopping.Dispose();
     }
 
-    internal void Look()
+    internal void Check()
     {
         foreach (SecretFile file in _files)
         {
@@ -62,7 +62,7 @@ internal sealed class SecretFileReloader(CoordinatorOptions options, Action<Coor
         try
         {
             for (; ; await Task.Delay(Interval, time, _stopping.Token))
-                Look();
+                Check();
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {

@@ -4,7 +4,7 @@ using Coordinator.Replica.State;
 using Coordinator.Server.Hosts;
 using Coordinator.Silo.Backups;
 using ClockOffset = Coordinator.Peers.ClockOffset;
-using ProgramVersion = Coordinator.Peers.ProgramVersion;
+using ProgramVersion = Coordinator.Peers.BuildVersion;
 
 namespace Coordinator.Silo.Hosting;
 
@@ -36,7 +36,7 @@ internal sealed class SiloWarningChecks(
     private readonly HashSet<int> _largeConfigurations = [];
     private readonly HashSet<int> _deadlocked = [];
     private readonly HashSet<int> _longWaits = [];
-    private bool _areClocksApart;
+    private bool _hasClockSkew;
     private bool _mayAllAdminister;
     private bool _isHeldBack;
     private string? _encryptsOtherwise;
@@ -56,7 +56,7 @@ internal sealed class SiloWarningChecks(
     /// </summary>
     public string? DatabaseFolder { get; set; }
 
-    public Disks Disks { get; init; } = new();
+    public DiskSpaceReader Disks { get; init; } = new();
 
     /// <summary>Whether callers must authenticate.</summary>
     public bool RequiresAuthentication { get; init; }
@@ -218,19 +218,19 @@ internal sealed class SiloWarningChecks(
             return;
         certificate.Renew();
         certificate.Remind();
-        if (certificate.IsEndingSoon)
+        if (certificate.IsExpiringSoon)
             found.Add(Warning("CertificateEnds", $"The server certificate expires in {certificate.Left.TotalDays:0.0} days."));
     }
 
     private void CheckClocks(List<SiloWarning> found)
     {
         TimeSpan? offset = Host?.ClockOffset;
-        bool areApart = ClockOffset.IsAlarming(offset);
+        bool areApart = ClockOffset.IsExcessive(offset);
         if (areApart)
             found.Add(Warning("ClocksDiffer", $"Another server's clock differs from this machine's by {DurationFormat.Of(offset!.Value)}."));
-        if (areApart && !_areClocksApart)
+        if (areApart && !_hasClockSkew)
             logger.ClocksDiffer(DurationFormat.Of(offset!.Value));
-        _areClocksApart = areApart;
+        _hasClockSkew = areApart;
     }
 
     // Check only the groups that this silo leads, so that each group is reported once.
@@ -308,7 +308,7 @@ internal sealed class SiloWarningChecks(
                 $"A database session, replication slot or standby holds a snapshot that is {DurationFormat.Of(health.OldestSnapshotAge!.Value)} old. "
                 + $"Writes slow down until the snapshot is released."));
         }
-        if (ClockOffset.IsAlarming(health.ClockOffset))
+        if (ClockOffset.IsExcessive(health.ClockOffset))
             found.Add(Warning("ClocksDiffer", $"The database server's clock differs from this machine's by {DurationFormat.Of(health.ClockOffset!.Value)}."));
     }
 }

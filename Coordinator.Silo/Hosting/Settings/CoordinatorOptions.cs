@@ -117,7 +117,7 @@ internal sealed record CoordinatorOptions : StorageOptions
     /// <summary>
     /// The warning to log if other machines can reach the Orleans ports without TLS and <see cref="AllowInsecure"/> is
     /// not set. Otherwise, null. A new cluster does not log the warning and instead protects the ports with
-    /// <see cref="AutomaticKeys"/>.
+    /// <see cref="AutomaticOrleansTls"/>.
     /// </summary>
     public string? OpenPortWarning { get; init; }
 
@@ -125,12 +125,12 @@ internal sealed record CoordinatorOptions : StorageOptions
     public IReadOnlyList<string> Notes { get; init; } = [];
 
     /// <summary>The storage positions that this process has reached. Copies of the options share them.</summary>
-    public StorageMemory? StorageMemory { get; init; }
+    public CommittedPositionCache? CommittedPositionCache { get; init; }
 
     public ServerOptions ToServerOptions() => new()
     {
         DataFolder = DataFolder,
-        DurabilityMarker = new() { Folder = DurabilityMarkerFolder, TrustStorage = TrustStorage, Memory = StorageMemory },
+        DurabilityMarker = new() { Folder = DurabilityMarkerFolder, TrustStorage = TrustStorage, Memory = CommittedPositionCache },
         Interfaces = new() { SecretKeys = SecretKeys, SecretPrefixes = SecretPrefixes, CheckedPrefixes = CheckedPrefixes },
         AllowFsyncOff = AllowFsyncOff,
         Peers = Peers,

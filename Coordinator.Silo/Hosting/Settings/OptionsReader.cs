@@ -40,7 +40,7 @@ internal static class OptionsReader
             ? throw new StartupException(ExitCode.BadOptions, string.Join('\n', settings.Problems))
             : options with
             {
-                Unused = [.. settings.Unused, .. UnusedSettings.Find((IConfigurationRoot)configuration, Definitions().Keys)],
+                Unused = [.. settings.Unused, .. UnusedSettingsDetector.Find((IConfigurationRoot)configuration, Definitions().Keys)],
                 OpenPortWarning = FindOpenPortWarning(options),
                 Notes = settings.Notes,
             };
@@ -89,8 +89,8 @@ internal static class OptionsReader
             SecretPrefixes = settings.List("Secrets:Prefixes") is { Count: > 0 } prefixes ? prefixes : SecretPrefixes,
             CheckedPrefixes = settings.List("CheckedPrefixes"),
             RequestsPerSecond = settings.Number("RequestsPerSecond", 0, 0, 1_000_000),
-            AllowedHosts = ReadCallers(settings, "AllowedHosts", AllowedCallers.ParseHost, AllowedCallers.HostAllowed),
-            AllowedOrigins = ReadCallers(settings, "AllowedOrigins", AllowedCallers.ParseOrigin, AllowedCallers.OriginAllowed),
+            AllowedHosts = ReadCallers(settings, "AllowedHosts", AllowListParser.ParseHost, AllowListParser.HostAllowed),
+            AllowedOrigins = ReadCallers(settings, "AllowedOrigins", AllowListParser.ParseOrigin, AllowListParser.OriginAllowed),
             Cluster = new ClusterOptionsReader(settings).Read(host),
             Restore = ReadRestore(settings),
             Backup = ReadBackup(settings),
@@ -132,7 +132,7 @@ internal static class OptionsReader
         string? clientAuthority = settings.Path("Certificate:ClientAuthority");
         bool isCreated = settings.Flag("Certificate:Create", false) && file is null && ListenAddress.IsSecure(settings.Text("Listen", ListenAddress.Default));
         if (isCreated)
-            file = OwnCertificate.FileIn(sharedFolder);
+            file = SelfSignedCertificate.FileIn(sharedFolder);
         if (file is not null)
         {
             return new CertificateOptions(file, isCreated ? null : key, isCreated ? null : password)
@@ -216,8 +216,8 @@ internal static class OptionsReader
             else
                 settings.AddUnused($"Coordinator:{key} contains \"{text}\", which cannot match any request: expected {allowed}");
         }
-        if (callers.Contains(AllowedCallers.Any))
-            settings.AddNote($"Coordinator:{key} is {AllowedCallers.Any}, so any web page can call this server from a browser that can reach it.");
+        if (callers.Contains(AllowListParser.Any))
+            settings.AddNote($"Coordinator:{key} is {AllowListParser.Any}, so any web page can call this server from a browser that can reach it.");
         return callers;
     }
 

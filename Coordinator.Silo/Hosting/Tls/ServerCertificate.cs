@@ -16,8 +16,8 @@ namespace Coordinator.Silo.Hosting;
 /// </remarks>
 internal sealed class ServerCertificate
 {
-    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan EndsSoon = TimeSpan.FromDays(14);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ExpiryWarningPeriod = TimeSpan.FromDays(14);
     private static readonly TimeSpan WarnAgain = TimeSpan.FromDays(1);
 
     private readonly Lock _lock = new();
@@ -28,7 +28,7 @@ internal sealed class ServerCertificate
     private string _taken;
     private string? _doubted;
     private string? _rejected;
-    private long _lookedAt;
+    private long _checkedAt;
     private long? _warnedAt;
     private long? _notRenewedAt;
 
@@ -39,7 +39,7 @@ internal sealed class ServerCertificate
         _options = options;
         _logger = logger;
         _time = time;
-        _lookedAt = time.GetTimestamp();
+        _checkedAt = time.GetTimestamp();
         CertificateContent content = CertificateContent.Read(options);
         _taken = content.Hash();
         _current = CertificateFile.Parse(content, options);
@@ -55,10 +55,10 @@ internal sealed class ServerCertificate
         {
             lock (_lock)
             {
-                if (_time.GetElapsedTime(_lookedAt) >= LookInterval)
+                if (_time.GetElapsedTime(_checkedAt) >= PollInterval)
                 {
-                    _lookedAt = _time.GetTimestamp();
-                    Look();
+                    _checkedAt = _time.GetTimestamp();
+                    Check();
                 }
                 return _current;
             }
@@ -68,7 +68,7 @@ internal sealed class ServerCertificate
     /// <summary>The time until the certificate expires.</summary>
     public TimeSpan Left => Current.TargetCertificate.NotAfter - _time.GetUtcNow();
 
-    public bool IsEndingSoon => Left <= EndsSoon;
+    public bool IsExpiringSoon => Left <= ExpiryWarningPeriod;
 
     /// <summary>Renews the certificate if the silo generated it and it expires soon. Calls must not overlap.</summary>
     public void Renew()
@@ -77,7 +77,7 @@ internal sealed class ServerCertificate
             return;
         try
         {
-            OwnCertificate.Renew(_options, Current.TargetCertificate, _time.GetUtcNow());
+            SelfSignedCertificate.Renew(_options, Current.TargetCertificate, _time.GetUtcNow());
         }
         catch (Exception e) when (e is StartupException or IOException or UnauthorizedAccessException or CryptographicException)
         {
@@ -92,7 +92,7 @@ internal sealed class ServerCertificate
     /// </summary>
     public void Remind()
     {
-        bool isDue = IsEndingSoon;
+        bool isDue = IsExpiringSoon;
         lock (_lock)
         {
             if (isDue && !(_warnedAt is { } warned && _time.GetElapsedTime(warned) < WarnAgain))
@@ -100,7 +100,7 @@ internal sealed class ServerCertificate
         }
     }
 
-    private void Look()
+    private void Check()
     {
         string? seen = null;
         try
@@ -147,7 +147,7 @@ internal sealed class ServerCertificate
         if (begins > _time.GetUtcNow())
             _logger.CertificateBegins(_options.File, begins);
         DateTimeOffset ends = _current.TargetCertificate.NotAfter;
-        if (ends - _time.GetUtcNow() > EndsSoon)
+        if (ends - _time.GetUtcNow() > ExpiryWarningPeriod)
         {
             _warnedAt = null;
             _logger.CertificateTaken(_options.File, ends);

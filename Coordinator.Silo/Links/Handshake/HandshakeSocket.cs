@@ -27,7 +27,7 @@ internal sealed class HandshakeSocket(IMessageChannel socket)
     {
         int bytes = frame.CalculateSize();
         byte[] message = new byte[FrameLimits.HeaderBytes + bytes];
-        FrameLane.WriteFrame(frame, bytes, message);
+        FrameSendQueue.WriteFrame(frame, bytes, message);
         await socket.SendAsync(message, deadline);
         return message;
     }
@@ -36,7 +36,7 @@ internal sealed class HandshakeSocket(IMessageChannel socket)
     /// <returns>The frame and the bytes of its message, or an error.</returns>
     public async Task<(LinkFrame? Frame, byte[] Message, string? Problem)> ReceiveAsync(CancellationToken deadline)
     {
-        LinkRead read = await LinkSocket.ReceiveAsync(socket, _incoming, deadline);
+        LinkReadResult read = await LinkSocket.ReceiveAsync(socket, _incoming, deadline);
         if (read.Problem is not null)
             return (null, [], read.Problem);
         if (read.Bytes.IsEmpty)

@@ -59,7 +59,7 @@ public sealed class DueTimePropertyTests
         private Attempt? _attempt;
         private long _failedOverAt;
         private bool _isDown;
-        private bool _isCalm;
+        private bool _isStable;
 
         public Timeline(Random random)
         {
@@ -163,7 +163,7 @@ public sealed class DueTimePropertyTests
 
         private void Calm()
         {
-            (_isDown, _isCalm) = (false, true);
+            (_isDown, _isStable) = (false, true);
             Resume();
             if (_instance is null)
                 Deploy(_schedule);
@@ -277,14 +277,14 @@ public sealed class DueTimePropertyTests
             Reason reason = ReasonOf(Info.Run);
             _ledger.Started(due, reason);
             _instance!.Started(step, result.Token, Clock);
-            _attempt = new Attempt(due, reason, Now, _isCalm || _random.Next(4) > 0 ? Now : Now + (_random.Next(1, 8) * Minute) + 5_000);
+            _attempt = new Attempt(due, reason, Now, _isStable || _random.Next(4) > 0 ? Now : Now + (_random.Next(1, 8) * Minute) + 5_000);
         }
 
         private bool TryFinish(Attempt attempt)
         {
             if (attempt.EndsAt > Now)
                 return false;
-            bool fails = !_isCalm && _random.Next(5) == 0;
+            bool fails = !_isStable && _random.Next(5) == 0;
             long? retryAfter = fails && _random.Next(2) == 0 ? _random.Next(6) * JobGroup.Minute : null;
             long tookUs = Math.Max(1, (attempt.EndsAt - attempt.StartedAt) * 1000);
             Assert.Equal(ErrorCode.Ok, _group.End(_session, fails ? RunOutcome.Failed : RunOutcome.Succeeded, retryAfter, took: tookUs).Result.Error);

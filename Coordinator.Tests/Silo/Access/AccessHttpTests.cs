@@ -96,12 +96,12 @@ public sealed class AccessHttpTests : IAsyncLifetime
             options.OperatorToken = OperatorToken;
             options.RequireAuthentication = true;
         });
-        Task<HttpReply> AskAsync(string token, string method, string path, string? json = null) =>
+        Task<HttpReply> RequestAsync(string token, string method, string path, string? json = null) =>
             silo.SendAsync(method, path, json, request => request.Headers.TryAddWithoutValidation("Authorization", $"Bearer {token}"));
-        string token = Text((await AskAsync(OperatorToken, "POST", "/v1/access/tokens", """{"identity": "shop-api"}""")).Json, "token");
+        string token = Text((await RequestAsync(OperatorToken, "POST", "/v1/access/tokens", """{"identity": "shop-api"}""")).Json, "token");
 
-        Assert.Equal(HttpStatusCode.OK, (await AskAsync(token, "PUT", "/v1/config/a", "1")).Status);
-        Assert.Equal(HttpStatusCode.OK, (await AskAsync(token, "GET", "/v1/sessions")).Status);
+        Assert.Equal(HttpStatusCode.OK, (await RequestAsync(token, "PUT", "/v1/config/a", "1")).Status);
+        Assert.Equal(HttpStatusCode.OK, (await RequestAsync(token, "GET", "/v1/sessions")).Status);
         (string, string, string?)[] administration =
         [
             ("GET", "/v1/access", null), ("PUT", "/v1/access", "{}"), ("POST", "/v1/access/tokens", """{"identity": "x"}"""), ("GET", "/v1/audit", null),
@@ -109,12 +109,12 @@ public sealed class AccessHttpTests : IAsyncLifetime
         ];
         foreach ((string method, string path, string? json) in administration)
         {
-            HttpReply rejected = await AskAsync(token, method, path, json);
+            HttpReply rejected = await RequestAsync(token, method, path, json);
             rejected.AssertProblem(ErrorCode.PermissionDenied);
             Assert.Contains("only the operator", rejected.Text, StringComparison.Ordinal);
         }
-        Assert.Equal(HttpStatusCode.OK, (await AskAsync(OperatorToken, "PUT", "/v1/access", """{"enabled": false}""")).Status);
-        (await AskAsync(token, "GET", "/v1/access")).AssertProblem(ErrorCode.PermissionDenied);
+        Assert.Equal(HttpStatusCode.OK, (await RequestAsync(OperatorToken, "PUT", "/v1/access", """{"enabled": false}""")).Status);
+        (await RequestAsync(token, "GET", "/v1/access")).AssertProblem(ErrorCode.PermissionDenied);
     }
 
     [Fact]

@@ -86,7 +86,7 @@ public sealed class AccessMatrixTests : IAsyncLifetime
     public async Task Permissions_over_the_wire_match_the_matrix()
     {
         List<string> wrong = [];
-        CheckedGateway gateway = new([_group], new(), NullLogger.Instance);
+        ValidatingGateway gateway = new([_group], new(), NullLogger.Instance);
         foreach ((string role, bool isOwn) in Cells())
         {
             Caller caller = new(IdentityOf(role));
@@ -152,8 +152,8 @@ public sealed class AccessMatrixTests : IAsyncLifetime
         Identity owner = isOwn ? IdentityOf(role) : IdentityOf(AccessMatrix.Operator);
         string name = $"{(isOwn ? "own" : "others")}/{_group.Log.LastIndex}";
         // An anonymous caller cannot have a session, so any session that it names belongs to another identity.
-        long session = Make(owner, new Command { CreateSession = new CreateSession { TtlUs = 60_000_000 } }).SessionId;
-        long lease = Make(owner, new Command { AcquireLease = new AcquireLease { Name = name, TtlUs = 60_000_000 } }).Token;
+        long session = Create(owner, new Command { CreateSession = new CreateSession { TtlUs = 60_000_000 } }).SessionId;
+        long lease = Create(owner, new Command { AcquireLease = new AcquireLease { Name = name, TtlUs = 60_000_000 } }).Token;
         if (session != 0)
             LetWait(session);
         return new AccessTarget(name, session == 0 ? 1 : session, lease == 0 ? 1 : lease);
@@ -166,12 +166,12 @@ public sealed class AccessMatrixTests : IAsyncLifetime
     {
         Identity all = IdentityOf(AccessMatrix.Operator);
         string name = $"busy/{session}";
-        long holder = Make(all, new Command { CreateSession = new CreateSession { TtlUs = 60_000_000 } }).SessionId;
-        Make(all, new Command { SessionId = holder, AcquireLock = new AcquireLock { Name = name } });
-        Make(all, new Command { SessionId = session, RequestId = 1, AcquireLock = new AcquireLock { Name = name, WaitUs = CommandRules.UnboundedWait } });
+        long holder = Create(all, new Command { CreateSession = new CreateSession { TtlUs = 60_000_000 } }).SessionId;
+        Create(all, new Command { SessionId = holder, AcquireLock = new AcquireLock { Name = name } });
+        Create(all, new Command { SessionId = session, RequestId = 1, AcquireLock = new AcquireLock { Name = name, WaitUs = CommandRules.UnboundedWait } });
     }
 
-    private CommandResult Make(Identity who, Command command)
+    private CommandResult Create(Identity who, Command command)
     {
         command.Identity = who;
         return _group.Log.Apply(command).Result;

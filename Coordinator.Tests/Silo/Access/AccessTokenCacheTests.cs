@@ -52,7 +52,7 @@ public sealed class AccessTokenCacheTests
     [InlineData(false)]
     public async Task An_address_throttled_for_invalid_tokens_can_still_authenticate_with_a_valid_token(bool isCurrent)
     {
-        const int AtOnce = TokenSender.MaxPerSecond + 1, Sent = 200;
+        const int AtOnce = TokenLookupThrottle.MaxPerSecond + 1, Sent = 200;
         TaskCompletionSource quorum = new();
         await using HttpMemoryGateway group = new()
         {
@@ -85,7 +85,7 @@ public sealed class AccessTokenCacheTests
         Assert.Equal("shop", (await good.WaitAsync(WaitTimeout)).Token?.Identity);
         Assert.All(await Task.WhenAll(wrong).WaitAsync(WaitTimeout), found => Assert.Equal((null, ErrorCode.Ok), found));
         ErrorCode[] responses = [.. (await Task.WhenAll(more).WaitAsync(WaitTimeout)).Select(found => found.Error)];
-        Assert.Equal(Sent - (TokenSender.MaxLine - 2), responses.Count(response => response == ErrorCode.Overloaded));
+        Assert.Equal(Sent - (TokenLookupThrottle.MaxLine - 2), responses.Count(response => response == ErrorCode.Overloaded));
         await elsewhere.WaitAsync(WaitTimeout);
     }
 
@@ -122,7 +122,7 @@ public sealed class AccessTokenCacheTests
         time.Pass(AccessTokenCache.FoundFor);
         for (int i = 0; i < 200; i++)
         {
-            isSlow = i >= TokenSender.MaxPerSecond;
+            isSlow = i >= TokenLookupThrottle.MaxPerSecond;
             _ = cache.FindAsync($"crd_{i}", "10.0.0.9", CancellationToken.None);
         }
 

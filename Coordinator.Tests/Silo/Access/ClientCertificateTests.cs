@@ -53,8 +53,8 @@ public sealed class ClientCertificateTests : IAsyncLifetime
     [Fact]
     public async Task A_callers_identity_comes_from_its_certificate()
     {
-        Assert.Equal("shop-api of services+europe", await AskAsync(Make("clients", "CN=shop-api, OU=services, OU=europe, O=Example", ForClients)));
-        Assert.Equal(" of ", await AskAsync(null));
+        Assert.Equal("shop-api of services+europe", await RequestAsync(Create("clients", "CN=shop-api, OU=services, OU=europe, O=Example", ForClients)));
+        Assert.Equal(" of ", await RequestAsync(null));
     }
 
     [Theory]
@@ -62,7 +62,7 @@ public sealed class ClientCertificateTests : IAsyncLifetime
     [InlineData("clients", "CN=shop-api", ForServers)]
     [InlineData("clients", "O=Example", ForClients)]
     public async Task A_connection_with_an_invalid_certificate_fails(string authority, string subject, string use) =>
-        await Assert.ThrowsAsync<HttpRequestException>(() => AskAsync(Make(authority, subject, use)));
+        await Assert.ThrowsAsync<HttpRequestException>(() => RequestAsync(Create(authority, subject, use)));
 
     [Fact]
     public async Task A_client_certificate_cannot_make_the_silo_download_its_issuer()
@@ -70,12 +70,12 @@ public sealed class ClientCertificateTests : IAsyncLifetime
         using TcpListener unresponsive = new(IPAddress.Loopback, 0);
         unresponsive.Start();
         X509AuthorityInformationAccessExtension issuers = new(ocspUris: null, caIssuersUris: [$"http://{unresponsive.LocalEndpoint}/ca.crt"]);
-        Assert.Equal("shop-api of ", await AskAsync(Make("clients", "CN=shop-api", ForClients, issuers)));
-        await Assert.ThrowsAsync<HttpRequestException>(() => AskAsync(Make("strangers", "CN=shop-api", ForClients, issuers)));
+        Assert.Equal("shop-api of ", await RequestAsync(Create("clients", "CN=shop-api", ForClients, issuers)));
+        await Assert.ThrowsAsync<HttpRequestException>(() => RequestAsync(Create("strangers", "CN=shop-api", ForClients, issuers)));
         Assert.False(unresponsive.Pending());
     }
 
-    private async Task<string> AskAsync(X509Certificate2? certificate)
+    private async Task<string> RequestAsync(X509Certificate2? certificate)
     {
         using HttpClient client = new(new SocketsHttpHandler
         {
@@ -89,7 +89,7 @@ public sealed class ClientCertificateTests : IAsyncLifetime
         return await client.GetStringAsync(_server.Address);
     }
 
-    private X509Certificate2 Make(string authority, string subject, string use, params X509Extension[] extensions)
+    private X509Certificate2 Create(string authority, string subject, string use, params X509Extension[] extensions)
     {
         using var signer = X509Certificate2.CreateFromPemFile(
             Path.Combine(_folder, authority, CertificatesCommand.Authority), Path.Combine(_folder, authority, CertificatesCommand.AuthorityKey));

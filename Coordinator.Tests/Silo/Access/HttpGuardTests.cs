@@ -117,18 +117,18 @@ public sealed class HttpGuardTests : IAsyncLifetime
     [Fact]
     public async Task A_preflight_request_returns_the_methods_and_headers_that_an_allowed_origin_can_send()
     {
-        Task<HttpReply> AskAsync(string origin) => _silo.SendAsync("OPTIONS", "/v1/config/k", null, request =>
+        Task<HttpReply> RequestAsync(string origin) => _silo.SendAsync("OPTIONS", "/v1/config/k", null, request =>
         {
             request.Headers.Add("Origin", origin);
             request.Headers.Add("Access-Control-Request-Method", "PUT");
             request.Headers.Add("Access-Control-Request-Headers", "content-type,if-match");
         });
-        HttpReply allowed = await AskAsync("https://console.example");
+        HttpReply allowed = await RequestAsync("https://console.example");
         Assert.Equal((HttpStatusCode.NoContent, "https://console.example"), (allowed.Status, allowed.Headers["Access-Control-Allow-Origin"]));
         Assert.Contains("PUT", allowed.Headers["Access-Control-Allow-Methods"], StringComparison.Ordinal);
         Assert.Contains("If-Match", allowed.Headers["Access-Control-Allow-Headers"], StringComparison.Ordinal);
 
-        HttpReply foreign = await AskAsync("https://evil.example");
+        HttpReply foreign = await RequestAsync("https://evil.example");
         foreign.AssertProblem(ErrorCode.ForbiddenOrigin);
         Assert.DoesNotContain("Access-Control-Allow-Origin", foreign.Headers.Keys);
     }

@@ -25,8 +25,8 @@ public sealed class OfflineSecretsTests
     public async Task A_secret_is_encrypted_with_a_key_and_rejected_without_one(string key, bool isSecret)
     {
         await using StateGateway gateway = new();
-        SecretValues without = SecretValues.Of(new OfflineSecrets([], CopiesCiphertext: false).OptionsFor(_group.State), [gateway]);
-        SecretValues with = SecretValues.Of(new OfflineSecrets([new byte[32]], CopiesCiphertext: false).OptionsFor(_group.State), [gateway]);
+        SecretValueProtector without = SecretValueProtector.Of(new OfflineSecrets([], CopiesCiphertext: false).OptionsFor(_group.State), [gateway]);
+        SecretValueProtector with = SecretValueProtector.Of(new OfflineSecrets([new byte[32]], CopiesCiphertext: false).OptionsFor(_group.State), [gateway]);
 
         Assert.Equal(isSecret, without.Check(Put(key, "new"u8)) is not null);
         Assert.Equal(isSecret, SecretKey.IsEncrypted(with.Protect(Put(key, "new"u8)).PutConfig.Value.Span));
@@ -38,7 +38,7 @@ public sealed class OfflineSecretsTests
         _group.Delete("app/Password");
         _group.Delete("app/Vault/A");
         await using StateGateway gateway = new();
-        SecretValues without = SecretValues.Of(new OfflineSecrets([], CopiesCiphertext: false).OptionsFor(_group.State), [gateway]);
+        SecretValueProtector without = SecretValueProtector.Of(new OfflineSecrets([], CopiesCiphertext: false).OptionsFor(_group.State), [gateway]);
 
         Assert.NotNull(without.Check(Put("app/Password", "new"u8)));
         Assert.Null(without.Check(Put("app/Currency", "new"u8)));
@@ -54,7 +54,7 @@ public sealed class OfflineSecretsTests
         Assert.True(await SecretPrefixRecorder.TryRecordAsync(gateway, own, CancellationToken.None));
         Group restarted = gateway.Log.Copy();
 
-        SecretValues without = SecretValues.Of(new OfflineSecrets([], CopiesCiphertext: false).OptionsFor(restarted.State), [gateway]);
+        SecretValueProtector without = SecretValueProtector.Of(new OfflineSecrets([], CopiesCiphertext: false).OptionsFor(restarted.State), [gateway]);
 
         Assert.Equal(index, restarted.State.AppliedIndex);
         Assert.NotNull(without.Check(Put("vault/First", "new"u8)));

@@ -129,7 +129,7 @@ public sealed class SecretValueTests
     [Fact]
     public void Secrets_in_transactions_are_encrypted_and_decrypted_but_cannot_be_compared()
     {
-        SecretValues secrets = new(() => [new SecretKey(Key.Span)], ["secrets/"], () => []);
+        SecretValueProtector secrets = new(() => [new SecretKey(Key.Span)], ["secrets/"], () => []);
         PutConfig put = new() { Key = "secrets/a", Value = ByteString.CopyFromUtf8("hunter2") };
         Command command = new()
         {

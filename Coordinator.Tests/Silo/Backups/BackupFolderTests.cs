@@ -24,7 +24,7 @@ public sealed class BackupFolderTests : IDisposable
     public void Cleanup_keeps_the_newest_backups_and_ignores_folders_that_are_not_backups()
     {
         Assert.Null(_backups.Latest());
-        string[] made = [Make(-3), Make(-2), Make(-1)];
+        string[] made = [Create(-3), Create(-2), Create(-1)];
         string mine = Directory.CreateDirectory(Path.Combine(_folder, "2026-mine")).FullName;
         string underWay = Directory.CreateDirectory($"{PathOf(0)}.{Guid.NewGuid():N}.partial").FullName;
         string givenUp = Directory.CreateDirectory($"{PathOf(-2)}.{Guid.NewGuid():N}.partial").FullName;
@@ -38,9 +38,9 @@ public sealed class BackupFolderTests : IDisposable
     [Fact]
     public void Backups_of_another_cluster_are_neither_counted_nor_deleted()
     {
-        string[] others = [Make(-9, Guid.NewGuid()), Make(0, Guid.NewGuid())];
+        string[] others = [Create(-9, Guid.NewGuid()), Create(0, Guid.NewGuid())];
         Assert.Null(_backups.Latest());
-        string[] made = [Make(-4), Make(-3), Make(-2)];
+        string[] made = [Create(-4), Create(-3), Create(-2)];
 
         Assert.Equal(_time.GetUtcNow().AddDays(-2), _backups.Latest());
         _backups.DeleteOld();
@@ -50,7 +50,7 @@ public sealed class BackupFolderTests : IDisposable
     [Fact]
     public void Backups_dated_in_the_future_are_deleted_before_current_ones()
     {
-        string yesterday = Make(-1), today = Make(0), wrong = Make(300);
+        string yesterday = Create(-1), today = Create(0), wrong = Create(300);
         Assert.Equal(_time.GetUtcNow(), _backups.Latest());
         _backups.DeleteOld();
         Assert.Equal(new[] { yesterday, today }.Order(), Directory.GetDirectories(_folder).Order());
@@ -60,9 +60,9 @@ public sealed class BackupFolderTests : IDisposable
     [Fact]
     public async Task A_backup_folder_is_renamed_with_the_partial_suffix_before_it_is_deleted()
     {
-        string old = Make(-3);
-        Make(-2);
-        Make(-1);
+        string old = Create(-3);
+        Create(-2);
+        Create(-1);
         TaskCompletionSource<string> renamed = new(TaskCreationOptions.RunContinuationsAsynchronously);
         using FileSystemWatcher watcher = new(_folder) { NotifyFilter = NotifyFilters.DirectoryName };
         watcher.Renamed += (_, change) => renamed.TrySetResult($"{change.OldFullPath} {change.FullPath}");
@@ -79,7 +79,7 @@ public sealed class BackupFolderTests : IDisposable
             _backups.PathOf(DateTimeOffset.Parse("2026-12-20T05:04:05+02:00", CultureInfo.InvariantCulture))));
     }
 
-    private string Make(int day, Guid? cluster = null)
+    private string Create(int day, Guid? cluster = null)
     {
         string backup = Directory.CreateDirectory(PathOf(day)).FullName;
         var header = SnapshotFileHeader.Of(Own);

@@ -47,7 +47,7 @@ public sealed class BackupScheduleTests : IDisposable
     [Fact]
     public async Task A_failed_backup_leaves_no_files_and_deletes_no_older_backup()
     {
-        string old = await MakeAsync("2020-01-01T00-00-00Z");
+        string old = await CreateAsync("2020-01-01T00-00-00Z");
         HttpMemoryGateway broken = new(1) { Saving = () => new SavedGroup(ErrorCode.NoQuorum, "Nobody leads.", null) };
         await using BackupSchedule schedule = Start([new HttpMemoryGateway { Saving = Whole }, broken]);
         await SeenAsync(Failed);
@@ -61,7 +61,7 @@ public sealed class BackupScheduleTests : IDisposable
     public async Task A_silo_that_does_not_create_backups_still_reports_their_age()
     {
         _time.Pass(TimeSpan.FromDays(3));
-        await MakeAsync("2024-10-05T00-00-00Z");
+        await CreateAsync("2024-10-05T00-00-00Z");
         HttpMemoryGateway group = new() { Saving = Whole };
         await using (BackupSchedule schedule = Start([group], isBackupOwner: false))
         {
@@ -95,7 +95,7 @@ public sealed class BackupScheduleTests : IDisposable
             await Task.Delay(5, timeout.Token);
     }
 
-    private async Task<string> MakeAsync(string name)
+    private async Task<string> CreateAsync(string name)
     {
         string backup = Directory.CreateDirectory(Path.Combine(_folder, name)).FullName;
         await File.WriteAllBytesAsync(Path.Combine(backup, "group-0.snapshot"), SavedStates.FileOf(SavedStates.Small()));

@@ -35,14 +35,14 @@ public sealed class CertificateTests : IDisposable
     [Trait("Category", "Slow")]
     public async Task The_silo_uses_a_renewed_certificate_without_a_restart()
     {
-        await MakeAsync();
+        await CreateAsync();
         await using WebServer server = await StartAsync(Silo);
         Assert.Equal("https", server.Address.Scheme);
         using HttpClient client = ClientOf(new CoordinatorClientOptions { CertificateAuthority = Authority }, server);
         Assert.Equal("{\"status\":\"live\"}\n", await client.GetStringAsync("/health/live"));
 
         string first = await FingerprintAsync(server);
-        await MakeAsync("silo-1.example");
+        await CreateAsync("silo-1.example");
         using CancellationTokenSource timeout = new(TimeSpan.FromSeconds(30));
         while (await FingerprintAsync(server) == first)
             await Task.Delay(100, timeout.Token);
@@ -131,7 +131,7 @@ public sealed class CertificateTests : IDisposable
         await using WebServer server = await StartAsync(Silo);
         CoordinatorClientOptions options = new() { CertificateAuthority = Authority };
         using SocketsHttpHandler dialer = new();
-        TlsDialer.Trust(dialer, Authority);
+        OutgoingTlsOptions.Trust(dialer, Authority);
         using HttpClient link = new(dialer), client = SiloHttp.Open(options);
         Uri live = new(server.Address, "/health/live");
 
@@ -147,7 +147,7 @@ public sealed class CertificateTests : IDisposable
     [Fact]
     public async Task The_health_command_trusts_only_the_silos_current_certificate()
     {
-        await MakeAsync();
+        await CreateAsync();
         await using WebServer server = await StartAsync(Silo);
         void Note() => SiloAddressFile.Write(_folder, server.Address, server.Certificate!.Current.TargetCertificate);
         Note();
@@ -156,7 +156,7 @@ public sealed class CertificateTests : IDisposable
         await HealthCommand.RunAsync(check, TextWriter.Null, CancellationToken.None);
 
         string first = await FingerprintAsync(server);
-        await MakeAsync("silo-1.example");
+        await CreateAsync("silo-1.example");
         using CancellationTokenSource timeout = new(TimeSpan.FromSeconds(30));
         while (await FingerprintAsync(server) == first)
             await Task.Delay(100, timeout.Token);
@@ -170,7 +170,7 @@ public sealed class CertificateTests : IDisposable
     [Fact]
     public async Task A_client_that_does_not_trust_the_certificate_cannot_connect()
     {
-        await MakeAsync();
+        await CreateAsync();
         await using WebServer server = await StartAsync(Silo);
         string other = Path.Combine(_folder, "other");
         await CertificatesCommand.RunAsync(other, [], TextWriter.Null);
@@ -187,7 +187,7 @@ public sealed class CertificateTests : IDisposable
     [Fact]
     public async Task A_fingerprint_in_any_supported_format_is_sufficient_for_trust()
     {
-        await MakeAsync();
+        await CreateAsync();
         await using WebServer server = await StartAsync(Silo);
         string digits = await FingerprintAsync(server);
         string colons = string.Join(':', digits.Chunk(2).Select(pair => new string(pair)));
@@ -201,7 +201,7 @@ public sealed class CertificateTests : IDisposable
     [Fact]
     public async Task Certificates_are_read_in_all_common_file_formats()
     {
-        await MakeAsync();
+        await CreateAsync();
         string pem = File.ReadAllText(Silo);
         string expected = CertificateFile.Read(new CertificateOptions(Silo, null, null)).TargetCertificate.Thumbprint;
         using var both = X509Certificate2.CreateFromPem(pem, pem);
@@ -229,9 +229,9 @@ public sealed class CertificateTests : IDisposable
     [Fact]
     public async Task Running_the_certificates_command_again_reuses_the_CA()
     {
-        await MakeAsync();
+        await CreateAsync();
         string authority = File.ReadAllText(Authority);
-        await MakeAsync("10.1.2.3", "silo-2.example");
+        await CreateAsync("10.1.2.3", "silo-2.example");
         Assert.Equal(authority, File.ReadAllText(Authority));
         using var silo = X509Certificate2.CreateFromPem(File.ReadAllText(Silo));
         Assert.True(silo.MatchesHostname("silo-2.example"));
@@ -242,18 +242,18 @@ public sealed class CertificateTests : IDisposable
                 Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(Path.Combine(_folder, secret)));
         }
 
-        Assert.Equal(ExitCode.BadOptions, (await Assert.ThrowsAsync<StartupException>(() => MakeAsync("two words"))).ExitCode);
+        Assert.Equal(ExitCode.BadOptions, (await Assert.ThrowsAsync<StartupException>(() => CreateAsync("two words"))).ExitCode);
         File.Delete(Path.Combine(_folder, CertificatesCommand.AuthorityKey));
-        Assert.Contains("ca-key.pem", (await Assert.ThrowsAsync<StartupException>(() => MakeAsync())).Message, StringComparison.Ordinal);
+        Assert.Contains("ca-key.pem", (await Assert.ThrowsAsync<StartupException>(() => CreateAsync())).Message, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task A_CA_whose_files_were_emptied_by_a_power_failure_is_recreated()
     {
-        await MakeAsync();
+        await CreateAsync();
         foreach (string file in Directory.GetFiles(_folder))
             File.WriteAllText(file, "");
-        await MakeAsync();
+        await CreateAsync();
         await using WebServer server = await StartAsync(Silo);
         using HttpClient client = ClientOf(new CoordinatorClientOptions { CertificateAuthority = Authority }, server);
         Assert.Equal("{\"status\":\"live\"}\n", await client.GetStringAsync("/health/live"));
@@ -274,7 +274,7 @@ public sealed class CertificateTests : IDisposable
     [InlineData("wss", nameof(CoordinatorClientOptions.CertificateAuthority))]
     public async Task A_connection_failure_names_the_setting_to_change(string scheme, string expected)
     {
-        await MakeAsync();
+        await CreateAsync();
         await using WebServer server = await StartAsync(Silo);
         SocketDialer dialer = new(new CoordinatorClientOptions(), new ConnectionAttemptState(), TimeSpan.FromSeconds(30), stalled: () => { }, wake: () => { });
         Uri uri = new UriBuilder(server.Address) { Scheme = scheme }.Uri;
@@ -287,7 +287,7 @@ public sealed class CertificateTests : IDisposable
     [Fact]
     public async Task The_curl_commands_in_the_ready_message_use_the_CA_file_next_to_the_silo_certificate()
     {
-        await MakeAsync();
+        await CreateAsync();
         CoordinatorOptions options = OptionsReader.Read(Configuration(("Certificate:File", Silo)));
         Assert.Contains($"curl -s --cacert {Authority} ", ReadyMessage.For(new Uri("https://127.0.0.1:7400"), options), StringComparison.Ordinal);
         Assert.Contains("curl -sk ", ReadyMessage.For(new Uri("https://10.1.2.3:7400"), options), StringComparison.Ordinal);
@@ -310,7 +310,7 @@ public sealed class CertificateTests : IDisposable
         Assert.DoesNotContain("secret", options.ToString(), StringComparison.Ordinal);
     }
 
-    private Task MakeAsync(params string[] names) => CertificatesCommand.RunAsync(_folder, names, TextWriter.Null);
+    private Task CreateAsync(params string[] names) => CertificatesCommand.RunAsync(_folder, names, TextWriter.Null);
 
     private static async Task<WebServer> StartAsync(string certificate)
     {

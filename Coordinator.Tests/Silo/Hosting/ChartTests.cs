@@ -131,7 +131,7 @@ public sealed partial class ChartTests
         ];
         foreach ((string json, string cause) in cases)
         {
-            ProgramResult result = await RunHelmAsync(OwnServers, "--set-json", $"image.{json}");
+            ChildProcessResult result = await RunHelmAsync(OwnServers, "--set-json", $"image.{json}");
             Assert.NotEqual(0, result.ExitCode);
             Assert.Contains(cause, result.Output, StringComparison.Ordinal);
         }
@@ -166,12 +166,12 @@ public sealed partial class ChartTests
 
     private static async Task<string[]> RenderAsync(string[] values, params string[] options)
     {
-        ProgramResult result = await RunHelmAsync(values, options);
+        ChildProcessResult result = await RunHelmAsync(values, options);
         Assert.True(result.ExitCode == 0, result.Output);
         return (result.Output + "\n").Split("\n---\n");
     }
 
-    private static Task<ProgramResult> RunHelmAsync(string[] values, params string[] options) => ChildProgram.RunAsync(
+    private static Task<ChildProcessResult> RunHelmAsync(string[] values, params string[] options) => ChildProcessRunner.RunAsync(
         new(HelmFactAttribute.Helm!, ["template", "coordinator", PathOf(""), "--set", string.Join(',', values), "--kube-version", "1.30.0", .. options]),
         CancellationToken.None);
 

@@ -21,8 +21,8 @@ public sealed class ContainerTests : IDisposable
     private readonly string _program = Directory.CreateTempSubdirectory("coordinator-").FullName;
 
     public ContainerTests() => File.WriteAllText(
-        Path.Combine(_program, ImageDefaults.FileName),
-        File.ReadAllText(Path.Combine(RepositoryRoot.Path, ImageDefaults.FileName)).Replace("\"/data\"", $"\"{Volume}\"", StringComparison.Ordinal));
+        Path.Combine(_program, ContainerImageDefaults.FileName),
+        File.ReadAllText(Path.Combine(RepositoryRoot.Path, ContainerImageDefaults.FileName)).Replace("\"/data\"", $"\"{Volume}\"", StringComparison.Ordinal));
 
     private string Volume => Path.Combine(_program, "volume");
 
@@ -103,13 +103,13 @@ public sealed class ContainerTests : IDisposable
     public void The_generated_certificate_is_reused_while_it_covers_the_configured_names()
     {
         CoordinatorOptions options = Start();
-        string first = Made(options), authority = File.ReadAllText(OwnCertificate.AuthorityOf(options.Certificate!));
+        string first = Made(options), authority = File.ReadAllText(SelfSignedCertificate.AuthorityOf(options.Certificate!));
         Assert.Equal(first, Made(options));
 
         string second = Made(Start(("Coordinator:AllowedHosts", "coordinator:8080,*.example.com,*")));
 
         Assert.NotEqual(first, second);
-        Assert.Equal(authority, File.ReadAllText(OwnCertificate.AuthorityOf(options.Certificate!)));
+        Assert.Equal(authority, File.ReadAllText(SelfSignedCertificate.AuthorityOf(options.Certificate!)));
         using var certificate = X509Certificate2.CreateFromPem(second);
         Assert.All((string[])["localhost", "127.0.0.1", "::1", "coordinator", "silo1.example.com"],
             name => Assert.True(certificate.MatchesHostname(name), name));
@@ -122,8 +122,8 @@ public sealed class ContainerTests : IDisposable
         CoordinatorOptions options = Start();
         StoppedTime wrong = new();
         wrong.Pass(DateTimeOffset.UtcNow.AddDays(3) - wrong.GetUtcNow());
-        OwnCertificate.EnsureFor(options, wrong);
-        using var authority = X509Certificate2.CreateFromPem(File.ReadAllText(OwnCertificate.AuthorityOf(options.Certificate!)));
+        SelfSignedCertificate.EnsureFor(options, wrong);
+        using var authority = X509Certificate2.CreateFromPem(File.ReadAllText(SelfSignedCertificate.AuthorityOf(options.Certificate!)));
 
         // A new host name requires a new certificate, which later starts reuse. The certificate's validity period
         // cannot start before the CA's validity period.
@@ -135,7 +135,7 @@ public sealed class ContainerTests : IDisposable
 
         // A certificate that is not yet valid is replaced if the CA allows an earlier start date.
         wrong.Pass(TimeSpan.FromDays(300));
-        OwnCertificate.EnsureFor(options, wrong);
+        SelfSignedCertificate.EnsureFor(options, wrong);
         using (var certificate = X509Certificate2.CreateFromPem(Made(options)))
             Assert.Equal(authority.NotBefore, certificate.NotBefore);
     }
@@ -146,7 +146,7 @@ public sealed class ContainerTests : IDisposable
         CoordinatorOptions options = Start();
         StoppedTime wrong = new();
         wrong.Pass(new DateTimeOffset(2000, 1, 1, 0, 0, 0, TimeSpan.Zero) - wrong.GetUtcNow());
-        OwnCertificate.EnsureFor(options, wrong);
+        SelfSignedCertificate.EnsureFor(options, wrong);
 
         StartupException rejection = Assert.Throws<StartupException>(() => Made(options));
         Assert.All((string[])["2009-12-29", "clock", "ca.pem", "ca-key.pem"], part => Assert.Contains(part, rejection.Message, StringComparison.Ordinal));
@@ -189,7 +189,7 @@ public sealed class ContainerTests : IDisposable
 
     private static string Made(CoordinatorOptions options)
     {
-        OwnCertificate.EnsureFor(options, TimeProvider.System);
+        SelfSignedCertificate.EnsureFor(options, TimeProvider.System);
         return File.ReadAllText(options.Certificate!.File);
     }
 
@@ -197,7 +197,7 @@ public sealed class ContainerTests : IDisposable
     private CoordinatorOptions Start(params (string Name, string Value)[] settings)
     {
         Dictionary<string, string?> given = settings.ToDictionary(setting => setting.Name, setting => (string?)setting.Value);
-        var image = ImageDefaults.Find((IConfigurationRoot)new ConfigurationBuilder().AddInMemoryCollection(given).Build(), _program)!;
+        var image = ContainerImageDefaults.Find((IConfigurationRoot)new ConfigurationBuilder().AddInMemoryCollection(given).Build(), _program)!;
         CoordinatorOptions options = OptionsReader.Read(new ConfigurationBuilder().AddConfiguration(image.Settings).AddInMemoryCollection(given).Build());
         image.Keep();
         DataFolder.Open(options.DataFolder).Dispose();

@@ -27,11 +27,11 @@ public sealed class RenewedSecretsTests : IDisposable
         Mount("the-operator-of-before", FirstKey, "the secret of before", "the secret of before");
         CoordinatorOptions options = Read(), now = options;
         SecretFileReloader secrets = new(options, renewed => now = renewed, _log, TimeProvider.System);
-        secrets.Look();
+        secrets.Check();
         Assert.Same(options, now);
 
         Mount("the-operator-from-now-on", $"{NextKey}\n{FirstKey}", "the secret of before", "the secret of later");
-        secrets.Look();
+        secrets.Check();
         Assert.Equal("the-operator-from-now-on", now.OperatorToken);
         Assert.Equal([7, 0], now.SecretKeys.Select(key => key.Span[0]));
         Assert.True(now.Cluster!.AcceptedSecret.IsSameAs(ClusterSecret.Of("the secret of later")));
@@ -39,7 +39,7 @@ public sealed class RenewedSecretsTests : IDisposable
         Assert.Equal([Taken, Taken, Taken], Events);
 
         CoordinatorOptions last = now;
-        secrets.Look();
+        secrets.Check();
         Assert.Same(last, now);
     }
 
@@ -52,16 +52,16 @@ public sealed class RenewedSecretsTests : IDisposable
 
         Mount("short", "no key", "short", "the secret of before");
         // Nothing is logged on the first check, because the file may be partially written.
-        secrets.Look();
+        secrets.Check();
         Assert.Empty(Events);
-        secrets.Look();
-        secrets.Look();
+        secrets.Check();
+        secrets.Check();
         Assert.Equal([Rejected, Rejected, Rejected], Events);
         Assert.Same(options, now);
         Assert.DoesNotContain(_log.Lines, line => line.Text.Contains("no key", StringComparison.Ordinal));
 
         Mount("the-operator-from-now-on", FirstKey, "the secret of before", "the secret of before");
-        secrets.Look();
+        secrets.Check();
         Assert.Equal("the-operator-from-now-on", now.OperatorToken);
     }
 
@@ -83,5 +83,5 @@ public sealed class RenewedSecretsTests : IDisposable
     });
 
     private static CoordinatorOptions Read(Dictionary<string, string?> settings) =>
-        OperatorTokenFile.ReadOrMake(OptionsReader.Read(new ConfigurationBuilder().AddInMemoryCollection(settings).Build()));
+        OperatorTokenFile.ReadOrCreate(OptionsReader.Read(new ConfigurationBuilder().AddInMemoryCollection(settings).Build()));
 }

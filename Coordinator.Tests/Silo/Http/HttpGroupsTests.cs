@@ -204,7 +204,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
         using WireTestClient client = new(await _silo.OpenSocketAsync());
         Assert.Equal(Groups, (await client.GreetAsync()).Groups);
         var put = new Command { PutConfig = new PutConfig { Key = In[1] } };
-        ServerFrame done = await client.AskAsync(new ClientFrame { CorrelationId = 1, Group = 1, Command = put });
+        ServerFrame done = await client.RequestAsync(new ClientFrame { CorrelationId = 1, Group = 1, Command = put });
         Assert.Equal((ErrorCode.Ok, 1), (done.Command.Result.Error, done.Command.Position.Group));
         foreach ((int group, ErrorCode code) in ((int, ErrorCode)[])[
             (0, ErrorCode.SpansGroups), (2, ErrorCode.SpansGroups), (3, ErrorCode.InvalidRequest), (-1, ErrorCode.InvalidRequest)])
@@ -223,14 +223,14 @@ public sealed class HttpGroupsTests : IAsyncLifetime
         long[] sessions = new long[Groups];
         for (int group = 0; group < 2; group++)
         {
-            ServerFrame created = await client.AskAsync(new ClientFrame
+            ServerFrame created = await client.RequestAsync(new ClientFrame
             {
                 CorrelationId = 1,
                 Group = group,
                 Command = new Command { CreateSession = new CreateSession { TtlUs = 10_000_000 } },
             });
             sessions[group] = created.Command.Result.SessionId;
-            ServerFrame kept = await client.AskAsync(new ClientFrame
+            ServerFrame kept = await client.RequestAsync(new ClientFrame
             {
                 CorrelationId = 2,
                 Group = group,
@@ -249,15 +249,15 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     private static async Task AssertRejectedAsync(WireTestClient client, int group, ErrorCode code)
     {
         var put = new ClientFrame { CorrelationId = 1, Group = group, Command = new Command { PutConfig = new PutConfig { Key = In[1] } } };
-        Assert.Equal(code, (await client.AskAsync(put)).Command.Result.Error);
+        Assert.Equal(code, (await client.RequestAsync(put)).Command.Result.Error);
         var get = new ClientFrame { CorrelationId = 1, Group = group, Query = new Query { GetConfig = new GetConfig { Key = In[1] } } };
-        Assert.Equal(code, (await client.AskAsync(get)).Query.Error);
+        Assert.Equal(code, (await client.RequestAsync(get)).Query.Error);
         var watch = new ClientFrame { CorrelationId = 1, Group = group, Watch = new Watch { Config = new WatchConfig { Key = In[1] } } };
-        Assert.Equal(code, (await client.AskAsync(watch)).WatchPage.Error);
+        Assert.Equal(code, (await client.RequestAsync(watch)).WatchPage.Error);
         if (code != ErrorCode.InvalidRequest)
             return;
         var keep = new ClientFrame { CorrelationId = 1, Group = group, KeepAlive = new SessionKeepAlive { SessionId = 7 } };
-        Assert.Equal(code, (await client.AskAsync(keep)).KeepAlive.Error);
+        Assert.Equal(code, (await client.RequestAsync(keep)).KeepAlive.Error);
     }
 
     private async Task<string> CreateSessionAsync(int group) => (await _silo.SendAsync(

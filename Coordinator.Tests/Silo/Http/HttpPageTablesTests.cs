@@ -77,7 +77,7 @@ public sealed partial class HttpPageTablesTests : IAsyncLifetime
             .ToLookup(row => row.Code, row => row.Status);
         Assert.All(
             Enum.GetValues<ErrorCode>().Where(code => code != ErrorCode.Ok),
-            code => Assert.Contains(Problems.StatusOf(code), statuses[code.ToString()]));
+            code => Assert.Contains(ProblemDetailsWriter.StatusOf(code), statuses[code.ToString()]));
         Assert.Empty(Rows.SelectMany(row => row.Codes).Except(statuses.Select(status => status.Key)));
     }
 

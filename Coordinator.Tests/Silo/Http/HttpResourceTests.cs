@@ -183,7 +183,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     {
         using WireTestClient client = await _silo.ConnectAsync();
         PutConfig put = new() { Key = "k", ContentType = "текст, не тип" };
-        await client.AskAsync(new ClientFrame { CorrelationId = 1, Command = new Command { PutConfig = put } });
+        await client.RequestAsync(new ClientFrame { CorrelationId = 1, Command = new Command { PutConfig = put } });
         HttpReply got = await _silo.SendAsync("GET", "/v1/config/k");
         Assert.Equal(HttpStatusCode.OK, got.Status);
         Assert.Equal("application/octet-stream", got.Headers["Content-Type"]);

@@ -54,13 +54,13 @@ public sealed class InterfacesInApplicationTests
             options.OperatorToken = OperatorToken;
         });
 
-        Assert.Equal(HttpStatusCode.Unauthorized, await AskAsync(app));
-        Assert.Equal(HttpStatusCode.Unauthorized, await AskAsync(app, token: "crd_unknown"));
-        Assert.Equal(HttpStatusCode.OK, await AskAsync(app, token: OperatorToken));
+        Assert.Equal(HttpStatusCode.Unauthorized, await RequestAsync(app));
+        Assert.Equal(HttpStatusCode.Unauthorized, await RequestAsync(app, token: "crd_unknown"));
+        Assert.Equal(HttpStatusCode.OK, await RequestAsync(app, token: OperatorToken));
         // The API accepts a user whom the host application has authenticated, even if the request carries a token that
         // only the application understands.
-        Assert.Equal(HttpStatusCode.OK, await AskAsync(app, user: "vera"));
-        Assert.Equal(HttpStatusCode.OK, await AskAsync(app, user: "vera", token: "the application's own"));
+        Assert.Equal(HttpStatusCode.OK, await RequestAsync(app, user: "vera"));
+        Assert.Equal(HttpStatusCode.OK, await RequestAsync(app, user: "vera", token: "the application's own"));
     }
 
     [Theory]
@@ -88,8 +88,8 @@ public sealed class InterfacesInApplicationTests
             options.RequireAuthentication = true;
             options.OperatorToken = blank;
         });
-        Assert.Equal(HttpStatusCode.Unauthorized, await AskAsync(app, token: ""));
-        Assert.Equal(HttpStatusCode.Unauthorized, await AskAsync(app, token: blank.Trim('\n')));
+        Assert.Equal(HttpStatusCode.Unauthorized, await RequestAsync(app, token: ""));
+        Assert.Equal(HttpStatusCode.Unauthorized, await RequestAsync(app, token: blank.Trim('\n')));
     }
 
     [Fact]
@@ -141,7 +141,7 @@ public sealed class InterfacesInApplicationTests
         return app;
     }
 
-    private static async Task<HttpStatusCode> AskAsync(WebApplication app, string? token = null, string? user = null)
+    private static async Task<HttpStatusCode> RequestAsync(WebApplication app, string? token = null, string? user = null)
     {
         using HttpClient client = new();
         using HttpRequestMessage request = new(HttpMethod.Get, $"{app.Urls.Single()}/coordinator/v1/config");

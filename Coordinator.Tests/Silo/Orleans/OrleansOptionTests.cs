@@ -67,7 +67,7 @@ public sealed class OrleansOptionTests
     {
         string folder = Path.Combine(Path.GetTempPath(), $"coordinator-{Guid.NewGuid():N}");
         CoordinatorOptions options = Read(("Coordinator:DataFolder", folder), ("Coordinator:Orleans:Endpoint", "10.0.0.1"));
-        await BootstrapCheck.CheckAsync(options);
+        await BootstrapSettingsCheck.CheckAsync(options);
         Assert.Contains("10.0.0.1", options.OpenPortWarning, StringComparison.Ordinal);
         Assert.Null(Read(("Coordinator:Orleans:Endpoint", "127.0.0.1")).OpenPortWarning);
         Assert.Contains("10.0.0.1", Assert.Single(

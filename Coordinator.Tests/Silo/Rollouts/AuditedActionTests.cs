@@ -43,7 +43,7 @@ public sealed class AuditedActionTests
     public async Task A_client_cannot_choose_the_action_or_hide_other_writes_to_rollout_keys()
     {
         await using StateGateway group = new();
-        CheckedGateway gateway = new([group], new(), NullLogger.Instance);
+        ValidatingGateway gateway = new([group], new(), NullLogger.Instance);
         Command command = new()
         {
             Client = "another program",
@@ -64,7 +64,7 @@ public sealed class AuditedActionTests
         const string Name = "coordctl jürgen@pc-100%41/7";
         using SiloApi coordctl = new(new CoordinatorClientOptions { Endpoints = [silo.Address.ToString()], ClientName = Name });
 
-        await coordctl.AskAsync(
+        await coordctl.RequestAsync(
             HttpMethod.Post, "/v1/groups/0/end-hold-back", new JsonObject { ["formerHoldersStopped"] = true }, isRepeatable: true, default);
         foreach (string agent in (string[])["curl/8.5.0", new('x', 2000), "invalid%0A"])
             await silo.SendAsync("PUT", "/v1/config/a", "1", request => request.Headers.TryAddWithoutValidation("User-Agent", agent));

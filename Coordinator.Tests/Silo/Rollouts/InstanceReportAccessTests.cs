@@ -87,8 +87,8 @@ public sealed class InstanceReportAccessTests : IAsyncLifetime
     [Fact]
     public async Task Reports_are_rate_limited_separately_from_other_requests()
     {
-        using RequestQuota quota = new(perSecond: 1);
-        CheckedGateway gateway = new([_server.Group], new HttpInterfaceOptions(), NullLogger.Instance, quota: quota);
+        using RequestRateLimiter quota = new(perSecond: 1);
+        ValidatingGateway gateway = new([_server.Group], new HttpInterfaceOptions(), NullLogger.Instance, quota: quota);
         Caller caller = new(new Identity { Name = "shop" });
         ClusterRequest report = new() { ReportInstance = new ReportInstance { Instance = "a", Prefix = "app/" } };
         ClusterRequest find = new() { FindInstances = new FindInstances { Prefix = "app/" } };

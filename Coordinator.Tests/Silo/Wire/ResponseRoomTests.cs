@@ -7,8 +7,8 @@ public sealed class ResponseRoomTests
     [Fact]
     public async Task Requests_get_response_buffer_capacity_in_arrival_order()
     {
-        ResponseBudget room = new(10);
-        using ResponseBudget.Share first = room.Open(), large = room.Open(), small = room.Open();
+        ResponseMemoryBudget room = new(10);
+        using ResponseMemoryBudget.Share first = room.Open(), large = room.Open(), small = room.Open();
         Assert.True(first.TryReserve(6));
         Task waiting = large.ReserveAsync(5, CancellationToken.None);
 
@@ -19,7 +19,7 @@ public sealed class ResponseRoomTests
 
         first.Dispose();
         await Task.WhenAll(waiting, last).WaitAsync(HttpTestSilo.WaitTimeout);
-        using ResponseBudget.Share next = room.Open();
+        using ResponseMemoryBudget.Share next = room.Open();
         Assert.False(next.TryReserve(5));
         Assert.True(next.TryReserve(4));
     }
@@ -27,8 +27,8 @@ public sealed class ResponseRoomTests
     [Fact]
     public async Task A_request_larger_than_the_total_capacity_is_served_alone()
     {
-        ResponseBudget room = new(10);
-        using ResponseBudget.Share one = room.Open(), huge = room.Open();
+        ResponseMemoryBudget room = new(10);
+        using ResponseMemoryBudget.Share one = room.Open(), huge = room.Open();
         Assert.True(one.TryReserve(1));
         Assert.False(huge.TryReserve(11));
         Task waiting = huge.ReserveAsync(11, CancellationToken.None);
@@ -40,9 +40,9 @@ public sealed class ResponseRoomTests
     [Fact]
     public async Task Canceling_a_waiting_request_lets_the_next_request_reserve_the_buffer_capacity()
     {
-        ResponseBudget room = new(10);
+        ResponseMemoryBudget room = new(10);
         using CancellationTokenSource leaving = new();
-        using ResponseBudget.Share first = room.Open(), left = room.Open(), next = room.Open();
+        using ResponseMemoryBudget.Share first = room.Open(), left = room.Open(), next = room.Open();
         Assert.True(first.TryReserve(6));
         Task waiting = left.ReserveAsync(9, leaving.Token);
         Task behind = next.ReserveAsync(4, CancellationToken.None);

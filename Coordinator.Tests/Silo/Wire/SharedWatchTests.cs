@@ -128,7 +128,7 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
         private readonly WireOutbox _outbox = new(null!, new HttpInterfaceOptions());
 
         public Audience() => _shared = new SharedWatches(
-            new CheckedGateway([new HttpMemoryGateway { Watching = (_, abandoned) => YieldAsync(abandoned) }], new(), NullLogger.Instance));
+            new ValidatingGateway([new HttpMemoryGateway { Watching = (_, abandoned) => YieldAsync(abandoned) }], new(), NullLogger.Instance));
 
         public System.Collections.Concurrent.ConcurrentQueue<(ChannelWriter<WatchPage> Pages, CancellationToken Abandoned)> Asked { get; } = [];
 

@@ -103,22 +103,22 @@ public sealed class WireBadInputTests : IAsyncLifetime
         long id = 0;
         foreach (Command command in BadCommands.Append(new Command()))
         {
-            CommandAnswer response = (await client.AskAsync(new ClientFrame { CorrelationId = ++id, Command = command })).Command;
+            CommandAnswer response = (await client.RequestAsync(new ClientFrame { CorrelationId = ++id, Command = command })).Command;
             AssertNamed(response.Result.Error, response.Message, command);
         }
         foreach (Query query in BadQueries.Append(new Query()).Append(new Query { SeenIndex = -1, GetSession = new GetSession { SessionId = 7 } }))
         {
-            QueryAnswer response = (await client.AskAsync(new ClientFrame { CorrelationId = ++id, Query = query })).Query;
+            QueryAnswer response = (await client.RequestAsync(new ClientFrame { CorrelationId = ++id, Query = query })).Query;
             AssertNamed(response.Error, response.Message, query);
         }
         foreach (ClusterRequest request in BadClusterRequests.Append(new ClusterRequest()))
         {
-            ClusterAnswer response = (await client.AskAsync(new ClientFrame { CorrelationId = ++id, Cluster = request })).Cluster;
+            ClusterAnswer response = (await client.RequestAsync(new ClientFrame { CorrelationId = ++id, Cluster = request })).Cluster;
             AssertNamed(response.Error, response.Message, request);
         }
         Assert.Equal(0, _silo.Group.Reached);
 
-        await client.AskAsync(new ClientFrame { CorrelationId = ++id, Cluster = new ClusterRequest { Describe = new DescribeGroup() } });
+        await client.RequestAsync(new ClientFrame { CorrelationId = ++id, Cluster = new ClusterRequest { Describe = new DescribeGroup() } });
         Assert.Single(_silo.Group.Administered);
     }
 
@@ -128,7 +128,7 @@ public sealed class WireBadInputTests : IAsyncLifetime
         using WireTestClient client = await _silo.ConnectAsync();
         ClusterRequest remove = new() { RemovePeer = new RemovePeer { PeerId = 4 } };
 
-        ServerFrame response = await client.AskAsync(new ClientFrame { CorrelationId = 3, Cluster = remove });
+        ServerFrame response = await client.RequestAsync(new ClientFrame { CorrelationId = 3, Cluster = remove });
 
         Assert.Equal((3L, ErrorCode.Ok, 2L), (response.CorrelationId, response.Cluster.Error, response.Cluster.Group.LeaderPeerId));
         Assert.Equal([remove], _silo.Group.Administered);

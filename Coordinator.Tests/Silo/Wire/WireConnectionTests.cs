@@ -35,14 +35,14 @@ public sealed class WireConnectionTests : IAsyncLifetime
         using WireTestClient client = await _silo.ConnectAsync();
         long session = await CreateSessionAsync(client, 1);
 
-        ServerFrame put = await client.AskAsync(Put(2, "value"u8.ToArray()));
+        ServerFrame put = await client.RequestAsync(Put(2, "value"u8.ToArray()));
         Assert.Equal((2, 1), (put.CorrelationId, put.Command.Result.Version));
-        ServerFrame got = await client.AskAsync(Get(3));
+        ServerFrame got = await client.RequestAsync(Get(3));
         Assert.Equal("value", got.Query.Entries[0].Value.ToStringUtf8());
         Assert.Equal(7, got.Query.Position.Term);
-        ServerFrame kept = await client.AskAsync(KeepAlive(4, session));
+        ServerFrame kept = await client.RequestAsync(KeepAlive(4, session));
         Assert.Equal((4, ErrorCode.Ok, 10_000_000), (kept.CorrelationId, kept.KeepAlive.Error, kept.KeepAlive.TtlUs));
-        ServerFrame lost = await client.AskAsync(KeepAlive(5, 999));
+        ServerFrame lost = await client.RequestAsync(KeepAlive(5, 999));
         Assert.Equal(ErrorCode.SessionNotFound, lost.KeepAlive.Error);
     }
 
@@ -52,8 +52,8 @@ public sealed class WireConnectionTests : IAsyncLifetime
         using WireTestClient client = await _silo.ConnectAsync();
         byte[] value = new byte[Limits.ValueBytesMax];
         new Random(1).NextBytes(value);
-        Assert.Equal(ErrorCode.Ok, (await client.AskAsync(Put(1, value))).Command.Result.Error);
-        Assert.Equal(value, (await client.AskAsync(Get(2))).Query.Entries[0].Value.ToByteArray());
+        Assert.Equal(ErrorCode.Ok, (await client.RequestAsync(Put(1, value))).Command.Result.Error);
+        Assert.Equal(value, (await client.RequestAsync(Get(2))).Query.Entries[0].Value.ToByteArray());
     }
 
     [Fact]
@@ -61,7 +61,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     {
         using WireTestClient client = await _silo.ConnectAsync();
         long holder = await CreateSessionAsync(client, 1), waiter = await CreateSessionAsync(client, 2);
-        await client.AskAsync(Acquire(3, holder, 0));
+        await client.RequestAsync(Acquire(3, holder, 0));
         await client.SendAsync(Acquire(4, waiter, -1), Get(5));
         Assert.Equal(5, (await client.ReceiveAsync())!.CorrelationId);
     }
@@ -71,19 +71,19 @@ public sealed class WireConnectionTests : IAsyncLifetime
     {
         using WireTestClient client = await _silo.ConnectAsync();
         long holder = await CreateSessionAsync(client, 1), waiter = await CreateSessionAsync(client, 2);
-        await client.AskAsync(Acquire(3, holder, 0));
+        await client.RequestAsync(Acquire(3, holder, 0));
         await client.SendAsync(Acquire(4, waiter, -1));
         Assert.True(await _silo.Group.Waiting.WaitAsync(HttpTestSilo.WaitTimeout));
 
         await client.SendAsync(new ClientFrame { CorrelationId = 4, Abandon = new Abandon() });
 
         Assert.True(await _silo.Group.Abandoned.WaitAsync(HttpTestSilo.WaitTimeout));
-        ServerFrame next = await client.AskAsync(Get(5));
+        ServerFrame next = await client.RequestAsync(Get(5));
         Assert.Equal(5, next.CorrelationId);
-        Assert.Equal(4, (await client.AskAsync(Get(4))).CorrelationId);
+        Assert.Equal(4, (await client.RequestAsync(Get(4))).CorrelationId);
         // Abandoning a request that is not open has no effect.
         await client.SendAsync(new ClientFrame { CorrelationId = 77, Abandon = new Abandon() });
-        Assert.Equal(6, (await client.AskAsync(Get(6))).CorrelationId);
+        Assert.Equal(6, (await client.RequestAsync(Get(6))).CorrelationId);
     }
 
     [Theory]
@@ -93,9 +93,9 @@ public sealed class WireConnectionTests : IAsyncLifetime
     {
         WireTestClient client = await _silo.ConnectAsync();
         long holder = await CreateSessionAsync(client, 1), waiter = await CreateSessionAsync(client, 2);
-        await client.AskAsync(KeepAlive(3, holder));
+        await client.RequestAsync(KeepAlive(3, holder));
         Assert.Equal(1, _silo.Group.Watchers);
-        await client.AskAsync(Acquire(4, holder, 0));
+        await client.RequestAsync(Acquire(4, holder, 0));
         await client.SendAsync(Acquire(5, waiter, -1));
         Assert.True(await _silo.Group.Waiting.WaitAsync(HttpTestSilo.WaitTimeout));
 
@@ -114,15 +114,15 @@ public sealed class WireConnectionTests : IAsyncLifetime
     {
         using WireTestClient client = await _silo.ConnectAsync();
         long session = await CreateSessionAsync(client, 1);
-        await client.AskAsync(KeepAlive(2, session));
-        await client.AskAsync(KeepAlive(3, session));
+        await client.RequestAsync(KeepAlive(2, session));
+        await client.RequestAsync(KeepAlive(3, session));
 
         _silo.Group.EndSession(session, "expired");
         _silo.Group.EndSession(session, "expired");
 
         ServerFrame pushed = (await client.ReceiveAsync())!;
         Assert.Equal((0, session, "expired"), (pushed.CorrelationId, pushed.SessionEnded.SessionId, pushed.SessionEnded.Reason));
-        Assert.Equal(4, (await client.AskAsync(Get(4))).CorrelationId);
+        Assert.Equal(4, (await client.RequestAsync(Get(4))).CorrelationId);
         Assert.Equal(0, _silo.Group.Watchers);
     }
 
@@ -162,7 +162,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
         await UntilAsync(() => silo.Group.Proposed.Count == 1);
 
         Task stopped = silo.StopAsync();
-        while ((await client.AskAsync(Get(2))).Query.Error != ErrorCode.Stopping)
+        while ((await client.RequestAsync(Get(2))).Query.Error != ErrorCode.Stopping)
             continue;
         // The response is large enough for the low-priority queue.
         gate.SetResult(new CommandAnswer { Result = new CommandResult { Version = 5 }, Message = new string('x', 100_000) });
@@ -205,12 +205,12 @@ public sealed class WireConnectionTests : IAsyncLifetime
         ];
         foreach ((Command command, ErrorCode code) in bad)
         {
-            ServerFrame response = await client.AskAsync(new ClientFrame { CorrelationId = 1, Command = command });
+            ServerFrame response = await client.RequestAsync(new ClientFrame { CorrelationId = 1, Command = command });
             Assert.Equal((code, command.OperationCase), (response.Command.Result.Error, command.OperationCase));
             Assert.NotEmpty(response.Command.Message);
         }
         Assert.Equal(ErrorCode.InvalidRequest,
-            (await client.AskAsync(new ClientFrame { CorrelationId = 1, Query = new Query() })).Query.Error);
+            (await client.RequestAsync(new ClientFrame { CorrelationId = 1, Query = new Query() })).Query.Error);
         Assert.Empty(_silo.Group.Proposed);
         Assert.Empty(_silo.Group.Asked);
     }
@@ -221,7 +221,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
         using WireTestClient client = await _silo.ConnectAsync();
         ClientFrame put = Put(1, [1]);
         put.Command.Caller = "root";
-        await client.AskAsync(put);
+        await client.RequestAsync(put);
         Assert.Equal("", _silo.Group.Proposed.Single().Caller);
     }
 
@@ -252,7 +252,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     internal static async Task<long> CreateSessionAsync(WireTestClient client, long correlationId)
     {
         CreateSession create = new() { TtlUs = 10_000_000, Nonce = ByteString.CopyFrom(new byte[16]) };
-        ServerFrame response = await client.AskAsync(
+        ServerFrame response = await client.RequestAsync(
             new ClientFrame { CorrelationId = correlationId, Command = new Command { CreateSession = create } });
         return response.Command.Result.SessionId;
     }

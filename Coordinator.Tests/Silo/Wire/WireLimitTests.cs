@@ -95,7 +95,7 @@ public sealed class WireLimitTests : IAsyncLifetime
         using WireTestClient client = await _silo.ConnectAsync();
         await client.SendAsync(frames);
         await client.AssertRejectedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
-        Assert.Equal(1, (await other.AskAsync(WireConnectionTests.Get(1))).CorrelationId);
+        Assert.Equal(1, (await other.RequestAsync(WireConnectionTests.Get(1))).CorrelationId);
     }
 
     [Fact]
@@ -151,16 +151,16 @@ public sealed class WireLimitTests : IAsyncLifetime
         _silo.Group.Executing = (_, _) => gate.Task;
         await client.SendAsync([.. Enumerable.Range(2, 3).Select(i => WireConnectionTests.Put(i, [1]))]);
 
-        ServerFrame rejected = await client.AskAsync(WireConnectionTests.Put(5, [1]));
+        ServerFrame rejected = await client.RequestAsync(WireConnectionTests.Put(5, [1]));
         Assert.Equal((5, ErrorCode.Overloaded), (rejected.CorrelationId, rejected.Command.Result.Error));
-        Assert.Equal(ErrorCode.Overloaded, (await client.AskAsync(WireConnectionTests.Get(6))).Query.Error);
-        Assert.Equal(ErrorCode.Ok, (await client.AskAsync(WireConnectionTests.KeepAlive(7, session))).KeepAlive.Error);
+        Assert.Equal(ErrorCode.Overloaded, (await client.RequestAsync(WireConnectionTests.Get(6))).Query.Error);
+        Assert.Equal(ErrorCode.Ok, (await client.RequestAsync(WireConnectionTests.KeepAlive(7, session))).KeepAlive.Error);
         Assert.Equal(4, _silo.Group.Proposed.Count);
 
         gate.SetResult(new CommandAnswer { Result = new CommandResult() });
         for (int i = 0; i < 3; i++)
             Assert.Equal(ErrorCode.Ok, (await client.ReceiveAsync())!.Command.Result.Error);
-        Assert.Equal(8, (await client.AskAsync(WireConnectionTests.Get(8))).CorrelationId);
+        Assert.Equal(8, (await client.RequestAsync(WireConnectionTests.Get(8))).CorrelationId);
     }
 
     [Fact]
@@ -168,12 +168,12 @@ public sealed class WireLimitTests : IAsyncLifetime
     {
         using WireTestClient client = await _silo.ConnectAsync();
         long session = await WireConnectionTests.CreateSessionAsync(client, 1);
-        await client.AskAsync(WireConnectionTests.Acquire(2, session, 0));
+        await client.RequestAsync(WireConnectionTests.Acquire(2, session, 0));
         await client.SendAsync([.. Enumerable.Range(3, 3).Select(i => WireConnectionTests.Acquire(i, session, -1))]);
-        ServerFrame rejected = await client.AskAsync(WireConnectionTests.Acquire(6, session, -1));
+        ServerFrame rejected = await client.RequestAsync(WireConnectionTests.Acquire(6, session, -1));
         Assert.Equal((6, ErrorCode.Overloaded), (rejected.CorrelationId, rejected.Command.Result.Error));
 
-        Assert.Equal(ErrorCode.Ok, (await client.AskAsync(WireConnectionTests.Put(7, [1]))).Command.Result.Error);
+        Assert.Equal(ErrorCode.Ok, (await client.RequestAsync(WireConnectionTests.Put(7, [1]))).Command.Result.Error);
         Command[] returns =
         [
             new() { SessionId = session, CancelWait = new CancelWait { RequestId = 3 } },
@@ -183,7 +183,7 @@ public sealed class WireLimitTests : IAsyncLifetime
             new() { SessionId = session, EndSession = new EndSession() },
         ];
         foreach (Command command in returns)
-            Assert.NotEqual(ErrorCode.Overloaded, (await client.AskAsync(new ClientFrame { CorrelationId = 8, Command = command })).Command.Result.Error);
+            Assert.NotEqual(ErrorCode.Overloaded, (await client.RequestAsync(new ClientFrame { CorrelationId = 8, Command = command })).Command.Result.Error);
         Assert.Equal(returns.Select(command => command.OperationCase), _silo.Group.Proposed.TakeLast(returns.Length).Select(command => command.OperationCase));
     }
 
@@ -196,7 +196,7 @@ public sealed class WireLimitTests : IAsyncLifetime
         _silo.Group.Executing = (command, _) => command.ReleaseLock is null ? gate.Task : Task.FromResult(new CommandAnswer { Result = new CommandResult() });
         await client.SendAsync([.. Enumerable.Range(2, 3).Select(i => WireConnectionTests.Put(i, [1]))]);
 
-        ServerFrame released = await client.AskAsync(new ClientFrame
+        ServerFrame released = await client.RequestAsync(new ClientFrame
         {
             CorrelationId = 5,
             Command = new Command { SessionId = session, ReleaseLock = new ReleaseLock { Name = "l" } },
@@ -210,9 +210,9 @@ public sealed class WireLimitTests : IAsyncLifetime
     {
         using WireTestClient client = await _silo.ConnectAsync();
         for (int i = 1; i <= 2; i++)
-            await client.AskAsync(WireConnectionTests.KeepAlive(10 + i, await WireConnectionTests.CreateSessionAsync(client, i)));
+            await client.RequestAsync(WireConnectionTests.KeepAlive(10 + i, await WireConnectionTests.CreateSessionAsync(client, i)));
         long third = await WireConnectionTests.CreateSessionAsync(client, 3);
-        Assert.Equal(ErrorCode.TooManySessions, (await client.AskAsync(WireConnectionTests.KeepAlive(4, third))).KeepAlive.Error);
+        Assert.Equal(ErrorCode.TooManySessions, (await client.RequestAsync(WireConnectionTests.KeepAlive(4, third))).KeepAlive.Error);
     }
 
     [Fact]
@@ -222,8 +222,8 @@ public sealed class WireLimitTests : IAsyncLifetime
         for (int i = 1; i <= 9; i += 3)
         {
             long session = await WireConnectionTests.CreateSessionAsync(client, i);
-            Assert.Equal(ErrorCode.Ok, (await client.AskAsync(WireConnectionTests.KeepAlive(i + 1, session))).KeepAlive.Error);
-            await client.AskAsync(new ClientFrame
+            Assert.Equal(ErrorCode.Ok, (await client.RequestAsync(WireConnectionTests.KeepAlive(i + 1, session))).KeepAlive.Error);
+            await client.RequestAsync(new ClientFrame
             {
                 CorrelationId = i + 2,
                 Command = new Command { SessionId = session, EndSession = new EndSession() },
@@ -236,8 +236,8 @@ public sealed class WireLimitTests : IAsyncLifetime
     {
         using WireTestClient client = await _silo.ConnectAsync();
         for (int i = 1; i <= 10; i++)
-            Assert.Equal(ErrorCode.SessionNotFound, (await client.AskAsync(WireConnectionTests.KeepAlive(i, 900 + i))).KeepAlive.Error);
-        Assert.Equal(ErrorCode.InvalidRequest, (await client.AskAsync(WireConnectionTests.KeepAlive(11, -1))).KeepAlive.Error);
+            Assert.Equal(ErrorCode.SessionNotFound, (await client.RequestAsync(WireConnectionTests.KeepAlive(i, 900 + i))).KeepAlive.Error);
+        Assert.Equal(ErrorCode.InvalidRequest, (await client.RequestAsync(WireConnectionTests.KeepAlive(11, -1))).KeepAlive.Error);
     }
 
     [Fact]
@@ -246,7 +246,7 @@ public sealed class WireLimitTests : IAsyncLifetime
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options => options.OutgoingBytesMax = 4 * 1024 * 1024);
         using WireTestClient client = await silo.ConnectAsync();
         long session = await WireConnectionTests.CreateSessionAsync(client, 1);
-        await client.AskAsync(WireConnectionTests.Put(2, new byte[Limits.ValueBytesMax]));
+        await client.RequestAsync(WireConnectionTests.Put(2, new byte[Limits.ValueBytesMax]));
 
         await client.SendAsync([.. Enumerable.Range(10, 48).Select(i => WireConnectionTests.Get(i)), WireConnectionTests.KeepAlive(3, session)]);
         await UntilAsync(() => silo.Group.KeptAlive == 1);
@@ -265,9 +265,9 @@ public sealed class WireLimitTests : IAsyncLifetime
         LockInfo huge = new() { Name = "s", Holders = { Enumerable.Repeat(new LockHolder { Label = new string('l', 1000) }, 9000) } };
         _silo.Group.Querying = query => Task.FromResult(query.GetLock is null ? new QueryAnswer() : new QueryAnswer { Locks = { huge } });
         using WireTestClient client = await _silo.ConnectAsync();
-        ServerFrame rejected = await client.AskAsync(new ClientFrame { CorrelationId = 1, Query = new Query { GetLock = new GetLock { Name = "s" } } });
+        ServerFrame rejected = await client.RequestAsync(new ClientFrame { CorrelationId = 1, Query = new Query { GetLock = new GetLock { Name = "s" } } });
         Assert.Equal(ErrorCode.AnswerTooLarge, rejected.Query.Error);
-        Assert.Equal(2, (await client.AskAsync(WireConnectionTests.Get(2))).CorrelationId);
+        Assert.Equal(2, (await client.RequestAsync(WireConnectionTests.Get(2))).CorrelationId);
     }
 
     [Fact]
@@ -280,7 +280,7 @@ public sealed class WireLimitTests : IAsyncLifetime
         Transaction reading = new() { Then = { new ConfigOperation { Get = new ReadKey { Key = "k" } } } };
         await client.SendAsync(
             [.. Enumerable.Range(10, 5).Select(i => new ClientFrame { CorrelationId = i, Command = new Command { Transaction = reading } })]);
-        Assert.Equal(1, (await client.AskAsync(WireConnectionTests.Get(1))).CorrelationId);
+        Assert.Equal(1, (await client.RequestAsync(WireConnectionTests.Get(1))).CorrelationId);
         Assert.Equal(2, silo.Group.Proposed.Count);
 
         ConfigEntry entry = new() { Value = ByteString.CopyFrom(new byte[Limits.ValueBytesMax]) };
@@ -295,7 +295,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     public async Task A_client_that_never_reads_is_disconnected_and_does_not_slow_other_clients()
     {
         using WireTestClient other = await _silo.ConnectAsync();
-        await other.AskAsync(WireConnectionTests.Put(1, new byte[Limits.ValueBytesMax]));
+        await other.RequestAsync(WireConnectionTests.Put(1, new byte[Limits.ValueBytesMax]));
         using WireTestClient client = await _silo.ConnectAsync();
         // The client requests megabytes of data but never reads the responses. The silo eventually closes the
         // connection, and the client's next send fails.
@@ -306,7 +306,7 @@ public sealed class WireLimitTests : IAsyncLifetime
                 await client.SendAsync(WireConnectionTests.Get(i));
                 if (i % 10 == 0)
                 {
-                    Assert.Equal(i, (await other.AskAsync(new ClientFrame
+                    Assert.Equal(i, (await other.RequestAsync(new ClientFrame
                     {
                         CorrelationId = i,
                         Query = new Query { ListSessions = new ListSessions() },
@@ -314,7 +314,7 @@ public sealed class WireLimitTests : IAsyncLifetime
                 }
             }
         });
-        Assert.Equal(7, (await other.AskAsync(WireConnectionTests.KeepAlive(7, 1))).CorrelationId);
+        Assert.Equal(7, (await other.RequestAsync(WireConnectionTests.KeepAlive(7, 1))).CorrelationId);
     }
 
     private static Task<HttpTestSilo> StartImpatientAsync() => HttpTestSilo.StartAsync(options =>

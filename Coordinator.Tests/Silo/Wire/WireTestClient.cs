@@ -38,7 +38,7 @@ internal sealed class WireTestClient(ClientWebSocket socket) : IDisposable
         await socket.SendAsync(message, type, endOfMessage: true, timeout.Token);
     }
 
-    public async Task<ServerFrame> AskAsync(ClientFrame frame)
+    public async Task<ServerFrame> RequestAsync(ClientFrame frame)
     {
         await SendAsync(frame);
         return (await ReceiveAsync())!;

@@ -34,7 +34,7 @@ public sealed class WireWatchTests : IAsyncLifetime
         await UntilAsync(() => watches.Open == 0);
 
         // The watch has ended, so its ID can be reused.
-        Assert.Equal(5, (await client.AskAsync(WireConnectionTests.Get(5))).CorrelationId);
+        Assert.Equal(5, (await client.RequestAsync(WireConnectionTests.Get(5))).CorrelationId);
     }
 
     [Fact]
@@ -67,7 +67,7 @@ public sealed class WireWatchTests : IAsyncLifetime
         }
         await UntilAsync(() => watches.Open == 0);
         Assert.Equal(150, watches.Opened);
-        Assert.Equal(4, (await client.AskAsync(WireConnectionTests.Get(4))).CorrelationId);
+        Assert.Equal(4, (await client.RequestAsync(WireConnectionTests.Get(4))).CorrelationId);
     }
 
     [Fact]
@@ -78,15 +78,15 @@ public sealed class WireWatchTests : IAsyncLifetime
         await client.SendAsync(Config(1), Config(2), Config(3));
         await UntilAsync(() => watches.Opened == 3);
 
-        ServerFrame rejected = await client.AskAsync(Config(4));
+        ServerFrame rejected = await client.RequestAsync(Config(4));
         Assert.Equal((4, ErrorCode.TooManyWatches), (rejected.CorrelationId, rejected.WatchPage.Error));
         Assert.NotEmpty(rejected.WatchPage.Message);
-        Assert.Equal(5, (await client.AskAsync(WireConnectionTests.Get(5))).CorrelationId);
+        Assert.Equal(5, (await client.RequestAsync(WireConnectionTests.Get(5))).CorrelationId);
 
         await client.SendAsync(Abandon(2), Config(6));
         // The abandoned watch frees its slot immediately and is disposed shortly afterward.
         await UntilAsync(() => watches.Opened == 4 && watches.Open == 3);
-        Assert.Equal(ErrorCode.TooManyWatches, (await client.AskAsync(Config(7))).WatchPage.Error);
+        Assert.Equal(ErrorCode.TooManyWatches, (await client.RequestAsync(Config(7))).WatchPage.Error);
         Assert.Equal(3, watches.Open);
     }
 
@@ -128,10 +128,10 @@ public sealed class WireWatchTests : IAsyncLifetime
     {
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
-        ServerFrame response = await client.AskAsync(new ClientFrame { CorrelationId = 1, Watch = watch });
+        ServerFrame response = await client.RequestAsync(new ClientFrame { CorrelationId = 1, Watch = watch });
         Assert.True((response.CorrelationId, response.WatchPage.Error) == (1, code), $"{why}: {response}");
         Assert.NotEmpty(response.WatchPage.Message);
-        Assert.Equal(1, (await client.AskAsync(WireConnectionTests.Get(1))).CorrelationId);
+        Assert.Equal(1, (await client.RequestAsync(WireConnectionTests.Get(1))).CorrelationId);
         Assert.Equal(0, watches.Opened);
     }
 
@@ -159,7 +159,7 @@ public sealed class WireWatchTests : IAsyncLifetime
         await UntilAsync(() => watches.Opened == 2);
         watches.Break(1, new InvalidOperationException("It broke."));
         Assert.Equal(ErrorCode.Internal, (await client.ReceiveAsync())!.WatchPage.Error);
-        Assert.Equal(3, (await client.AskAsync(WireConnectionTests.Get(3))).CorrelationId);
+        Assert.Equal(3, (await client.RequestAsync(WireConnectionTests.Get(3))).CorrelationId);
     }
 
     [Fact]
@@ -176,13 +176,13 @@ public sealed class WireWatchTests : IAsyncLifetime
         await client.SendAsync(Config(1), Config(2), Config(3));
         await UntilAsync(() => watches.Opened > 0);
 
-        Assert.Equal(1, (await other.AskAsync(WireConnectionTests.Get(1))).CorrelationId);
+        Assert.Equal(1, (await other.RequestAsync(WireConnectionTests.Get(1))).CorrelationId);
         await UntilAsync(() => watches.Open == 0);
 
         // The silo fetches only enough events to fill the socket buffers and its 1 MiB send queue, plus one batch per
         // watch. It does not fetch all 160 MB of each watch.
         Assert.InRange(watches.Asked, 1, 200);
-        Assert.Equal(2, (await other.AskAsync(WireConnectionTests.Get(2))).CorrelationId);
+        Assert.Equal(2, (await other.RequestAsync(WireConnectionTests.Get(2))).CorrelationId);
     }
 
     [Fact]

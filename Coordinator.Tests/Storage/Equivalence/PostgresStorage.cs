@@ -73,7 +73,7 @@ internal sealed partial class PostgresStorage(
                 await ComeUpAsync();
                 return StepResult.Done;
             default:
-                return await AskAsync(step);
+                return await RequestAsync(step);
         }
     }
 
@@ -116,7 +116,7 @@ internal sealed partial class PostgresStorage(
 
     private PeerKey Key(NpgsqlDataReader reader) => new(Group, new PeerId(reader.GetInt64(0)));
 
-    private async Task<StepResult> AskAsync(ScriptStep step)
+    private async Task<StepResult> RequestAsync(ScriptStep step)
     {
         switch (step)
         {
@@ -156,11 +156,11 @@ internal sealed partial class PostgresStorage(
     private async Task<StepResult> WriteChunkAsync(ScriptClient client, ScriptStep.WritesChunk step)
     {
         await ReadyToTakeAsync(client);
-        Task<bool> AskAsync() => client.Database.WriteSnapshotChunkAsync(
+        Task<bool> RequestAsync() => client.Database.WriteSnapshotChunkAsync(
             step.Key, step.Epoch, step.Id, 0, Encoding.UTF8.GetBytes(step.Data), CancellationToken.None);
         bool isDurable = step.PendingIsExecuted is { } isExecuted
-            ? await client.PendingAsync(isExecuted, AskAsync)
-            : await AskAsync();
+            ? await client.PendingAsync(isExecuted, RequestAsync)
+            : await RequestAsync();
         return new StepResult(isDurable ? "durable" : "not known to be durable");
     }
 

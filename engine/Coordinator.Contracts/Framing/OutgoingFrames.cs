@@ -20,23 +20,23 @@ public sealed class OutgoingFrames
 
     private readonly Queue<(IMessage Frame, int Bytes)> _small = new();
     private readonly Queue<IMessage> _large = new();
-    private readonly Queue<FragmentedFrame> _underWay = new();
+    private readonly Queue<FragmentedFrame> _inProgress = new();
     private readonly Queue<(IMessage Frame, int Bytes)> _bulk = new();
-    private FragmentedFrame? _bulkUnderWay;
+    private FragmentedFrame? _bulkInProgress;
     private bool _bulkIsNext;
     private long _lastFragmentId;
 
     /// <summary>Gets the number of bytes in the queued frames, excluding headers.</summary>
     public long PendingBytes { get; private set; }
 
-    public bool IsEmpty => _small.Count == 0 && _underWay.Count == 0 && !BulkWaits;
+    public bool IsEmpty => _small.Count == 0 && _inProgress.Count == 0 && !BulkWaits;
 
-    private bool BulkWaits => _bulk.Count > 0 || _bulkUnderWay is not null;
+    private bool BulkWaits => _bulk.Count > 0 || _bulkInProgress is not null;
 
     // Only a limited number of frames can be sent as fragments at the same time. A large bulk frame counts toward that
     // limit while it is being sent, and also while it is first in the bulk queue.
     private bool BulkTakesPlace =>
-        _bulkUnderWay is not null || (_bulk.TryPeek(out var next) && next.Bytes > FrameLimits.FrameBytesMax);
+        _bulkInProgress is not null || (_bulk.TryPeek(out var next) && next.Bytes > FrameLimits.FrameBytesMax);
 
     /// <summary>Queues a frame for sending.</summary>
     /// <param name="frame">
@@ -88,7 +88,7 @@ public sealed class OutgoingFrames
             written += WriteFrame(next.Frame, next.Bytes, message[written..]);
             PendingBytes -= next.Bytes;
         }
-        while (_small.Count == 0 && _underWay.Count > 0 && message.Length - written >= MinFragmentRoom)
+        while (_small.Count == 0 && _inProgress.Count > 0 && message.Length - written >= MinFragmentRoom)
             written += WriteFragment(message[written..]);
         return _small.Count == 0 ? written + WriteBulk(message[written..]) : written;
     }
@@ -100,9 +100,9 @@ public sealed class OutgoingFrames
     private int WriteTurn(Span<byte> message)
     {
         Span<byte> half = message[..Limits.FragmentBytesMax];
-        int bulk = BulkWaits && (_bulkIsNext || _underWay.Count == 0) ? WriteBulk(half) : 0;
+        int bulk = BulkWaits && (_bulkIsNext || _inProgress.Count == 0) ? WriteBulk(half) : 0;
         _bulkIsNext = bulk == 0;
-        return bulk == 0 && _underWay.Count > 0 ? WriteFragment(half) : bulk;
+        return bulk == 0 && _inProgress.Count > 0 ? WriteFragment(half) : bulk;
     }
 
     /// <summary>
@@ -119,7 +119,7 @@ public sealed class OutgoingFrames
 
     private int WriteNextBulk(Span<byte> room)
     {
-        if (_bulkUnderWay is null && !BulkTakesPlace)
+        if (_bulkInProgress is null && !BulkTakesPlace)
         {
             if (!_bulk.TryPeek(out var next) || room.Length < FrameLimits.HeaderBytes + next.Bytes)
                 return 0;
@@ -127,13 +127,13 @@ public sealed class OutgoingFrames
             PendingBytes -= next.Bytes;
             return WriteFrame(next.Frame, next.Bytes, room);
         }
-        if (room.Length < MinFragmentRoom || (_bulkUnderWay is null && _underWay.Count == FrameLimits.InterleavedFramesMax))
+        if (room.Length < MinFragmentRoom || (_bulkInProgress is null && _inProgress.Count == FrameLimits.InterleavedFramesMax))
             return 0;
-        _bulkUnderWay ??= new FragmentedFrame(++_lastFragmentId, _bulk.Dequeue().Frame.ToByteArray());
-        int piece = WritePiece(_bulkUnderWay, room);
-        if (_bulkUnderWay.Remaining == 0)
+        _bulkInProgress ??= new FragmentedFrame(++_lastFragmentId, _bulk.Dequeue().Frame.ToByteArray());
+        int piece = WritePiece(_bulkInProgress, room);
+        if (_bulkInProgress.Remaining == 0)
         {
-            _bulkUnderWay = null;
+            _bulkInProgress = null;
             StartLargeFrames();
         }
         return piece;
@@ -142,12 +142,12 @@ public sealed class OutgoingFrames
     /// <summary>Writes the next fragment of the next large frame, in round-robin order.</summary>
     private int WriteFragment(Span<byte> room)
     {
-        FragmentedFrame large = _underWay.Dequeue();
+        FragmentedFrame large = _inProgress.Dequeue();
         int written = WritePiece(large, room);
         if (large.Remaining == 0)
             StartLargeFrames();
         else
-            _underWay.Enqueue(large);
+            _inProgress.Enqueue(large);
         return written;
     }
 
@@ -173,8 +173,8 @@ public sealed class OutgoingFrames
     private void StartLargeFrames()
     {
         int maxPlaces = FrameLimits.InterleavedFramesMax - (BulkTakesPlace ? 1 : 0);
-        while (_underWay.Count < maxPlaces && _large.TryDequeue(out IMessage? frame))
-            _underWay.Enqueue(new FragmentedFrame(++_lastFragmentId, frame.ToByteArray()));
+        while (_inProgress.Count < maxPlaces && _large.TryDequeue(out IMessage? frame))
+            _inProgress.Enqueue(new FragmentedFrame(++_lastFragmentId, frame.ToByteArray()));
     }
 
     private sealed class FragmentedFrame(long id, byte[] bytes)

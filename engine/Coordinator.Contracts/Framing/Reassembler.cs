@@ -9,7 +9,7 @@ namespace Coordinator.Contracts.Framing;
 /// </remarks>
 public sealed class Reassembler(ReassemblyLimits limits)
 {
-    private readonly Dictionary<long, ArrayBufferWriter<byte>> _underWay = [];
+    private readonly Dictionary<long, ArrayBufferWriter<byte>> _inProgress = [];
 
     /// <summary>Gets the number of buffered bytes of incomplete frames.</summary>
     public int PendingBytes { get; private set; }
@@ -23,15 +23,15 @@ public sealed class Reassembler(ReassemblyLimits limits)
         completed = null;
         if (piece.Data.IsEmpty)
             return new FramingError(ErrorCode.InvalidRequest, $"Fragment {piece.Id} contains no data.");
-        if (!_underWay.TryGetValue(piece.Id, out ArrayBufferWriter<byte>? buffer))
+        if (!_inProgress.TryGetValue(piece.Id, out ArrayBufferWriter<byte>? buffer))
         {
-            if (_underWay.Count == FrameLimits.InterleavedFramesMax)
+            if (_inProgress.Count == FrameLimits.InterleavedFramesMax)
             {
                 return new FramingError(ErrorCode.RequestTooLarge,
                     $"More than {FrameLimits.InterleavedFramesMax} fragmented frames are in flight.");
             }
 
-            _underWay.Add(piece.Id, buffer = new ArrayBufferWriter<byte>());
+            _inProgress.Add(piece.Id, buffer = new ArrayBufferWriter<byte>());
         }
         if (buffer.WrittenCount + piece.Data.Length > limits.FrameBytesMax)
             return new FramingError(ErrorCode.RequestTooLarge, $"A frame exceeds the limit of {limits.FrameBytesMax} bytes.");
@@ -45,7 +45,7 @@ public sealed class Reassembler(ReassemblyLimits limits)
         PendingBytes += piece.Data.Length;
         if (!piece.Last)
             return null;
-        _underWay.Remove(piece.Id);
+        _inProgress.Remove(piece.Id);
         PendingBytes -= buffer.WrittenCount;
         completed = buffer.WrittenMemory;
         return null;

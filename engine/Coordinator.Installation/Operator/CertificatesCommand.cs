@@ -19,8 +19,8 @@ internal static class CertificatesCommand
     private const string AuthorityName = "CN=Coordinator authority ";
 
     private static readonly TimeSpan ClockDifference = TimeSpan.FromDays(1);
-    private static readonly TimeSpan AuthorityLife = TimeSpan.FromDays(3650);
-    private static readonly TimeSpan SiloLife = TimeSpan.FromDays(365);
+    private static readonly TimeSpan AuthorityValidity = TimeSpan.FromDays(3650);
+    private static readonly TimeSpan SiloValidity = TimeSpan.FromDays(365);
 
     /// <summary>Creates a silo certificate and prints how to use it.</summary>
     /// <param name="names">
@@ -35,7 +35,7 @@ internal static class CertificatesCommand
             throw new StartupException(ExitCode.BadOptions, $"\"{wrong}\" is not a valid host name or IP address.");
         string[] all = [.. new[] { "localhost", "127.0.0.1", "::1", Environment.MachineName }
             .Concat(names.Select(name => name.Trim('[', ']'))).Distinct(StringComparer.OrdinalIgnoreCase)];
-        Make(folder, all, TimeProvider.System.GetUtcNow());
+        Create(folder, all, TimeProvider.System.GetUtcNow());
         await output.WriteLineAsync($"""
             {Path.Combine(folder, Silo)} is the certificate for the servers at {string.Join(", ", all)}, valid for one year:
               --certificate {Path.Combine(folder, Silo)}
@@ -55,7 +55,7 @@ internal static class CertificatesCommand
 
     /// <summary>Creates a silo certificate that is signed by the folder's CA.</summary>
     /// <exception cref="StartupException">The folder cannot be used, or its CA has expired.</exception>
-    public static void Make(string folder, IReadOnlyList<string> names, DateTimeOffset now)
+    public static void Create(string folder, IReadOnlyList<string> names, DateTimeOffset now)
     {
         try
         {
@@ -95,7 +95,7 @@ internal static class CertificatesCommand
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, hasPathLengthConstraint: true, pathLengthConstraint: 0, critical: true));
         request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true));
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
-        X509Certificate2 authority = request.CreateSelfSigned(now - ClockDifference, now + AuthorityLife);
+        X509Certificate2 authority = request.CreateSelfSigned(now - ClockDifference, now + AuthorityValidity);
         // Write the key first, because a CA certificate without its key is unusable.
         DurableFile.WriteSecret(keyFile, key.ExportPkcs8PrivateKeyPem() + "\n");
         DurableFile.Write(certificateFile, authority.ExportCertificatePem() + "\n");
@@ -125,7 +125,7 @@ internal static class CertificatesCommand
         // while the clock was wrong.
         if (now - ClockDifference < authority.NotBefore)
             now = (DateTimeOffset)authority.NotBefore + ClockDifference;
-        DateTimeOffset end = now + SiloLife < authority.NotAfter ? now + SiloLife : authority.NotAfter;
+        DateTimeOffset end = now + SiloValidity < authority.NotAfter ? now + SiloValidity : authority.NotAfter;
         return request.Create(authority, now - ClockDifference, end, RandomNumberGenerator.GetBytes(16));
     }
 }

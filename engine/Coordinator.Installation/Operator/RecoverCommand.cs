@@ -24,7 +24,7 @@ internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? se
 
     private async Task RebuildOneAsync(string file, string? confirmedId, CancellationToken stopping)
     {
-        await using NewSnapshotFile target = NewSnapshotFile.Create(file);
+        await using PendingSnapshotFile target = PendingSnapshotFile.Create(file);
         IReadOnlyList<RecoveryPlan> plans = await ConfirmedAsync(confirmedId, stopping);
         await WriteAsync(target.Stream, plans[0], stopping);
         SnapshotFile made = target.Verify();
@@ -39,7 +39,7 @@ internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? se
     /// </summary>
     private async Task RebuildAllAsync(string folder, string? confirmedId, CancellationToken stopping)
     {
-        using NewSnapshotFolder target = NewSnapshotFolder.Create(folder);
+        using PendingSnapshotFolder target = PendingSnapshotFolder.Create(folder);
         foreach (RecoveryPlan plan in await ConfirmedAsync(confirmedId, stopping))
             await target.AddAsync(plan.Group, stream => WriteAsync(stream, plan, stopping));
         target.Keep();

@@ -57,7 +57,7 @@ internal sealed record SiloToRecover(string Option, string Value)
     {
         // Check that the PostgreSQL data exists. If the data is missing, starting the private PostgreSQL server would
         // create an empty cluster.
-        if (!File.Exists(Path.Combine(options.DataFolder, ServerPassword.FileName)) || !PostgresFolder.HasClusterFor(options.DataFolder))
+        if (!File.Exists(Path.Combine(options.DataFolder, PostgresPassword.FileName)) || !PostgresFolder.HasClusterFor(options.DataFolder))
             throw new RecoveryException($"{options.DataFolder} is not a data folder with a private PostgreSQL, or its PostgreSQL data is lost.");
         using DataFolder folder = DataFolder.Open(options.DataFolder);
         using PrivatePostgres postgres = new(folder.Path, options.Postgres, NullLogger.Instance, TimeProvider.System);

@@ -11,8 +11,8 @@ namespace Coordinator.Installation.Operator;
 /// </summary>
 internal sealed class SnapshotClient : IDisposable
 {
-    private static readonly TimeSpan Silence = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan AskAgain = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly HttpClient _http;
     private readonly Uri _silo;
@@ -36,7 +36,7 @@ internal sealed class SnapshotClient : IDisposable
 
     /// <summary>Returns the number of groups in the cluster.</summary>
     /// <exception cref="StartupException">The silo did not respond.</exception>
-    public Task<int> CountGroupsAsync(CancellationToken stopping) => AskAsync("/v1/status", waits: false, async (response, silence) =>
+    public Task<int> CountGroupsAsync(CancellationToken stopping) => RequestAsync("/v1/status", waits: false, async (response, silence) =>
     {
         using JsonDocument status = await JsonDocument.ParseAsync(
             await response.Content.ReadAsStreamAsync(silence.Token), cancellationToken: silence.Token);
@@ -46,25 +46,25 @@ internal sealed class SnapshotClient : IDisposable
     /// <summary>Downloads a group's snapshot.</summary>
     /// <param name="waits">Whether to wait, instead of failing, while the silo sends another snapshot.</param>
     /// <exception cref="StartupException">The download failed.</exception>
-    public Task FetchAsync(int group, Stream to, bool waits, CancellationToken stopping) => AskAsync(
+    public Task FetchAsync(int group, Stream to, bool waits, CancellationToken stopping) => RequestAsync(
         $"/v1/groups/{group}/snapshot", waits, async (response, silence) =>
         {
             await using Stream body = await response.Content.ReadAsStreamAsync(silence.Token);
             byte[] piece = new byte[64 * 1024];
             while (await body.ReadAsync(piece, silence.Token) is int count and > 0)
             {
-                silence.CancelAfter(Silence);
+                silence.CancelAfter(ReadTimeout);
                 await to.WriteAsync(piece.AsMemory(0, count), stopping);
             }
             return true;
         }, stopping);
 
-    private async Task<T> AskAsync<T>(
+    private async Task<T> RequestAsync<T>(
         string path, bool waits, Func<HttpResponseMessage, CancellationTokenSource, Task<T>> read, CancellationToken stopping)
     {
         var from = new Uri(_silo, path);
         using var silence = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        silence.CancelAfter(Silence);
+        silence.CancelAfter(ReadTimeout);
         try
         {
             while (true)
@@ -77,12 +77,12 @@ internal sealed class SnapshotClient : IDisposable
                     string problem = await response.Content.ReadAsStringAsync(silence.Token);
                     throw new StartupException(ExitCode.Failed, $"{from} rejected the request: {ReasonOf(problem) ?? response.StatusCode.ToString()}");
                 }
-                await Task.Delay(AskAgain, silence.Token);
+                await Task.Delay(RetryDelay, silence.Token);
             }
         }
         catch (OperationCanceledException e) when (!stopping.IsCancellationRequested)
         {
-            throw new StartupException(ExitCode.Failed, $"{from} sent no data for {Silence.TotalSeconds:0} s.", e);
+            throw new StartupException(ExitCode.Failed, $"{from} sent no data for {ReadTimeout.TotalSeconds:0} s.", e);
         }
         catch (Exception e) when (e is HttpRequestException or IOException or JsonException or KeyNotFoundException
             or InvalidOperationException)

@@ -23,7 +23,7 @@ internal static class SnapshotSaveCommand
 
     private static async Task SaveAsync(string file, SnapshotClient source, int group, bool shows, CancellationToken stopping)
     {
-        await using NewSnapshotFile target = NewSnapshotFile.Create(file);
+        await using PendingSnapshotFile target = PendingSnapshotFile.Create(file);
         await source.FetchAsync(group, target.Stream, waits: false, stopping);
         SnapshotFile snapshot = target.Verify();
         target.Keep();
@@ -33,7 +33,7 @@ internal static class SnapshotSaveCommand
 
     private static async Task SaveAllAsync(string folder, SnapshotClient source, bool shows, CancellationToken stopping)
     {
-        using NewSnapshotFolder target = NewSnapshotFolder.Create(folder);
+        using PendingSnapshotFolder target = PendingSnapshotFolder.Create(folder);
         int groups = await source.CountGroupsAsync(stopping);
         // Wait and retry if the silo is busy. The silo sends one snapshot at a time and may not have noticed yet that
         // the previous download has finished.

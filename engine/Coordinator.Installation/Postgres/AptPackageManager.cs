@@ -33,7 +33,7 @@ internal sealed partial class AptPackageManager : IPackageManager
 
     public string Name => "apt-get";
 
-    public static AptPackageManager? Find() => OperatingSystem.IsLinux() && ChildProgram.FindOnPath("apt-get") is not null ? new() : null;
+    public static AptPackageManager? Find() => OperatingSystem.IsLinux() && ChildProcessRunner.FindOnPath("apt-get") is not null ? new() : null;
 
     public async Task<string> DownloadAsync(int? major, string folder, ILogger logger, CancellationToken cancellationToken)
     {
@@ -46,14 +46,14 @@ internal sealed partial class AptPackageManager : IPackageManager
 
         logger.DownloadProgress("reading the package lists");
         // One broken source fails the update, although another source may provide PostgreSQL.
-        ProgramResult update = await ChildProgram.RunAsync(Apt("update"), cancellationToken);
-        ProgramResult plan = await ChildProgram.RunAsync(
+        ChildProcessResult update = await ChildProcessRunner.RunAsync(Apt("update"), cancellationToken);
+        ChildProcessResult plan = await ChildProcessRunner.RunAsync(
             Apt("install", "--simulate", "--no-install-recommends", major is null ? "postgresql" : $"postgresql-{major}"), cancellationToken);
         if (SelectPackages(plan.Output) is not [_, ..] packages)
             throw new IOException($"The package sources offer no suitable PostgreSQL.\n{plan.Output}\n{update.Output}".TrimEnd());
 
         logger.DownloadProgress($"downloading {string.Join(", ", packages)}");
-        await ChildProgram.ReadOutputAsync(Apt(["download", .. packages]), cancellationToken);
+        await ChildProcessRunner.ReadOutputAsync(Apt(["download", .. packages]), cancellationToken);
         logger.DownloadProgress("unpacking");
         foreach (string package in Directory.GetFiles(work, "*.deb"))
             await RunAsync("dpkg", "-x", package, root);
@@ -68,7 +68,7 @@ internal sealed partial class AptPackageManager : IPackageManager
         await RunAsync("sync", "--file-system", folder);
         return bin;
 
-        Task RunAsync(string program, params string[] arguments) => ChildProgram.ReadOutputAsync(new(program, arguments), cancellationToken);
+        Task RunAsync(string program, params string[] arguments) => ChildProcessRunner.ReadOutputAsync(new(program, arguments), cancellationToken);
 
         ProcessStartInfo Apt(params string[] arguments) =>
             new(Name, ["-qq", "-c", "apt.conf", "-o", $"Dir::State::Lists={work}/lists", "-o", $"Dir::Cache={work}", "-o", $"Dir::Log={work}", .. arguments])

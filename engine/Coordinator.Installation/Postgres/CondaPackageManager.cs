@@ -13,17 +13,18 @@ internal sealed class CondaPackageManager(string client) : IPackageManager
     public string Name => Path.GetFileNameWithoutExtension(client);
 
     public static CondaPackageManager? Find() =>
-        Clients.Select(ChildProgram.FindOnPath).Concat(ClientVariables.Select(Environment.GetEnvironmentVariable)).FirstOrDefault(File.Exists) is { } found
+        Clients.Select(ChildProcessRunner.FindOnPath).Concat(ClientVariables.Select(Environment.GetEnvironmentVariable))
+            .FirstOrDefault(File.Exists) is { } found
             ? new(found)
             : null;
 
     public async Task<string> DownloadAsync(int? major, string folder, ILogger logger, CancellationToken cancellationToken)
     {
         string prefix = Path.Combine(folder, "environment");
-        string package = major is null ? $"postgresql>={PostgresPrograms.MinMajor}" : $"postgresql={major}";
+        string package = major is null ? $"postgresql>={PostgresBinaries.MinMajor}" : $"postgresql={major}";
         logger.DownloadProgress($"installing {package} from conda-forge");
         ProcessStartInfo create = new(client, ["create", "--yes", "--quiet", "--prefix", prefix, "--override-channels", "--channel", "conda-forge", package]);
-        await ChildProgram.ReadOutputAsync(create, cancellationToken);
+        await ChildProcessRunner.ReadOutputAsync(create, cancellationToken);
         return Path.Combine(prefix, OperatingSystem.IsWindows() ? "Library" : "", "bin");
     }
 }

@@ -11,7 +11,7 @@ namespace Coordinator.Installation.Postgres;
 internal static class PostgresClusterCreator
 {
     public static async Task CreateAsync(
-        PostgresFolder home, PostgresPrograms programs, ServerAccount user, string password, CancellationToken cancellationToken)
+        PostgresFolder home, PostgresBinaries programs, PostgresOsAccount user, string password, CancellationToken cancellationToken)
     {
         home.RemoveTemporary();
         string name = PostgresFolder.NewTemporaryName();
@@ -36,12 +36,12 @@ internal static class PostgresClusterCreator
             ProcessStartInfo initdb = user.Command(
                 programs.Initdb,
                 [
-                    "-D", name, $"--username={ServerAddress.Role}", $"--pwfile={passwordName}", "--auth=scram-sha-256",
+                    "-D", name, $"--username={PostgresAddress.Role}", $"--pwfile={passwordName}", "--auth=scram-sha-256",
                     "--encoding=UTF8", "--no-locale", "--data-checksums",
                 ],
                 home.Folder);
-            await NamelessUser.LendNameAsync(initdb, Path.Combine(home.Folder, name), cancellationToken);
-            ProgramResult result = await ChildProgram.RunAsync(initdb, cancellationToken);
+            await NamelessUserWorkaround.ProvideNameAsync(initdb, Path.Combine(home.Folder, name), cancellationToken);
+            ChildProcessResult result = await ChildProcessRunner.RunAsync(initdb, cancellationToken);
             if (result.ExitCode != 0)
             {
                 throw new StartupException(

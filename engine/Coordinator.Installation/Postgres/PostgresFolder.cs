@@ -16,7 +16,7 @@ internal sealed class PostgresFolder
     public const string LogFolderName = "log";
     public const string ClusterName = "cluster";
     public const string StartLogName = LogFolderName + "/start.log";
-    private const string HalfMade = "new-";
+    private const string IncompletePrefix = "new-";
     private const string FolderName = "postgres";
     private const string NoteName = "postgres.location";
     private const string OwnerName = "owner";
@@ -49,7 +49,7 @@ internal sealed class PostgresFolder
     /// Whether the folder is missing or contains nothing except logs and the remains of an interrupted <c>initdb</c>.
     /// </summary>
     private bool IsEmpty => !Directory.Exists(Folder) || Directory.EnumerateFileSystemEntries(Folder).Select(Path.GetFileName)
-        .All(name => name == LogFolderName || name!.StartsWith(HalfMade, StringComparison.Ordinal));
+        .All(name => name == LogFolderName || name!.StartsWith(IncompletePrefix, StringComparison.Ordinal));
 
     /// <summary>
     /// The PostgreSQL major version that created the cluster, or <see langword="null"/> if there is no cluster yet.
@@ -72,7 +72,7 @@ internal sealed class PostgresFolder
     }
 
     public static async Task<PostgresFolder> OpenAsync(
-        string dataFolder, ServerAccount user, ILogger logger, CancellationToken cancellationToken)
+        string dataFolder, PostgresOsAccount user, ILogger logger, CancellationToken cancellationToken)
     {
         string note = Path.Combine(dataFolder, NoteName);
         if (File.Exists(note))
@@ -80,7 +80,7 @@ internal sealed class PostgresFolder
             PostgresFolder there = OpenElsewhere(note, dataFolder);
             if (there.IsEmpty)
             {
-                await user.MakeFolderAsync(there.Folder, cancellationToken);
+                await user.CreateFolderAsync(there.Folder, cancellationToken);
             }
 
             return there;
@@ -92,7 +92,7 @@ internal sealed class PostgresFolder
         {
             // Create the folder and set its owner even if it already exists, because an earlier start may have been
             // interrupted before it changed the owner.
-            await user.MakeFolderAsync(wanted.Folder, cancellationToken);
+            await user.CreateFolderAsync(wanted.Folder, cancellationToken);
         }
 
         if (await user.CanUseAsync(wanted.Folder, cancellationToken))
@@ -110,7 +110,7 @@ internal sealed class PostgresFolder
         }
 
         Directory.Delete(wanted.Folder, recursive: true);
-        PostgresFolder elsewhere = await MakeElsewhereAsync(dataFolder, note, user, logger, cancellationToken);
+        PostgresFolder elsewhere = await CreateElsewhereAsync(dataFolder, note, user, logger, cancellationToken);
         logger.ClusterElsewhere(userName, wanted.Folder, elsewhere.Folder, note);
         return elsewhere;
     }
@@ -142,14 +142,14 @@ internal sealed class PostgresFolder
     /// <summary>
     /// Returns the temporary name under which a new cluster is created. The cluster is renamed when it is complete.
     /// </summary>
-    public static string NewTemporaryName() => HalfMade + Path.GetRandomFileName();
+    public static string NewTemporaryName() => IncompletePrefix + Path.GetRandomFileName();
 
     public void Complete(string halfMadeName) => Directory.Move(Path.Combine(Folder, halfMadeName), Cluster);
 
     /// <summary>Deletes the remains of an interrupted <c>initdb</c>.</summary>
     public void RemoveTemporary()
     {
-        foreach (string left in Directory.EnumerateFileSystemEntries(Folder, HalfMade + "*"))
+        foreach (string left in Directory.EnumerateFileSystemEntries(Folder, IncompletePrefix + "*"))
         {
             try
             {
@@ -198,8 +198,8 @@ internal sealed class PostgresFolder
     private static string Elsewhere(string dataFolder) =>
         $"{ElsewhereParent}/{ShortHash(Path.TrimEndingDirectorySeparator(dataFolder))}";
 
-    private static async Task<PostgresFolder> MakeElsewhereAsync(
-        string dataFolder, string note, ServerAccount user, ILogger logger, CancellationToken cancellationToken)
+    private static async Task<PostgresFolder> CreateElsewhereAsync(
+        string dataFolder, string note, PostgresOsAccount user, ILogger logger, CancellationToken cancellationToken)
     {
         string parent = Elsewhere(dataFolder);
         TraversableFolder.Create(ElsewhereParent);
@@ -210,7 +210,7 @@ internal sealed class PostgresFolder
 
         TraversableFolder.Create(parent);
         PostgresFolder home = new(parent);
-        await user.MakeFolderAsync(home.Folder, cancellationToken);
+        await user.CreateFolderAsync(home.Folder, cancellationToken);
         DurableFile.Write(Path.Combine(parent, OwnerName), dataFolder + "\n");
 
         // Write the location file last. If the file exists, later starts assume that the PostgreSQL folder also exists.
@@ -225,7 +225,7 @@ internal sealed class PostgresFolder
         // Take the folder lock too, because older versions of Coordinator hold it while they use the PostgreSQL
         // cluster.
         using (FolderLock.Take(parent))
-        using (IDisposable? unused = SharedServerLock.TryKeepUnused(parent))
+        using (IDisposable? unused = SharedPostgresLock.TryKeepUnused(parent))
         {
             if (unused is null)
             {

@@ -10,18 +10,18 @@ namespace Coordinator.Installation.Postgres;
 /// <param name="managers">The package managers to download with.</param>
 /// <param name="installer">The installer to offer as a last resort, or null to offer none.</param>
 internal sealed class PostgresLocator(
-    ProgramSearch search, PostgresCache cache, IReadOnlyList<IPackageManager> managers, SystemInstaller? installer, ILogger logger)
+    PostgresBinarySearch search, PostgresDownloadCache cache, IReadOnlyList<IPackageManager> managers, SystemPackageInstaller? installer, ILogger logger)
 {
     /// <summary>Creates the locator for this machine.</summary>
     /// <param name="canPrompt">Whether a user at a terminal can confirm a system-wide installation.</param>
     public static PostgresLocator Create(PostgresOptions options, ILogger logger, bool canPrompt = false)
     {
-        PostgresCache cache = PostgresCache.OfCurrentUser();
-        ProgramSearch search = ProgramSearch.OfThisMachine(options.BinFolder);
+        PostgresDownloadCache cache = PostgresDownloadCache.OfCurrentUser();
+        PostgresBinarySearch search = PostgresBinarySearch.OfThisMachine(options.BinFolder);
         if (!options.Download || options.BinFolder is not null)
             return new(search, cache, [], installer: null, logger);
         IPackageManager?[] managers = [AptPackageManager.Find(), CondaPackageManager.Find()];
-        return new(search, cache, [.. managers.OfType<IPackageManager>()], canPrompt ? SystemInstaller.Find() : null, logger);
+        return new(search, cache, [.. managers.OfType<IPackageManager>()], canPrompt ? SystemPackageInstaller.Find() : null, logger);
     }
 
     /// <summary>Finds or obtains a suitable PostgreSQL.</summary>
@@ -29,7 +29,7 @@ internal sealed class PostgresLocator(
     /// <exception cref="StartupException">
     /// PostgreSQL is unavailable. The message lists every failed attempt.
     /// </exception>
-    public async Task<PostgresPrograms> LocateAsync(int? major, CancellationToken cancellationToken)
+    public async Task<PostgresBinaries> LocateAsync(int? major, CancellationToken cancellationToken)
     {
         if (await search.TryFindAsync(major, cancellationToken) is { } installed)
             return installed;
@@ -55,7 +55,7 @@ internal sealed class PostgresLocator(
 
     private static bool IsSetupFailure(Exception e) => e is IOException or UnauthorizedAccessException or Win32Exception;
 
-    private async Task<PostgresPrograms?> DownloadAsync(int? major, List<string> failures, CancellationToken cancellationToken)
+    private async Task<PostgresBinaries?> DownloadAsync(int? major, List<string> failures, CancellationToken cancellationToken)
     {
         foreach (IPackageManager manager in managers)
         {
@@ -64,10 +64,11 @@ internal sealed class PostgresLocator(
             try
             {
                 string binFolder = await manager.DownloadAsync(major, folder, logger, cancellationToken);
-                string output = await ChildProgram.ReadOutputAsync(new(PostgresPrograms.PathOf(binFolder, "postgres"), ["--version"]), cancellationToken);
-                if (ProgramSearch.ParseVersion(output) is { } version && new PostgresPrograms(binFolder, version) is var programs && programs.Supports(major))
+                string output = await ChildProcessRunner.ReadOutputAsync(new(PostgresBinaries.PathOf(binFolder, "postgres"), ["--version"]), cancellationToken);
+                if (PostgresBinarySearch.ParseVersion(output) is { } version && new PostgresBinaries(binFolder, version) is var programs
+                    && programs.Supports(major))
                 {
-                    PostgresCache.Complete(folder, binFolder);
+                    PostgresDownloadCache.Complete(folder, binFolder);
                     return programs;
                 }
 

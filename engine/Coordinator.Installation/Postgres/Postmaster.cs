@@ -13,14 +13,14 @@ internal sealed class Postmaster : IDisposable
     private readonly Process _process;
     private readonly string? _linuxStartTicks;
 
-    private Postmaster(PostmasterFile file, Process process, string? linuxStartTicks)
+    private Postmaster(PostmasterPidFile file, Process process, string? linuxStartTicks)
     {
         File = file;
         _process = process;
         _linuxStartTicks = linuxStartTicks;
     }
 
-    public PostmasterFile File { get; }
+    public PostmasterPidFile File { get; }
 
     public int Pid => File.Pid;
 
@@ -33,7 +33,7 @@ internal sealed class Postmaster : IDisposable
     /// </summary>
     public static Postmaster? Find(string clusterFolder)
     {
-        if (PostmasterFile.Read(clusterFolder) is not { } file || OpenProcess(file.Pid) is not { } process)
+        if (PostmasterPidFile.Read(clusterFolder) is not { } file || OpenProcess(file.Pid) is not { } process)
         {
             return null;
         }
@@ -53,13 +53,13 @@ internal sealed class Postmaster : IDisposable
     /// Determines which kind of process is now using the process ID from the cluster's pid file. Call this method when
     /// <see cref="Find"/> finds no postmaster.
     /// </summary>
-    public static PidHolder HolderOf(PostmasterFile file, string clusterFolder)
+    public static PostmasterPidOwner HolderOf(PostmasterPidFile file, string clusterFolder)
     {
         using Process? process = OpenProcess(file.Pid);
         bool isZombie = OperatingSystem.IsLinux() && LinuxProcess.StartOf(file.Pid) is null;
-        return process is null ? PidHolder.Nobody
-            : isZombie || Wrote(process, file, clusterFolder) == false ? PidHolder.Stranger
-            : PidHolder.Unknown;
+        return process is null ? PostmasterPidOwner.Nobody
+            : isZombie || Wrote(process, file, clusterFolder) == false ? PostmasterPidOwner.Stranger
+            : PostmasterPidOwner.Unknown;
     }
 
     /// <summary>
@@ -92,7 +92,7 @@ internal sealed class Postmaster : IDisposable
     /// Returns whether a live process is the postmaster that wrote the file, or <see langword="null"/> if this cannot
     /// be determined.
     /// </summary>
-    private static bool? Wrote(Process process, PostmasterFile file, string clusterFolder) =>
+    private static bool? Wrote(Process process, PostmasterPidFile file, string clusterFolder) =>
         OperatingSystem.IsLinux() ? WorksIn(clusterFolder, file) : StartedWith(process, file);
 
     /// <summary>
@@ -101,7 +101,7 @@ internal sealed class Postmaster : IDisposable
     /// Containers lack <c>CAP_SYS_PTRACE</c>. Without that capability, even root can read only the name and command
     /// line of another user's process.
     /// </summary>
-    private static bool? WorksIn(string clusterFolder, PostmasterFile file)
+    private static bool? WorksIn(string clusterFolder, PostmasterPidFile file)
     {
         string process = $"/proc/{file.Pid}";
         if (ReadProc($"{process}/comm") is { } name && !name.StartsWith("postgres", StringComparison.Ordinal))
@@ -128,13 +128,13 @@ internal sealed class Postmaster : IDisposable
     /// that cannot be determined. The postmaster's command line contains its unique socket folder, unless an operator
     /// started the postmaster manually. A backend's command line never contains the socket folder.
     /// </summary>
-    internal static bool? IsNamedIn(string commandLine, PostmasterFile file)
+    internal static bool? IsNamedIn(string commandLine, PostmasterPidFile file)
     {
         bool isEnding = commandLine.Length == 0;
         bool isBackend = commandLine.StartsWith("postgres: ", StringComparison.Ordinal);
         return isEnding || isBackend ? false
             : file.SocketFolder.Length > 0 && commandLine.Contains(file.SocketFolder, StringComparison.Ordinal) ? true
-            : commandLine.Contains(ServerAddress.SocketFolderPrefix, StringComparison.Ordinal) ? false
+            : commandLine.Contains(PostgresAddress.SocketFolderPrefix, StringComparison.Ordinal) ? false
             : null;
     }
 
@@ -146,7 +146,7 @@ internal sealed class Postmaster : IDisposable
         return test.ExitCode == 0;
     }
 
-    private static bool? StartedWith(Process process, PostmasterFile file)
+    private static bool? StartedWith(Process process, PostmasterPidFile file)
     {
         try
         {
@@ -178,7 +178,7 @@ internal sealed class Postmaster : IDisposable
 }
 
 /// <summary>Describes which process currently has the process ID that is recorded in <c>postmaster.pid</c>.</summary>
-internal enum PidHolder
+internal enum PostmasterPidOwner
 {
     Nobody,
 

@@ -20,8 +20,8 @@ internal sealed class PrivatePostgres : IDisposable
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
     private readonly CancellationTokenSource _stopping = new();
-    private SharedServerLock? _use;
-    private ServerLauncher? _launcher;
+    private SharedPostgresLock? _use;
+    private PostgresLauncher? _launcher;
     private Task _watch = Task.CompletedTask;
 
     /// <param name="dataFolder">
@@ -55,26 +55,26 @@ internal sealed class PrivatePostgres : IDisposable
     public async Task<string> StartAsync(CancellationToken cancellationToken)
     {
         using IDisposable turn = await TakeTurnAsync(cancellationToken);
-        ServerAccount user = await ServerAccount.ChooseAsync(_options.RunAs, PostgresFolder.Of(_dataFolder).Folder, cancellationToken);
+        PostgresOsAccount user = await PostgresOsAccount.ChooseAsync(_options.RunAs, PostgresFolder.Of(_dataFolder).Folder, cancellationToken);
         PostgresFolder home = await PostgresFolder.OpenAsync(_dataFolder, user, _logger, cancellationToken);
         Elsewhere = home.Parent == _dataFolder ? null : home.Parent;
         bool hasTerminal = Environment.UserInteractive && !Console.IsInputRedirected && !Console.IsOutputRedirected;
-        PostgresPrograms programs = await PostgresLocator.Create(_options, _logger, hasTerminal).LocateAsync(home.DataMajor, cancellationToken);
+        PostgresBinaries programs = await PostgresLocator.Create(_options, _logger, hasTerminal).LocateAsync(home.DataMajor, cancellationToken);
 
         // Register this silo as a user of PostgreSQL. From now on, other silos leave PostgreSQL running when they exit.
         // Create the launcher immediately, because this silo may have to stop PostgreSQL.
-        _use = await SharedServerLock.BeginAsync(home.Parent, cancellationToken);
-        _launcher = new ServerLauncher(home, programs, user, _options, _logger);
+        _use = await SharedPostgresLock.BeginAsync(home.Parent, cancellationToken);
+        _launcher = new PostgresLauncher(home, programs, user, _options, _logger);
         home.ClaimFor(_dataFolder, _use.IsOnly);
-        string password = ServerPassword.ReadOrCreate(_dataFolder, home.HasCluster);
+        string password = PostgresPassword.ReadOrCreate(_dataFolder, home.HasCluster);
         if (!home.HasCluster)
         {
             _logger.CreatingCluster(programs.Version, home.Folder);
             await PostgresClusterCreator.CreateAsync(home, programs, user, password, cancellationToken);
         }
 
-        ServerAddress address =
-            await new ServerAddressFile(_dataFolder, user).ChooseAsync(home.Cluster, _use.IsOnly, cancellationToken);
+        PostgresAddress address =
+            await new PostgresAddressFile(_dataFolder, user).ChooseAsync(home.Cluster, _use.IsOnly, cancellationToken);
         Postmaster postmaster = await _launcher.LaunchAsync(address, cancellationToken);
         _watch = WatchAsync(postmaster, _launcher, address, _stopping.Token);
         try
@@ -90,7 +90,7 @@ internal sealed class PrivatePostgres : IDisposable
         }
 
         await _use.ShareAsync();
-        return address.ConnectionString(ServerAddress.Database, password);
+        return address.ConnectionString(PostgresAddress.Database, password);
     }
 
     /// <summary>
@@ -169,7 +169,7 @@ internal sealed class PrivatePostgres : IDisposable
 
     private static string Describe(NpgsqlException problem) =>
         problem.SqlState == PostgresErrorCodes.TooManyConnections
-            ? $"the servers that share it use all {PrivateServerSettings.MaxConnections} connections (max_connections). "
+            ? $"the servers that share it use all {PrivatePostgresSettings.MaxConnections} connections (max_connections). "
                 + $"Stop one of them, or give some of them their own PostgreSQL."
             : problem.Message;
 
@@ -180,17 +180,17 @@ internal sealed class PrivatePostgres : IDisposable
         await connection.OpenAsync(cancellationToken);
         await using NpgsqlCommand find = new("SELECT 1 FROM pg_database WHERE datname = $1", connection)
         {
-            Parameters = { new() { Value = ServerAddress.Database } },
+            Parameters = { new() { Value = PostgresAddress.Database } },
         };
         if (await find.ExecuteScalarAsync(cancellationToken) is null)
         {
-            await using NpgsqlCommand create = new($"CREATE DATABASE {ServerAddress.Database}", connection);
+            await using NpgsqlCommand create = new($"CREATE DATABASE {PostgresAddress.Database}", connection);
             await create.ExecuteNonQueryAsync(cancellationToken);
         }
     }
 
     private async Task WatchAsync(
-        Postmaster postmaster, ServerLauncher launcher, ServerAddress address, CancellationToken stopping)
+        Postmaster postmaster, PostgresLauncher launcher, PostgresAddress address, CancellationToken stopping)
     {
         try
         {
@@ -216,7 +216,7 @@ internal sealed class PrivatePostgres : IDisposable
     }
 
     private async Task<Postmaster> RestartAsync(
-        ServerLauncher launcher, ServerAddress address, CancellationToken stopping)
+        PostgresLauncher launcher, PostgresAddress address, CancellationToken stopping)
     {
         ExponentialBackoff backoff = new(TimeSpan.FromMilliseconds(200), TimeSpan.FromSeconds(5));
         while (true)

@@ -59,9 +59,9 @@ internal static class CommandLine
 
     private static readonly string[] Sections = ["--Coordinator:", "--ConnectionStrings:", "--Logging:"];
 
-    public static bool AsksForVersion(IReadOnlyList<string> args) => args is ["--version" or "-v" or "version"];
+    public static bool RequestsVersion(IReadOnlyList<string> args) => args is ["--version" or "-v" or "version"];
 
-    public static bool AsksForHelp(IEnumerable<string> args) => args.Any(arg => arg is "--help" or "-h" or "-?");
+    public static bool RequestsHelp(IEnumerable<string> args) => args.Any(arg => arg is "--help" or "-h" or "-?");
 
     /// <summary>
     /// Returns the file of the last <c>--config</c> option, or <see langword="null"/> if there is none.

@@ -15,7 +15,7 @@ internal static class SiloConfiguration
     private const string FileName = "appsettings.json";
 
     /// <summary>Returns whether the option was set explicitly rather than by the shipped defaults.</summary>
-    public static bool IsGiven(IConfiguration configuration, string option) =>
+    public static bool IsExplicit(IConfiguration configuration, string option) =>
         IsSet((IConfigurationRoot)configuration, $"{StorageOptions.SectionName}:{option}");
 
     /// <summary>Returns whether a key was set explicitly.</summary>
@@ -34,7 +34,7 @@ internal static class SiloConfiguration
         if (given is not null)
             CheckEncoding(given);
         IConfigurationRoot configuration = Build(args, given, null);
-        return ImageDefaults.Find(configuration, AppContext.BaseDirectory) is { } image ? Build(args, given, image.Settings) : configuration;
+        return ContainerImageDefaults.Find(configuration, AppContext.BaseDirectory) is { } image ? Build(args, given, image.Settings) : configuration;
     }
 
     /// <summary>Builds the configuration from all sources.</summary>

@@ -17,7 +17,7 @@ internal static class StorageOptionsReader
         Join = settings.Path("Join"),
         Postgres = new PostgresOptions(
             settings.Path("Postgres:BinFolder"),
-            settings.Text("Postgres:RunAs", ServerAccount.DefaultName),
+            settings.Text("Postgres:RunAs", PostgresOsAccount.DefaultName),
             settings.Duration("Postgres:StartTimeout", TimeSpan.FromMinutes(2), TimeSpan.FromSeconds(1), TimeSpan.FromHours(1)),
             settings.Flag("Postgres:Download", true)),
     };
@@ -31,7 +31,7 @@ internal static class StorageOptionsReader
     private static string ReadDataFolder(IConfiguration configuration, SettingReader settings)
     {
         string folder = settings.Path("DataFolder") ?? Path.GetFullPath(settings.Text("DataFolder", DefaultDataFolder));
-        if (Environment.GetEnvironmentVariable("DOTNET_RUNNING_IN_CONTAINER") != "true" || SiloConfiguration.IsGiven(configuration, "DataFolder"))
+        if (Environment.GetEnvironmentVariable("DOTNET_RUNNING_IN_CONTAINER") != "true" || SiloConfiguration.IsExplicit(configuration, "DataFolder"))
             return folder;
         string found = DataFolder.InContainer(folder, AppContext.BaseDirectory);
         if (found != folder)

@@ -48,7 +48,7 @@ public sealed record ClusterRestore
     public string? Problem(int groups) => Incomplete(groups) ?? Files.Select(file => Foreign(file, groups)).FirstOrDefault(Is)
         ?? (Floor > RestoredState.StartMax
             ? $"the floor {Floor} exceeds the maximum of {RestoredState.StartMax}. Correct or omit --floor"
-            : Files.Select(Unfit).FirstOrDefault(Is));
+            : Files.Select(GetMismatch).FirstOrDefault(Is));
 
     /// <summary>
     /// Returns the initial log index and revision of all restored groups. The value is at least the current time in
@@ -80,7 +80,7 @@ public sealed record ClusterRestore
 
     private static long MicrosecondsOf(DateTimeOffset now) => now.ToUnixTimeMilliseconds() * 1000;
 
-    internal CoordinationState Make(GroupMembership membership, long start, Term term) =>
+    internal CoordinationState Create(GroupMembership membership, long start, Term term) =>
         RestoredState.Of(Files[membership.Group].State, membership, start, term, HoldBackUs);
 
     private static bool Is(string? problem) => problem is not null;
@@ -113,7 +113,7 @@ public sealed record ClusterRestore
                 + $"Set Coordinator:Groups to the number of groups in the original cluster"
             : null;
 
-    private string? Unfit(SnapshotFile file)
+    private string? GetMismatch(SnapshotFile file)
     {
         var longest = TimeSpan.FromMicroseconds(StateContents.Of(file.State).LongestHoldUs);
         return Math.Max(file.Header.Index, file.Header.Revision) >= RestoredState.StartMax

@@ -24,10 +24,10 @@ internal sealed class Bootstrapper(int groups, StateSettings state, ClusterResto
             groups, locationsOf, state, await database.ReadLatestTimeAsync(cancellationToken), restore);
         if (prepareMarkers)
             await PeerActivation.PrepareAsync(peers, database, marker, cancellationToken);
-        await database.BootstrapAsync(clusterId, groups, peers, cancellationToken, RestoredBootstrap.OrderOf(restore)?.ToByteArray());
+        await database.BootstrapAsync(clusterId, groups, peers, cancellationToken, SnapshotBootstrap.OrderOf(restore)?.ToByteArray());
         HostLog.ClusterFounded(log, clusterId, groups, peers.Count);
         LogRestored(peers[0].SnapshotIndex);
-        KnownCluster.Remember(marker, clusterId);
+        ClusterIdFile.Remember(marker, clusterId);
         return (clusterId, peers);
     }
 
@@ -36,7 +36,7 @@ internal sealed class Bootstrapper(int groups, StateSettings state, ClusterResto
     /// when the first database stores it together with its peers.
     /// </summary>
     public ClusterBootstrap Plan(IReadOnlyList<(string Silo, Guid StorageId)> silos, DateTimeOffset now) => restore is not null
-        ? RestoredBootstrap.Create(restore, silos, now)
+        ? SnapshotBootstrap.Create(restore, silos, now)
         : GroupBootstrap.ToWire(GroupBootstrap.Create(groups, group => GroupBootstrap.LocationsOf(silos, group), state, now));
 
     /// <summary>

@@ -37,17 +37,17 @@ internal static class EmbeddedBootstrap
             // A peer gets a new storage ID when it recovers from data loss, which may have happened on another machine.
             // If such recovery is enabled, compare the cluster ID instead of the storage IDs.
             string? problem = options.Witness.Renews
-                ? KnownCluster.Problem(options.Witness, stored.ClusterId, isRestored: await database.ReadRestoredAsync(cancellationToken) is not null)
-                : EarlierStorage.ProblemOf(stored, options.Witness);
+                ? ClusterIdFile.Problem(options.Witness, stored.ClusterId, isRestored: await database.ReadRestoredAsync(cancellationToken) is not null)
+                : PreviousStorageDetector.ProblemOf(stored, options.Witness);
             if (problem is not null)
                 throw new GroupStartException(problem);
             int peersOfFirst = stored.Peers.Count(peer => peer.Key.Group == 0);
             if (peersOfFirst != options.Peers)
                 HostLog.PeersDiffer(log, 0, peersOfFirst, options.Peers);
-            KnownCluster.Remember(options.Witness, stored.ClusterId);
+            ClusterIdFile.Remember(options.Witness, stored.ClusterId);
             return stored;
         }
-        if (EarlierStorage.BootstrapProblem(options.Witness, restores: options.Restore is not null) is { } emptied)
+        if (PreviousStorageDetector.BootstrapProblem(options.Witness, restores: options.Restore is not null) is { } emptied)
             throw new GroupStartException(emptied);
         // Create the durability markers first. The next start must recognize the cluster even if this process exits
         // before any peer has run.

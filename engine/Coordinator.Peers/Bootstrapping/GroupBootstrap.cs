@@ -34,7 +34,7 @@ internal static class GroupBootstrap
         long index = restore?.SafeStartAt(now) ?? StartAt(now);
         return (clusterId, [.. Enumerable.Range(0, groups).SelectMany(group => PeersOf(
             clusterId, group, locationsOf(group), index,
-            membership => restore?.Make(membership, index, FirstTerm) ?? Empty(settings, membership, index)))]);
+            membership => restore?.Create(membership, index, FirstTerm) ?? Empty(settings, membership, index)))]);
     }
 
     /// <summary>Places all peers of a group in one silo, each with a random storage ID.</summary>
@@ -116,7 +116,7 @@ internal static class GroupBootstrap
     /// database.
     /// </summary>
     public static bool Lists(ClusterBootstrap bootstrap, StoredSilo silo) => bootstrap.Restore is not null
-        ? RestoredBootstrap.Lists(bootstrap, silo)
+        ? SnapshotBootstrap.Lists(bootstrap, silo)
         : PeersOf(bootstrap, silo.SiloId) is { Count: > 0 } peers
             && peers.All(peer => peer.StorageId == StorageIdOf(silo.StorageId, peer.Key.Group));
 
@@ -124,7 +124,7 @@ internal static class GroupBootstrap
     /// Returns the silo's initial peer in a group with its original storage ID, or <see langword="null"/> if the silo
     /// has none.
     /// </summary>
-    /// <remarks>For a restored cluster, use <see cref="RestoredBootstrap"/> instead.</remarks>
+    /// <remarks>For a restored cluster, use <see cref="SnapshotBootstrap"/> instead.</remarks>
     public static NewPeer? PeerOf(ClusterBootstrap bootstrap, int group, string silo)
     {
         Term term = new(bootstrap.Term);
@@ -145,7 +145,7 @@ internal static class GroupBootstrap
     /// </summary>
     public static IReadOnlyList<PeerKey> FirstPeersOf(ClusterBootstrap bootstrap, string silo) => bootstrap.Restore is null
         ? [.. PeersOf(bootstrap, silo).Select(peer => peer.Key)]
-        : RestoredBootstrap.FirstPeersOf(bootstrap, silo);
+        : SnapshotBootstrap.FirstPeersOf(bootstrap, silo);
 
     /// <summary>Returns the initial peers, one per group, of a silo that the bootstrap record lists.</summary>
     /// <param name="restore">
@@ -155,7 +155,7 @@ internal static class GroupBootstrap
     /// The restored state differs from that of the bootstrapping silo.
     /// </exception>
     public static IReadOnlyList<NewPeer> PartOf(ClusterBootstrap bootstrap, StoredSilo silo, ClusterRestore? restore) =>
-        bootstrap.Restore is null ? PeersOf(bootstrap, silo.SiloId) : RestoredBootstrap.PeersOf(bootstrap, silo, restore!);
+        bootstrap.Restore is null ? PeersOf(bootstrap, silo.SiloId) : SnapshotBootstrap.PeersOf(bootstrap, silo, restore!);
 
     public static Guid RandomId() => new(RandomNumberGenerator.GetBytes(16));
 

@@ -15,10 +15,10 @@ internal sealed partial class SiloBootstrap
     /// Returns the bootstrap record of an existing or newly created cluster, or <see langword="null"/> if this silo
     /// must keep waiting.
     /// </summary>
-    private async Task<ClusterBootstrap?> AskAsync(CancellationToken cancellationToken)
+    private async Task<ClusterBootstrap?> RequestAsync(CancellationToken cancellationToken)
     {
         (string Silo, BootstrapAnswer? Answer)[] reported = await Task.WhenAll(
-            others.Ids.Select(async silo => (silo, await AskAsync(silo, cancellationToken))));
+            others.Ids.Select(async silo => (silo, await RequestAsync(silo, cancellationToken))));
         ClusterBootstrap[] known = [.. reported.Select(one => one.Answer?.Bootstrap).OfType<ClusterBootstrap>()];
         if (known.Select(one => one.ClusterId).Distinct().Count() > 1)
         {
@@ -50,7 +50,7 @@ internal sealed partial class SiloBootstrap
                 + $"The value must be the same on all servers.");
             return null;
         }
-        if (reported.Select(one => RestoreAgreement.Between(one.Silo, one.Answer!.Restore, _restore))
+        if (reported.Select(one => RestoreOptionsComparer.Between(one.Silo, one.Answer!.Restore, _restore))
             .FirstOrDefault(why => why is not null) is { } disagreement)
         {
             Wait(disagreement);
@@ -76,9 +76,9 @@ internal sealed partial class SiloBootstrap
     /// Queries one silo. Returns <see langword="null"/> if the silo is unreachable or has not stored its storage ID
     /// yet.
     /// </summary>
-    private async Task<BootstrapAnswer?> AskAsync(string silo, CancellationToken cancellationToken)
+    private async Task<BootstrapAnswer?> RequestAsync(string silo, CancellationToken cancellationToken)
     {
-        ForwardedAnswer response = await others.AskAsync(
+        ForwardedAnswer response = await others.RequestAsync(
             silo, new ForwardedRequest { Bootstrap = new BootstrapQuestion() }, cancellationToken);
         return response.Bootstrap is { StorageId.Length: 16 } reported ? reported : null;
     }

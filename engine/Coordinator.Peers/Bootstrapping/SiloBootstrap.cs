@@ -18,18 +18,18 @@ namespace Coordinator.Peers;
 /// </remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed partial class SiloBootstrap(
-    PeerDatabase database, SiloGroupOptions options, OtherSilos others, TimeProvider time, ILogger log)
+    PeerDatabase database, SiloGroupOptions options, RemoteSiloReports others, TimeProvider time, ILogger log)
 {
-    private static readonly TimeSpan AskAgain = TimeSpan.FromMilliseconds(300);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(300);
 
     private readonly string[] _silos = [.. options.Silos.Select(silo => silo.SiloId).Order(StringComparer.Ordinal)];
-    private readonly RestoreOrder? _restore = RestoredBootstrap.OrderOf(options.Restore);
+    private readonly RestoreOrder? _restore = SnapshotBootstrap.OrderOf(options.Restore);
     private readonly Bootstrapper _bootstrapper = new(options.Groups, options.State, options.Restore, options.Witness, log);
     private readonly SemaphoreSlim _takingPart = new(1, 1);
     private volatile StoredSilo? _stored;
     private volatile ClusterBootstrap? _known;
     private readonly string? _bootstrapProblem =
-        EarlierStorage.BootstrapProblem(options.Witness, restores: options.Restore is not null);
+        PreviousStorageDetector.BootstrapProblem(options.Witness, restores: options.Restore is not null);
 
     private bool _isBootstrapper;
 
@@ -72,7 +72,7 @@ internal sealed partial class SiloBootstrap(
     {
         if (_restore is null || _stored?.Bootstrap is null)
             return;
-        if (RestoreAgreement.With(_known!, _restore, isListed: true) is { } why)
+        if (RestoreOptionsComparer.With(_known!, _restore, isListed: true) is { } why)
             throw new GroupStartException(why);
         if (!await database.IsUntouchedAsync(GroupBootstrap.FirstTerm, cancellationToken))
         {
@@ -123,7 +123,7 @@ internal sealed partial class SiloBootstrap(
                 isInDoubt = true;
                 Wait($"The database is unavailable: {e.Message}");
             }
-            await Task.Delay(AskAgain, time, cancellationToken);
+            await Task.Delay(RetryDelay, time, cancellationToken);
         }
     }
 
@@ -136,7 +136,7 @@ internal sealed partial class SiloBootstrap(
     /// database already belongs to the cluster.
     /// </param>
     public async Task TakePartAsync(
-        Guid clusterId, Func<JoiningCluster?, Task> add, CancellationToken cancellationToken)
+        Guid clusterId, Func<ClusterJoinRecord?, Task> add, CancellationToken cancellationToken)
     {
         // Two groups can add their first peers to this silo concurrently.
         await _takingPart.WaitAsync(cancellationToken);
@@ -145,7 +145,7 @@ internal sealed partial class SiloBootstrap(
             // Reload the stored state, because an earlier attempt may have committed despite an error.
             await ClaimAsync(cancellationToken);
             await add(_stored is { Bootstrap: null } stored
-                ? new JoiningCluster(clusterId, options.Groups, stored with { Bootstrap = _known!.ToByteArray() })
+                ? new ClusterJoinRecord(clusterId, options.Groups, stored with { Bootstrap = _known!.ToByteArray() })
                 : null);
         }
         finally
@@ -159,7 +159,7 @@ internal sealed partial class SiloBootstrap(
         StoredSilo stored = _stored!;
         if (stored.Bootstrap is not null)
             return await ReadAsync(cancellationToken);
-        ClusterBootstrap? bootstrap = _known ?? await AskAsync(cancellationToken);
+        ClusterBootstrap? bootstrap = _known ?? await RequestAsync(cancellationToken);
         if (bootstrap is null)
             return null;
         var clusterId = new Guid(bootstrap.ClusterId.Span);
@@ -190,7 +190,7 @@ internal sealed partial class SiloBootstrap(
     private IReadOnlyList<NewPeer> PartIn(ClusterBootstrap bootstrap, StoredSilo stored)
     {
         bool isListed = GroupBootstrap.Lists(bootstrap, stored);
-        if (RestoreAgreement.With(bootstrap, _restore, isListed) is { } why)
+        if (RestoreOptionsComparer.With(bootstrap, _restore, isListed) is { } why)
             throw new GroupStartException(why);
         return isListed ? GroupBootstrap.PartOf(bootstrap, stored, options.Restore) : [];
     }

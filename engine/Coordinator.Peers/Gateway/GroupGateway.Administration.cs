@@ -35,7 +35,7 @@ public partial class GroupGateway
         }
         // Any silo with a peer can describe the group, but only the leader's silo can change it.
         if (_others is null || (request.RequestCase == ClusterRequest.RequestOneofCase.Describe && _peers.Count > 0))
-            return await AdministerHereAsync(request, abandoned);
+            return await AdministerLocallyAsync(request, abandoned);
         ServingPeer? leader;
         ClusterAnswer response;
         do
@@ -43,7 +43,7 @@ public partial class GroupGateway
             leader = await FindLeaderAsync(origin, abandoned);
             response = leader is ServingPeer.Remote there
                 ? await ForwardClusterRequestAsync(there.Silo, request, abandoned)
-                : await AdministerHereAsync(request, abandoned);
+                : await AdministerLocallyAsync(request, abandoned);
         }
         while (!origin.IsForwarded && await ShouldRerouteAsync(leader, response.Error, LocateLeader, abandoned));
         // A silo that received a forwarded request and has no local leader cannot conclude that the quorum is lost.
@@ -51,7 +51,7 @@ public partial class GroupGateway
         return origin.IsForwarded && leader is null && response.Error == ErrorCode.NoQuorum ? PeerAdministrator.Rejected(ErrorCode.NotLeader) : response;
     }
 
-    private async Task<ClusterAnswer> AdministerHereAsync(ClusterRequest request, CancellationToken abandoned)
+    private async Task<ClusterAnswer> AdministerLocallyAsync(ClusterRequest request, CancellationToken abandoned)
     {
         return _administrate is { } administrate && !_stopping.IsCancellationRequested
             ? await administrate(request, abandoned)

@@ -21,7 +21,7 @@ public partial class GroupGateway
     private ErrorCode FullCode => _stopping.IsCancellationRequested ? ErrorCode.Stopping : ErrorCode.Overloaded;
 
     /// <summary>Executes a command if the leader is in this process, and rejects it otherwise.</summary>
-    internal Task<CommandAnswer> ExecuteHereAsync(Command command, CancellationToken abandoned) =>
+    internal Task<CommandAnswer> ExecuteLocallyAsync(Command command, CancellationToken abandoned) =>
         ExecuteAsync(command, new RequestOrigin(_time.GetTimestamp(), IsForwarded: true), abandoned);
 
     private Task<CommandAnswer> ExecuteInTurnAsync(Command command, CancellationToken abandoned) => _bursts.RunAsync(

@@ -11,7 +11,7 @@ namespace Coordinator.Grains;
 /// </remarks>
 public partial class GroupGateway
 {
-    private readonly OtherSilos? _others;
+    private readonly RemoteSiloReports? _others;
     private readonly RequestForwarder? _forwarder;
 
     /// <summary>
@@ -24,7 +24,7 @@ public partial class GroupGateway
     /// A callback that returns the reason why this silo's view of the group is unreliable, even if the local peers
     /// report no problem. The callback returns <see langword="null"/> if the view is reliable.
     /// </summary>
-    internal Func<string?> Doubt { get; set; } = () => null;
+    internal Func<string?> GetUncertainty { get; set; } = () => null;
 
     private bool NeedsRelay => _others!.LeadersSilo(LocalStatus()) is null;
 
@@ -32,7 +32,7 @@ public partial class GroupGateway
     internal async Task<ForwardedAnswer> RespondToForwardedAsync(ForwardedRequest request, CancellationToken abandoned)
     {
         if (request.Relay && Leader() is null && _others?.LeadersSilo(LocalStatus()) is { } leaders)
-            return await _forwarder!.AskAsync(leaders, new ForwardedRequest(request) { Relay = false }, abandoned);
+            return await _forwarder!.RequestAsync(leaders, new ForwardedRequest(request) { Relay = false }, abandoned);
         RequestOrigin origin = new(_time.GetTimestamp(), IsForwarded: true);
         var response = new ForwardedAnswer { Last = true };
         switch (request.RequestCase)
@@ -47,7 +47,7 @@ public partial class GroupGateway
                 response.KeepAlive = await KeepAliveAsync(request.KeepAlive, origin, abandoned);
                 break;
             case ForwardedRequest.RequestOneofCase.Watch:
-                response.WatchPage = await NextPageHereAsync(request.Watch, abandoned);
+                response.WatchPage = await NextLocalPageAsync(request.Watch, abandoned);
                 break;
             case ForwardedRequest.RequestOneofCase.Cluster:
                 response.Cluster = await AdministerAsync(request.Cluster, origin, abandoned);
@@ -65,7 +65,7 @@ public partial class GroupGateway
 
     private async Task<CommandAnswer> ForwardCommandAsync(string silo, Command command, CancellationToken abandoned)
     {
-        ForwardedAnswer response = await _forwarder!.AskAsync(silo, new ForwardedRequest { Command = command, Relay = NeedsRelay }, abandoned);
+        ForwardedAnswer response = await _forwarder!.RequestAsync(silo, new ForwardedRequest { Command = command, Relay = NeedsRelay }, abandoned);
         CommandAnswer reported = response.Command ?? new CommandAnswer
         {
             Position = EmptyPosition(),
@@ -88,7 +88,7 @@ public partial class GroupGateway
 
     private async Task<QueryAnswer> ForwardQueryAsync(string silo, Query query, CancellationToken abandoned)
     {
-        ForwardedAnswer response = await _forwarder!.AskAsync(silo, new ForwardedRequest { Query = query, Relay = NeedsRelay }, abandoned);
+        ForwardedAnswer response = await _forwarder!.RequestAsync(silo, new ForwardedRequest { Query = query, Relay = NeedsRelay }, abandoned);
         QueryAnswer reported = response.Query ?? new QueryAnswer
         {
             Position = EmptyPosition(),
@@ -103,7 +103,7 @@ public partial class GroupGateway
 
     private async Task<KeepAliveAnswer> ForwardKeepAliveAsync(string silo, SessionKeepAlive keepAlive, CancellationToken abandoned)
     {
-        ForwardedAnswer response = await _forwarder!.AskAsync(silo, new ForwardedRequest { KeepAlive = keepAlive, Relay = NeedsRelay }, abandoned);
+        ForwardedAnswer response = await _forwarder!.RequestAsync(silo, new ForwardedRequest { KeepAlive = keepAlive, Relay = NeedsRelay }, abandoned);
         KeepAliveAnswer reported =
             response.KeepAlive ?? new KeepAliveAnswer { SessionId = keepAlive.SessionId, Error = CodeOf(response) };
         // Keep-alives are idempotent, so a lost one can be retried.
@@ -127,7 +127,7 @@ public partial class GroupGateway
         using var either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, _stopping.Token);
         try
         {
-            ForwardedAnswer response = await _forwarder!.AskAsync(silo, new ForwardedRequest { Watch = watch }, either.Token);
+            ForwardedAnswer response = await _forwarder!.RequestAsync(silo, new ForwardedRequest { Watch = watch }, either.Token);
             // If the response is lost, the watch position does not advance, so the same events are requested again.
             return response.WatchPage ?? new WatchPage
             {
@@ -144,7 +144,7 @@ public partial class GroupGateway
 
     private async Task<ClusterAnswer> ForwardClusterRequestAsync(string silo, ClusterRequest cluster, CancellationToken abandoned)
     {
-        ForwardedAnswer response = await _others!.AskAsync(silo, new ForwardedRequest { Cluster = cluster, Relay = NeedsRelay }, abandoned);
+        ForwardedAnswer response = await _others!.RequestAsync(silo, new ForwardedRequest { Cluster = cluster, Relay = NeedsRelay }, abandoned);
         ClusterAnswer reported =
             response.Cluster ?? new ClusterAnswer { Error = CodeOf(response), Message = response.Failure?.Message ?? "" };
         // A leader that runs an older version rejects the request to confirm an upgrade as invalid.

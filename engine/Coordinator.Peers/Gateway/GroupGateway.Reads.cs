@@ -7,7 +7,7 @@ namespace Coordinator.Grains;
 public partial class GroupGateway
 {
     private Task<QueryAnswer> QueryInTurnAsync(Query query, CancellationToken abandoned) => _bursts.RunAsync(
-        BurstQueue.Queries,
+        RequestBurstLimiter.Queries,
         hasLeader => hasLeader
             ? QueryAsync(query, NewOrigin(), abandoned)
             : Task.FromResult(new QueryAnswer { Position = EmptyPosition(), Error = NoLeaderCode, Message = NoLeaderText }),
@@ -31,7 +31,7 @@ public partial class GroupGateway
                 : await FindAsync(() => LocateReader(origin.IsForwarded), origin, abandoned);
             response = reader switch
             {
-                ServingPeer.Local here => await QueryHereAsync(query, here.Peer, abandoned),
+                ServingPeer.Local here => await QueryLocallyAsync(query, here.Peer, abandoned),
                 ServingPeer.Remote there => await ForwardQueryAsync(there.Silo, query, abandoned),
                 _ => new QueryAnswer { Position = EmptyPosition(), Error = NoLeaderCodeFor(origin), Message = NoLeaderText },
             };
@@ -40,7 +40,7 @@ public partial class GroupGateway
         return response;
     }
 
-    private async Task<QueryAnswer> QueryHereAsync(Query query, PeerLoop peer, CancellationToken abandoned)
+    private async Task<QueryAnswer> QueryLocallyAsync(Query query, PeerLoop peer, CancellationToken abandoned)
     {
         var future = new QueryFuture(query);
         return peer.TryPost(future)
@@ -57,7 +57,7 @@ public partial class GroupGateway
             leader = await FindLeaderAsync(origin, abandoned);
             response = leader switch
             {
-                ServingPeer.Local here => await KeepAliveHereAsync(request, here.Peer, abandoned),
+                ServingPeer.Local here => await KeepAliveLocallyAsync(request, here.Peer, abandoned),
                 ServingPeer.Remote there => await ForwardKeepAliveAsync(there.Silo, request, abandoned),
                 _ => new KeepAliveAnswer { SessionId = request.SessionId, Error = NoLeaderCodeFor(origin) },
             };
@@ -68,7 +68,7 @@ public partial class GroupGateway
         return response;
     }
 
-    private async Task<KeepAliveAnswer> KeepAliveHereAsync(SessionKeepAlive request, PeerLoop leader, CancellationToken abandoned)
+    private async Task<KeepAliveAnswer> KeepAliveLocallyAsync(SessionKeepAlive request, PeerLoop leader, CancellationToken abandoned)
     {
         var future = new KeepAliveFuture(request);
         return leader.TryPost(future)

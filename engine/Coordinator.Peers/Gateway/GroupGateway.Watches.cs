@@ -48,7 +48,7 @@ public partial class GroupGateway
             if (page is null || ShouldRetryOnAnotherReplica(page.Error))
             {
                 unservedSince ??= _time.GetTimestamp();
-                if (WhyNotTaken(position, unservedSince.Value) is { } rejection)
+                if (GetUnservedReason(position, unservedSince.Value) is { } rejection)
                 {
                     yield return rejection;
                     yield break;
@@ -81,7 +81,7 @@ public partial class GroupGateway
     /// <summary>
     /// Gets the next batch of watch events from a local replica, for a watch that another silo forwarded.
     /// </summary>
-    private async Task<WatchPage> NextPageHereAsync(Watch watch, CancellationToken abandoned)
+    private async Task<WatchPage> NextLocalPageAsync(Watch watch, CancellationToken abandoned)
     {
         WatchPage? page = FindServing(Interlocked.Increment(ref _watchesBegun)) is { } peer
             ? await NextPageAsync(peer, watch, abandoned)
@@ -152,7 +152,7 @@ public partial class GroupGateway
     /// Decides whether to end a watch that no replica is serving. Returns the error response that ends the watch, or
     /// <see langword="null"/> if the watch should be retried.
     /// </summary>
-    private WatchPage? WhyNotTaken(WatchPosition position, long unservedSince)
+    private WatchPage? GetUnservedReason(WatchPosition position, long unservedSince)
     {
         IReadOnlyList<PeerLoop> peers = _peers;
         bool isGone = peers.All(peer => peer.Status.Service is ServiceState.Stopped or ServiceState.Quarantined);

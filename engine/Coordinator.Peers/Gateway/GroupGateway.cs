@@ -20,7 +20,7 @@ public partial class GroupGateway : IAsyncDisposable
     private readonly TimeSpan _leaderTimeout;
     private readonly TimeProvider _time;
     private readonly SessionEndListeners _sessions;
-    private readonly BurstQueue _bursts;
+    private readonly RequestBurstLimiter _bursts;
     private readonly CancellationTokenSource _stopping = new();
     private readonly ConcurrentDictionary<Task, bool> _background = [];
     private volatile IReadOnlyList<PeerLoop> _peers = [];
@@ -34,10 +34,10 @@ public partial class GroupGateway : IAsyncDisposable
     internal Func<Durability?>? Durability { get; set; }
 
     /// <inheritdoc cref="IPeerHost.GetTolerance"/>
-    internal Func<GroupView, FailureTolerance> Tolerance { get; set; } = view => FailureTolerance.Of(view, _ => [Dependency.SharedDatabase]);
+    internal Func<GroupView, FailureTolerance> Tolerance { get; set; } = view => FailureTolerance.Of(view, _ => [PeerDependency.SharedDatabase]);
 
     /// <inheritdoc cref="IPeerHost.GetSupportedLevels"/>
-    internal Func<IReadOnlyList<SiloLevel>> SupportedLevels { get; set; } = () => [];
+    internal Func<IReadOnlyList<SiloFeatureLevel>> SupportedLevels { get; set; } = () => [];
 
     /// <inheritdoc cref="IPeerHost.GetSecretKeys"/>
     internal Func<IReadOnlyList<SiloSecretKey>> SecretKeys { get; set; } = () => [];
@@ -71,17 +71,18 @@ public partial class GroupGateway : IAsyncDisposable
     }
 
     /// <param name="others">The other silos, or <see langword="null"/> if all peers run in this process.</param>
-    internal GroupGateway(int group, TimeSpan leaderTimeout, TimeProvider time, OtherSilos? others = null)
+    internal GroupGateway(int group, TimeSpan leaderTimeout, TimeProvider time, RemoteSiloReports? others = null)
     {
         _group = group;
         _leaderTimeout = leaderTimeout;
         _time = time;
         _others = others;
         _sessions = new SessionEndListeners(group);
-        _bursts = new BurstQueue(ReachLeaderAsync, RunInBackground);
+        _bursts = new RequestBurstLimiter(ReachLeaderAsync, RunInBackground);
         _forwarder = others is null ? null : new RequestForwarder(others, IsSuperseded, time);
         _grants = new GrantWaiter(
-            group, (command, abandoned) => ExecuteAsync(command, NewOrigin(), abandoned), RunInBackground, leaderTimeout * 2, ContextTime.For(time),
+            group, (
+                command, abandoned) => ExecuteAsync(command, NewOrigin(), abandoned), RunInBackground, leaderTimeout * 2, SingleThreadTimeProvider.For(time),
             _stopping.Token);
     }
 
@@ -96,10 +97,10 @@ public partial class GroupGateway : IAsyncDisposable
     /// entry in its term.
     /// </summary>
     public virtual bool IsReady =>
-        Doubt() is null && (_peers.Any(peer => peer.Status.IsReady) || IsLeaderServing());
+        GetUncertainty() is null && (_peers.Any(peer => peer.Status.IsReady) || IsLeaderServing());
 
     // A caller on a dedicated thread must not wait for requests that need the thread pool.
-    private bool QueuesBursts => _others is not null && !CallerContext.IsDedicated;
+    private bool QueuesBursts => _others is not null && !SingleThreadTasks.IsDedicated;
 
     /// <summary>
     /// Proposes <paramref name="command"/> and returns its result. The result is never <see cref="Outcome.Queued"/>,
@@ -113,7 +114,7 @@ public partial class GroupGateway : IAsyncDisposable
     public virtual Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned)
     {
         ArgumentNullException.ThrowIfNull(command);
-        return QueuesBursts && BurstQueue.AppliesTo(command)
+        return QueuesBursts && RequestBurstLimiter.AppliesTo(command)
             ? ExecuteInTurnAsync(command, abandoned)
             : ExecuteAsync(command, NewOrigin(), abandoned);
     }
@@ -122,7 +123,7 @@ public partial class GroupGateway : IAsyncDisposable
     public virtual Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned)
     {
         ArgumentNullException.ThrowIfNull(query);
-        return QueuesBursts && BurstQueue.AppliesTo(query) ? QueryInTurnAsync(query, abandoned) : QueryAsync(query, NewOrigin(), abandoned);
+        return QueuesBursts && RequestBurstLimiter.AppliesTo(query) ? QueryInTurnAsync(query, abandoned) : QueryAsync(query, NewOrigin(), abandoned);
     }
 
     /// <summary>
@@ -173,7 +174,7 @@ public partial class GroupGateway : IAsyncDisposable
     {
         GroupView view = GroupView.Of(_group, _peers, _others);
         FailureTolerance tolerance = Tolerance(view);
-        GroupStatus status = GroupDescriptions.StatusOf(view, _others, SupportedLevels(), DescribeAbsent, Doubt() ?? Notice) with
+        GroupStatus status = GroupDescriptions.StatusOf(view, _others, SupportedLevels(), DescribeAbsent, GetUncertainty() ?? Notice) with
         {
             FailuresTolerated = tolerance.Failures,
             LimitedBy = tolerance.LimitedBy,

@@ -11,7 +11,7 @@ namespace Coordinator.Peers;
 /// that callers can use the new leader.
 /// </remarks>
 /// <param name="isSuperseded">Returns true if the leader is known to have moved away from the given silo.</param>
-internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isSuperseded, TimeProvider time)
+internal sealed class RequestForwarder(RemoteSiloReports others, Func<string, bool> isSuperseded, TimeProvider time)
 {
     /// <summary>
     /// The timeout for a liveness probe. A healthy silo responds within this time, because the probe does not wait for
@@ -20,11 +20,11 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
     private static readonly TimeSpan MaxResponse = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The delay before a responsive silo is probed again.</summary>
-    private static readonly TimeSpan Rest = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(1);
 
     private readonly ConcurrentDictionary<string, SentTo> _sent = new(StringComparer.Ordinal);
 
-    public async Task<ForwardedAnswer> AskAsync(string silo, ForwardedRequest request, CancellationToken abandoned)
+    public async Task<ForwardedAnswer> RequestAsync(string silo, ForwardedRequest request, CancellationToken abandoned)
     {
         SentTo sent = _sent.GetOrAdd(silo, _ => new SentTo());
         Interlocked.Increment(ref sent.Open);
@@ -33,7 +33,7 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
             // Leadership may have changed between choosing the silo and incrementing the counter above.
             Check(silo, sent);
             using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, sent.Unresponsive.Token);
-            return await others.AskAsync(silo, request, either.Token);
+            return await others.RequestAsync(silo, request, either.Token);
         }
         catch (OperationCanceledException) when (!abandoned.IsCancellationRequested)
         {
@@ -70,7 +70,7 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
     {
         // Probe the silo with an empty request. Every server version rejects an empty request immediately, and the
         // rejection shows that the silo is responsive.
-        Task<ForwardedAnswer> response = others.AskAsync(silo, new ForwardedRequest(), sent.Unresponsive.Token);
+        Task<ForwardedAnswer> response = others.RequestAsync(silo, new ForwardedRequest(), sent.Unresponsive.Token);
         await Task.WhenAny(response, Task.Delay(MaxResponse, time));
         if (!response.IsCompleted)
         {
@@ -78,7 +78,7 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
             await sent.Unresponsive.CancelAsync();
             return;
         }
-        await Task.Delay(Rest, time);
+        await Task.Delay(ProbeInterval, time);
         Volatile.Write(ref sent.IsChecked, false);
     }
 

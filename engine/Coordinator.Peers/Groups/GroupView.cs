@@ -26,7 +26,7 @@ internal sealed class GroupView
         GroupFact[] facts = [.. here, .. elsewhere];
         Group = group;
         _facts = facts;
-        Here = here;
+        LocalPeers = here;
         Local = local;
         // The peer with the highest applied index has the latest membership.
         GroupFact? best = facts.Where(fact => fact.Members.Count > 0)
@@ -80,9 +80,9 @@ internal sealed class GroupView
     public IReadOnlyList<GroupFact> Facts => _facts;
 
     /// <summary>The status reports of the peers in this process.</summary>
-    public IReadOnlyList<GroupFact> Here { get; }
+    public IReadOnlyList<GroupFact> LocalPeers { get; }
 
-    public static GroupView Of(int group, IEnumerable<PeerLoop> peers, OtherSilos? others)
+    public static GroupView Of(int group, IEnumerable<PeerLoop> peers, RemoteSiloReports? others)
     {
         List<GroupFact> facts = [];
         List<ReplicaStatus> statuses = [];
@@ -155,7 +155,7 @@ internal sealed class GroupView
     /// <summary>
     /// Whether the group has a leader, all members are healthy, and no membership change is in progress.
     /// </summary>
-    public bool IsCalm => !Leader.IsNone && Members.Count > 0 && Members.All(member => IsHealthy(member) && !member.Outgoing);
+    public bool IsStable => !Leader.IsNone && Members.Count > 0 && Members.All(member => IsHealthy(member) && !member.Outgoing);
 
     /// <summary>Whether all members are known, reachable, running and caught up.</summary>
     public bool AllCaughtUp => Members.Count > 0 && Members.All(HasCaughtUp);

@@ -18,34 +18,34 @@ namespace Coordinator.Peers;
 /// </remarks>
 internal sealed class HostedGroup : IAsyncDisposable
 {
-    private static readonly TimeSpan LookAgain = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly HostedGroups _all;
     private readonly TimeProvider _time;
     private readonly PeerAdministrator _administrator;
     private readonly MembershipReconciler _reconciler;
-    private readonly LeaderCount<int> _lateJobs;
-    private readonly LeaderCount<int> _unregisteredJobs;
-    private readonly LeaderCount<LongWaits> _longWaits;
+    private readonly LeaderStatisticCache<int> _lateJobs;
+    private readonly LeaderStatisticCache<int> _unregisteredJobs;
+    private readonly LeaderStatisticCache<LongWaits> _longWaits;
     private readonly Lock _attaching = new();
     private volatile IReadOnlyList<PeerLoop> _peers = [];
     private long _version;
     private volatile bool _hasTakenPart;
 
     /// <param name="others">The other silos, or <see langword="null"/> if all peers run in this process.</param>
-    public HostedGroup(int number, HostedGroups all, IPeerHost host, OtherSilos? others, TimeProvider time, ILogger log)
+    public HostedGroup(int number, HostedGroups all, IPeerHost host, RemoteSiloReports? others, TimeProvider time, ILogger log)
     {
         Number = number;
         Host = host;
         Others = others;
         _all = all;
         _time = time;
-        _lateJobs = new LeaderCount<int>(status => status.Jobs > 0, replica => replica.CountLateJobs(), time);
-        _unregisteredJobs = new LeaderCount<int>(status => status.Jobs > 0, replica => replica.CountUnregisteredJobs(), time);
-        _longWaits = new LeaderCount<LongWaits>(status => status.Waiters > 0, replica => replica.FindLongWaits(), time);
+        _lateJobs = new LeaderStatisticCache<int>(status => status.Jobs > 0, replica => replica.CountLateJobs(), time);
+        _unregisteredJobs = new LeaderStatisticCache<int>(status => status.Jobs > 0, replica => replica.CountUnregisteredJobs(), time);
+        _longWaits = new LeaderStatisticCache<LongWaits>(status => status.Waiters > 0, replica => replica.FindLongWaits(), time);
         Gateway = new GroupGateway(number, host.LeaderTimeout, time, others)
         {
-            SnapshotSlot = all.SnapshotSlot,
+            SnapshotRequestLimiter = all.SnapshotRequestLimiter,
             Durability = host.GetDurability,
             Tolerance = host.GetTolerance,
             Database = host.GetDatabaseHealth,
@@ -67,7 +67,7 @@ internal sealed class HostedGroup : IAsyncDisposable
     public GroupGateway Gateway { get; }
 
     /// <summary>The other silos, or <see langword="null"/> if all peers run in this process.</summary>
-    public OtherSilos? Others { get; }
+    public RemoteSiloReports? Others { get; }
 
     /// <summary>
     /// The local peers, sorted by ID. The list instance is replaced only when the set of peers changes.
@@ -115,7 +115,7 @@ internal sealed class HostedGroup : IAsyncDisposable
         while ((leader = SettledLeader()) is null && _time.GetElapsedTime(startedAt) < Host.LeaderTimeout
             && (Host.IsAlone || Gateway.Leader() is not null))
         {
-            await Gateway.WaitForChangeAsync(() => SettledLeader() is not null, LookAgain, cancellationToken);
+            await Gateway.WaitForChangeAsync(() => SettledLeader() is not null, PollInterval, cancellationToken);
         }
         return leader;
     }
@@ -138,7 +138,7 @@ internal sealed class HostedGroup : IAsyncDisposable
     /// Returns whether the leader is local, has applied all committed entries, and has no membership change in
     /// progress.
     /// </summary>
-    public bool IsSettledHere() => Gateway.Leader()?.Status is { IsReady: true } status && status.AppliedIndex >= status.CommitIndex
+    public bool IsSettledLocally() => Gateway.Leader()?.Status is { IsReady: true } status && status.AppliedIndex >= status.CommitIndex
         && status.Membership.ConfState is { VotersOutgoing.Count: 0, Learners.Count: 0 };
 
     /// <summary>
@@ -176,7 +176,7 @@ internal sealed class HostedGroup : IAsyncDisposable
     {
         var future = new CommandFuture(new Command { AdvanceTime = new AdvanceTime() });
         if (Gateway.Leader() is { Status.IsReady: true } leader && leader.TryPost(future))
-            await CallerContext.WhenAny(future.Response, Task.Delay(limit, ContextTime.For(_time)));
+            await SingleThreadTasks.WhenAny(future.Response, Task.Delay(limit, SingleThreadTimeProvider.For(_time)));
     }
 
     /// <summary>

@@ -12,7 +12,7 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
 {
     private static readonly TimeSpan ReconcileInterval = TimeSpan.FromMilliseconds(500);
 
-    private readonly ChangedGroups _changed = new(count);
+    private readonly ChangedGroupQueue _changed = new(count);
     private readonly QuorumMonitor _quorum = new(time, log);
     private readonly CancellationTokenSource _stopping = new();
     private IReadOnlyList<HostedGroup> _groups = [];
@@ -29,7 +29,7 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
     /// <summary>Whether every group can serve linearizable requests now.</summary>
     public bool IsReady => Gateways.All(gateway => gateway.IsReady);
 
-    public SnapshotSlot SnapshotSlot { get; } = new();
+    public SnapshotRequestLimiter SnapshotRequestLimiter { get; } = new();
 
     /// <summary>An optional callback that receives the number of each changed group. It must not block.</summary>
     public Action<int>? OnGroupChanged { get; set; }
@@ -43,7 +43,7 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
     }
 
     /// <summary>Starts the loop that performs membership changes and logs quorum loss.</summary>
-    public void StartReconciling() => _reconciling = CallerContext.Run(ReconcileAsync);
+    public void StartReconciling() => _reconciling = SingleThreadTasks.Run(ReconcileAsync);
 
     /// <summary>Starts balancing leaders across the silos if there is more than one group.</summary>
     public void StartBalancing(LeaderBalancerContext own)
@@ -88,12 +88,12 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
         {
             while (true)
             {
-                await Polling.DelayAsync(ReconcileInterval, ContextTime.For(time), _stopping.Token);
+                await AlignedPolling.DelayAsync(ReconcileInterval, SingleThreadTimeProvider.For(time), _stopping.Token);
                 if (busy.Count == 0)
                     await _changed.WaitAsync(_stopping.Token);
                 while (_changed.TryTake(out int group))
                     busy.Add(_groups[group]);
-                busy.RemoveWhere(group => !(group.Reconcile() | _quorum.Look(group)));
+                busy.RemoveWhere(group => !(group.Reconcile() | _quorum.Check(group)));
                 _quorum.Report(count);
             }
         }

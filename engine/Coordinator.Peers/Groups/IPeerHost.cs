@@ -53,7 +53,7 @@ internal interface IPeerHost
     /// <summary>
     /// Returns the supported feature level of every other reachable silo, including silos that host no peer.
     /// </summary>
-    IReadOnlyList<SiloLevel> GetSupportedLevels();
+    IReadOnlyList<SiloFeatureLevel> GetSupportedLevels();
 
     /// <summary>Returns the IDs of the keys that the other reachable silos use to encrypt secret values.</summary>
     IReadOnlyList<SiloSecretKey> GetSecretKeys();
@@ -73,10 +73,12 @@ internal interface IPeerHost
     /// Returns the reason why no peer can be created at the location now, or <see langword="null"/> if one can be
     /// created.
     /// </summary>
-    ClusterAnswer? WhyUnusable(string location);
+    ClusterAnswer? GetUnusableReason(string location);
 
-    /// <summary>Creates a peer by calling <see cref="PeerMaker"/> at the location, which can be another silo.</summary>
-    Task<PeerMade> MakeAsync(string location, PeerId id, PeerPurpose purpose, CancellationToken cancellationToken);
+    /// <summary>
+    /// Creates a peer by calling <see cref="PeerCreator"/> at the location, which can be another silo.
+    /// </summary>
+    Task<PeerMade> CreateAsync(string location, PeerId id, PeerPurpose purpose, CancellationToken cancellationToken);
 
     /// <summary>
     /// Returns whether a member's storage is gone. This method is called when no silo reports a status for the member.

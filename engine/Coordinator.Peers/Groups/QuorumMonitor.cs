@@ -22,7 +22,7 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
 
     /// <summary>Checks whether the group has a quorum.</summary>
     /// <returns><see langword="true"/> if the group must be checked again even if nothing changes.</returns>
-    public bool Look(HostedGroup group)
+    public bool Check(HostedGroup group)
     {
         if (!group.Gateway.IsReady)
         {

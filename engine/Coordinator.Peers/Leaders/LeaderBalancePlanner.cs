@@ -40,12 +40,12 @@ internal static class LeaderBalancePlanner
         return new LeaderBalancePlan(giver is not null, giver == own ? Steps(own, led, unknown, movable) : []);
     }
 
-    private static List<LeaderMove> Steps(
+    private static List<PlannedLeaderTransfer> Steps(
         string own, IReadOnlyDictionary<string, int> led, int unknown, IReadOnlyList<MovableGroup> movable)
     {
         var counts = new Dictionary<string, int>(led, StringComparer.Ordinal);
         List<MovableGroup> left = [.. movable.Where(group => group.Leader == own)];
-        List<LeaderMove> steps = [];
+        List<PlannedLeaderTransfer> steps = [];
         for (int maxSteps = 1; steps.Count < maxSteps && Step(own, counts, unknown, left) is { } step;)
         {
             if (steps.Count == 0)
@@ -58,7 +58,7 @@ internal static class LeaderBalancePlanner
         return steps;
     }
 
-    private static LeaderMove? Step(string own, Dictionary<string, int> led, int unknown, List<MovableGroup> left)
+    private static PlannedLeaderTransfer? Step(string own, Dictionary<string, int> led, int unknown, List<MovableGroup> left)
     {
         foreach ((string silo, int theirs) in led.OrderBy(one => one.Value).ThenBy(one => one.Key, StringComparer.Ordinal))
         {
@@ -66,7 +66,7 @@ internal static class LeaderBalancePlanner
             if (difference < MinDifference)
                 return null;
             if (left.FirstOrDefault(group => group.Silos.Contains(silo)) is { } group)
-                return new LeaderMove(group.Group, silo, difference);
+                return new PlannedLeaderTransfer(group.Group, silo, difference);
         }
         return null;
     }
@@ -80,8 +80,8 @@ internal sealed record MovableGroup(int Group, string Leader, IReadOnlyCollectio
 /// <summary>The result of leader balancing for one silo.</summary>
 /// <param name="IsUneven">Whether any silo needs to move leaders.</param>
 /// <param name="Steps">The leadership transfers that this silo performs, in order.</param>
-internal sealed record LeaderBalancePlan(bool IsUneven, IReadOnlyList<LeaderMove> Steps);
+internal sealed record LeaderBalancePlan(bool IsUneven, IReadOnlyList<PlannedLeaderTransfer> Steps);
 
 /// <summary>A transfer of a group's leadership to a silo.</summary>
 /// <param name="Difference">A lower bound on how many more groups the source silo leads than the target.</param>
-internal readonly record struct LeaderMove(int Group, string Silo, int Difference);
+internal readonly record struct PlannedLeaderTransfer(int Group, string Silo, int Difference);

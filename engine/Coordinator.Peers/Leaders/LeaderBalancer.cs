@@ -75,15 +75,15 @@ internal sealed class LeaderBalancer : IAsyncDisposable
 
     /// <summary>Moves leaders one at a time, and stops at the first transfer that is not confirmed.</summary>
     /// <returns><see langword="true"/> if any leader was moved.</returns>
-    private async Task<bool> MoveAsync(IReadOnlyList<LeaderMove> steps)
+    private async Task<bool> MoveAsync(IReadOnlyList<PlannedLeaderTransfer> steps)
     {
         bool any = false;
-        foreach (LeaderMove step in steps)
+        foreach (PlannedLeaderTransfer step in steps)
         {
             HostedGroup group = _groups[step.Group];
             if (!_groups.All(one => one.View().AllCaughtUp))
                 break;
-            if (!group.IsSettledHere())
+            if (!group.IsSettledLocally())
                 continue;
             if (!await MoveAsync(group, step))
                 break;
@@ -92,7 +92,7 @@ internal sealed class LeaderBalancer : IAsyncDisposable
         return any;
     }
 
-    private async Task<bool> MoveAsync(HostedGroup group, LeaderMove step)
+    private async Task<bool> MoveAsync(HostedGroup group, PlannedLeaderTransfer step)
     {
         MemberFact? member = group.View().Members.FirstOrDefault(one => one.Voter && _silo.SiloOf(group, one) == step.Silo);
         if (member is null

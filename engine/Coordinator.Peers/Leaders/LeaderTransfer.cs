@@ -12,9 +12,9 @@ namespace Coordinator.Peers;
 /// <param name="view">Returns the current view of the group.</param>
 /// <param name="others">The other silos, or <see langword="null"/> in the embedded host.</param>
 internal sealed class LeaderTransfer(
-    GroupGateway gateway, Func<GroupView> view, OtherSilos? others, TimeSpan limit, TimeProvider time)
+    GroupGateway gateway, Func<GroupView> view, RemoteSiloReports? others, TimeSpan limit, TimeProvider time)
 {
-    private static readonly TimeSpan AskAgain = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
 
     /// <summary>Transfers leadership and waits for the new leader.</summary>
     /// <param name="wanted">The target peer, or <c>PeerId.None</c> for the running voter with the longest log.</param>
@@ -39,7 +39,7 @@ internal sealed class LeaderTransfer(
             if (time.GetElapsedTime(startedAt) >= limit)
                 return TooLate(wanted, leader);
             await gateway.WaitForChangeAsync(
-                () => IsDone(view().Leader, wanted, first), AskAgain, abandoned);
+                () => IsDone(view().Leader, wanted, first), RetryDelay, abandoned);
         }
     }
 

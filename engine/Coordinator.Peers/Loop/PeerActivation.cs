@@ -42,9 +42,9 @@ internal static class PeerActivation
             ActivationResult result = await database.ActivateAsync(key, owner, cancellationToken);
             // A single peer recovers from the copy. The verdict quarantines the peers of a larger group, and any peer
             // with its own database, whose group might have grown since the copy was made.
-            if (!renews && result is ActivationResult.Activated { Peer: var loaded } && StorageRenewal.IsUnverifiedCopy(loaded, evidence))
+            if (!renews && result is ActivationResult.Activated { Peer: var loaded } && DataLossRecovery.IsUnverifiedCopy(loaded, evidence))
             {
-                string verdict = options.IsShared ? StorageRenewal.CopiedWithAdvice : StorageRenewal.OwnDatabaseCopiedWithAdvice;
+                string verdict = options.IsShared ? DataLossRecovery.CopiedWithAdvice : DataLossRecovery.OwnDatabaseCopiedWithAdvice;
                 (renews, evidence) = (options.IsShared, evidence with { File = evidence.File! with { Verdict = verdict } });
             }
             switch (result)
@@ -71,7 +71,7 @@ internal static class PeerActivation
                     };
                 case ActivationResult.Unavailable unavailable when time.GetElapsedTime(startedAt) < limit:
                     HostLog.ReactivationWaits(log, key.ToString(), unavailable.Reason.Message);
-                    await Task.Delay(Retry, ContextTime.For(time), cancellationToken);
+                    await Task.Delay(Retry, SingleThreadTimeProvider.For(time), cancellationToken);
                     break;
                 case ActivationResult.Corrupt corrupt:
                     // The peer runs only to report the corrupt row. It does not participate in the group and must be
@@ -99,7 +99,7 @@ internal static class PeerActivation
             {
                 if (!await database.IsUnusedRestoreAsync(key, cancellationToken))
                     return known;
-                StorageWitness restored = known with { Verdict = StorageRenewal.Copied };
+                StorageWitness restored = known with { Verdict = DataLossRecovery.Copied };
                 await marker.WriteAsync(restored, cancellationToken);
                 return restored;
             }
@@ -107,7 +107,7 @@ internal static class PeerActivation
             {
                 HostLog.ReactivationWaits(log, key.ToString(), e.Message);
             }
-            await Task.Delay(Retry, ContextTime.For(time), cancellationToken);
+            await Task.Delay(Retry, SingleThreadTimeProvider.For(time), cancellationToken);
         }
     }
 
@@ -123,23 +123,23 @@ internal static class PeerActivation
         LoadedPeer loaded, StorageEvidence evidence, PeerDatabase database, WitnessOptions options, TimeProvider time, ILogger log,
         CancellationToken cancellationToken)
     {
-        if (evidence.IsTrusted || StorageRenewal.Why(loaded, evidence) is not { } why)
+        if (evidence.IsTrusted || DataLossRecovery.GetDataLossReason(loaded, evidence) is not { } why)
             return false;
         try
         {
-            bool isUpgrade = StorageRenewal.MayBeUpgrade(loaded, evidence) && await database.WasUpgradedAsync(cancellationToken);
-            if (StorageRenewal.Make(loaded, isUpgrade, await database.ReadLatestTimeAsync(cancellationToken)) is not var (renewed, holdBack))
+            bool isUpgrade = DataLossRecovery.MayBeUpgrade(loaded, evidence) && await database.WasUpgradedAsync(cancellationToken);
+            if (DataLossRecovery.Create(loaded, isUpgrade, await database.ReadLatestTimeAsync(cancellationToken)) is not var (renewed, holdBack))
                 return false;
             await PrepareAsync(renewed.Key, renewed.StorageId, database, options, cancellationToken);
             if (!await database.RenewPeerAsync(loaded, renewed, cancellationToken))
                 throw new GroupStartException($"Peer {loaded.Key} was taken over by another server.");
-            HostLog.StorageRenewed(log, isUpgrade ? StorageRenewal.Upgraded : options.Renews ? why : StorageRenewal.Copied, DurationFormat.Of(holdBack));
+            HostLog.StorageRenewed(log, isUpgrade ? DataLossRecovery.Upgraded : options.Renews ? why : DataLossRecovery.Copied, DurationFormat.Of(holdBack));
             await ForgetAsync(loaded.Key, loaded.StorageId, options, log, cancellationToken);
         }
         catch (Exception e) when (DatabaseConnections.IsFault(e))
         {
             HostLog.ReactivationWaits(log, loaded.Key.ToString(), e.Message);
-            await Task.Delay(Retry, ContextTime.For(time), cancellationToken);
+            await Task.Delay(Retry, SingleThreadTimeProvider.For(time), cancellationToken);
         }
         return true;
     }

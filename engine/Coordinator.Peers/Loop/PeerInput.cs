@@ -35,7 +35,7 @@ internal abstract record PeerInput
     }
 
     /// <summary>A call that the loop makes on its replica on behalf of another thread.</summary>
-    internal sealed record Call(Action<ReplicaMachine> Make) : PeerInput;
+    internal sealed record Call(Action<ReplicaMachine> Create) : PeerInput;
 
     internal sealed record WriteEnded(long Epoch, WriteOutcome Outcome) : PeerInput;
 
@@ -47,7 +47,7 @@ internal abstract record PeerInput
 
     internal sealed record DurabilityMarkerRecorded(StorageMark Mark) : PeerInput;
 
-    internal sealed record WentBack(string Why) : PeerInput;
+    internal sealed record RolledBack(string Why) : PeerInput;
 
     internal sealed record Halt(ServiceState State, string Why) : PeerInput;
 }

@@ -62,8 +62,8 @@ public sealed class PeerLoop : IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly ILogger _log;
     private readonly long _startedAt;
-    private readonly PeerTicks _ticks;
-    private readonly HeldMessages _outgoing;
+    private readonly PeerTickSubscription _ticks;
+    private readonly MessageCoalescer _outgoing;
     private int _requests;
     private int _messages;
     private int _tickQueued;
@@ -98,8 +98,8 @@ public sealed class PeerLoop : IAsyncDisposable
         _status = _replica.GetStatus();
         if (_status.Service is ServiceState.Stopped or ServiceState.Quarantined)
             HostLog.PeerHalted(log, Key, _status.Service, _status.Detail ?? "");
-        _outgoing = new HeldMessages(Send, PostTick, time);
-        _ticks = new PeerTicks(options, PostTick, time);
+        _outgoing = new MessageCoalescer(Send, PostTick, time);
+        _ticks = new PeerTickSubscription(options, PostTick, time);
         // Opening a connection can need the thread pool, which might be starved by the time of the first read.
         if (IsAlone)
             database.ConnectForEpochReads();
@@ -260,7 +260,7 @@ public sealed class PeerLoop : IAsyncDisposable
                 request.SubmitTo(_replica);
                 break;
             case PeerInput.Call call:
-                call.Make(_replica);
+                call.Create(_replica);
                 break;
             case PeerInput.WriteEnded write:
                 _replica.WriteEnded(write.Epoch, write.Outcome);
@@ -284,8 +284,8 @@ public sealed class PeerLoop : IAsyncDisposable
             case PeerInput.DurabilityMarkerRecorded recorded:
                 _replica.WitnessRecorded(recorded.Mark);
                 break;
-            case PeerInput.WentBack wentBack:
-                _replica.WentBack(wentBack.Why);
+            case PeerInput.RolledBack rolledBack:
+                _replica.WentBack(rolledBack.Why);
                 break;
             case PeerInput.Halt halt:
                 _replica.Halt(halt.State, halt.Why);

@@ -24,7 +24,7 @@ internal sealed class PeerStorageWorker(
     private static readonly TimeSpan MinRetry = TimeSpan.FromMilliseconds(50);
 
     private readonly CancellationTokenSource _stopping = new();
-    private readonly TimeProvider _time = ContextTime.For(time);
+    private readonly TimeProvider _time = SingleThreadTimeProvider.For(time);
     private Task _write = Task.CompletedTask;
     private Task _epochRead = Task.CompletedTask;
     private Task _epochFailure = Task.CompletedTask;
@@ -34,7 +34,7 @@ internal sealed class PeerStorageWorker(
     private Task _recording = Task.CompletedTask;
     private Task? _lateCopies;
 
-    private SnapshotStorer Snapshots => new(key, database, _time, log);
+    private SnapshotPersister Snapshots => new(key, database, _time, log);
 
     public void Begin(ReplicaEffects effects)
     {
@@ -57,7 +57,7 @@ internal sealed class PeerStorageWorker(
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelInCallerContextAsync();
-        await CallerContext.WhenAll(_write, _epochRead, _snapshot, _reactivation, _cleaning, _recording, _lateCopies ?? Task.CompletedTask);
+        await SingleThreadTasks.WhenAll(_write, _epochRead, _snapshot, _reactivation, _cleaning, _recording, _lateCopies ?? Task.CompletedTask);
         await _epochFailure;
         _stopping.Dispose();
     }
@@ -209,7 +209,7 @@ internal sealed class PeerStorageWorker(
         {
             null => Missing(),
             { } stored when stored > own.Epoch && stored >= held.Epoch => TakenOver(stored),
-            { } stored => new PeerInput.WentBack(StorageWitness.Against(own with { Epoch = stored }, held)),
+            { } stored => new PeerInput.RolledBack(StorageWitness.Against(own with { Epoch = stored }, held)),
         };
     }
 
@@ -259,7 +259,7 @@ internal sealed class PeerStorageWorker(
             case ActivationResult.Missing:
                 return Missing();
             case ActivationResult.WentBack wentBack:
-                return new PeerInput.WentBack($"The database was rolled back: {wentBack.Detail}.");
+                return new PeerInput.RolledBack($"The database was rolled back: {wentBack.Detail}.");
             case ActivationResult.Corrupt corrupt:
                 return new PeerInput.Halt(ServiceState.Quarantined, corrupt.Row);
             case ActivationResult.Unavailable unavailable:

@@ -25,7 +25,7 @@ internal interface IPeerStorageLocation
     /// Returns whether the peer is already running at this location and its status includes the reason why the peer was
     /// added to the group.
     /// </summary>
-    bool IsMade(PeerId peer);
+    bool IsCreated(PeerId peer);
 
     /// <summary>
     /// Returns the existing peer that occupies this location, or <see langword="null"/> if there is none or the
@@ -41,7 +41,7 @@ internal interface IPeerStorageLocation
     /// Stores the peer. Its argument is the cluster data to store with the peer, or <see langword="null"/> if the
     /// database already belongs to the cluster.
     /// </param>
-    Task AddAsync(Func<JoiningCluster?, Task> add, CancellationToken cancellationToken);
+    Task AddAsync(Func<ClusterJoinRecord?, Task> add, CancellationToken cancellationToken);
 
     /// <summary>
     /// Starts a stored peer if it is not running. From then on, the peer's status includes the reason why the peer was

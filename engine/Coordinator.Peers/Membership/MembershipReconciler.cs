@@ -25,7 +25,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
     private readonly HostedGroup _group;
     private readonly ILogger _log;
     private readonly PeerAdder _adder;
-    private readonly LostPeers _lost;
+    private readonly LostPeerTracker _lost;
     private readonly GroupChangeDetector _changes;
     private readonly CancellationTokenSource _stopping = new();
     private bool _isUnfinished = true;
@@ -37,7 +37,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
         _log = log;
         _changes = new GroupChangeDetector(group);
         _adder = new PeerAdder(group, log);
-        _lost = new LostPeers(group, time);
+        _lost = new LostPeerTracker(group, time);
     }
 
     /// <summary>
@@ -51,7 +51,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
         {
             if (_stopping.IsCancellationRequested || !(_changes.DetectChange() | _isUnfinished))
                 return false;
-            _pass = CallerContext.Run(TryReconcileAsync);
+            _pass = SingleThreadTasks.Run(TryReconcileAsync);
         }
         return true;
     }
@@ -244,7 +244,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
             Caller = _group.Host.Caller,
             ChangePeers = new ChangePeers { Changes = { changes } },
         };
-        CommandAnswer response = await _group.Gateway.ExecuteHereAsync(command, _stopping.Token);
+        CommandAnswer response = await _group.Gateway.ExecuteLocallyAsync(command, _stopping.Token);
         return response.Result.Error == ErrorCode.Ok;
     }
 }

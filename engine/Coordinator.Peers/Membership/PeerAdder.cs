@@ -29,7 +29,7 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
             return PeerAdministrator.Rejected(ErrorCode.RequestMismatch, $"The nonce was already used to add a peer at {earlier}.");
         if (location.Length == 0 && request.Replaces > 0)
             return NoVoter(request.Replaces);
-        if (group.Host.WhyUnusable(location) is { } unusable)
+        if (group.Host.GetUnusableReason(location) is { } unusable)
             return unusable;
         var purpose = new PeerPurpose
         {
@@ -40,7 +40,7 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
         ClusterAnswer? rejection = Rejection(request, membership, location);
         // If an earlier request with the same nonce has already created a peer, return that peer even if the request
         // would be rejected now.
-        PeerMade made = await group.Host.MakeAsync(
+        PeerMade made = await group.Host.CreateAsync(
             location, rejection is null ? membership.NextPeerId : PeerId.None, purpose, cancellationToken);
         if (made.Error != ErrorCode.Ok)
             return PeerAdministrator.Rejected(made.Error, made.Message);
@@ -68,7 +68,7 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
         var change = new ChangePeers { Changes = { new PeerChange { Add = add } } };
         // Do not forward the command. If the leader has moved to another silo, that leader discovers the new peer and
         // adds it automatically.
-        CommandAnswer response = await group.Gateway.ExecuteHereAsync(
+        CommandAnswer response = await group.Gateway.ExecuteLocallyAsync(
             new Command { Caller = group.Host.Caller, ChangePeers = change }, cancellationToken);
         if (response.Result.Error != ErrorCode.Ok)
             return PeerAdministrator.Rejected(response.Result.Error, response.Message);

@@ -119,7 +119,7 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
     private async Task<ClusterAnswer> ConfirmAsync(int level, CancellationToken cancellationToken)
     {
         long startedAt = time.GetTimestamp();
-        while (group.View().FeatureLevel < level && UpgradeReadiness.WhyNot(level, group.Host.GetSupportedLevels(), group.ViewOthers()) is { } why)
+        while (group.View().FeatureLevel < level && UpgradeReadiness.GetRejectionReason(level, group.Host.GetSupportedLevels(), group.ViewOthers()) is { } why)
         {
             if (time.GetElapsedTime(startedAt) >= NewsTimeout)
                 return Rejected(ErrorCode.MemberNotUpgraded, why);

@@ -4,7 +4,7 @@ namespace Coordinator.Peers;
 
 /// <summary>The feature level that a silo supports.</summary>
 /// <param name="Level">The highest supported feature level, or 0 for an older version that does not report it.</param>
-internal readonly record struct SiloLevel(string Silo, int Level);
+internal readonly record struct SiloFeatureLevel(string Silo, int Level);
 
 /// <summary>Checks whether the whole cluster is ready for a feature level upgrade (safety rule 25).</summary>
 /// <remarks>
@@ -19,20 +19,20 @@ internal static class UpgradeReadiness
     private const int UnreportedLevel = FeatureLevels.HoldsApart;
 
     /// <summary>Returns the highest feature level to which an operator can currently upgrade this group.</summary>
-    public static int PossibleLevel(GroupView group, IReadOnlyList<SiloLevel> silos) => Math.Max(
+    public static int PossibleLevel(GroupView group, IReadOnlyList<SiloFeatureLevel> silos) => Math.Max(
         group.FeatureLevel, Math.Min(group.PossibleLevel, silos.Select(silo => silo.Level).DefaultIfEmpty(int.MaxValue).Min()));
 
     /// <summary>Returns whether a silo can run a peer of a group at the given level.</summary>
-    /// <param name="reported">The level that the silo reported, as in <see cref="SiloLevel.Level"/>.</param>
+    /// <param name="reported">The level that the silo reported, as in <see cref="SiloFeatureLevel.Level"/>.</param>
     public static bool Applies(int reported, int level) => level <= (reported == 0 ? UnreportedLevel : reported);
 
     /// <summary>Returns the reason why the cluster cannot be upgraded to the feature level.</summary>
     /// <param name="silos">The other reachable silos.</param>
     /// <param name="groups">All groups except the one being upgraded, which its own leader checks.</param>
     /// <returns><see langword="null"/> if this silo knows of no obstacle.</returns>
-    public static string? WhyNot(int level, IReadOnlyList<SiloLevel> silos, IEnumerable<GroupView> groups)
+    public static string? GetRejectionReason(int level, IReadOnlyList<SiloFeatureLevel> silos, IEnumerable<GroupView> groups)
     {
-        foreach (SiloLevel silo in silos)
+        foreach (SiloFeatureLevel silo in silos)
         {
             if (silo.Level < level)
             {
@@ -41,10 +41,10 @@ internal static class UpgradeReadiness
                     : $"Server {silo.Silo} supports feature level {silo.Level}, but {level} is required. Upgrade it first.";
             }
         }
-        return groups.Select(group => WhyNot(level, group)).FirstOrDefault(why => why is not null);
+        return groups.Select(group => GetRejectionReason(level, group)).FirstOrDefault(why => why is not null);
     }
 
-    private static string? WhyNot(int level, GroupView group)
+    private static string? GetRejectionReason(int level, GroupView group)
     {
         if (group.FeatureLevel >= level)
             return null;

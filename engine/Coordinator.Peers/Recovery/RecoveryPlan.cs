@@ -98,7 +98,7 @@ public sealed record RecoveryPlan
         replay.ApplyTo(certain);
         GroupMembership atCertain = replay.State.Membership;
         replay.ApplyTo(best.LastIndex);
-        return Judge([atCertain, replay.State.Membership], new RecoveryPlan
+        return Evaluate([atCertain, replay.State.Membership], new RecoveryPlan
         {
             ClusterId = best.ClusterId,
             Group = best.Key.Group,
@@ -119,7 +119,7 @@ public sealed record RecoveryPlan
     /// The two memberships that may have been in effect when the group failed. The survivors must form a quorum in both
     /// memberships.
     /// </param>
-    private static RecoveryPlan Judge(GroupMembership[] memberships, RecoveryPlan plan)
+    private static RecoveryPlan Evaluate(GroupMembership[] memberships, RecoveryPlan plan)
     {
         bool IsHere(GroupMembership membership, PeerId voter) => plan.Survivors.Any(
             one => one.WentBack is null && one.Damage is null && one.Key.Peer == voter && membership.Find(voter)?.StorageId == one.Stored.StorageId);

@@ -47,7 +47,7 @@ public static class SurvivorReader
         await BeginAsync(connection, cancellationToken);
         try
         {
-            return await Migrator.ReadVersionAsync(connection, SchemaMigrations.Version) == 0
+            return await SchemaMigrator.ReadVersionAsync(connection, SchemaMigrations.Version) == 0
                 ? null
                 : await ReadAsync(source, connection, verifiesAll, cancellationToken);
         }
@@ -177,7 +177,7 @@ public static class SurvivorReader
     /// possibly transient read error also counts as corruption.
     /// </summary>
     private static string? DescribeDamage(Exception problem) =>
-        DamagedStorage.Describe(problem) ?? DamagedStorage.DescribeIfPersistent(problem);
+        CorruptionDetector.Describe(problem) ?? CorruptionDetector.DescribeIfPersistent(problem);
 
     // Recovery requires that no silo uses the database. A running silo may still have a quorum, and would keep writing
     // during the read.
@@ -213,7 +213,7 @@ public static class SurvivorReader
     // does not show whether a silo runs. Only the silo's writes are visible.
     private static async Task RequireUnchangedAsync(NpgsqlConnection connection, string source, CancellationToken cancellationToken)
     {
-        if (await Migrator.ReadVersionAsync(connection, int.MaxValue) == 0)
+        if (await SchemaMigrator.ReadVersionAsync(connection, int.MaxValue) == 0)
             return;
         await using var command = new NpgsqlCommand("SELECT coalesce(sum(epoch + write_seq), 0)::text FROM coordinator.peer", connection);
         object? before = await command.ExecuteScalarAsync(cancellationToken);

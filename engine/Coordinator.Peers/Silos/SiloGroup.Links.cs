@@ -70,7 +70,7 @@ public sealed partial class SiloGroup
             // so treat the loss of that candidate like the loss of a leader.
             PeerId awaited = status.Leader.IsNone && IsUntouched(status) ? FirstOf(status.Membership) : status.Leader;
             if (awaited != peer.Peer && status.Membership.Find(awaited)?.Silo == silo)
-                LostLeader.Forget(peer, awaited, other => Others!.IsUp(other.Silo), _time);
+                LostLeaderHandler.Forget(peer, awaited, other => Others!.IsUp(other.Silo), _time);
         }
     }
 
@@ -95,7 +95,7 @@ public sealed partial class SiloGroup
     /// <summary>Handles a request that another silo sent for this group.</summary>
     internal async Task<ForwardedAnswer> RespondAsync(ForwardedRequest request, CancellationToken abandoned) =>
         request.RequestCase == ForwardedRequest.RequestOneofCase.MakePeer
-            ? new ForwardedAnswer { PeerMade = await MakeForOtherAsync(request.MakePeer, _stopping.Token), Last = true }
+            ? new ForwardedAnswer { PeerMade = await CreateForRemoteSiloAsync(request.MakePeer, _stopping.Token), Last = true }
             : await Gateway.RespondToForwardedAsync(request, abandoned);
 
     /// <summary>

@@ -27,7 +27,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     private readonly ClusterTransport? _transport;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
-    private readonly PeerMaker _maker;
+    private readonly PeerCreator _creator;
 
     internal SiloGroup(int group, SiloGroups silo, ClusterTransport? transport, TimeProvider time, ILogger log)
     {
@@ -36,9 +36,9 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
         _transport = transport;
         _time = time;
         _log = log;
-        OtherSilos? others = transport is null ? null : new OtherSilos(Options.SiloId, Options.Silos, group, transport);
+        RemoteSiloReports? others = transport is null ? null : new RemoteSiloReports(Options.SiloId, Options.Silos, group, transport);
         Hosted = new HostedGroup(group, silo.Hosted, this, others, time, log);
-        _maker = new PeerMaker(new SiloStorageLocation(this), log);
+        _creator = new PeerCreator(new SiloStorageLocation(this), log);
     }
 
     /// <summary>The group number.</summary>
@@ -56,10 +56,10 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     internal SiloGroupOptions Options => _silo.Options;
 
     /// <summary>The cluster bootstrap logic, or <see langword="null"/> in the embedded host.</summary>
-    internal SiloBootstrap? Bootstrap => _silo.Founding;
+    internal SiloBootstrap? Bootstrap => _silo.Bootstrap;
 
     /// <summary>The other silos, or <see langword="null"/> if all peers run in this process.</summary>
-    internal OtherSilos? Others => Hosted.Others;
+    internal RemoteSiloReports? Others => Hosted.Others;
 
     internal IReadOnlyList<PeerLoop> Peers => Hosted.Peers;
 

@@ -56,7 +56,7 @@ public sealed record SiloGroupOptions
     /// A callback that returns the feature levels that the standby processes support. A standby process may later take
     /// over the peers of this embedded host.
     /// </summary>
-    internal Func<IReadOnlyList<SiloLevel>> OtherLevels { get; init; } = () => [];
+    internal Func<IReadOnlyList<SiloFeatureLevel>> OtherLevels { get; init; } = () => [];
 
     /// <summary>How long a request waits for a leader before it is rejected.</summary>
     public TimeSpan LeaderTimeout { get; init; } = TimeSpan.FromSeconds(5);

@@ -11,7 +11,7 @@ namespace Coordinator.Grains;
 /// </summary>
 public sealed partial class SiloGroups
 {
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly ClusterTransport? _transport;
     private readonly SiloStatusPublisher? _publisher;
@@ -35,8 +35,8 @@ public sealed partial class SiloGroups
         var groups = new SiloGroups(database, options, transport, time, log);
         try
         {
-            await groups.Founding!.ClaimAsync(cancellationToken);
-            await groups.Founding.RejectSecondRestoreAsync(cancellationToken);
+            await groups.Bootstrap!.ClaimAsync(cancellationToken);
+            await groups.Bootstrap.RejectSecondRestoreAsync(cancellationToken);
             return groups;
         }
         catch
@@ -60,17 +60,17 @@ public sealed partial class SiloGroups
         // started.
         Storage.HealthChanged += _ => _publisher!.PublishNow();
         _publisher!.Start();
-        (ClusterId, IReadOnlyList<StoredPeer> peers) = await WithNoticeAsync(Founding!.SettleAsync(cancellationToken));
+        (ClusterId, IReadOnlyList<StoredPeer> peers) = await WithNoticeAsync(Bootstrap!.SettleAsync(cancellationToken));
         foreach (SiloGroup group in Groups)
             group.Others!.ClusterId = ClusterId;
         _transport!.ClusterKnown(ClusterId);
         _publisher.PublishNow();
-        OtherSilos others = Groups[0].Others!;
+        RemoteSiloReports others = Groups[0].Others!;
         int needed = peers.Count == 0 ? 0 : Options.Silos.Count / 2;
         while (others.Ids.Count(others.IsUp) < needed)
         {
             Hosted.Notice($"Waiting for connections to {needed} of the {others.Ids.Count} other servers.");
-            await Task.Delay(LookInterval, _time, cancellationToken);
+            await Task.Delay(PollInterval, _time, cancellationToken);
         }
         foreach (SiloGroup group in Groups)
             group.Gateway.Notice = peers.Any(peer => peer.Key.Group == group.Group) ? null : "No peer of the group is running on this server.";
@@ -136,7 +136,7 @@ public sealed partial class SiloGroups
     {
         ArgumentNullException.ThrowIfNull(request);
         if (request.RequestCase == ForwardedRequest.RequestOneofCase.Bootstrap)
-            return new ForwardedAnswer { Bootstrap = Founding!.Respond(), Last = true };
+            return new ForwardedAnswer { Bootstrap = Bootstrap!.Respond(), Last = true };
         if (Find(request.Group) is { } group)
             return await group.RespondAsync(request, abandoned);
         return ForwardedAnswers.Failed(ErrorCode.InvalidRequest, $"Group {request.Group} does not exist.");
@@ -175,8 +175,8 @@ public sealed partial class SiloGroups
     {
         while (!work.IsCompleted)
         {
-            Hosted.Notice(Founding!.Waiting.Length > 0 ? Founding.Waiting : null);
-            await Task.WhenAny(work, Task.Delay(LookInterval, _time));
+            Hosted.Notice(Bootstrap!.Waiting.Length > 0 ? Bootstrap.Waiting : null);
+            await Task.WhenAny(work, Task.Delay(PollInterval, _time));
         }
         return await work;
     }

@@ -43,9 +43,9 @@ public sealed partial class SiloGroups : IAsyncDisposable
             HostLog.StorageTrusted(log);
         if (transport is null)
             return;
-        // Bootstrap requests concern the whole cluster, so they can be sent through the OtherSilos instance of any
-        // group.
-        Founding = new SiloBootstrap(database, options, Groups[0].Others!, time, log);
+        // Bootstrap requests concern the whole cluster, so they can be sent through the RemoteSiloReports instance of
+        // any group.
+        Bootstrap = new SiloBootstrap(database, options, Groups[0].Others!, time, log);
         _publisher = new SiloStatusPublisher(this, transport.Tell, time);
         Hosted.OnGroupChanged = _publisher.GroupChanged;
     }
@@ -75,12 +75,12 @@ public sealed partial class SiloGroups : IAsyncDisposable
     internal HostedGroups Hosted { get; }
 
     /// <summary>The cluster bootstrap logic, or <see langword="null"/> in the embedded host.</summary>
-    internal SiloBootstrap? Founding { get; }
+    internal SiloBootstrap? Bootstrap { get; }
 
     /// <summary>
     /// The information about this silo that is shown to operators. An instance is never modified after it is assigned.
     /// </summary>
-    internal SiloReport Report { get; private set; } = new() { Program = ProgramVersion.Number };
+    internal SiloReport Report { get; private set; } = new() { Program = BuildVersion.Number };
 
     /// <summary>
     /// Whether this silo has started all peers in its database. After that, a member that is assigned to this silo but
@@ -150,7 +150,7 @@ public sealed partial class SiloGroups : IAsyncDisposable
 
     /// <summary>Returns options that limit how many groups are processed concurrently.</summary>
     internal static ParallelOptions Bounded(CancellationToken cancellationToken) =>
-        new() { MaxDegreeOfParallelism = MaxLoads, CancellationToken = cancellationToken, TaskScheduler = CallerContext.Scheduler };
+        new() { MaxDegreeOfParallelism = MaxLoads, CancellationToken = cancellationToken, TaskScheduler = SingleThreadTasks.Scheduler };
 
     private async Task RunStoredAsync(IReadOnlyList<StoredPeer> stored, CancellationToken cancellationToken)
     {

@@ -13,7 +13,7 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
 
-    private readonly ChangedGroups _changed = new(silo.Groups.Count);
+    private readonly ChangedGroupQueue _changed = new(silo.Groups.Count);
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _stopping = new();
     private readonly GroupChangeDetector[] _detectors = [.. silo.Groups.Select(group => new GroupChangeDetector(group.Hosted))];
@@ -80,7 +80,7 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
                 Stopping = _isStopping,
                 AllRun = silo.AllRun,
                 Server = silo.Storage.Health.System,
-                Machine = ProcessMark.MachineId,
+                Machine = ProcessIdentity.MachineId,
                 SupportedLevel = silo.Options.Replica.SupportedLevel,
                 SecretKey = silo.SecretKey,
                 Report = silo.Report,
@@ -108,7 +108,7 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
     /// </summary>
     private bool Renew(int number)
     {
-        GroupFact[] facts = [.. silo.Groups[number].Hosted.View().Here];
+        GroupFact[] facts = [.. silo.Groups[number].Hosted.View().LocalPeers];
         if (facts.SequenceEqual(_facts[number]))
             return false;
         _facts[number] = facts;

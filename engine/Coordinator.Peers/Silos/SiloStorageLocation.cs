@@ -22,7 +22,7 @@ internal sealed class SiloStorageLocation(SiloGroup group) : IPeerStorageLocatio
 
     public PeerDatabase Storage => group.Storage;
 
-    public bool IsMade(PeerId peer) => group.Find(peer) is { Addition: not null };
+    public bool IsCreated(PeerId peer) => group.Find(peer) is { Addition: not null };
 
     public PeerId? Other(PeerPurpose purpose)
     {
@@ -38,7 +38,7 @@ internal sealed class SiloStorageLocation(SiloGroup group) : IPeerStorageLocatio
     public Task PrepareAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken) =>
         PeerActivation.PrepareAsync(key, storageId, group.Storage, group.Options.Witness, cancellationToken);
 
-    public Task AddAsync(Func<JoiningCluster?, Task> add, CancellationToken cancellationToken) =>
+    public Task AddAsync(Func<ClusterJoinRecord?, Task> add, CancellationToken cancellationToken) =>
         group.Bootstrap is { } bootstrap ? bootstrap.TakePartAsync(group.ClusterId, add, cancellationToken) : add(null);
 
     public async Task RunAsync(PeerAddition addition, CancellationToken cancellationToken)

@@ -5,7 +5,7 @@ namespace Coordinator.Peers.Startup;
 /// <summary>The silo's data folder. This process has exclusive use of it until the object is disposed.</summary>
 internal sealed class DataFolder : IDisposable
 {
-    public const int FirstBeside = 2;
+    public const int FirstAdditional = 2;
 
     private readonly FolderLock _lock;
 
@@ -55,9 +55,9 @@ internal sealed class DataFolder : IDisposable
     /// gets its previous folder again.
     /// </summary>
     /// <returns>The folder and the number of the silo on this machine, starting at 2.</returns>
-    public static (DataFolder Folder, int Number) OpenBeside(string first)
+    public static (DataFolder Folder, int Number) OpenAdditional(string first)
     {
-        for (int number = FirstBeside; ; number++)
+        for (int number = FirstAdditional; ; number++)
         {
             try
             {

@@ -21,7 +21,7 @@ internal static class GroupDescriptions
     /// <summary>Builds the description of a group.</summary>
     /// <param name="silos">The feature levels of the other silos, whether or not they have a peer.</param>
     /// <param name="absent">Describes a member for which no silo reports a status.</param>
-    public static GroupDescription Of(GroupView view, IReadOnlyList<SiloLevel> silos, Func<MemberFact, AbsentPeer> absent)
+    public static GroupDescription Of(GroupView view, IReadOnlyList<SiloFeatureLevel> silos, Func<MemberFact, AbsentPeer> absent)
     {
         (int voters, int caughtUp) = view.Voters();
         var description = new GroupDescription
@@ -47,9 +47,9 @@ internal static class GroupDescriptions
 
     /// <summary>Builds the status of a group.</summary>
     /// <param name="others">The other silos, or <see langword="null"/> in the embedded host.</param>
-    /// <inheritdoc cref="Of(GroupView,IReadOnlyList{SiloLevel},Func{MemberFact,AbsentPeer})"/>
+    /// <inheritdoc cref="Of(GroupView,IReadOnlyList{SiloFeatureLevel},Func{MemberFact,AbsentPeer})"/>
     public static GroupStatus StatusOf(
-        GroupView view, OtherSilos? others, IReadOnlyList<SiloLevel> silos, Func<MemberFact, AbsentPeer> absent, string? notice)
+        GroupView view, RemoteSiloReports? others, IReadOnlyList<SiloFeatureLevel> silos, Func<MemberFact, AbsentPeer> absent, string? notice)
     {
         (int voters, int caughtUp) = view.Voters();
         IEnumerable<PeerStatus> members = view.Members.Select(member => Of(member, view, others, absent));
@@ -102,7 +102,7 @@ internal static class GroupDescriptions
         };
     }
 
-    private static PeerStatus Of(MemberFact member, GroupView view, OtherSilos? others, Func<MemberFact, AbsentPeer> absent)
+    private static PeerStatus Of(MemberFact member, GroupView view, RemoteSiloReports? others, Func<MemberFact, AbsentPeer> absent)
     {
         PeerStatus status;
         if (view.FactOf(member) is { } fact)

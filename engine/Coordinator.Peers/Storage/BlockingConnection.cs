@@ -36,7 +36,7 @@ internal static class BlockingConnection
     public static void Initialize(NpgsqlConnection connection, Func<NpgsqlConnection, Task> initialize, TimeSpan timeout)
     {
         Begin(connection);
-        Watchdog.Run(
+        CommandTimeoutWatchdog.Run(
             connection,
             () =>
             {

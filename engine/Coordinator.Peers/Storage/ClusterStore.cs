@@ -49,19 +49,19 @@ internal static class ClusterStore
         }
 
         await using NpgsqlTransaction transaction = await connection.BeginAsync();
-        await TableLocks.ShareAllAsync(connection);
+        await TableLockDeadlockGuard.ShareAllAsync(connection);
         await RejectUnlessEmptyAsync(connection);
         await InsertAsync(connection, clusterId, groups);
-        await PeerRows.InsertAsync(connection, peers);
+        await PeerRowStore.InsertAsync(connection, peers);
 
         if (silo is not null)
         {
-            await SiloStore.WriteBootstrapAsync(connection, silo);
+            await DatabaseOwnerStore.WriteBootstrapAsync(connection, silo);
         }
 
         if (restored is not null)
         {
-            await RestoredStore.InsertAsync(connection, restored);
+            await RestoreRecordStore.InsertAsync(connection, restored);
         }
 
         await transaction.CommitAsync();

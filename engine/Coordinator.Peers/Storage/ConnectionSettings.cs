@@ -100,7 +100,7 @@ internal static class ConnectionSettings
         if (initialize is not null)
             builder.UseLoggerFactory(CancelRequestBlocker.Instance);
         if (application is not null)
-            DataSourceLogin.Share(application, builder);
+            DataSourceCredentials.Share(application, builder);
         builder.UsePhysicalConnectionInitializer(
             connection =>
             {

@@ -20,7 +20,7 @@ public static class ConnectionStringReader
     {
         ArgumentNullException.ThrowIfNull(text);
         NpgsqlConnectionStringBuilder settings = ConnectionUri.IsUri(text) ? LibpqSettings.Apply(ConnectionUri.Read(text))
-            : LibpqWords.Read(text) is { } words ? LibpqSettings.Apply(words)
+            : LibpqKeywordParser.Read(text) is { } words ? LibpqSettings.Apply(words)
             : ReadNpgsql(text);
         CheckLoggedValues(settings);
         if (!settings.ShouldSerialize("GSS Encryption Mode"))

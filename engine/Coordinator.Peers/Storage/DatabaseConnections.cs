@@ -30,7 +30,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     private readonly SemaphoreSlim _shared = new(ConnectionSettings.MaxShared);
     private readonly SemaphoreSlim _checking = new(1);
     private readonly PeerThreads? _commands;
-    private readonly ThreadContext? _background;
+    private readonly SingleThreadContext? _background;
     private readonly TimeProvider _time;
     private readonly bool _allowFsyncOff;
     private volatile IReadOnlyList<string> _rejections = [];
@@ -43,11 +43,12 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     {
         string connectionString = ConnectionSettings.Build(options);
         Outage = new DatabaseOutage(connectionString, time);
-        SlowWrites = new SlowWrites(Outage.Name, time);
+        SlowDatabaseDetector = new SlowDatabaseDetector(Outage.Name, time);
         _source = ConnectionSettings.Source(connectionString, options.DataSource, VerifyAsync);
-        _reconnection = new DatabaseReconnectBackoff(options.ReconnectDelayMin, options.ReconnectDelayMax, options.IsCompact ? TimerThread.For(time) : time);
+        _reconnection = new DatabaseReconnectBackoff(
+            options.ReconnectDelayMin, options.ReconnectDelayMax, options.IsCompact ? DedicatedTimerThread.For(time) : time);
         if (options.IsCompact)
-            (_commands, _background) = (new PeerThreads("Coordinator database", maxThreads: 1), ThreadContext.Start("Coordinator storage"));
+            (_commands, _background) = (new PeerThreads("Coordinator database", maxThreads: 1), SingleThreadContext.Start("Coordinator storage"));
         _time = time;
         _allowFsyncOff = options.AllowFsyncOff;
         CommandTimeout = options.CommandTimeout;
@@ -58,7 +59,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
 
     public DatabaseOutage Outage { get; }
 
-    public SlowWrites SlowWrites { get; }
+    public SlowDatabaseDetector SlowDatabaseDetector { get; }
 
     public TimeSpan CheckInterval { get; }
 
@@ -126,10 +127,10 @@ internal sealed class DatabaseConnections : IAsyncDisposable
 
     /// <summary>Verifies that the connection's database is writable.</summary>
     /// <exception cref="DatabaseRefusedException">The database is read-only. All connections are discarded.</exception>
-    public async Task RequireWritableAsync(NpgsqlConnection connection) => RequireWritable(await ServerRequirements.ReadAsync(connection));
+    public async Task RequireWritableAsync(NpgsqlConnection connection) => RequireWritable(await PostgresDurabilityRequirements.ReadAsync(connection));
 
     /// <inheritdoc cref="RequireWritableAsync"/>
-    public void RequireWritable(ServerRequirements settings)
+    public void RequireWritable(PostgresDurabilityRequirements settings)
     {
         if (settings.IsReadOnly)
         {
@@ -146,7 +147,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
 
     public PostgresNotice? TakeWarning() => Interlocked.Exchange(ref _warning, null);
 
-    /// <summary>Starts work that uses this pool and follows the rules of a <see cref="ThreadContext"/>.</summary>
+    /// <summary>Starts work that uses this pool and follows the rules of a <see cref="SingleThreadContext"/>.</summary>
     public Task RunInBackground(Func<Task> work) => _background?.RunAsync(work) ?? Task.Run(work);
 
     /// <summary>Opens a connection. A compact pool blocks the calling thread.</summary>
@@ -187,7 +188,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
             Volatile.Write(ref _onlyShared, ConnectionSocket.Of(connection));
         try
         {
-            return await Watchdog.RunAsync(connection, () => command(connection), timeout, _time, cancelled);
+            return await CommandTimeoutWatchdog.RunAsync(connection, () => command(connection), timeout, _time, cancelled);
         }
         finally
         {
@@ -254,11 +255,11 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         try
         {
             await using NpgsqlConnection connection = await OpenAsync(cancellationToken);
-            var warnings = new LastServerWarning(connection, this);
+            var warnings = new SynchronousStandbyWarning(connection, this);
             T result = await RunAsync(connection, command, timeout, cancellationToken);
             return warnings.Last is { } warning ? throw new UnconfirmedException(warning) : result;
         }
-        catch (PostgresException e) when (DamagedStorage.Describe(e) is { } damage)
+        catch (PostgresException e) when (CorruptionDetector.Describe(e) is { } damage)
         {
             throw new CorruptRowException(damage);
         }
@@ -294,7 +295,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     {
         IsLocal = ConnectionSocket.IsLocal(connection);
         await DatabaseSession.InitializeAsync(connection);
-        ServerRequirements settings = await ServerRequirements.ReadAsync(connection);
+        PostgresDurabilityRequirements settings = await PostgresDurabilityRequirements.ReadAsync(connection);
         if (settings.Rejections(_allowFsyncOff) is { Count: > 0 } rejections)
         {
             throw Rejected(rejections);

@@ -19,7 +19,7 @@ internal static class DatabaseOpener
         Task<bool> OpenAsync() => connections.UseAsync(
             async connection =>
             {
-                (int found, version) = await Migrator.MigrateAsync(connection, SchemaMigrations.Steps);
+                (int found, version) = await SchemaMigrator.MigrateAsync(connection, SchemaMigrations.Steps);
                 StorageLog.Opened(log, connection.Database, connection.Host!, version, found);
                 return true;
             },

@@ -65,7 +65,7 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
             verdict.Length > 0 ? verdict : null);
     }
 
-    public Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken) => CallerContext.Run(() => Task.FromResult(Read()), cancellationToken);
+    public Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken) => SingleThreadTasks.Run(() => Task.FromResult(Read()), cancellationToken);
 
     /// <summary>
     /// Creates the durability marker with the lowest possible storage position. If an activation has already recorded a
@@ -75,7 +75,7 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
         WriteAsync(new StorageWitness(new StorageMark(_storageId, 0, 0), moment), cancellationToken);
 
     /// <summary>Updates the durability marker. Cancellation has no effect once the file is being written.</summary>
-    public Task<StorageMark> WriteAsync(StorageWitness marker, CancellationToken cancellationToken) => CallerContext.Run(
+    public Task<StorageMark> WriteAsync(StorageWitness marker, CancellationToken cancellationToken) => SingleThreadTasks.Run(
         async () =>
         {
             Directory.CreateDirectory(_folder);
@@ -87,7 +87,7 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
     /// <summary>Deletes the marker file. The lock file is kept, because another process may have it open.</summary>
     public Task DeleteAsync(CancellationToken cancellationToken) =>
         Directory.Exists(_folder)
-            ? Task.Factory.StartNew(() => File.Delete(_path), cancellationToken, TaskCreationOptions.None, CallerContext.Scheduler)
+            ? Task.Factory.StartNew(() => File.Delete(_path), cancellationToken, TaskCreationOptions.None, SingleThreadTasks.Scheduler)
             : Task.CompletedTask;
 
     /// <summary>Acquires the lock file.</summary>
@@ -104,7 +104,7 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
             }
             catch (IOException) when (tries < MaxLockTries)
             {
-                await Task.Delay(LockRetryDelay, ContextTime.Instance, cancellationToken);
+                await Task.Delay(LockRetryDelay, SingleThreadTimeProvider.Instance, cancellationToken);
             }
         }
     }

@@ -79,7 +79,7 @@ internal sealed class EpochReader : IAsyncDisposable
             NpgsqlCommand command = _command ??= BlockingConnection.Open(PrepareAsync);
             _readOnlyCheck.RunIfDue(command.Connection!, _connections.Reads.Current);
             startedAt = _connections.Time.GetTimestamp();
-            EpochReading? reading = Watchdog.Run(command.Connection!, () => Select(command), _connections.Reads.Current, _connections.Time);
+            EpochReading? reading = CommandTimeoutWatchdog.Run(command.Connection!, () => Select(command), _connections.Reads.Current, _connections.Time);
             _connections.Reads.Record(startedAt);
             _connections.Outage.End(_log);
             return reading;
@@ -106,7 +106,7 @@ internal sealed class EpochReader : IAsyncDisposable
         {
             if (connection.IsDirect())
             {
-                await Watchdog.RunAsync(
+                await CommandTimeoutWatchdog.RunAsync(
                     connection,
                     async () =>
                     {

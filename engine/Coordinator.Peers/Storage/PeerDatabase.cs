@@ -15,10 +15,10 @@ public sealed class PeerDatabase : IAsyncDisposable
 {
     private readonly DatabaseConnections _connections;
     private readonly ILogger _log;
-    private readonly Activations _activations;
+    private readonly PeerActivationStore _activations;
     private readonly PeerDatabaseOptions _options;
-    private readonly HealthMonitor _monitor;
-    private SharedWriter _writer;
+    private readonly DatabaseHealthMonitor _monitor;
+    private BatchingPeerWriter _writer;
     private EpochReader _epochs;
 
     private PeerDatabase(DatabaseConnections connections, PeerDatabaseOptions options, int schemaVersion, ILogger log)
@@ -26,17 +26,17 @@ public sealed class PeerDatabase : IAsyncDisposable
         _connections = connections;
         _options = options;
         _log = log;
-        _activations = new Activations(connections, new ConfirmedSteps(connections, schemaVersion, log), log);
-        _writer = new SharedWriter(connections, options, Threads, log);
+        _activations = new PeerActivationStore(connections, new PostUpgradeMigrations(connections, schemaVersion, log), log);
+        _writer = new BatchingPeerWriter(connections, options, Threads, log);
         _epochs = new EpochReader(connections, Threads, log);
-        _monitor = new HealthMonitor(connections, options, health => HealthChanged?.Invoke(health), log);
+        _monitor = new DatabaseHealthMonitor(connections, options, health => HealthChanged?.Invoke(health), log);
     }
 
     /// <summary>Occurs on the health check loop when the result of a check differs from the previous result.</summary>
     public event Action<DatabaseHealth>? HealthChanged;
 
     public DatabaseHealth Health => _connections.RecentRejection is null && Outage.Description is null
-        ? (_connections.SlowWrites.Description is { } slowness ? _monitor.Health with { Slowness = slowness } : _monitor.Health)
+        ? (_connections.SlowDatabaseDetector.Description is { } slowness ? _monitor.Health with { Slowness = slowness } : _monitor.Health)
         : _monitor.Health with
         {
             RecentRejection = _connections.RecentRejection,
@@ -57,7 +57,7 @@ public sealed class PeerDatabase : IAsyncDisposable
 
     /// <summary>Creates the tables again if the database was emptied while it was open.</summary>
     internal Task EnsureSchemaAsync(CancellationToken cancellationToken) =>
-        _connections.UseAsync(connection => Migrator.MigrateAsync(connection, SchemaMigrations.Steps), cancellationToken);
+        _connections.UseAsync(connection => SchemaMigrator.MigrateAsync(connection, SchemaMigrations.Steps), cancellationToken);
 
     /// <summary>Connects to the database, rejects unsafe settings (safety rule 7) and migrates the schema.</summary>
     /// <exception cref="DatabaseRefusedException">
@@ -130,7 +130,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// </summary>
     /// <exception cref="CorruptRowException">The row is corrupt.</exception>
     internal Task<byte[]?> ReadRestoredAsync(CancellationToken cancellationToken) =>
-        _connections.UseAsync(RestoredStore.ReadAsync, cancellationToken);
+        _connections.UseAsync(RestoreRecordStore.ReadAsync, cancellationToken);
 
     /// <summary>Returns a peer's storage ID, or <see langword="null"/> if the peer has no row.</summary>
     /// <exception cref="CorruptRowException">The peer's identity is corrupt.</exception>
@@ -143,11 +143,11 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// </returns>
     /// <exception cref="CorruptRowException">The silo row is corrupt.</exception>
     internal Task<StoredSilo?> ClaimForSiloAsync(string siloId, CancellationToken cancellationToken) =>
-        _connections.UseAsync(connection => SiloStore.ClaimAsync(connection, siloId), cancellationToken);
+        _connections.UseAsync(connection => DatabaseOwnerStore.ClaimAsync(connection, siloId), cancellationToken);
 
     /// <summary>Returns the silo that owns the database, or <see langword="null"/> if there is none.</summary>
     internal Task<StoredSilo?> ReadSiloAsync(CancellationToken cancellationToken) =>
-        _connections.UseAsync(SiloStore.ReadAsync, cancellationToken);
+        _connections.UseAsync(DatabaseOwnerStore.ReadAsync, cancellationToken);
 
     /// <summary>
     /// Returns whether the database contains peers and no peer has advanced beyond the initial Raft term.
@@ -192,10 +192,10 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// </param>
     internal async Task AddPeerAsync(
         PeerKey key, Guid storageId, ReadOnlyMemory<byte> blankSnapshot, PeerAddition? addition,
-        CancellationToken cancellationToken, JoiningCluster? joins = null)
+        CancellationToken cancellationToken, ClusterJoinRecord? joins = null)
     {
         var peer = new NewPeer(key, storageId, default, SnapshotIndex: 0, SnapshotTerm: default, blankSnapshot);
-        await _connections.UseAsync(connection => PeerRows.AddAsync(connection, peer, addition, joins), cancellationToken);
+        await _connections.UseAsync(connection => PeerRowStore.AddAsync(connection, peer, addition, joins), cancellationToken);
         StorageLog.PeerAdded(_log, key, storageId);
     }
 
@@ -203,7 +203,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     internal Task WriteAdditionAsync(PeerAddition addition, CancellationToken cancellationToken) => _connections.UseAsync(
         async connection =>
         {
-            await PeerAdditions.WriteAsync(connection, addition);
+            await PeerAdditionStore.WriteAsync(connection, addition);
             return true;
         },
         cancellationToken);
@@ -212,11 +212,11 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// Returns all recorded peer additions of a group, regardless of their outcome, sorted by peer ID.
     /// </summary>
     internal Task<IReadOnlyList<PeerAddition>> ReadAdditionsAsync(int group, CancellationToken cancellationToken) =>
-        _connections.UseAsync(connection => PeerAdditions.ReadAsync(connection, group), cancellationToken);
+        _connections.UseAsync(connection => PeerAdditionStore.ReadAsync(connection, group), cancellationToken);
 
     /// <summary>Returns all recorded peer additions of all groups, regardless of their outcome.</summary>
     internal Task<IReadOnlyList<PeerAddition>> ReadAdditionsAsync(CancellationToken cancellationToken) =>
-        _connections.UseAsync(connection => PeerAdditions.ReadAsync(connection, group: null), cancellationToken);
+        _connections.UseAsync(connection => PeerAdditionStore.ReadAsync(connection, group: null), cancellationToken);
 
     /// <summary>
     /// Deletes all data of a peer that has left its group. The peer's ID is never reused (safety rule 1). This method
@@ -234,17 +234,17 @@ public sealed class PeerDatabase : IAsyncDisposable
     {
         try
         {
-            long bytes = await _connections.UseAsync(connection => PeerRows.ReadBytesAsync(connection, key), cancellationToken);
+            long bytes = await _connections.UseAsync(connection => PeerRowStore.ReadBytesAsync(connection, key), cancellationToken);
             bool isRemoved = await _connections.UseAsync(
-                connection => PeerRows.RemoveAsync(connection, key, storageId), cancellationToken, bytes);
+                connection => PeerRowStore.RemoveAsync(connection, key, storageId), cancellationToken, bytes);
             if (isRemoved)
                 StorageLog.PeerRemoved(_log, key);
             return isRemoved;
         }
-        catch (Exception e) when (DamagedStorage.Describe(e) is { } damage)
+        catch (Exception e) when (CorruptionDetector.Describe(e) is { } damage)
         {
             bool isRemoved = await _connections.UseAsync(
-                connection => PeerRows.RemoveRowAsync(connection, key, storageId), cancellationToken);
+                connection => PeerRowStore.RemoveRowAsync(connection, key, storageId), cancellationToken);
             if (isRemoved)
                 StorageLog.PeerRemovedInPart(_log, key, damage);
             return isRemoved;
@@ -255,19 +255,21 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// Replaces a peer's stored data with the new state that was created to recover from data loss. After a database
     /// failure the write may have committed, so load the peer again.
     /// </summary>
-    /// <inheritdoc cref="RenewedRows.ReplaceAsync"/>
+    /// <inheritdoc cref="DataLossRecoveryStore.ReplaceAsync"/>
     internal Task<bool> RenewPeerAsync(LoadedPeer before, NewPeer renewed, CancellationToken cancellationToken) => _connections.UseAsync(
-        connection => RenewedRows.ReplaceAsync(connection, before, renewed), cancellationToken, renewed.SnapshotData.Length);
+        connection => DataLossRecoveryStore.ReplaceAsync(connection, before, renewed), cancellationToken, renewed.SnapshotData.Length);
 
     internal Task<DatabaseMoment> ReadMomentAsync(CancellationToken cancellationToken) => _connections.UseAsync(
-        async connection => await ServerHistory.ReadMomentAsync(connection) with { Origin = await RowOrigin.ReadAsync(connection) }, cancellationToken);
+        async connection =>
+            await WalPositionReader.ReadMomentAsync(connection) with { Origin = await DatabaseCopyFingerprint.ReadAsync(connection) }, cancellationToken);
 
-    /// <inheritdoc cref="RowOrigin.WasUpgradedAsync"/>
-    internal Task<bool> WasUpgradedAsync(CancellationToken cancellationToken) => _connections.UseAsync(RowOrigin.WasUpgradedAsync, cancellationToken);
+    /// <inheritdoc cref="DatabaseCopyFingerprint.WasUpgradedAsync"/>
+    internal Task<bool> WasUpgradedAsync(CancellationToken cancellationToken) =>
+        _connections.UseAsync(DatabaseCopyFingerprint.WasUpgradedAsync, cancellationToken);
 
-    /// <inheritdoc cref="RowOrigin.IsUnusedRestoreAsync"/>
+    /// <inheritdoc cref="DatabaseCopyFingerprint.IsUnusedRestoreAsync"/>
     internal Task<bool> IsUnusedRestoreAsync(PeerKey key, CancellationToken cancellationToken) =>
-        _connections.UseAsync(connection => RowOrigin.IsUnusedRestoreAsync(connection, key), cancellationToken);
+        _connections.UseAsync(connection => DatabaseCopyFingerprint.IsUnusedRestoreAsync(connection, key), cancellationToken);
 
     /// <summary>Takes over the peer from any previous activation (safety rule 2).</summary>
     public Task<ActivationResult> ActivateAsync(PeerKey key, string owner, CancellationToken cancellationToken) =>
@@ -301,7 +303,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// </param>
     internal Task WriteAsync(PeerWrite write, Action<WriteOutcome> ended) => _writer.WriteAsync(write, ended);
 
-    /// <inheritdoc cref="SharedWriter.RunBetweenWrites"/>
+    /// <inheritdoc cref="BatchingPeerWriter.RunBetweenWrites"/>
     internal T RunBetweenWrites<T>(Func<NpgsqlConnection, T> command) => _writer.RunBetweenWrites(command);
 
     /// <summary>
@@ -368,7 +370,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// </param>
     internal Task ReadEpochsAsync(Action<EpochReading?> ended) => _epochs.ReadAsync(ended);
 
-    /// <inheritdoc cref="HealthMonitor.RequestCheck"/>
+    /// <inheritdoc cref="DatabaseHealthMonitor.RequestCheck"/>
     internal void RequestCheck() => _monitor.RequestCheck();
 
     /// <inheritdoc cref="DatabaseConnections.RunInBackground"/>
@@ -383,7 +385,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// </summary>
     internal async Task CloseIdleAsync()
     {
-        await Interlocked.Exchange(ref _writer, new SharedWriter(_connections, _options, Threads, _log)).DisposeAsync();
+        await Interlocked.Exchange(ref _writer, new BatchingPeerWriter(_connections, _options, Threads, _log)).DisposeAsync();
         await Interlocked.Exchange(ref _epochs, new EpochReader(_connections, Threads, _log)).DisposeAsync();
         _connections.CloseIdle();
     }

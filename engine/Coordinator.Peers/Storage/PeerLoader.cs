@@ -14,12 +14,12 @@ internal static class PeerLoader
 {
     public static async Task<ActivationResult> LoadAsync(NpgsqlConnection connection, PeerKey key, long epoch)
     {
-        DatabaseMoment moment = await ServerHistory.ReadMomentAsync(connection);
+        DatabaseMoment moment = await WalPositionReader.ReadMomentAsync(connection);
         await using NpgsqlTransaction transaction = await connection.BeginAsync(IsolationLevel.RepeatableRead);
-        await TableLocks.ShareAllAsync(connection);
+        await TableLockDeadlockGuard.ShareAllAsync(connection);
         try
         {
-            long origin = await RowOrigin.ReadAsync(connection);
+            long origin = await DatabaseCopyFingerprint.ReadAsync(connection);
             PeerRow? row = await PeerRow.ReadAsync(connection, key);
             if (row is null)
             {

@@ -13,10 +13,10 @@ internal static class PoolerErrors
 
     private static readonly string[] LoginFailures = ["cannot connect to server", "server_login_retry"];
 
-    private const string LoginRemedy =
+    private const string LoginAdvice =
         "PgBouncer waits for server_login_retry (15 s by default) after a failed connection to PostgreSQL. Set server_login_retry = 1";
 
-    private const string QueueRemedy =
+    private const string QueueAdvice =
         "The connection pooler might have no free backend. Give Coordinator its own role or a direct connection, "
         + "and acquire locks before you begin transactions";
 
@@ -31,9 +31,9 @@ internal static class PoolerErrors
     public static string Explain(string reason, Exception failure, string database) => failure switch
     {
         PostgresException error when error.IsFromPooler() && Array.Exists(LoginFailures, text => error.MessageText.Contains(text, StringComparison.Ordinal)) =>
-            $"{reason}. {LoginRemedy}",
+            $"{reason}. {LoginAdvice}",
         TimeoutException or OperationCanceledException or { InnerException: TimeoutException } when Pooled.GetValueOrDefault(database) =>
-            $"{reason}. {QueueRemedy}. {LoginRemedy}",
+            $"{reason}. {QueueAdvice}. {LoginAdvice}",
         _ => reason,
     };
 

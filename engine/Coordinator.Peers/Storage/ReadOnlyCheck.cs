@@ -9,8 +9,8 @@ namespace Coordinator.Peers.Storage;
 /// </summary>
 /// <remarks>
 /// An explicit check is needed because <c>ALTER DATABASE</c> and <c>ALTER ROLE</c> do not affect open sessions. The
-/// <see cref="HealthMonitor"/> cannot perform this check, because the monitor might already be connected to the new
-/// writable database.
+/// <see cref="DatabaseHealthMonitor"/> cannot perform this check, because the monitor might already be connected to the
+/// new writable database.
 /// </remarks>
 internal sealed class ReadOnlyCheck(DatabaseConnections connections)
 {
@@ -29,7 +29,7 @@ internal sealed class ReadOnlyCheck(DatabaseConnections connections)
     {
         if (connections.Time.GetElapsedTime(_passedAt) < connections.CheckInterval / RunsPerHealthCheck)
             return;
-        connections.RequireWritable(Watchdog.Run(connection, () => ServerRequirements.Read(connection), timeout, connections.Time));
+        connections.RequireWritable(CommandTimeoutWatchdog.Run(connection, () => PostgresDurabilityRequirements.Read(connection), timeout, connections.Time));
         _passedAt = connections.Time.GetTimestamp();
     }
 }

@@ -49,10 +49,10 @@ public sealed record WitnessOptions
     /// A callback that returns whether the table of durability markers shows that any peer has voted or acknowledged an
     /// entry. It is <see langword="null"/> if there is no such table.
     /// </summary>
-    internal Func<CancellationToken, Task<bool>>? HasPromisesAsync { get; init; }
+    internal Func<CancellationToken, Task<bool>>? HasVotesOrAcksAsync { get; init; }
 
     /// <summary>The storage positions that earlier activations in this process have reached.</summary>
-    internal StorageMemory? Memory { get; init; }
+    internal CommittedPositionCache? Memory { get; init; }
 
     /// <summary>Whether durability markers are kept.</summary>
     internal bool IsKept => Rows is not null || Folder is not null;

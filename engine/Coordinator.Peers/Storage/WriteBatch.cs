@@ -34,7 +34,7 @@ internal sealed class WriteBatch
         SnapshotChunkCounts = Column(w => w.Snapshot?.Chunks);
         SnapshotBytes = Column(w => w.Snapshot?.Bytes);
         SnapshotChecksums = Column(w => w.Snapshot is { } s ? RowChecksums.Snapshot(w.Key, s) : (int?)null);
-        Sightings = Column(w => w.Sightings is { } s ? SightingsCodec.Encode(w.Key, s) : null);
+        Sightings = Column(w => w.Sightings is { } s ? ObservedPositionsCodec.Encode(w.Key, s) : null);
 
         bool[] packed = Column(isPacked);
         Packed = [.. writes.SelectMany((write, i) => (packed[i] ? LogBatch.Pack(write) : []).Select(batch => (i + 1, batch)))];

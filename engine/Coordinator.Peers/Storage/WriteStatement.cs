@@ -146,17 +146,17 @@ internal sealed class WriteStatement : IDisposable
     private readonly bool _hasBatches;
     private readonly NpgsqlConnection _connection;
     private readonly NpgsqlBatch _command;
-    private readonly AppendCommands _appends;
-    private readonly LastStoredEntries _tails = new();
-    private readonly LastServerWarning _warnings;
+    private readonly FastAppendCommands _appends;
+    private readonly StoredLogRanges _tails = new();
+    private readonly SynchronousStandbyWarning _warnings;
 
     private WriteStatement(NpgsqlConnection connection, DatabaseConnections connections, bool hasBatches)
     {
         _hasBatches = hasBatches;
         _connection = connection;
         _command = connection.CreateWrite(SqlOf(hasBatches));
-        _appends = new AppendCommands(connection, hasBatches);
-        _warnings = new LastServerWarning(connection, connections);
+        _appends = new FastAppendCommands(connection, hasBatches);
+        _warnings = new SynchronousStandbyWarning(connection, connections);
         Bind([]);
     }
 
@@ -170,10 +170,11 @@ internal sealed class WriteStatement : IDisposable
         NpgsqlConnection connection = await connections.OpenAsync(CancellationToken.None);
         try
         {
-            bool hasBatches = await Watchdog.RunAsync(connection, () => LogTables.HasBatchesAsync(connection), connections.WriteTimeout, connections.Time);
+            bool hasBatches = await CommandTimeoutWatchdog.RunAsync(
+                connection, () => LogTables.HasBatchesAsync(connection), connections.WriteTimeout, connections.Time);
             var statement = new WriteStatement(connection, connections, hasBatches);
             if (connection.IsDirect())
-                await Watchdog.RunAsync(connection, statement.PrepareCommandAsync, connections.WriteTimeout, connections.Time);
+                await CommandTimeoutWatchdog.RunAsync(connection, statement.PrepareCommandAsync, connections.WriteTimeout, connections.Time);
             BlockingConnection.Begin(connection);
             return statement;
         }
@@ -192,7 +193,7 @@ internal sealed class WriteStatement : IDisposable
     /// </summary>
     public bool IsOutdated(IReadOnlyList<PeerWrite> writes, DatabaseConnections connections) =>
         !_hasBatches && !writes.All(_tails.Knows)
-        && Watchdog.Run(_connection, () => LogTables.HasBatches(_connection), connections.WriteTimeout, connections.Time);
+        && CommandTimeoutWatchdog.Run(_connection, () => LogTables.HasBatches(_connection), connections.WriteTimeout, connections.Time);
 
     /// <summary>
     /// Executes the writes and returns their outcomes in order. After any exception, the writes may have committed or
@@ -204,7 +205,7 @@ internal sealed class WriteStatement : IDisposable
     public WriteOutcome[] Execute(IReadOnlyList<PeerWrite> writes, TimeSpan timeout, TimeProvider time)
     {
         _warnings.Clear();
-        WriteOutcome[] outcomes = Watchdog.Run(_connection, () => Send(writes), timeout, time);
+        WriteOutcome[] outcomes = CommandTimeoutWatchdog.Run(_connection, () => Send(writes), timeout, time);
         return _warnings.Last is { } warning ? throw new UnconfirmedException(warning) : outcomes;
     }
 
@@ -225,7 +226,7 @@ internal sealed class WriteStatement : IDisposable
     private WriteOutcome[] Send(IReadOnlyList<PeerWrite> writes)
     {
         WriteOutcome[] outcomes;
-        if (writes.Count <= AppendCommands.MaxPeers
+        if (writes.Count <= FastAppendCommands.MaxPeers
             && writes.Select(_tails.AfterAppend).OfType<long>().ToArray() is { } lastIndexes && lastIndexes.Length == writes.Count)
         {
             outcomes = [.. _appends.Execute(writes, lastIndexes).Select(OutcomeOf)];

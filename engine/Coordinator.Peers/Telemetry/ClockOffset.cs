@@ -19,5 +19,5 @@ internal static class ClockOffset
         : reported > responded ? reported - responded
         : TimeSpan.Zero;
 
-    public static bool IsAlarming(TimeSpan? offset) => offset?.Duration() >= Alarm;
+    public static bool IsExcessive(TimeSpan? offset) => offset?.Duration() >= Alarm;
 }

@@ -10,15 +10,15 @@ internal sealed partial class RaftCore
         switch (message.Type)
         {
             case MessageType.App:
-                HeardLeader(message.From);
+                RecordLeaderContact(message.From);
                 HandleAppend(message);
                 break;
             case MessageType.Heartbeat:
-                HeardLeader(message.From);
+                RecordLeaderContact(message.From);
                 HandleHeartbeat(message);
                 break;
             case MessageType.Snap:
-                HeardLeader(message.From);
+                RecordLeaderContact(message.From);
                 HandleSnapshot(message);
                 break;
             case MessageType.TransferLeader when !Leader.IsNone:
@@ -43,7 +43,7 @@ internal sealed partial class RaftCore
         }
     }
 
-    private void HeardLeader(PeerId leader)
+    private void RecordLeaderContact(PeerId leader)
     {
         _election.Restart();
         Leader = leader;

@@ -19,13 +19,13 @@ internal sealed partial class RaftCore
         {
             HandleReadIndex(message);
         }
-        else if (_tracker.Peers.TryFind(message.From, out Progress? progress))
+        else if (_tracker.Peers.TryFind(message.From, out FollowerProgress? progress))
         {
             StepLeader(message, progress);
         }
     }
 
-    private void StepLeader(Message message, Progress progress)
+    private void StepLeader(Message message, FollowerProgress progress)
     {
         switch (message.Type)
         {
@@ -55,7 +55,7 @@ internal sealed partial class RaftCore
         }
     }
 
-    private void HandleRejection(Message rejection, Progress progress)
+    private void HandleRejection(Message rejection, FollowerProgress progress)
     {
         // The follower's hint is the last index at which its log might match the leader's log. The leader can probe
         // an even lower index. Leader entries cannot match if their term is higher than the follower's term at the
@@ -76,7 +76,7 @@ internal sealed partial class RaftCore
         SendAppend(rejection.From, progress);
     }
 
-    private void HandleAcknowledgement(Message response, Progress progress)
+    private void HandleAcknowledgement(Message response, FollowerProgress progress)
     {
         bool news = progress.TryUpdate(response.Index);
         // Ignore an acknowledgment that contains nothing new, with one exception. If a follower in the probe state
@@ -110,7 +110,7 @@ internal sealed partial class RaftCore
         }
     }
 
-    private void AdvanceState(long index, Progress progress)
+    private void AdvanceState(long index, FollowerProgress progress)
     {
         switch (progress.State)
         {
@@ -130,7 +130,7 @@ internal sealed partial class RaftCore
         }
     }
 
-    private void HandleHeartbeatResponse(Message response, Progress progress)
+    private void HandleHeartbeatResponse(Message response, FollowerProgress progress)
     {
         progress.RecentActive = true;
         progress.FlowPaused = false;
@@ -146,7 +146,7 @@ internal sealed partial class RaftCore
         }
     }
 
-    private static void HandleSnapshotStatus(bool failed, Progress progress)
+    private static void HandleSnapshotStatus(bool failed, FollowerProgress progress)
     {
         if (failed)
         {

@@ -7,7 +7,7 @@ namespace Coordinator.Raft.Core;
 /// </remarks>
 internal sealed partial class RaftCore
 {
-    private readonly ReadQueue _reads = new();
+    private readonly ReadIndexQueue _reads = new();
     private readonly List<Message> _readsBeforeFirstCommit = [];
 
     /// <summary>The results of this peer's own read requests that the caller has not taken yet.</summary>

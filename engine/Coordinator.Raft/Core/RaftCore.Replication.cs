@@ -23,14 +23,14 @@ internal sealed partial class RaftCore
         }
     }
 
-    private void SendAppend(PeerId to, Progress progress) => TrySendAppend(to, progress, evenIfEmpty: true);
+    private void SendAppend(PeerId to, FollowerProgress progress) => TrySendAppend(to, progress, evenIfEmpty: true);
 
     /// <summary>
     /// Sends one append message with as many entries as fit, or a snapshot if the entries were compacted. An append
     /// message without entries still carries the commit index and probes the follower's position. Returns
     /// <see langword="false"/> if nothing was sent.
     /// </summary>
-    private bool TrySendAppend(PeerId to, Progress progress, bool evenIfEmpty)
+    private bool TrySendAppend(PeerId to, FollowerProgress progress, bool evenIfEmpty)
     {
         if (progress.IsPaused)
         {
@@ -75,7 +75,7 @@ internal sealed partial class RaftCore
         return true;
     }
 
-    private bool TrySendSnapshot(PeerId to, Progress progress)
+    private bool TrySendSnapshot(PeerId to, FollowerProgress progress)
     {
         // A snapshot is large, so do not send it to a peer that is unresponsive or is not a member in that snapshot.
         if (!progress.RecentActive || Log.Snapshot() is not { } snapshot || !snapshot.ConfState.Contains(to))
@@ -101,7 +101,7 @@ internal sealed partial class RaftCore
         }
     }
 
-    private void SendHeartbeat(PeerId to, Progress progress, ReadOnlyMemory<byte> context)
+    private void SendHeartbeat(PeerId to, FollowerProgress progress, ReadOnlyMemory<byte> context)
     {
         // Never send a commit index beyond the match index, because the follower may have different entries there.
         long commit = Math.Min(progress.Match, Log.Committed);

@@ -38,7 +38,7 @@ internal sealed partial class RaftCore
         Reset(Term);
         Leader = Id;
         State = RaftState.Leader;
-        Progress own = _tracker.Peers.Find(Id)!;
+        FollowerProgress own = _tracker.Peers.Find(Id)!;
         own.BecomeReplicate();
         own.RecentActive = true;
         // The log tail may contain a membership change. Waiting until the whole tail is applied is cheaper than

@@ -15,7 +15,7 @@ internal sealed partial class RaftCore
 {
     private readonly RaftOptions _options;
     private readonly ElectionTimer _election;
-    private readonly UncommittedSize _uncommitted;
+    private readonly UncommittedSizeLimiter _uncommitted;
     private readonly Action<string>? _trace;
     private ProgressTracker _tracker;
 
@@ -29,9 +29,9 @@ internal sealed partial class RaftCore
         _options = options;
         _trace = options.Trace;
         Id = options.Id;
-        Outbox = new Outbox(Id);
+        Outbox = new MessageOutbox(Id);
         _election = new ElectionTimer(options.ElectionTicks, SplitMix64.Mix(options.Seed) ^ (ulong)Id.Value);
-        _uncommitted = new UncommittedSize(NoLimitIfZero(options.MaxUncommittedBytes));
+        _uncommitted = new UncommittedSizeLimiter(NoLimitIfZero(options.MaxUncommittedBytes));
         long maxApplying = options.MaxCommittedBytesPerReady == 0
             ? options.MaxMessageBytes
             : options.MaxCommittedBytesPerReady;
@@ -63,7 +63,7 @@ internal sealed partial class RaftCore
 
     public RaftLog Log { get; }
 
-    public Outbox Outbox { get; }
+    public MessageOutbox Outbox { get; }
 
     public Configuration Configuration => _tracker.Configuration;
 
@@ -76,7 +76,7 @@ internal sealed partial class RaftCore
 
     public ElectionTimer ElectionTimer => _election;
 
-    public bool IsLeaderAtRest => State == RaftState.Leader && CommittedInCurrentTerm && LeadTransferee.IsNone
+    public bool IsLeaderIdle => State == RaftState.Leader && CommittedInCurrentTerm && LeadTransferee.IsNone
         && !Configuration.IsJoint && _reads.IsEmpty && _readsBeforeFirstCommit.Count == 0
         && Log.Applied == Log.LastIndex && AllPeersCaughtUp();
 
@@ -84,7 +84,7 @@ internal sealed partial class RaftCore
     {
         for (int i = 0; i < _tracker.Peers.Count; i++)
         {
-            Progress progress = _tracker.Peers.At(i);
+            FollowerProgress progress = _tracker.Peers.At(i);
             bool isReplicating = _tracker.Peers.IdAt(i) == Id
                 || (progress.State == ProgressState.Replicate && progress.Inflights.Count == 0);
             if (!isReplicating || progress.Match != Log.LastIndex)
@@ -113,10 +113,10 @@ internal sealed partial class RaftCore
         return progress;
     }
 
-    private static ApplyRule ApplyRuleOf(RaftOptions options) =>
-        !options.AsyncStorageWrites ? ApplyRule.WhenCommitted
-        : options.ApplyBeforeOwnWrite ? ApplyRule.MembershipWhenStable
-        : ApplyRule.WhenStable;
+    private static EntryApplyPolicy ApplyRuleOf(RaftOptions options) =>
+        !options.AsyncStorageWrites ? EntryApplyPolicy.WhenCommitted
+        : options.ApplyBeforeOwnWrite ? EntryApplyPolicy.MembershipWhenStable
+        : EntryApplyPolicy.WhenStable;
 
     private static long NoLimitIfZero(long limit) => limit == 0 ? long.MaxValue : limit;
 

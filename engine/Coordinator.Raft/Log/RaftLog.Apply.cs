@@ -10,10 +10,10 @@ internal sealed partial class RaftLog
     public bool HasEntriesToApply =>
         !Apply.Paused && Unstable.Snapshot is null && Apply.Applying < LastAppliable;
 
-    private long LastAppliable => _applyRule switch
+    private long LastAppliable => _entryApplyPolicy switch
     {
-        ApplyRule.WhenStable => Math.Min(Committed, Unstable.First - 1),
-        ApplyRule.MembershipWhenStable => Math.Min(Committed, Unstable.LastBeforeConfChange),
+        EntryApplyPolicy.WhenStable => Math.Min(Committed, Unstable.First - 1),
+        EntryApplyPolicy.MembershipWhenStable => Math.Min(Committed, Unstable.LastBeforeConfChange),
         _ => Committed,
     };
 

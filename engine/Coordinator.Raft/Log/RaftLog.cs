@@ -7,12 +7,12 @@ namespace Coordinator.Raft.Log;
 internal sealed partial class RaftLog
 {
     private readonly IRaftStorage _storage;
-    private readonly ApplyRule _applyRule;
+    private readonly EntryApplyPolicy _entryApplyPolicy;
 
-    public RaftLog(IRaftStorage storage, long maxApplyingBytes, ApplyRule applyRule)
+    public RaftLog(IRaftStorage storage, long maxApplyingBytes, EntryApplyPolicy entryApplyPolicy)
     {
         _storage = storage;
-        _applyRule = applyRule;
+        _entryApplyPolicy = entryApplyPolicy;
         Unstable = new UnstableLog(storage.LastIndex + 1);
         // Compacted entries have already been committed and applied.
         Committed = storage.FirstIndex - 1;

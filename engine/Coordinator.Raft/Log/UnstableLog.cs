@@ -7,7 +7,7 @@ namespace Coordinator.Raft.Log;
 /// <remarks>First &lt;= NextToWrite &lt;= Last + 1 always holds, and a snapshot precedes the entries.</remarks>
 internal sealed class UnstableLog
 {
-    private readonly EntryRing _entries;
+    private readonly EntryRingBuffer _entries;
     private bool _snapshotInProgress;
 
     // The index of the first membership change that is not yet in storage, or 0 if there is none.
@@ -15,7 +15,7 @@ internal sealed class UnstableLog
 
     public UnstableLog(long nextIndex)
     {
-        _entries = new EntryRing(nextIndex);
+        _entries = new EntryRingBuffer(nextIndex);
         NextToWrite = nextIndex;
     }
 

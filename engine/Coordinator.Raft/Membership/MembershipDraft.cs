@@ -82,7 +82,7 @@ internal sealed class MembershipDraft(ProgressTracker tracker, long lastIndex)
 
     private void MakeVoter(PeerId id)
     {
-        if (Peers.TryFind(id, out Progress? progress))
+        if (Peers.TryFind(id, out FollowerProgress? progress))
         {
             progress.IsLearner = false;
             _learners = _learners.Without(id);
@@ -98,7 +98,7 @@ internal sealed class MembershipDraft(ProgressTracker tracker, long lastIndex)
 
     private void MakeLearner(PeerId id)
     {
-        if (!Peers.TryFind(id, out Progress? progress))
+        if (!Peers.TryFind(id, out FollowerProgress? progress))
         {
             Track(id, isLearner: true);
             _learners = _learners.With(id);
@@ -145,7 +145,7 @@ internal sealed class MembershipDraft(ProgressTracker tracker, long lastIndex)
     {
         // Start probing the new peer at the end of the log. Mark the peer as recently active. Otherwise, an immediate
         // quorum check would count the peer as unavailable before it has had time to respond.
-        Progress progress = tracker.NewProgress(match: 0, next: Math.Max(lastIndex, 1));
+        FollowerProgress progress = tracker.NewProgress(match: 0, next: Math.Max(lastIndex, 1));
         progress.IsLearner = isLearner;
         progress.RecentActive = true;
         Peers.Set(id, progress);

@@ -11,7 +11,7 @@ namespace Coordinator.Raft;
 /// </remarks>
 public sealed class MemoryStorage : IRaftStorage
 {
-    private readonly EntryRing _entries;
+    private readonly EntryRingBuffer _entries;
     private HardState _hardState;
     private ConfState _confState;
     private Snapshot? _snapshot;
@@ -29,7 +29,7 @@ public sealed class MemoryStorage : IRaftStorage
     /// </summary>
     public MemoryStorage(ConfState members)
     {
-        _entries = new EntryRing(1);
+        _entries = new EntryRingBuffer(1);
         _confState = members;
     }
 

@@ -7,22 +7,22 @@ namespace Coordinator.Raft.Tracker;
 /// </summary>
 internal sealed class ProgressMap
 {
-    private readonly SortedList<PeerId, Progress> _peers = [];
+    private readonly SortedList<PeerId, FollowerProgress> _peers = [];
 
     public int Count => _peers.Count;
 
     public PeerId IdAt(int position) => _peers.GetKeyAtIndex(position);
 
-    public Progress At(int position) => _peers.GetValueAtIndex(position);
+    public FollowerProgress At(int position) => _peers.GetValueAtIndex(position);
 
-    public Progress? Find(PeerId id) => _peers.GetValueOrDefault(id);
+    public FollowerProgress? Find(PeerId id) => _peers.GetValueOrDefault(id);
 
-    public bool TryFind(PeerId id, [NotNullWhen(true)] out Progress? progress) =>
+    public bool TryFind(PeerId id, [NotNullWhen(true)] out FollowerProgress? progress) =>
         _peers.TryGetValue(id, out progress);
 
     public bool Contains(PeerId id) => _peers.ContainsKey(id);
 
-    public void Set(PeerId id, Progress progress) => _peers[id] = progress;
+    public void Set(PeerId id, FollowerProgress progress) => _peers[id] = progress;
 
     public void Remove(PeerId id) => _peers.Remove(id);
 
@@ -30,7 +30,7 @@ internal sealed class ProgressMap
     public ProgressMap Clone()
     {
         ProgressMap copy = new();
-        foreach ((PeerId id, Progress progress) in _peers)
+        foreach ((PeerId id, FollowerProgress progress) in _peers)
         {
             copy._peers.Add(id, progress.Clone());
         }

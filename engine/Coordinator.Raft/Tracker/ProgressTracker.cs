@@ -31,8 +31,8 @@ internal sealed class ProgressTracker
     /// <summary>Returns the highest index that a quorum has stored.</summary>
     public long Committed() => Configuration.Voters.CommittedIndex(_matchOf);
 
-    public Progress NewProgress(long match, long next) =>
-        new(match, next, new Inflights(_maxInflightMessages, _maxInflightBytes));
+    public FollowerProgress NewProgress(long match, long next) =>
+        new(match, next, new InflightWindow(_maxInflightMessages, _maxInflightBytes));
 
     public void Switch(Configuration configuration, ProgressMap peers)
     {
@@ -47,7 +47,7 @@ internal sealed class ProgressTracker
         for (int i = 0; i < Peers.Count; i++)
         {
             PeerId id = Peers.IdAt(i);
-            Progress fresh = NewProgress(id == self ? lastIndex : 0, lastIndex + 1);
+            FollowerProgress fresh = NewProgress(id == self ? lastIndex : 0, lastIndex + 1);
             fresh.IsLearner = Peers.At(i).IsLearner;
             Peers.Set(id, fresh);
         }

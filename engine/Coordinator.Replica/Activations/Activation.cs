@@ -15,7 +15,7 @@ internal sealed class Activation
     /// <param name="number">The sequence number of this activation within the replica.</param>
     /// <param name="snapshotToSend">Provides a snapshot when Raft needs to send one.</param>
     public Activation(
-        ReplicaOptions options, LoadedPeer loaded, CoordinationState state, AppliedTerms appliedTerms, Sightings sightings, ulong number,
+        ReplicaOptions options, LoadedPeer loaded, CoordinationState state, AppliedTerms appliedTerms, ObservedPeerPositions sightings, ulong number,
         Func<Snapshot> snapshotToSend)
     {
         long applied = AppliedInLog(loaded, state.AppliedIndex, appliedTerms);

@@ -32,7 +32,7 @@ internal sealed class DurabilityMarkerRecord
     /// <summary>
     /// Records that the storage was rolled back, so that the next write of the durability marker includes the reason.
     /// </summary>
-    public void Judge(string why) => _verdict = why;
+    public void RecordRollback(string why) => _verdict = why;
 
     /// <summary>
     /// Returns whether the durability marker needs an update. A new epoch is recorded immediately. A new write sequence

@@ -10,8 +10,8 @@ namespace Coordinator.Replica;
 /// </remarks>
 internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
 {
-    private readonly EpochGate _gate = new();
-    private readonly List<GatedItem> _confirmed = [];
+    private readonly ReadEpochGate _gate = new();
+    private readonly List<GatedRead> _confirmed = [];
     private bool _isDue;
 
     /// <summary>
@@ -34,7 +34,7 @@ internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
     /// <summary>Whether nothing is waiting for an epoch check, and no check is due or in flight.</summary>
     public bool IsIdle => _gate.IsEmpty && !_gate.ReadInFlight && !_isDue;
 
-    public bool HasHeardOfSuccessor => _successorEpoch > replica.Stored.Epoch;
+    public bool IsSuccessorKnown => _successorEpoch > replica.Stored.Epoch;
 
     /// <summary>
     /// The highest epoch that the last check expected to find in the peer's row. This is the epoch of this activation,
@@ -62,13 +62,13 @@ internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
     /// <summary>
     /// Delays a heartbeat response until the database confirms that this activation still owns the peer.
     /// </summary>
-    public void HoldBack(Envelope response) => _gate.Add(new GatedItem(response, null));
+    public void HoldBack(Envelope response) => _gate.Add(new GatedRead(response, null));
 
     /// <summary>
     /// Delays the leader's own confirmation of a ReadIndex round until the database confirms that this activation still
     /// owns the peer.
     /// </summary>
-    public void HoldBack(ReadRound round) => _gate.Add(new GatedItem(null, round));
+    public void HoldBack(ReadRound round) => _gate.Add(new GatedRead(null, round));
 
     /// <summary>
     /// Records that another peer sent a message addressed to a later activation of this peer, and schedules an epoch
@@ -78,13 +78,13 @@ internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
     /// Either a newer activation has taken over, or this peer's database was rolled back. The peer's row in the
     /// database shows which. Messages for the later activation must not reach this activation's log.
     /// </remarks>
-    public void HeardOfSuccessor(long epoch)
+    public void RecordSuccessor(long epoch)
     {
         _isDue |= epoch > _successorEpoch;
         _successorEpoch = Math.Max(_successorEpoch, epoch);
     }
 
-    public void AskForSuccessor() => _isDue |= HasHeardOfSuccessor;
+    public void CheckForSuccessor() => _isDue |= IsSuccessorKnown;
 
     public void Tick() => _isDue |= replica.NowUs - _gate.ConfirmedUs >= replica.Options.ElectionTimeoutUs / 2 + ExtraIntervalUs;
 
@@ -116,7 +116,7 @@ internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
 
     private void Release()
     {
-        foreach (GatedItem item in _confirmed)
+        foreach (GatedRead item in _confirmed)
         {
             if (item.Response is { } envelope)
                 replica.Effects.Send.Add(envelope);

@@ -10,8 +10,8 @@ namespace Coordinator.Replica;
 /// configuration equals the membership in the replicated state, unless a snapshot is being installed.
 /// </remarks>
 internal sealed class EntryApplier(
-    ReplicaContext replica, ReplicaService service, StorageHistoryCheck history, StateComparison comparison, Quiescence quiescence,
-    CommandResponses commands, WatchResponses watches)
+    ReplicaContext replica, ReplicaAvailability service, StorageRollbackDetector history, StateHashComparison comparison, Quiescence quiescence,
+    CommandResponder commands, WatchResponder watches)
 {
     private readonly ApplyEffects _applied = new();
 
@@ -23,7 +23,7 @@ internal sealed class EntryApplier(
     /// <summary>
     /// An optional callback that is invoked for each applied entry, so that tests can check invariants.
     /// </summary>
-    public AppliedHook? Hook { get; set; }
+    public EntryAppliedCallback? Hook { get; set; }
 
     public void Apply(Message committed)
     {
@@ -38,7 +38,7 @@ internal sealed class EntryApplier(
     /// <summary>
     /// Returns whether this replica can install a leader's snapshot. If it cannot, the replica is taken out of service.
     /// </summary>
-    public bool MayInstall(Snapshot snapshot)
+    public bool CanInstall(Snapshot snapshot)
     {
         if (StopsAt(snapshot.Data))
             return false;
@@ -95,7 +95,7 @@ internal sealed class EntryApplier(
     /// </remarks>
     public void MembershipChanged()
     {
-        history.Sightings.Keep(replica.State.Membership);
+        history.ObservedPositions.Keep(replica.State.Membership);
         Guid storageId = replica.Stored.StorageId;
         if (replica.State.Membership.Find(replica.Key.Peer) is { } listed && listed.StorageId != storageId)
         {
@@ -148,7 +148,7 @@ internal sealed class EntryApplier(
         // After a feature level upgrade, request a snapshot. The next start then finds the new level in storage and
         // upgrades the database schema.
         if (command?.RaiseFeatureLevel is not null)
-            replica.Activation.Snapshots.AskFor();
+            replica.Activation.Snapshots.Request();
         Hook?.Invoke(entry, result, _applied);
         watches.EntryApplied(_applied, revisionBefore);
         replica.Effects.SessionsEnded.AddRange(_applied.SessionsEnded);

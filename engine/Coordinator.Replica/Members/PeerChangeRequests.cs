@@ -9,7 +9,7 @@ namespace Coordinator.Replica;
 /// This class performs the checks that only the leader can perform: whether the peers are responding, and how far they
 /// have caught up. Whether the change itself is valid is checked later, when its log entry is applied.
 /// </remarks>
-internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peers, Quiescence quiescence, CommandResponses responses)
+internal sealed class PeerChangeRequests(ReplicaContext replica, PeerContactTracker peers, Quiescence quiescence, CommandResponder responses)
 {
     private readonly List<CommandTicket> _tickets = [];
 
@@ -19,7 +19,7 @@ internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peer
 
     public void Propose()
     {
-        if (_tickets.Count > 0 && (quiescence.IsWaitingToHearOthers() || _tickets.Exists(NeedsUnheardVoters)))
+        if (_tickets.Count > 0 && (quiescence.IsAwaitingContact() || _tickets.Exists(NeedsMoreVoterResponses)))
             return;
         foreach (CommandTicket ticket in _tickets)
         {
@@ -57,7 +57,7 @@ internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peer
     /// have received responses from a majority of the new voter set yet. The wait lasts for at most an election
     /// timeout.
     /// </summary>
-    private bool NeedsUnheardVoters(CommandTicket ticket) =>
+    private bool NeedsMoreVoterResponses(CommandTicket ticket) =>
         VotersAfter(ticket.Command.ChangePeers) is { } voters && IsMajority(voters, peers.RespondsNow) && !IsMajority(voters, peers.IsKnownToRespond);
 
     /// <summary>

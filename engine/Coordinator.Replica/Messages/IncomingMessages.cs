@@ -9,37 +9,37 @@ namespace Coordinator.Replica;
 /// </remarks>
 /// <param name="drainRaft">Processes all of Raft's pending output.</param>
 internal sealed class IncomingMessages(
-    ReplicaContext replica, ReplicaService service, HeardPeers peers, StorageHistoryCheck history, EpochChecks epochs, Quiescence quiescence,
-    LogTime time, CommandResponses commands, Action drainRaft)
+    ReplicaContext replica, ReplicaAvailability service, PeerContactTracker peers, StorageRollbackDetector history, EpochChecks epochs, Quiescence quiescence,
+    LogTime time, CommandResponder commands, Action drainRaft)
 {
     public void Receive(Envelope envelope)
     {
         Message message = envelope.Message;
         if (envelope.To != replica.Key.Peer || envelope.Group != replica.Key.Group || message.Type.IsLocal())
             return;
-        Admission admission = peers.Judge(envelope);
-        if (admission != Admission.Foreign)
+        MessageAdmission admission = peers.Evaluate(envelope);
+        if (admission != MessageAdmission.Foreign)
             quiescence.WakeFor(envelope);
         // The sender has a new activation and is asking which of the sender's writes this peer has seen. Record the new
         // epoch before responding. From then on, this peer ignores late votes and acknowledgments from the sender's
         // earlier activations.
-        if (admission == Admission.Newer && message.Type == MessageType.StorageQuestion && history.IsLinearization)
-            HearNewActivation(envelope);
+        if (admission == MessageAdmission.Newer && message.Type == MessageType.StorageQuestion && history.IsLinearization)
+            RecordNewActivation(envelope);
         bool isTaken = history.Takes(envelope, admission, out string? verdict);
         if (verdict is not null)
-            service.WentBack(verdict);
-        if (isTaken || admission is Admission.Stale or Admission.Foreign)
+            service.OnRolledBack(verdict);
+        if (isTaken || admission is MessageAdmission.Stale or MessageAdmission.Foreign)
             return;
         if (replica.Service != ServiceState.Running)
         {
-            commands.HearCommitted(envelope.CommitIndex);
+            commands.RecordCommitIndex(envelope.CommitIndex);
             return;
         }
-        if (admission == Admission.Newer)
-            HearNewActivation(envelope);
+        if (admission == MessageAdmission.Newer)
+            RecordNewActivation(envelope);
         if (envelope.ReceiverEpoch > replica.Stored.Epoch)
         {
-            epochs.HeardOfSuccessor(envelope.ReceiverEpoch);
+            epochs.RecordSuccessor(envelope.ReceiverEpoch);
             return;
         }
         peers.Reported(envelope);
@@ -51,7 +51,7 @@ internal sealed class IncomingMessages(
     /// Records a peer's new activation. Raft's pending output is processed first, so that responses to the earlier
     /// activation are not addressed to the new one.
     /// </summary>
-    private void HearNewActivation(Envelope envelope)
+    private void RecordNewActivation(Envelope envelope)
     {
         drainRaft();
         peers.RecordNewActivation(envelope.From, envelope.Epoch);
@@ -72,13 +72,13 @@ internal sealed class IncomingMessages(
             raft.LearnCommitted(envelope.CommitIndex, envelope.CommitTerm);
         if (message.Term == raft.Term)
         {
-            peers.Heard(envelope);
-            quiescence.Hear(envelope);
+            peers.RecordContact(envelope);
+            quiescence.Observe(envelope);
         }
         // Drop a snapshot message while an earlier snapshot is still being stored. Otherwise, if snapshots arrived
         // faster than they can be stored, no snapshot would ever take effect.
         if (message.Type != MessageType.Snap || !raft.HasUnstoredSnapshot)
             raft.Step(message);
-        time.Hear(envelope);
+        time.Observe(envelope);
     }
 }

@@ -9,7 +9,7 @@ namespace Coordinator.Replica;
 /// the peer (safety rule 6). All other messages are sent immediately.
 /// </remarks>
 internal sealed class OutgoingMessages(
-    ReplicaContext replica, Envelopes envelopes, EpochChecks epochs, StorageStall stall, Quiescence quiescence, ReplicaSnapshots snapshots)
+    ReplicaContext replica, EnvelopeFactory envelopes, EpochChecks epochs, StorageStallDetector stall, Quiescence quiescence, ReplicaSnapshots snapshots)
 {
     private readonly List<Message> _voteRequests = [];
     private readonly List<DeferredMessage> _released = [];
@@ -43,11 +43,11 @@ internal sealed class OutgoingMessages(
             send.Add(envelopes.Of(message with { Context = default }) with { IsProvisional = true });
             epochs.HoldBack(envelopes.Of(message));
         }
-        else if (message.Type == MessageType.Heartbeat && replica.IsLeader && stall.IsHopeless())
+        else if (message.Type == MessageType.Heartbeat && replica.IsLeader && stall.IsPastTransferTimeout())
         {
             return;
         }
-        else if (message.Type == MessageType.Heartbeat && message.Context.IsEmpty && quiescence.IsAsking)
+        else if (message.Type == MessageType.Heartbeat && message.Context.IsEmpty && quiescence.IsProposing)
         {
             send.Add(envelopes.Of(message) with { AtRest = true });
         }

@@ -17,7 +17,7 @@ namespace Coordinator.Replica;
 /// Called when the replica wakes, before other peers are notified. The callback lets timers exclude the time spent
 /// quiesced.
 /// </param>
-internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envelopes envelopes, Action woken)
+internal sealed class Quiescence(ReplicaContext replica, PeerContactTracker peers, EnvelopeFactory envelopes, Action woken)
 {
     private readonly QuiescenceAgreement _agreement = new();
 
@@ -46,7 +46,7 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
     /// <summary>
     /// Whether this leader's heartbeats currently propose that the idle group stop its timers (quiesce).
     /// </summary>
-    public bool IsAsking => _agreement.IsAsking;
+    public bool IsProposing => _agreement.IsProposing;
 
     /// <summary>
     /// Records activity, such as a request or a change in the group. This wakes the replica if it is quiesced, and
@@ -84,7 +84,7 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
     /// Records whether a message proposes or agrees that the idle group stop its timers (quiesce). The message must
     /// belong to the current Raft term.
     /// </summary>
-    public void Hear(Envelope envelope) => _agreement.Hear(envelope, replica.Raft.IsLeader);
+    public void Observe(Envelope envelope) => _agreement.Observe(envelope, replica.Raft.IsLeader);
 
     /// <summary>
     /// Decides whether this leader proposes to quiesce the group. Called once per tick, before Raft creates its
@@ -93,7 +93,7 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
     /// <param name="isIdle">Whether this replica has no current or scheduled work.</param>
     public void Tick(bool isIdle)
     {
-        _agreement.Ask(
+        _agreement.SetProposing(
             replica.Options.QuiesceElections > 0 && replica.Raft.IsLeaderAtRest && isIdle
             && replica.NowUs - _busyUs >= replica.Options.QuiesceElections * replica.Options.ElectionTimeoutUs);
         CallUnresponsiveLeader();
@@ -109,8 +109,8 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
         if (IsQuiesced && !isAtRest)
             Wake();
         else if (!IsQuiesced)
-            IsQuiesced = isAtRest && (_agreement.IsAsking ? replica.Raft.IsLeaderAtRest && AllRest() : Agrees());
-        if (IsQuiesced && _agreement.Asked is not null)
+            IsQuiesced = isAtRest && (_agreement.IsProposing ? replica.Raft.IsLeaderAtRest && AreAllQuiesced() : Agrees());
+        if (IsQuiesced && _agreement.Proposal is not null)
             ReportQuiesced();
         _agreement.TurnEnds();
     }
@@ -141,18 +141,18 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
         if (replica.Raft.IsLeader && (IsQuiesced || _agreement.HasBegun))
             CallFollowers();
         IsQuiesced = false;
-        _agreement.Ask(false);
+        _agreement.SetProposing(false);
         _agreement.Forget();
     }
 
     /// <summary>Returns whether the replica has just woken and does not yet know which voters are responsive.</summary>
-    public bool IsWaitingToHearOthers()
+    public bool IsAwaitingContact()
     {
         if (WokenUs == 0 || replica.NowUs - WokenUs >= replica.Options.ElectionTimeoutUs)
             return false;
         foreach (PeerId peer in replica.Raft.Configuration.Voters.Ids())
         {
-            if (peer != replica.Key.Peer && (peers.HeardUs(peer) ?? 0) < WokenUs)
+            if (peer != replica.Key.Peer && (peers.LastContactUs(peer) ?? 0) < WokenUs)
                 return true;
         }
         return false;
@@ -185,7 +185,7 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
     {
         RawNode raft = replica.Raft;
         if (replica.Options.QuiesceElections == 0 || raft.Leader.IsNone || raft.IsLeader
-            || replica.NowUs - Math.Max(peers.HeardUs(raft.Leader) ?? 0, _calledUs) < replica.Options.ElectionTimeoutUs
+            || replica.NowUs - Math.Max(peers.LastContactUs(raft.Leader) ?? 0, _calledUs) < replica.Options.ElectionTimeoutUs
             || !raft.Configuration.Learners.Contains(replica.Key.Peer))
         {
             return;
@@ -209,7 +209,7 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
     private bool IsAsKnown(Message heartbeat) => heartbeat.From == replica.Raft.Leader
         && heartbeat.Term == replica.Raft.Term && heartbeat.Commit == replica.Raft.CommitIndex;
 
-    private bool AllRest() => 1 + _agreement.Count(replica.Raft.Configuration.Contains) == replica.State.Membership.Peers.Count;
+    private bool AreAllQuiesced() => 1 + _agreement.Count(replica.Raft.Configuration.Contains) == replica.State.Membership.Peers.Count;
 
     /// <summary>
     /// Returns whether this follower agrees to the leader's proposal to quiesce. The follower must have been idle for
@@ -217,7 +217,7 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
     /// this follower if the leader fails.
     /// </summary>
     private bool Agrees() => replica.Options.QuiesceElections > 0 && !replica.Raft.IsLeader
-        && _agreement.Asked is { } asked && IsAsKnown(asked)
+        && _agreement.Proposal is { } asked && IsAsKnown(asked)
         && replica.NowUs - _busyUs >= replica.Options.ElectionTimeoutUs;
 
     private void ReportQuiesced()

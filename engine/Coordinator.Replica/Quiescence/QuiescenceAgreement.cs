@@ -10,61 +10,61 @@ namespace Coordinator.Replica;
 internal sealed class QuiescenceAgreement
 {
     /// <summary>On a leader, the followers whose last response reported that they are quiesced.</summary>
-    private readonly HashSet<PeerId> _resting = [];
+    private readonly HashSet<PeerId> _quiesced = [];
 
     /// <summary>
     /// Whether this leader's heartbeats currently propose that the idle group stop its timers (quiesce).
     /// </summary>
-    public bool IsAsking { get; private set; }
+    public bool IsProposing { get; private set; }
 
     /// <summary>
     /// The heartbeat in which the leader proposed to quiesce. The value is <see langword="null"/> unless that heartbeat
     /// was the last message received in the current replica turn.
     /// </summary>
-    public Message? Asked { get; private set; }
+    public Message? Proposal { get; private set; }
 
     /// <summary>On a leader, whether some followers may be quiesced.</summary>
-    public bool HasBegun => IsAsking || _resting.Count > 0;
+    public bool HasBegun => IsProposing || _quiesced.Count > 0;
 
-    public void Ask(bool isAsking)
+    public void SetProposing(bool isAsking)
     {
-        if (isAsking && !IsAsking)
-            _resting.Clear();
-        IsAsking = isAsking;
+        if (isAsking && !IsProposing)
+            _quiesced.Clear();
+        IsProposing = isAsking;
     }
 
     /// <summary>
     /// Records whether a message proposes or agrees that the idle group stop its timers (quiesce). The message must
     /// belong to the current Raft term.
     /// </summary>
-    public void Hear(Envelope envelope, bool isLeader)
+    public void Observe(Envelope envelope, bool isLeader)
     {
         if (envelope.Message.Type == MessageType.HeartbeatResp)
         {
             if (envelope.AtRest)
-                _resting.Add(envelope.From);
+                _quiesced.Add(envelope.From);
             else
-                _resting.Remove(envelope.From);
+                _quiesced.Remove(envelope.From);
         }
         else if (!isLeader)
         {
-            Asked = envelope.AtRest ? envelope.Message : null;
+            Proposal = envelope.AtRest ? envelope.Message : null;
         }
     }
 
-    public int Count(Func<PeerId, bool> isMember) => _resting.Count(isMember);
+    public int Count(Func<PeerId, bool> isMember) => _quiesced.Count(isMember);
 
     /// <summary>
     /// Cancels the proposal to quiesce, because a request has arrived or something has changed in the group.
     /// </summary>
     public void Interrupt()
     {
-        IsAsking = false;
-        Asked = null;
+        IsProposing = false;
+        Proposal = null;
     }
 
-    public void TurnEnds() => Asked = null;
+    public void TurnEnds() => Proposal = null;
 
     /// <summary>Forgets which followers have agreed to quiesce.</summary>
-    public void Forget() => _resting.Clear();
+    public void Forget() => _quiesced.Clear();
 }

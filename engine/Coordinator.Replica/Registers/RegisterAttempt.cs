@@ -29,7 +29,7 @@ internal enum RegisterPhase
 internal sealed class RegisterAttempt<T>(int copies, Guid id, Func<T?, T?> change, IReadOnlyDictionary<string, Guid>? wantedVoters = null)
     where T : class
 {
-    private readonly SortedDictionary<string, RegisterCopy<T>> _responses = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<string, RegisterAcceptor<T>> _responses = new(StringComparer.Ordinal);
     private int _failures;
     private Ballot _ballot;
 
@@ -37,14 +37,14 @@ internal sealed class RegisterAttempt<T>(int copies, Guid id, Func<T?, T?> chang
 
     public bool IsRunning => Phase < RegisterPhase.Succeeded;
 
-    public Func<RegisterCopy<T>, RegisterCopy<T>> Request { get; private set; } = copy => copy;
+    public Func<RegisterAcceptor<T>, RegisterAcceptor<T>> Request { get; private set; } = copy => copy;
 
     /// <summary>After success, the register's value, or <see langword="null"/> if the register is empty.</summary>
     public RegisterValue<T>? Value { get; private set; }
 
     /// <summary>Records a result of the current phase's request.</summary>
     /// <param name="copy">The copy after the request, or <see langword="null"/> if the request failed.</param>
-    public void Receive(string database, RegisterCopy<T>? copy)
+    public void Receive(string database, RegisterAcceptor<T>? copy)
     {
         if (copy is null)
             _failures++;
@@ -62,13 +62,13 @@ internal sealed class RegisterAttempt<T>(int copies, Guid id, Func<T?, T?> chang
     }
 
     /// <summary>Returns a copy whose own voters confirm that no later value has taken effect.</summary>
-    private RegisterCopy<T>? FindLatest() => _responses.Values.FirstOrDefault(candidate =>
+    private RegisterAcceptor<T>? FindLatest() => _responses.Values.FirstOrDefault(candidate =>
     {
         Guid[] confirming = IdsOf(one => (Phase == RegisterPhase.Read || one.Promised == _ballot) && !one.Accepted.IsAfter(candidate.Accepted));
         return confirming.Contains(candidate.Id) && (candidate.Value?.Voters.IsQuorum(confirming) ?? confirming.Length == copies);
     });
 
-    private void Propose(RegisterCopy<T> latest)
+    private void Propose(RegisterAcceptor<T> latest)
     {
         RegisterValue<T>? current = Value = latest.Value;
         bool isChosen = current?.Voters.IsQuorum(IdsOf(one => one.Accepted == latest.Accepted)) == true;
@@ -93,11 +93,11 @@ internal sealed class RegisterAttempt<T>(int copies, Guid id, Func<T?, T?> chang
         }
     }
 
-    private void Begin(RegisterPhase phase, Func<RegisterCopy<T>, RegisterCopy<T>> request)
+    private void Begin(RegisterPhase phase, Func<RegisterAcceptor<T>, RegisterAcceptor<T>> request)
     {
         (Phase, Request, _failures) = (phase, request, 0);
         _responses.Clear();
     }
 
-    private Guid[] IdsOf(Func<RegisterCopy<T>, bool> isWanted) => [.. _responses.Values.Where(isWanted).Select(one => one.Id)];
+    private Guid[] IdsOf(Func<RegisterAcceptor<T>, bool> isWanted) => [.. _responses.Values.Where(isWanted).Select(one => one.Id)];
 }

@@ -12,7 +12,7 @@ internal sealed class ReadRound(long id, long askedUs, List<ReadTicket> tickets)
     public long Id { get; } = id;
 
     /// <summary>The time at which the ReadIndex request for this round was last sent.</summary>
-    public long AskedUs { get; set; } = askedUs;
+    public long RequestedUs { get; set; } = askedUs;
 
     public List<ReadTicket> Tickets { get; } = tickets;
 
@@ -68,12 +68,12 @@ internal sealed class ReadRounds(long retryUs)
     {
         if (_current is { } current)
         {
-            if (nowUs - current.AskedUs < retryUs)
+            if (nowUs - current.RequestedUs < retryUs)
                 return null;
             // A message was lost or the latency is high. Resend the request with the same round ID, so that a response
             // to any attempt confirms the round. This is safe because every attempt began after the round's reads
             // arrived.
-            current.AskedUs = nowUs;
+            current.RequestedUs = nowUs;
             return current;
         }
         if (_gathering.Count == 0)

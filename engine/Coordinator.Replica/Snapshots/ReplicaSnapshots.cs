@@ -6,11 +6,11 @@ namespace Coordinator.Replica;
 internal sealed class ReplicaSnapshots
 {
     private readonly ReplicaContext _replica;
-    private readonly HeardPeers _peers;
+    private readonly PeerContactTracker _peers;
     private readonly SnapshotTaker _taker = new();
     private readonly SentSnapshots _sent;
 
-    public ReplicaSnapshots(ReplicaContext replica, HeardPeers peers)
+    public ReplicaSnapshots(ReplicaContext replica, PeerContactTracker peers)
     {
         _replica = replica;
         _peers = peers;
@@ -68,5 +68,5 @@ internal sealed class ReplicaSnapshots
     public SavedState Save() => SavedState.Of(_replica.State, _taker.Take(_replica.State));
 
     private bool HasRespondedRecently(PeerId peer) =>
-        _peers.HeardUs(peer) is { } heardUs && _replica.NowUs - heardUs < _replica.Options.SnapshotTimeoutUs;
+        _peers.LastContactUs(peer) is { } heardUs && _replica.NowUs - heardUs < _replica.Options.SnapshotTimeoutUs;
 }

@@ -22,10 +22,10 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     private long _entries = appliedIndex - stored.Index;
     private long _bytes;
     private long _lastBytes = stored.Bytes;
-    private bool _isAskedFor;
+    private bool _isRequested;
 
     /// <summary>Makes a snapshot due regardless of how many entries were applied.</summary>
-    public void AskFor() => _isAskedFor = true;
+    public void Request() => _isRequested = true;
 
     public void Applied(in Entry entry)
     {
@@ -33,7 +33,7 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
         _bytes += entry.Data.Length;
     }
 
-    public bool IsDue => !IsUnderWay && (_isAskedFor || _entries >= MaxEntries || _bytes >= options.SnapshotBytes);
+    public bool IsDue => !IsInProgress && (_isRequested || _entries >= MaxEntries || _bytes >= options.SnapshotBytes);
 
     // A snapshot of a large state costs as much as hundreds of thousands of log entries. Take such snapshots less often
     // to keep the cost per entry small.
@@ -41,12 +41,12 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
         options.SnapshotEntries * Math.Clamp(_lastBytes / ReplicaOptions.SmallSnapshotBytes, 1, ReplicaOptions.MaxSnapshotStretch);
 
     /// <summary>Whether no snapshot is due or in progress.</summary>
-    public bool IsIdle => !IsUnderWay && !IsDue;
+    public bool IsIdle => !IsInProgress && !IsDue;
 
     public void Taken(FrozenState state)
     {
         _waiting = SnapshotSource.Of(state);
-        _isAskedFor = false;
+        _isRequested = false;
         _entries = 0;
         _bytes = 0;
     }
@@ -109,7 +109,7 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
         _writing = null;
     }
 
-    private bool IsUnderWay => _waiting is not null || _writing is not null;
+    private bool IsInProgress => _waiting is not null || _writing is not null;
 
     private SnapshotBytes Begin(SnapshotSource source)
     {

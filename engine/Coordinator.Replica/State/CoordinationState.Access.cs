@@ -11,7 +11,7 @@ public sealed partial class CoordinationState
 {
     internal AccessControl Access { get; }
 
-    internal QuotaLedger Quotas { get; } = new();
+    internal QuotaUsageTracker Quotas { get; } = new();
 
     internal AccessTokenTable AccessTokens { get; } = new();
 
@@ -77,7 +77,7 @@ public sealed partial class CoordinationState
         policy.Version = Math.Max(put.Policy.Version, before + 1);
         var next = new AccessControl(Settings.OperatorsAdminister);
         next.Replace(policy);
-        if (!next.MayAdminister(command.Identity))
+        if (!next.CanAdminister(command.Identity))
         {
             string remedy = policy.Enabled
                 ? "Bind that identity to a role with the administer permission, or use"
@@ -122,7 +122,7 @@ public sealed partial class CoordinationState
             sessions.Add(session);
         foreach (Session session in sessions)
         {
-            if (Access.MayHaveSession(session.Owner))
+            if (Access.CanCreateSession(session.Owner))
                 EndForbidden(session, context);
             else
                 EndSession(session, SessionEndReason.Revoked, context);

@@ -68,7 +68,7 @@ public sealed partial class CoordinationState
             : command is null ? new ApplyResult(Nothing, 0)
             : Execute(command, context);
         Holdings.Serve(context);
-        Config.Tidy(LogTimeUs);
+        Config.CompactToLimits(LogTimeUs);
         if (result.WaitIndex != 0)
             result = FinalIfEnded(result, effects, before.WaitsEnded);
         if (result.Result.Error == ErrorCode.Compacted && command?.RollBackConfig is { } rollBack && ConfigCommands.DescribeLoss(rollBack) is { } loss)
@@ -123,7 +123,7 @@ public sealed partial class CoordinationState
             return false;
         }
         if (!session.Requests.TryGet(command.RequestId, out StoredRequest stored)
-            || !stored.Fingerprint.Matches(Fingerprint.Of(command)))
+            || !stored.Fingerprint.Matches(RequestFingerprint.Of(command)))
         {
             return false;
         }
@@ -192,9 +192,9 @@ public sealed partial class CoordinationState
         // This rejection is not stored, so that the silo can validate and propose the same request again. A retry of an
         // applied request gets its stored result (safety rule 14).
         if (command.ValidationBasis is { } basis && ConfigCommands.Knows(command.OperationCase) && !KnowsRequestOf(command)
-            && !ValidationGuard.IsCurrent(basis, Config))
+            && !StaleValidationGuard.IsCurrent(basis, Config))
         {
-            return Reject(ErrorCode.ReleaseNotChecked, ValidationGuard.Outdated);
+            return Reject(ErrorCode.ReleaseNotChecked, StaleValidationGuard.Outdated);
         }
         if (command.SessionId != 0)
             return ExecuteInSession(command, context);
@@ -296,7 +296,7 @@ public sealed partial class CoordinationState
         if (next is null)
             return result;
         Membership = next;
-        Memberships.AddTo(ref _hash, next);
+        MembershipNormalizer.AddTo(ref _hash, next);
         context.Effects.PeersChanged = true;
         return result;
     }
@@ -305,22 +305,22 @@ public sealed partial class CoordinationState
     // the client has already acknowledged its ID, or if the ID was used for a different operation.
     private ApplyResult ExecuteOnce(Session session, Command command, in ApplyContext context)
     {
-        RequestTable requests = session.Requests;
+        RequestResultTable requests = session.Requests;
         requests.Forget(command.AnsweredBelow);
         if (command.RequestId == 0)
             return ExecuteInSession(session, command, context).ToApplyResult(context.Index);
         if (command.RequestId < requests.AnsweredBelow)
             return Reject(ErrorCode.RequestIdStale);
-        Fingerprint fingerprint = Fingerprint.Of(command);
+        RequestFingerprint fingerprint = RequestFingerprint.Of(command);
         if (requests.TryGet(command.RequestId, out StoredRequest stored))
         {
             if (!stored.Fingerprint.Matches(fingerprint))
                 return Reject(ErrorCode.RequestMismatch);
             // Some fields of the result are not stored in snapshots. Recompute them from the current state, so that all
             // replicas return the same result.
-            bool isKept = session.FindClaimByRequest(command.RequestId) is { IsKept: true };
-            ClaimPart? entered = stored.Result.Holds > 0 ? session.FindReentry(command.RequestId) : null;
-            return HoldingTable.WithCurrentState(stored.Result with { IsKept = isKept }, entered, command.RequestId).ToApplyResult(stored.WaitIndex);
+            bool isKept = session.FindClaimByRequest(command.RequestId) is { IsCacheable: true };
+            LockClaimPart? entered = stored.Result.Holds > 0 ? session.FindReentry(command.RequestId) : null;
+            return LockTable.WithCurrentState(stored.Result with { IsCacheable = isKept }, entered, command.RequestId).ToApplyResult(stored.WaitIndex);
         }
         // CancelWait and EndSession store no result under their own request IDs, so the limit on open requests does not
         // apply to them. CancelWait stores its result under the ID of the canceled acquire request.
@@ -482,14 +482,14 @@ public sealed partial class CoordinationState
         _hash.Add(stampUs);
         if (command is not null)
         {
-            Fingerprint fingerprint = Fingerprint.Of(command);
+            RequestFingerprint fingerprint = RequestFingerprint.Of(command);
             _hash.Add(((long)fingerprint.Kind << 32) ^ command.RequestId);
             _hash.Add(fingerprint.NameHash);
             _hash.Add(command.SessionId);
             if (command.OperationCase == Command.OperationOneofCase.KeepAlive)
                 HashKeepAlive(command.KeepAlive);
             else if (ConfigCommands.Knows(command.OperationCase))
-                ConfigHash.Add(ref _hash, command);
+                ConfigCommandHasher.Add(ref _hash, command);
             else
                 HashGroupCommand(command);
         }

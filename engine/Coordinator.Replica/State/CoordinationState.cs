@@ -17,16 +17,16 @@ public sealed partial class CoordinationState
     /// </summary>
     internal const long ClocksDifferMs = 10_000;
 
-    private readonly DueHeap _due = new();
-    private readonly StateSize _size = new();
+    private readonly DeadlineHeap _due = new();
+    private readonly StateSizeEstimator _size = new();
     private StateHash _hash;
 
-    internal CoordinationState(StateSettings settings, GroupMembership membership, StateOrigin origin)
+    internal CoordinationState(StateSettings settings, GroupMembership membership, InitialStateValues origin)
     {
         if (settings.Problem() is { } problem)
             throw new ArgumentException($"The limit {problem} must be at least 1.", nameof(settings));
         Settings = settings;
-        Membership = Memberships.Canonical(membership);
+        Membership = MembershipNormalizer.Canonical(membership);
         AppliedIndex = origin.Index;
         AppliedTerm = origin.Term;
         LogTimeUs = origin.LogTimeUs;
@@ -36,9 +36,9 @@ public sealed partial class CoordinationState
         Access = new AccessControl(settings.OperatorsAdminister, () => FeatureLevel);
         Sessions = new SessionTable(settings, _due, Quotas, _size);
         Jobs = new JobTable(_due, Quotas, _size);
-        Holdings = new HoldingTable(settings, _due, Quotas, _size, Jobs);
+        Holdings = new LockTable(settings, _due, Quotas, _size, Jobs);
         Holdings.Activity.SinceUnixMs = origin.UnixMs;
-        ForcedReleases = new AuditTrail(settings.ForcedReleasesKept);
+        ForcedReleases = new ForcedReleaseLog(settings.ForcedReleasesKept);
         Config = new ConfigStore(settings, Quotas, origin.CompactedRevision, origin.Revision);
         ConfigCommands = new ConfigCommands(Config);
     }
@@ -59,7 +59,7 @@ public sealed partial class CoordinationState
         ArgumentOutOfRangeException.ThrowIfNegative(index);
         ArgumentOutOfRangeException.ThrowIfNegative(term.Value);
         ArgumentOutOfRangeException.ThrowIfNegative(baseRevision);
-        return new CoordinationState(settings, membership, new StateOrigin
+        return new CoordinationState(settings, membership, new InitialStateValues
         {
             Index = index,
             Term = term,
@@ -123,13 +123,13 @@ public sealed partial class CoordinationState
 
     public int SessionCount => Sessions.Count;
 
-    /// <inheritdoc cref="HoldingTable.HeldCount"/>
+    /// <inheritdoc cref="LockTable.HeldCount"/>
     public int HoldingCount => Holdings.HeldCount;
 
-    /// <inheritdoc cref="HoldingTable.HeldBackUntilUs"/>
+    /// <inheritdoc cref="LockTable.HeldBackUntilUs"/>
     public long HeldBackUntilUs => Holdings.HeldBackUntilUs;
 
-    /// <inheritdoc cref="HoldingTable.WaitingCount"/>
+    /// <inheritdoc cref="LockTable.WaitingCount"/>
     public int WaitingCount => Holdings.WaitingCount;
 
     /// <summary>The current number of configuration keys.</summary>
@@ -164,11 +164,11 @@ public sealed partial class CoordinationState
 
     internal SessionTable Sessions { get; }
 
-    internal HoldingTable Holdings { get; }
+    internal LockTable Holdings { get; }
 
     internal JobTable Jobs { get; }
 
-    internal AuditTrail ForcedReleases { get; }
+    internal ForcedReleaseLog ForcedReleases { get; }
 
     internal ConfigStore Config { get; }
 
@@ -278,7 +278,7 @@ public sealed partial class CoordinationState
             results =>
             {
                 if (walksOverResults)
-                    SnapshotSessions.Write(results.Items, writer);
+                    SessionSnapshotSection.Write(results.Items, writer);
                 else
                     writer.Int64((long)results.Hash);
             },
@@ -294,7 +294,7 @@ public sealed partial class CoordinationState
 /// The initial values of a replicated state. The values come either from the creation of a new group or from a
 /// snapshot.
 /// </summary>
-internal readonly record struct StateOrigin
+internal readonly record struct InitialStateValues
 {
     public required long Index { get; init; }
 

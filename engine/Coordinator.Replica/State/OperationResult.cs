@@ -15,7 +15,7 @@ internal readonly record struct OperationResult(
     long Version = 0,
     int Holds = 0,
     IReadOnlyList<long>? AlsoFloors = null,
-    bool IsKept = false,
+    bool IsCacheable = false,
     ExceededQuota? Quota = null,
     bool HasOwnEnd = false,
     bool IsAwaited = false)
@@ -67,7 +67,7 @@ internal readonly record struct OperationResult(
             Revision = Revision,
             Version = Version,
             Holds = Holds,
-            Kept = IsKept,
+            Kept = IsCacheable,
             Quota = Quota,
             OwnEnd = HasOwnEnd,
             Awaited = IsAwaited,

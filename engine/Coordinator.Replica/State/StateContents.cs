@@ -43,10 +43,10 @@ public sealed record StateContents
     {
         ArgumentNullException.ThrowIfNull(state);
         int bound = 0;
-        SortedBlocks<string, ConfigRecord, OrdinalOrder>.Cursor records = state.Config.Records.All();
+        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = state.Config.Records.All();
         while (records.MoveNext())
             bound += records.Current.SessionId == 0 ? 0 : 1;
-        List<Claim> claims = state.Holdings.Claims();
+        List<LockClaim> claims = state.Holdings.Claims();
         return new StateContents
         {
             Keys = state.Config.Records.Count,
@@ -69,7 +69,7 @@ public sealed record StateContents
     public static string? KeyOfOtherGroup(CoordinationState state, int groups)
     {
         ArgumentNullException.ThrowIfNull(state);
-        SortedBlocks<string, ConfigRecord, OrdinalOrder>.Cursor records = state.Config.Records.All();
+        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = state.Config.Records.All();
         while (records.MoveNext())
         {
             if (GroupOfName.Of(records.Key, groups) != state.Membership.Group)
@@ -82,21 +82,21 @@ public sealed record StateContents
     // only from a minimum hold time, and in that case the holder has already stopped using the resource.
     private static readonly long LockDelayMaxUs = Limits.LockDelayMax.Ticks / TimeSpan.TicksPerMicrosecond;
 
-    private static long LongestHold(CoordinationState state, List<Claim> claims, Func<Claim, long> leaseUs)
+    private static long LongestHold(CoordinationState state, List<LockClaim> claims, Func<LockClaim, long> leaseUs)
     {
         long ttlUs = 0;
         foreach (Session session in state.Sessions.ById.All())
             ttlUs = Math.Max(ttlUs, session.TtlUs);
         long delayUs = 0;
-        foreach (Claim claim in claims)
+        foreach (LockClaim claim in claims)
         {
             ttlUs = Math.Max(ttlUs, claim.Lease is null ? 0 : leaseUs(claim));
             delayUs = Math.Max(delayUs, claim.LockDelayUs);
         }
         long longestUs = ttlUs + delayUs;
-        foreach (HoldingKind kind in SnapshotHoldings.Kinds)
+        foreach (HoldingKind kind in LockSnapshotSection.Kinds)
         {
-            foreach (Resource resource in state.Holdings.Of(kind).All())
+            foreach (LockResource resource in state.Holdings.Of(kind).All())
                 longestUs = Math.Max(longestUs, resource.Delay is { } delay ? Math.Min(delay.DueUs - state.LogTimeUs, LockDelayMaxUs) : 0);
         }
         // The group might have been saved during the grace period of an earlier restore. Holders from before that

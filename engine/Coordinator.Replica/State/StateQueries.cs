@@ -38,8 +38,8 @@ internal static class StateQueries
             Query.QueryOneofCase.ListSessions => ListSessions(state, query.ListSessions, nowUs, response),
             Query.QueryOneofCase.GetWait => GetWait(state, query.GetWait, nowUs, response),
             Query.QueryOneofCase.ListForcedReleases => ListForcedReleases(state, query.ListForcedReleases, nowUs, response),
-            Query.QueryOneofCase.FindHoldings => HoldingSearch.Respond(state.Holdings, query.FindHoldings, nowUs, response),
-            Query.QueryOneofCase.ListPastHoldings => EndedSearch.Respond(state.Holdings, query.ListPastHoldings, response),
+            Query.QueryOneofCase.FindHoldings => LockSearch.Respond(state.Holdings, query.FindHoldings, nowUs, response),
+            Query.QueryOneofCase.ListPastHoldings => PastGrantSearch.Respond(state.Holdings, query.ListPastHoldings, response),
             Query.QueryOneofCase.FindRevision => ConfigQueries.FindRevision(state.Config, query.FindRevision, response),
             Query.QueryOneofCase.GetSummary => SummaryQuery.Respond(state, query, response),
             Query.QueryOneofCase.FindKeys => KeySearch.Respond(state.Config, query.FindKeys, response),
@@ -59,18 +59,18 @@ internal static class StateQueries
     {
         if (state.Holdings.Find(query.Kind, query.Name) is not { } resource)
             return Reject(response, ErrorCode.LockNotFound, HoldingText.Of(ErrorCode.LockNotFound, query.Kind));
-        response.Locks.Add(HoldingQueries.Describe(resource, nowUs, asked: query));
+        response.Locks.Add(LockQueries.Describe(resource, nowUs, asked: query));
         return response;
     }
 
     private static QueryAnswer ListLocks(CoordinationState state, ListLocks list, long nowUs, QueryAnswer response)
     {
         var page = new Page(list.Limit);
-        SortedBlocks<string, Resource, OrdinalOrder>.Cursor resources =
+        BlockSortedMap<string, LockResource, OrdinalOrder>.Cursor resources =
             Start(state.Holdings.Of(list.Kind), list.Prefix, list.AfterName);
         while (resources.MoveNext() && resources.Key.StartsWith(list.Prefix, StringComparison.Ordinal))
         {
-            LockInfo info = HoldingQueries.Describe(resources.Current, nowUs);
+            LockInfo info = LockQueries.Describe(resources.Current, nowUs);
             if (!page.Takes(info.CalculateSize()))
             {
                 response.More = true;
@@ -83,11 +83,11 @@ internal static class StateQueries
 
     private static QueryAnswer GetWait(CoordinationState state, GetWait query, long nowUs, QueryAnswer response)
     {
-        if (HoldingQueries.FindWait(state, query) is not { } claim)
+        if (LockQueries.FindWait(state, query) is not { } claim)
             return Reject(response, ErrorCode.NotWaiting);
         // All resources of the waiting request must fit in one response, so divide the size limit among them.
-        foreach (ClaimPart part in claim.Parts)
-            response.Locks.Add(HoldingQueries.Describe(part.Resource, nowUs, upTo: claim, HoldingQueries.MaxBytes / claim.Parts.Count));
+        foreach (LockClaimPart part in claim.Parts)
+            response.Locks.Add(LockQueries.Describe(part.Resource, nowUs, upTo: claim, LockQueries.MaxBytes / claim.Parts.Count));
         return response;
     }
 
@@ -97,7 +97,7 @@ internal static class StateQueries
         long number = state.ForcedReleases.FirstNumber;
         foreach (ForcedReleaseRecord record in state.ForcedReleases.Records)
         {
-            ForcedRelease forced = HoldingQueries.Describe(number++, record, nowUs);
+            ForcedRelease forced = LockQueries.Describe(number++, record, nowUs);
             if (forced.Number <= list.AfterNumber)
                 continue;
             if (!page.Takes(forced.CalculateSize()))
@@ -115,8 +115,8 @@ internal static class StateQueries
         if (state.Sessions.Find(sessionId) is not { } session)
             return Reject(response, ErrorCode.SessionNotFound);
         SessionInfo info = Describe(session, nowUs);
-        info.Holdings.Add(HoldingQueries.HeldBy(session));
-        info.Waits.Add(HoldingQueries.WaitsOf(session, nowUs));
+        info.Holdings.Add(LockQueries.HeldBy(session));
+        info.Waits.Add(LockQueries.WaitsOf(session, nowUs));
         response.Sessions.Add(info);
         return response;
     }
@@ -137,8 +137,8 @@ internal static class StateQueries
         return response;
     }
 
-    internal static SortedBlocks<string, T, OrdinalOrder>.Cursor Start<T>(
-        SortedBlocks<string, T, OrdinalOrder> map, string prefix, string after)
+    internal static BlockSortedMap<string, T, OrdinalOrder>.Cursor Start<T>(
+        BlockSortedMap<string, T, OrdinalOrder> map, string prefix, string after)
         where T : class =>
         after.Length > 0 && string.CompareOrdinal(after, prefix) >= 0 ? map.After(after) : map.From(prefix);
 
@@ -159,9 +159,9 @@ internal static class StateQueries
         // Sort the lock names, because the order of the session's grants can differ between replicas, for example after
         // one of them loaded a snapshot.
         var names = new List<string>(session.Holdings.Count);
-        foreach (Claim holding in session.Holdings)
+        foreach (LockClaim holding in session.Holdings)
         {
-            foreach (ClaimPart part in holding.Parts)
+            foreach (LockClaimPart part in holding.Parts)
             {
                 if (part.Resource.Kind == HoldingKind.Lock)
                     names.Add(part.Resource.Name);

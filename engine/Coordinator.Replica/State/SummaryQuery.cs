@@ -30,7 +30,7 @@ internal sealed class SummaryQuery(CoordinationState state, Principal who, long 
         CountJobs();
         AddRolloutRecords(response);
         // The samples cover all names, so they cannot be filtered by permission.
-        if (state.FeatureLevel >= FeatureLevels.TimesOfDay && state.Access.AllowsEverywhere(who, Permission.Observe))
+        if (state.FeatureLevel >= FeatureLevels.TimesOfDay && state.Access.AllowsAll(who, Permission.Observe))
         {
             _summary.HasActivity = true;
             _summary.ActivitySinceUnixMs = state.Holdings.Activity.SinceUnixMs;
@@ -42,15 +42,15 @@ internal sealed class SummaryQuery(CoordinationState state, Principal who, long 
 
     /// <summary>
     /// Counts the resources that have a holder. The replica processes nothing else meanwhile, so resources beyond
-    /// <see cref="HoldingSearch.MaxLooks"/> are counted in blocks without being examined.
+    /// <see cref="LockSearch.MaxExamined"/> are counted in blocks without being examined.
     /// </summary>
     private int CountHeld(HoldingKind kind)
     {
-        SortedBlocks<string, Resource, OrdinalOrder> all = state.Holdings.Of(kind);
-        int held = 0, looks = HoldingSearch.MaxLooks;
+        BlockSortedMap<string, LockResource, OrdinalOrder> all = state.Holdings.Of(kind);
+        int held = 0, looks = LockSearch.MaxExamined;
         foreach (string prefix in state.Access.ObservedPrefixes(who, kind))
         {
-            SortedBlocks<string, Resource, OrdinalOrder>.Cursor resources = all.From(prefix);
+            BlockSortedMap<string, LockResource, OrdinalOrder>.Cursor resources = all.From(prefix);
             while (resources.MoveNext() && resources.Key.StartsWith(prefix, StringComparison.Ordinal))
             {
                 if (looks-- <= 0)
@@ -59,8 +59,8 @@ internal sealed class SummaryQuery(CoordinationState state, Principal who, long 
                     _summary.Approximate = true;
                     break;
                 }
-                if (PartitionLocks.Includes(resources.Current))
-                    resources = all.From(KeySearch.Behind(PartitionLocks.PrefixOf(resources.Current)));
+                if (PartitionLockNames.Includes(resources.Current))
+                    resources = all.From(KeySearch.Behind(PartitionLockNames.PrefixOf(resources.Current)));
                 else if (resources.Current.Holders.Count > 0)
                     held++;
             }
@@ -72,11 +72,11 @@ internal sealed class SummaryQuery(CoordinationState state, Principal who, long 
     {
         if (state.Holdings.WaitingCount == 0)
             return;
-        Predicate<ClaimPart> isCounted = part =>
-            !PartitionLocks.Includes(part.Resource) && state.Access.Allows(who, Permission.Observe, part.Resource.Kind, part.Resource.Name);
+        Predicate<LockClaimPart> isCounted = part =>
+            !PartitionLockNames.Includes(part.Resource) && state.Access.Allows(who, Permission.Observe, part.Resource.Kind, part.Resource.Name);
         foreach (Session session in state.Sessions.ById.All())
         {
-            foreach (Claim wait in session.Waits)
+            foreach (LockClaim wait in session.Waits)
             {
                 if (wait.Parts.Find(isCounted) is not { } part)
                     continue;
@@ -92,8 +92,8 @@ internal sealed class SummaryQuery(CoordinationState state, Principal who, long 
     {
         foreach (string prefix in state.Access.ObservedPrefixes(who, HoldingKind.Lock))
         {
-            _summary.UnregisteredJobs += UnregisteredJobs.Count(state, prefix);
-            SortedBlocks<string, Job, OrdinalOrder>.Cursor jobs = state.Jobs.ByName.From(prefix);
+            _summary.UnregisteredJobs += UnregisteredJobCounter.Count(state, prefix);
+            BlockSortedMap<string, Job, OrdinalOrder>.Cursor jobs = state.Jobs.ByName.From(prefix);
             while (jobs.MoveNext() && jobs.Key.StartsWith(prefix, StringComparison.Ordinal))
             {
                 if (!jobs.Current.IsAbandoned)
@@ -105,10 +105,10 @@ internal sealed class SummaryQuery(CoordinationState state, Principal who, long 
     private void Count(Job job)
     {
         _summary.Jobs++;
-        PastRun? failure = LateJobs.FindFailure(job);
+        PastRun? failure = OverdueJobFinder.FindFailure(job);
         if (failure is not null)
             _summary.FailedJobs++;
-        else if (LateJobs.IsLate(job, unixMs))
+        else if (OverdueJobFinder.IsLate(job, unixMs))
             _summary.OverdueJobs++;
         else
             return;
@@ -120,7 +120,7 @@ internal sealed class SummaryQuery(CoordinationState state, Principal who, long 
     private void AddRolloutRecords(QueryAnswer response)
     {
         var page = new StateQueries.Page(limit: 0);
-        SortedBlocks<string, ConfigRecord, OrdinalOrder>.Cursor records = state.Config.Records.From(RolloutRoot);
+        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = state.Config.Records.From(RolloutRoot);
         while (records.MoveNext() && records.Key.StartsWith(RolloutRoot, StringComparison.Ordinal))
         {
             if (!ReleaseNames.IsRelease(records.Key) || !state.Access.Allows(who, Permission.Read, AccessKind.Config, records.Key))

@@ -11,7 +11,7 @@ namespace Coordinator.Replica;
 /// A message that depends on stored data is released only after all preceding data has been committed (safety rule 5).
 /// A vote, vote request or acknowledgment therefore never depends on state that a restart could lose.
 /// </remarks>
-internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sightings sightings, ReplicaOptions options)
+internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, ObservedPeerPositions sightings, ReplicaOptions options)
 {
     private readonly List<DeferredMessage> _deferred = [];
     private readonly List<DeferredMessage> _inFlightDeferred = [];

@@ -18,11 +18,11 @@ internal sealed record AccessRejection(
 /// </remarks>
 internal sealed class AccessRejections(TimeProvider? time = null)
 {
-    public const int MaxKept = 1000;
+    public const int MaxRetained = 1000;
 
     private readonly TimeProvider _time = time ?? TimeProvider.System;
     private readonly Lock _lock = new();
-    private readonly Dictionary<(string, string, string, ErrorCode), LinkedListNode<AccessRejection>> _alike = [];
+    private readonly Dictionary<(string, string, string, ErrorCode), LinkedListNode<AccessRejection>> _byKey = [];
     private readonly LinkedList<AccessRejection> _byTime = new();
 
     /// <summary>Returns the recorded rejections, most recent first.</summary>
@@ -49,17 +49,17 @@ internal sealed class AccessRejections(TimeProvider? time = null)
         lock (_lock)
         {
             AccessRejection rejection = new(name, who.Address, what, code, 1, now, now);
-            if (_alike.TryGetValue(key, out LinkedListNode<AccessRejection>? known))
+            if (_byKey.TryGetValue(key, out LinkedListNode<AccessRejection>? known))
             {
                 _byTime.Remove(known);
                 rejection = known.Value with { Count = known.Value.Count + 1, LastAt = now };
             }
-            _alike[key] = _byTime.AddFirst(rejection);
-            if (_byTime.Count <= MaxKept)
+            _byKey[key] = _byTime.AddFirst(rejection);
+            if (_byTime.Count <= MaxRetained)
                 return;
             AccessRejection last = _byTime.Last!.Value;
             _byTime.RemoveLast();
-            _alike.Remove((last.Caller, last.Address, last.What, last.Code));
+            _byKey.Remove((last.Caller, last.Address, last.What, last.Code));
         }
     }
 }

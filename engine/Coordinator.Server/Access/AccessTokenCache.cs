@@ -30,7 +30,7 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     /// The maximum age of a cached token's last confirmation, measured at the time of the Raft group's last response.
     /// Tokens within this age stay valid while the group is unavailable.
     /// </summary>
-    private static readonly TimeSpan StillGoodFor = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MaxCacheAge = TimeSpan.FromMinutes(1);
     private const int MaxRemembered = 10_000;
     private const int SecretBytes = 32;
 
@@ -78,13 +78,13 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
 
     private async Task<(AccessTokenInfo? Token, ErrorCode Error)> LookUpAsync(ByteString hash, Entry? known, string? stranger)
     {
-        QueryAnswer response = await AskAsync(hash, stranger);
+        QueryAnswer response = await RequestAsync(hash, stranger);
         long now = time.GetTimestamp();
         if (response.Error is not (ErrorCode.Ok or ErrorCode.TokenNotFound or ErrorCode.InvalidRequest))
         {
             // Tokens cannot be revoked while the Raft group is unavailable. A token that was valid shortly before the
             // group stopped responding therefore stays valid.
-            if (known is null || time.GetElapsedTime(known.ConfirmedAt, Interlocked.Read(ref _heardAt)) > StillGoodFor)
+            if (known is null || time.GetElapsedTime(known.ConfirmedAt, Interlocked.Read(ref _heardAt)) > MaxCacheAge)
                 return (null, response.Error);
             _found[hash] = known with { At = now };
             return (Unexpired(known.Token), ErrorCode.Ok);
@@ -115,12 +115,12 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     /// Throttling exists to slow down token guessing. A lookup is therefore never throttled if the local replica has
     /// the token, even if the replica is stale.
     /// </remarks>
-    private async Task<QueryAnswer> AskAsync(ByteString hash, string? stranger)
+    private async Task<QueryAnswer> RequestAsync(ByteString hash, string? stranger)
     {
-        TokenSender? sender = stranger is null ? null : _wrong.SenderAt(stranger);
+        TokenLookupThrottle? sender = stranger is null ? null : _wrong.SenderAt(stranger);
         bool isCurrent = tokens.IsCurrentHere;
         bool isOneOfMany = sender?.TryCount() == false;
-        QueryAnswer? here = isCurrent || (isOneOfMany && tokens.HasReplica) ? await AskAsync(hash, serializable: true, CancellationToken.None) : null;
+        QueryAnswer? here = isCurrent || (isOneOfMany && tokens.HasReplica) ? await RequestAsync(hash, serializable: true, CancellationToken.None) : null;
         QueryAnswer response = isCurrent && here is { Error: not ErrorCode.TokenNotFound } ? here
             : isOneOfMany && here is not { AccessTokens.Count: > 0 } ? await sender!.EnqueueLookupAsync(AskQuorumAsync)
             : await AskQuorumAsync();
@@ -129,19 +129,19 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
         return response;
 
         Task<QueryAnswer> AskQuorumAsync() =>
-            isCurrent ? AskAsync(hash, serializable: false, CancellationToken.None) : AskElsewhereFirstAsync(hash);
+            isCurrent ? RequestAsync(hash, serializable: false, CancellationToken.None) : QueryQuorumFirstAsync(hash);
     }
 
     /// <summary>
     /// Looks up a token with a quorum read, and falls back to the local replica if that read fails. The local replica
     /// may be stale, so its result is used only if it finds the token.
     /// </summary>
-    private async Task<QueryAnswer> AskElsewhereFirstAsync(ByteString hash)
+    private async Task<QueryAnswer> QueryQuorumFirstAsync(ByteString hash)
     {
         using var timeout = new CancellationTokenSource(WaitTimeout, time);
         try
         {
-            QueryAnswer response = await AskAsync(hash, serializable: false, timeout.Token);
+            QueryAnswer response = await RequestAsync(hash, serializable: false, timeout.Token);
             if (response.Error is ErrorCode.Ok or ErrorCode.TokenNotFound)
                 return response;
         }
@@ -149,11 +149,11 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
         {
             // No quorum responded in time.
         }
-        QueryAnswer here = tokens.HasReplica ? await AskAsync(hash, serializable: true, CancellationToken.None) : new QueryAnswer();
+        QueryAnswer here = tokens.HasReplica ? await RequestAsync(hash, serializable: true, CancellationToken.None) : new QueryAnswer();
         return here.AccessTokens.Count > 0 ? here : new QueryAnswer { Error = ErrorCode.NoQuorum };
     }
 
-    private Task<QueryAnswer> AskAsync(ByteString hash, bool serializable, CancellationToken abandoned) => tokens.QueryAsync(
+    private Task<QueryAnswer> RequestAsync(ByteString hash, bool serializable, CancellationToken abandoned) => tokens.QueryAsync(
         new Query
         {
             Serializable = serializable,

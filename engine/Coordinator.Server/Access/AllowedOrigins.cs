@@ -9,9 +9,9 @@ namespace Coordinator.Server.Access;
 internal sealed class AllowedOrigins(HttpInterfaceOptions options)
 {
     private readonly HashSet<string> _origins =
-        new(options.AllowedOrigins.Select(origin => AllowedCallers.ParseOrigin(origin) ?? origin), StringComparer.OrdinalIgnoreCase);
+        new(options.AllowedOrigins.Select(origin => AllowListParser.ParseOrigin(origin) ?? origin), StringComparer.OrdinalIgnoreCase);
 
     /// <summary>Returns whether an origin is allowed.</summary>
     /// <param name="origin">The value of the Origin header.</param>
-    public bool Contains(string origin) => _origins.Contains(origin) || _origins.Contains(AllowedCallers.Any);
+    public bool Contains(string origin) => _origins.Contains(origin) || _origins.Contains(AllowListParser.Any);
 }

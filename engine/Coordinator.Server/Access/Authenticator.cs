@@ -20,7 +20,7 @@ internal sealed class Authenticator(
 {
     private const string Scheme = "Bearer ";
 
-    private readonly JwtReader? _jwt = options.Jwt is { } jwt ? new JwtReader(jwt, time) : null;
+    private readonly JwtAuthenticator? _jwt = options.Jwt is { } jwt ? new JwtAuthenticator(jwt, time) : null;
 
     // A blank operator token means that the setting is missing from the application's configuration. In that case there
     // is no operator, and a caller with an empty token must not get operator permissions.
@@ -32,7 +32,7 @@ internal sealed class Authenticator(
         if (caller is null)
         {
             rejections.Note(new Caller(new Identity { Address = Caller.AddressOf(context) }), "Authentication", error);
-            await Problems.WriteAsync(context, error, message);
+            await ProblemDetailsWriter.WriteAsync(context, error, message);
             return;
         }
         // The Admitted flag prevents a caller from administering the cluster until an access policy is enabled. Set the
@@ -47,7 +47,7 @@ internal sealed class Authenticator(
 
     private async Task<(Caller? Caller, ErrorCode Error, string Message)> AuthenticateAsync(HttpContext context)
     {
-        if (trustsApplication && InterfaceServices.CallerOf(context) is { Identity.Name.Length: > 0 } known)
+        if (trustsApplication && ClientInterfaceServices.CallerOf(context) is { Identity.Name.Length: > 0 } known)
             return (known, ErrorCode.Ok, "");
         if (context.Request.Headers.Authorization is not { Count: > 0 } header)
         {
@@ -68,7 +68,7 @@ internal sealed class Authenticator(
             Identity known = new() { Name = "operator", Address = address, Operator = true };
             return (new Caller(known, _ => Task.FromResult(IsOperatorToken(token))), ErrorCode.Ok, "");
         }
-        if (_jwt is not null && JwtReader.IsJwt(token))
+        if (_jwt is not null && JwtAuthenticator.IsJwt(token))
             return await _jwt.ReadAsync(token, address, abandoned);
         if (!token.StartsWith(AccessTokenCache.Prefix, StringComparison.Ordinal))
             return Reject($"The credential is not a Coordinator access token. Access tokens begin with \"{AccessTokenCache.Prefix}\".");

@@ -15,7 +15,7 @@ namespace Coordinator.Server.Access;
 internal sealed class Caller(Identity identity, Func<CancellationToken, Task<bool>>? isStillGood = null)
 {
     /// <summary>The interval at which the access token of an open connection is revalidated.</summary>
-    public static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
     public const string Ended = "The access token has expired or was revoked. Send a new token, or sign in again.";
 
@@ -38,7 +38,7 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
     /// <summary>
     /// Whether rollouts show the client's own name, because the identity says nothing about the client.
     /// </summary>
-    public bool NamesItself => identity.Name.Length == 0 || this == Application;
+    public bool UsesClientName => identity.Name.Length == 0 || this == Application;
 
     /// <summary>The caller's identity. It is shared by all requests of the caller and must not be modified.</summary>
     public Identity Identity => identity;
@@ -75,7 +75,7 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
         try
         {
             do
-                await Task.Delay(LookInterval, time, ended);
+                await Task.Delay(PollInterval, time, ended);
             while (await IsStillValidAsync(ended));
         }
         catch (OperationCanceledException) when (ended.IsCancellationRequested)

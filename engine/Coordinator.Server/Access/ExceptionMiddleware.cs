@@ -23,7 +23,7 @@ internal sealed class ExceptionMiddleware(ILogger logger)
                 ? ErrorCode.RequestTooLarge
                 : ErrorCode.InvalidRequest;
             context.Response.Clear();
-            await Problems.WriteAsync(context, code, e.Message, status: e.StatusCode);
+            await ProblemDetailsWriter.WriteAsync(context, code, e.Message, status: e.StatusCode);
         }
         catch (Exception e)
         {
@@ -34,7 +34,7 @@ internal sealed class ExceptionMiddleware(ILogger logger)
                 return;
             }
             context.Response.Clear();
-            await Problems.WriteAsync(context, ErrorCode.Internal, "An internal server error occurred while processing the request.");
+            await ProblemDetailsWriter.WriteAsync(context, ErrorCode.Internal, "An internal server error occurred while processing the request.");
         }
     }
 }

@@ -16,7 +16,7 @@ internal sealed class HostAndOriginGuard(HttpInterfaceOptions options, AllowedOr
     private const int MaxLoggedCharacters = 100;
 
     private readonly HashSet<string> _hosts =
-        new(options.AllowedHosts.Select(host => AllowedCallers.ParseHost(host) ?? host), StringComparer.OrdinalIgnoreCase);
+        new(options.AllowedHosts.Select(host => AllowListParser.ParseHost(host) ?? host), StringComparer.OrdinalIgnoreCase);
 
     public RequestRejection? Check(HttpContext context)
     {
@@ -45,7 +45,7 @@ internal sealed class HostAndOriginGuard(HttpInterfaceOptions options, AllowedOr
             return false;
         if (host.Host.Equals("localhost", StringComparison.OrdinalIgnoreCase))
             return true;
-        if (_hosts.Contains(AllowedCallers.Any) || _hosts.Contains(host.Host) || _hosts.Contains(host.Value) || IsBelowAllowed(host.Host))
+        if (_hosts.Contains(AllowListParser.Any) || _hosts.Contains(host.Host) || _hosts.Contains(host.Value) || IsBelowAllowed(host.Host))
             return true;
         return IPAddress.TryParse(host.Host, out IPAddress? address)
             && (IPAddress.IsLoopback(address) || (local is not null && address.MapToIPv6().Equals(local.MapToIPv6())));

@@ -10,12 +10,12 @@ internal sealed class InvalidTokenThrottle(TimeProvider time)
 {
     private const int MaxAddresses = 10_000;
 
-    private readonly ConcurrentDictionary<string, TokenSender> _senders = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, TokenLookupThrottle> _senders = new(StringComparer.Ordinal);
 
-    public TokenSender SenderAt(string address)
+    public TokenLookupThrottle SenderAt(string address)
     {
         if (_senders.Count >= MaxAddresses)
             _senders.Clear();
-        return _senders.GetOrAdd(address, _ => new TokenSender(time));
+        return _senders.GetOrAdd(address, _ => new TokenLookupThrottle(time));
     }
 }

@@ -58,7 +58,7 @@ internal sealed class SecretPrefixRecorder : IAsyncDisposable
                 await Task.Delay(ReadyInterval, _stopping.Token);
             foreach (GroupGateway group in groups)
             {
-                while (!await TryRecordAsync(group, SecretValues.Of(options, groups).Describe(), _stopping.Token))
+                while (!await TryRecordAsync(group, SecretValueProtector.Of(options, groups).Describe(), _stopping.Token))
                     await Task.Delay(RetryDelay, _stopping.Token);
             }
         }

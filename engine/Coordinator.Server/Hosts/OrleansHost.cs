@@ -31,7 +31,7 @@ internal sealed class OrleansHost : SiloHost
     private readonly IHost _host;
     private readonly OrleansHostOptions _options;
     private readonly OrleansGroups _groups;
-    private readonly SiloNames _names;
+    private readonly SiloNameResolver _names;
     private readonly OutageLoggers _loggers;
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task _following = Task.CompletedTask;
@@ -44,9 +44,9 @@ internal sealed class OrleansHost : SiloHost
         _options = options;
         _loggers = host.Services.GetRequiredService<OutageLoggers>();
         _groups = host.Services.GetRequiredService<OrleansGroups>();
-        _names = host.Services.GetRequiredService<SiloNames>();
+        _names = host.Services.GetRequiredService<SiloNameResolver>();
         Failed = Task.WhenAny(_failed.Task, host.Services.GetRequiredService<OrleansFatalErrorHandler>().Failed).Unwrap();
-        if (host.Services.GetRequiredService<IMembershipTable>() is ObservedMembershipTable membership)
+        if (host.Services.GetRequiredService<IMembershipTable>() is SkewTolerantMembershipTable membership)
         {
             membership.Detached = options.DatabaseLost;
             membership.Responded = _loggers.OnDatabaseResponded;
@@ -75,14 +75,14 @@ internal sealed class OrleansHost : SiloHost
     /// The automatically generated security keys that this host owns, or null if it owns none. The host disposes the
     /// keys after its silo has stopped.
     /// </summary>
-    public InstanceKeys? Keys { get; set; }
+    public SiloTlsKeys? Keys { get; set; }
 
     /// <summary>The membership store that this host disposes after its keys, or null if it owns none.</summary>
     public MembershipStore? Membership { get; set; }
 
     public override void RenewSecretKeys(IReadOnlyList<ReadOnlyMemory<byte>> keys)
     {
-        _host.Services.GetRequiredService<OwnSiloLimits>().SecretKey = SecretKey.IdOfFirst(keys);
+        _host.Services.GetRequiredService<LocalSiloCapabilities>().SecretKey = SecretKey.IdOfFirst(keys);
         _host.Services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.SecretKeys = keys;
     }
 
@@ -166,14 +166,14 @@ internal sealed class OrleansHost : SiloHost
         _loggers.OnStopping();
         try
         {
-            await (_hasStarted ? StopAsync() : FailedSiloStart.StopAsync(Services));
+            await (_hasStarted ? StopAsync() : FailedSiloStartCleanup.StopAsync(Services));
         }
         finally
         {
             // Dispose of the groups even if the silo never started.
             await _groups.DisposeAsync();
             await _following;
-            if (_hasStarted || FailedSiloStart.AllowsDisposal)
+            if (_hasStarted || FailedSiloStartCleanup.AllowsDisposal)
                 await ((IAsyncDisposable)_host).DisposeAsync();
             if (Keys is not null)
                 await Keys.DisposeAsync();
@@ -240,7 +240,7 @@ internal sealed class OrleansHost : SiloHost
             _ => new OutageLoggers(loggers, connectionString) { HasSeveralDatabases = () => orleans.Membership is { HasMoved: true } });
         builder.Services.AddSingleton<ILoggerFactory>(services => services.GetRequiredService<OutageLoggers>());
         // Replace the default host lifetime, because StopSignals handles Ctrl-C and the other stop signals.
-        builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
+        builder.Services.AddSingleton<IHostLifetime, NoOpHostLifetime>();
         // These options apply to clients that connect through the Orleans cluster.
         builder.Services.Configure<HttpInterfaceOptions>(clients =>
         {
@@ -290,12 +290,12 @@ internal sealed class OrleansHost : SiloHost
                 silo.UseSiloMetadata(new Dictionary<string, string> { [PeerDirectory.ZoneKey] = zone });
             if (orleans.Secure is { } secure)
                 silo.Configure(secure);
-            silo.Services.PostConfigure<GrainTypeOptions>(GrainTypes.RemoveForeign);
+            silo.Services.PostConfigure<GrainTypeOptions>(GrainTypeFilter.RemoveForeign);
             silo.UseCoordinatorMembership();
             // Limit Orleans' own calls to a failed silo. No application grain runs here.
             silo.Configure<SiloMessagingOptions>(messaging => messaging.ResponseTimeout = TimeSpan.FromSeconds(5));
             silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(ports);
-            silo.Services.AddSingleton(new PreviousSilo(options.DataFolder));
+            silo.Services.AddSingleton(new PreviousSiloFile(options.DataFolder));
             HeartbeatMembership.AddTo(silo, orleans.HeartbeatTimeout);
             silo.UseCoordinator(new OrleansGroupOptions
             {
@@ -314,7 +314,7 @@ internal sealed class OrleansHost : SiloHost
                 Replica = options.Replica,
                 TrustStorage = options.DurabilityMarker.TrustStorage,
                 AcceptsReset = options.DurabilityMarker.AcceptsReset,
-                StorageMemory = options.DurabilityMarker.Memory,
+                CommittedPositionCache = options.DurabilityMarker.Memory,
                 DurabilityMarkerFolder = options.DurabilityMarker.Folder,
                 AllowFsyncOff = options.AllowFsyncOff,
                 Restore = restore,

@@ -51,7 +51,7 @@ public static class CoordinatorHttp
     {
         services.AddSingleton<AccessRejections>();
         services.AddSingleton(provider => new WatchQuota(provider.GetService<TimeProvider>()));
-        services.AddSingleton(provider => new RequestQuota(provider.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.RequestsPerSecondMax));
+        services.AddSingleton(provider => new RequestRateLimiter(provider.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.RequestsPerSecondMax));
         services.AddSingleton(provider => new LongRunningRequests(provider.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.ConnectionsMax));
         return services.AddOptions<HttpInterfaceOptions>();
     }
@@ -64,20 +64,20 @@ public static class CoordinatorHttp
     public static void UseCoordinatorGuards(this IApplicationBuilder app)
     {
         ArgumentNullException.ThrowIfNull(app);
-        ILogger logger = InterfaceServices.LoggerOf(app);
+        ILogger logger = ClientInterfaceServices.LoggerOf(app);
         ExceptionMiddleware exceptions = new(logger);
-        HttpInterfaceOptions options = InterfaceServices.OptionsOf(app);
+        HttpInterfaceOptions options = ClientInterfaceServices.OptionsOf(app);
         AllowedOrigins origins = new(options);
         HostAndOriginGuard guard = new(options, origins, logger);
-        CrossOrigin crossOrigin = new(origins);
+        CorsHandler corsHandler = new(origins);
         // Record that this middleware was added. Pipeline branches that are created later inherit the property.
         app.Properties[nameof(HostAndOriginGuard)] = true;
         app.Use(next => context => exceptions.InvokeAsync(context, next));
         app.Use(next => context =>
         {
-            crossOrigin.AddHeaders(context);
-            return guard.Check(context) is { } rejection ? Problems.WriteAsync(context, rejection)
-                : crossOrigin.IsPreflight(context) ? CrossOrigin.RespondToPreflightAsync(context)
+            corsHandler.AddHeaders(context);
+            return guard.Check(context) is { } rejection ? ProblemDetailsWriter.WriteAsync(context, rejection)
+                : corsHandler.IsPreflight(context) ? CorsHandler.RespondToPreflightAsync(context)
                 : next(context);
         });
     }
@@ -112,19 +112,19 @@ public static class CoordinatorHttp
     internal static void EnsureRequiredMiddleware(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways)
     {
         if (app.Properties.TryAdd(nameof(HostAndOriginGuard), true))
-            InterfaceServices.LoggerOf(app).GuardsMissing();
-        if (InterfaceServices.OptionsOf(app).RequireAuthentication && !app.Properties.ContainsKey(nameof(Authenticator)))
+            ClientInterfaceServices.LoggerOf(app).GuardsMissing();
+        if (ClientInterfaceServices.OptionsOf(app).RequireAuthentication && !app.Properties.ContainsKey(nameof(Authenticator)))
             Authenticate(app, gateways, trustsApplication: true);
     }
 
     private static void Authenticate(IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways, bool trustsApplication)
     {
-        TimeProvider time = InterfaceServices.TimeOf(app);
-        HttpInterfaceOptions options = InterfaceServices.OptionsOf(app);
+        TimeProvider time = ClientInterfaceServices.TimeOf(app);
+        HttpInterfaceOptions options = ClientInterfaceServices.OptionsOf(app);
         if (options.RequireAuthentication && string.IsNullOrWhiteSpace(options.OperatorToken))
-            InterfaceServices.LoggerOf(app).OperatorMissing();
+            ClientInterfaceServices.LoggerOf(app).OperatorMissing();
         Authenticator authenticator = new(
-            options, new AccessTokenCache(gateways[0], time), InterfaceServices.RejectionsOf(app), time, trustsApplication);
+            options, new AccessTokenCache(gateways[0], time), ClientInterfaceServices.RejectionsOf(app), time, trustsApplication);
         app.Use(next => context => authenticator.InvokeAsync(context, next));
         app.Properties[nameof(Authenticator)] = true;
     }
@@ -154,13 +154,13 @@ public static class CoordinatorHttp
     {
         ArgumentNullException.ThrowIfNull(app);
         EnsureRequiredMiddleware(app, gateways);
-        HttpInterfaceOptions options = InterfaceServices.OptionsOf(app);
-        ILogger logger = InterfaceServices.LoggerOf(app);
-        AccessRejections rejections = InterfaceServices.RejectionsOf(app);
-        CheckedGateway checkedGateway = InterfaceServices.GatewayOf(app, gateways);
-        EventStreams streams = new(checkedGateway, options, InterfaceServices.TimeOf(app), logger, InterfaceServices.StoppingOf(app));
-        SnapshotSender snapshots = new(options, InterfaceServices.TimeOf(app), logger);
-        HttpRouter router = new(checkedGateway, options, streams, snapshots, rejections);
+        HttpInterfaceOptions options = ClientInterfaceServices.OptionsOf(app);
+        ILogger logger = ClientInterfaceServices.LoggerOf(app);
+        AccessRejections rejections = ClientInterfaceServices.RejectionsOf(app);
+        ValidatingGateway validatingGateway = ClientInterfaceServices.GatewayOf(app, gateways);
+        EventStreams streams = new(validatingGateway, options, ClientInterfaceServices.TimeOf(app), logger, ClientInterfaceServices.StoppingOf(app));
+        SnapshotSender snapshots = new(options, ClientInterfaceServices.TimeOf(app), logger);
+        HttpRouter router = new(validatingGateway, options, streams, snapshots, rejections);
         // ASP.NET Core routing is not used, because the router parses the raw request target.
         app.Run(context =>
         {

@@ -72,6 +72,6 @@ internal sealed record HttpRoute(string Method, string Template, ApiOperation Op
 
     public static RouteHandler WithName(Func<HttpContext, RequestTarget, string, Task> next) =>
         (context, target, parameter) => RequestTarget.ReadName(parameter, out string name) is { } rejection
-            ? Problems.WriteAsync(context, rejection)
+            ? ProblemDetailsWriter.WriteAsync(context, rejection)
             : next(context, target, name);
 }

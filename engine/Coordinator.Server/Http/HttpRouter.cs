@@ -7,20 +7,20 @@ namespace Coordinator.Server.Http;
 
 /// <summary>Routes a request by matching the segments of its raw URL path, before they are percent-decoded.</summary>
 internal sealed class HttpRouter(
-    CheckedGateway gateway, HttpInterfaceOptions options, EventStreams streams, SnapshotSender snapshots, AccessRejections rejections)
+    ValidatingGateway gateway, HttpInterfaceOptions options, EventStreams streams, SnapshotSender snapshots, AccessRejections rejections)
 {
     /// <summary>All routes except /v1/connect. The first match handles the request.</summary>
     public IReadOnlyList<HttpRoute> Routes { get; } = WithDescription(
     [
         .. new SessionResource(gateway, options).Routes,
         .. new WaitResource(gateway, options).Routes,
-        .. new HoldingResource(gateway, options, HoldingKind.Lock).Routes,
-        .. new HoldingResource(gateway, options, HoldingKind.Semaphore).Routes,
-        .. new HoldingResource(gateway, options, HoldingKind.Election, streams).Routes,
+        .. new AcquireReleaseResource(gateway, options, HoldingKind.Lock).Routes,
+        .. new AcquireReleaseResource(gateway, options, HoldingKind.Semaphore).Routes,
+        .. new AcquireReleaseResource(gateway, options, HoldingKind.Election, streams).Routes,
         .. new LeaseResource(gateway, options).Routes,
         .. new ForcedReleaseLogResource(gateway).Routes,
         .. new SearchResource(gateway).Routes,
-        .. new PastHoldingResource(gateway).Routes,
+        .. new PastGrantResource(gateway).Routes,
         .. new JobResource(gateway, options).Routes,
         .. new PartitionResource(gateway).Routes,
         .. new ConfigResource(gateway, options, streams).Routes,
@@ -65,15 +65,15 @@ internal sealed class HttpRouter(
     {
         if (others.Count == 0)
         {
-            return Problems.UnknownPathAsync(context,
+            return ProblemDetailsWriter.UnknownPathAsync(context,
                 $"Unknown path. The available paths are /v1/connect, {string.Join(", ", Routes.Select(route => route.Template).Distinct())}.");
         }
 
         string[] verbs = HttpMethods.IsPost(context.Request.Method) ? VerbsOf(others) : [];
         return verbs.Length > 0
-            ? Problems.UnknownPathAsync(context,
+            ? ProblemDetailsWriter.UnknownPathAsync(context,
                 $"The path of a POST request must end with an action: {string.Join(" or ", verbs)}.")
-            : Problems.MethodNotAllowedAsync(context, AllowedOf(others));
+            : ProblemDetailsWriter.MethodNotAllowedAsync(context, AllowedOf(others));
     }
 
     /// <summary>

@@ -6,7 +6,7 @@ namespace Coordinator.Server.Instances;
 /// <summary>Applies an instance's configured connection mode to the cluster, and reads the cluster's mode.</summary>
 /// <remarks>
 /// Invariant: the mode changes only when an instance starts with the other mode configured explicitly. An earlier
-/// version also deletes the row of the <see cref="PrimaryInstance"/> if it starts without a configured mode. This
+/// version also deletes the row of the <see cref="PrimaryInstanceRow"/> if it starts without a configured mode. This
 /// version therefore records an explicit choice of direct connections, and undoes a deletion that has no such record.
 /// </remarks>
 internal sealed class ConnectionMode(InstanceOptions options, ILogger log)
@@ -22,16 +22,16 @@ internal sealed class ConnectionMode(InstanceOptions options, ILogger log)
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken);
         if (options.ChosenConnections == InstanceConnections.ThroughDatabase)
         {
-            await PrimaryInstance.BeginAsync(connection, overridesDirect: !_isApplied, cancellationToken);
+            await PrimaryInstanceRow.BeginAsync(connection, overridesDirect: !_isApplied, cancellationToken);
         }
-        else if (options.ChosenConnections is not null && !_isApplied && await PrimaryInstance.EndAsync(connection, cancellationToken))
+        else if (options.ChosenConnections is not null && !_isApplied && await PrimaryInstanceRow.EndAsync(connection, cancellationToken))
         {
             InstanceLog.SwitchesToDirect(log);
         }
         InstanceConnections? initial = options.ChosenConnections is null ? options.InitialConnections : null;
         if (isNewCluster && initial == InstanceConnections.ThroughDatabase)
-            await PrimaryInstance.BeginAsync(connection, overridesDirect: false, cancellationToken);
-        bool isThroughDatabase = await PrimaryInstance.ReadAsync(connection, cancellationToken) is not null;
+            await PrimaryInstanceRow.BeginAsync(connection, overridesDirect: false, cancellationToken);
+        bool isThroughDatabase = await PrimaryInstanceRow.ReadAsync(connection, cancellationToken) is not null;
         if (!_isApplied && initial == (isThroughDatabase ? InstanceConnections.Direct : InstanceConnections.ThroughDatabase))
         {
             InstanceLog.SettingIgnored(

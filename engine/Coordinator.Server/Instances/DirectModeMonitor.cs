@@ -18,7 +18,7 @@ namespace Coordinator.Server.Instances;
 /// </remarks>
 /// <param name="report">Receives the failure if an instance is running but has stayed unreachable.</param>
 internal sealed class DirectModeMonitor(
-    NpgsqlDataSource tables, InstanceKeys keys, IPAddress own, Func<bool> isReady, Action<InstanceFailure> report, ILogger log)
+    NpgsqlDataSource tables, SiloTlsKeys keys, IPAddress own, Func<bool> isReady, Action<InstanceFailure> report, ILogger log)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
@@ -35,9 +35,9 @@ internal sealed class DirectModeMonitor(
     public async Task RunAsync(CancellationTokenSource ending)
     {
         Task probing = Task.CompletedTask;
-        InstanceReach? reach = null;
+        UnreachableInstanceDetector? reach = null;
         long polledAt = Stopwatch.GetTimestamp();
-        while (await Task.WhenAny(Switched, Polling.DelayAsync(PollInterval, TimeProvider.System, ending.Token)) != Switched
+        while (await Task.WhenAny(Switched, AlignedPolling.DelayAsync(PollInterval, TimeProvider.System, ending.Token)) != Switched
             && !ending.IsCancellationRequested)
         {
             // A probe also times out if this process is paused or starved, which says nothing about the network.
@@ -49,7 +49,7 @@ internal sealed class DirectModeMonitor(
                 (reach, _logged) = (null, null);
                 continue;
             }
-            reach ??= new InstanceReach(IsRespondingAsync, TimeProvider.System);
+            reach ??= new UnreachableInstanceDetector(IsRespondingAsync, TimeProvider.System);
             await IgnoreOutageAsync(ReadModeAsync(ending.Token));
             if (probing.IsCompleted)
                 probing = IgnoreOutageAsync(ProbeAsync(reach, ending.Token));
@@ -74,16 +74,16 @@ internal sealed class DirectModeMonitor(
     private async Task ReadModeAsync(CancellationToken cancellationToken)
     {
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken);
-        if (await PrimaryInstance.ReadAsync(connection, cancellationToken) is not null)
+        if (await PrimaryInstanceRow.ReadAsync(connection, cancellationToken) is not null)
             ReportSwitch();
     }
 
-    private async Task ProbeAsync(InstanceReach reach, CancellationToken cancellationToken)
+    private async Task ProbeAsync(UnreachableInstanceDetector reach, CancellationToken cancellationToken)
     {
         // Return the only connection before the probes, which need it to verify certificates.
         List<ListedInstance> listed;
         await using (NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken))
-            listed = await InstanceReach.ReadAsync(connection, cancellationToken);
+            listed = await UnreachableInstanceDetector.ReadAsync(connection, cancellationToken);
         // An instance needs only the primary, if there is one.
         if (listed.Find(one => one.IsPrimary) is { } primary)
             listed = [primary];

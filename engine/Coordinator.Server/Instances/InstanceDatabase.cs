@@ -22,10 +22,10 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     public NpgsqlDataSource? Tables { get; set; }
 
     /// <summary>The connection of the <see cref="MessageTable"/> while it is open, or null.</summary>
-    public MessageConnection? Messages { get; set; }
+    public MessageTableConnection? Messages { get; set; }
 
     /// <summary>Receives the hints that an invitation from <c>coordctl</c> is waiting.</summary>
-    public InvitationSignal Invitations { get; } = new();
+    public ToolRequestSignal Invitations { get; } = new();
 
     /// <summary>
     /// Creates an <see cref="InstanceDatabase"/> from the connection string or data source in the options.
@@ -157,11 +157,14 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     {
         NpgsqlDataSourceBuilder builder = new(connectionString);
         if (builder.ConnectionStringBuilder.Password is not { Length: > 0 } first || options.ReadAgain is not { } read || read() != options.ConnectionString)
-            return DataSourceLogin.Register(ConnectionSettings.Source(connectionString, application: null), () => builder.ConnectionStringBuilder.Password);
+        {
+            return DataSourceCredentials.Register(
+                ConnectionSettings.Source(connectionString, application: null), () => builder.ConnectionStringBuilder.Password);
+        }
         string Password() => read() is { Length: > 0 } now ? ConnectionStringReader.Read(now).Password ?? first : first;
         builder.ConnectionStringBuilder.Password = null;
         builder.UsePasswordProvider(_ => Password(), (_, _) => ValueTask.FromResult(Password()));
-        return DataSourceLogin.Register(builder.Build(), Password);
+        return DataSourceCredentials.Register(builder.Build(), Password);
     }
 
     /// <summary>Opens a data source with a single connection for the Orleans tables.</summary>

@@ -54,7 +54,7 @@ internal static class InstanceFolder
             return "that folder is not writable";
         string target = MarkersIn(wanted)!;
         return MarkersIn(Array.Find(defaults, folder => HasMarkers(folder) && IsWritable(folder))) is { } used && used != target
-            && (KnownCluster.Read(target) is not { } cluster || cluster != KnownCluster.Read(used))
+            && (ClusterIdFile.Read(target) is not { } cluster || cluster != ClusterIdFile.Read(used))
                 ? $"the durability marker is in {used}. To switch, stop the instances on this machine and move that folder to {target}"
                 : null;
     }

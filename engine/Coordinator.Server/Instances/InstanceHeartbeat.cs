@@ -20,9 +20,9 @@ namespace Coordinator.Server.Instances;
 /// </summary>
 /// <param name="modeChanged">Called when the instances have switched to communication through the database.</param>
 internal sealed class InstanceHeartbeat(
-    TimeSpan interval, NpgsqlDataSource tables, Action modeChanged, InvitationSignal invitations, WriterHeartbeat writer, ILocalSiloDetails own,
+    TimeSpan interval, NpgsqlDataSource tables, Action modeChanged, ToolRequestSignal invitations, WriterHeartbeat writer, ILocalSiloDetails own,
     IClusterMembershipService membership, OrleansGroupList groups, PeerDatabases databases, ILogger log)
-    : IHeartbeats
+    : IHeartbeatStore
 {
     /// <summary>Changes with either heartbeat of the <c>member</c> row <c>m</c>, even if a clock is set back.</summary>
     private const string HeartbeatSql =
@@ -35,7 +35,7 @@ internal sealed class InstanceHeartbeat(
             WHERE deployment = $1 AND (address, port, generation) = ($2, $3, $4) RETURNING status),
         deadline AS ({InstanceKeyTable.WriteDeadlineSql})
         SELECT (SELECT version FROM coordinator_orleans.membership WHERE deployment = $1), (SELECT status FROM alive),
-            EXISTS (SELECT FROM coordinator_orleans.instance_keeper), {ToolInvitations.IsWaitingSql}, {InstanceKeyTable.IsOtherServerSql},
+            EXISTS (SELECT FROM coordinator_orleans.instance_keeper), {ToolConnectionAcceptor.IsWaitingSql}, {InstanceKeyTable.IsOtherServerSql},
             (SELECT string_agg(silo, ' ') FROM coordinator_orleans.activation WHERE cluster = $1 AND grain LIKE '{PeerStorageLocations.GrainTypeName}/%'),
             m.address, m.port, m.generation, m.status, m.host, {HeartbeatSql}, now() - greatest(m.alive_at, {InstanceKeyTable.WriterHeartbeatSql})
         FROM (SELECT) AS one
@@ -84,7 +84,7 @@ internal sealed class InstanceHeartbeat(
 
     /// <summary>Replaces the silo's own heartbeats and periodic reads of the membership table.</summary>
     public static void AddTo(
-        ISiloBuilder silo, TimeSpan timeout, TimeSpan connectedAt, NpgsqlDataSource tables, Action modeChanged, InvitationSignal invitations, ILogger log)
+        ISiloBuilder silo, TimeSpan timeout, TimeSpan connectedAt, NpgsqlDataSource tables, Action modeChanged, ToolRequestSignal invitations, ILogger log)
     {
         TimeSpan interval = FailoverTimeouts.IntervalOf(timeout);
         silo.Configure<ClusterMembershipOptions>(options => options.TableRefreshTimeout = FallbackRefreshInterval);
@@ -96,7 +96,7 @@ internal sealed class InstanceHeartbeat(
             heartbeat.ConnectedAt = connectedAt;
             return heartbeat;
         });
-        silo.Services.AddSingleton<IHeartbeats>(services => services.GetRequiredService<InstanceHeartbeat>());
+        silo.Services.AddSingleton<IHeartbeatStore>(services => services.GetRequiredService<InstanceHeartbeat>());
     }
 
     public async Task<HeartbeatReading> ExchangeAsync(CancellationToken cancellationToken)
@@ -142,7 +142,7 @@ internal sealed class InstanceHeartbeat(
     private static MemberEvidence<SiloAddress> EvidenceOf(NpgsqlDataReader row, string[] hosts)
     {
         SiloAddress silo = SiloAddress.New(IPAddress.Parse(row.GetString(6)), row.GetInt32(7), row.GetInt32(8));
-        return new MemberEvidence<SiloAddress>(silo, row.GetInt64(11), SiloSigns.ParseHost(row.GetString(10)).Timeout)
+        return new MemberEvidence<SiloAddress>(silo, row.GetInt64(11), MembershipHeartbeats.ParseHost(row.GetString(10)).Timeout)
         {
             Age = row.GetTimeSpan(12),
             Role = hosts.Contains(silo.ToParsableString()) ? MemberRole.Primary

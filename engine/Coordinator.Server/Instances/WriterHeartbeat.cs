@@ -18,7 +18,7 @@ internal sealed class WriterHeartbeat(TimeSpan interval, OrleansGroupList groups
     : ILifecycleParticipant<ISiloLifecycle>
 {
     private readonly string _key = InstanceKeyTable.WriterHeartbeatKey(silo.SiloAddress);
-    private readonly ILogger _log = new GuardedLogger(loggers.CreateLogger<WriterHeartbeat>());
+    private readonly ILogger _log = new ExceptionSafeLogger(loggers.CreateLogger<WriterHeartbeat>());
     private readonly TaskCompletionSource _stopping = new();
     private long _writtenAt;
 

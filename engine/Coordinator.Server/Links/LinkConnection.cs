@@ -27,14 +27,14 @@ internal sealed class LinkConnection
     private readonly LinkCounters _counters;
     private readonly LinkSocket _socket;
     private readonly LinkOutbox _outbox;
-    private readonly ForwardedCalls _calls;
+    private readonly IncomingForwardedRequests _calls;
     private readonly FrameDecoder<LinkFrame> _decoder;
     private readonly SnapshotAssembler _snapshot;
-    private readonly SiloFactsUpdates _reported = new();
+    private readonly SiloStatusDeltas _reported = new();
     private readonly ConcurrentDictionary<long, TaskCompletionSource> _asked = new();
     private readonly CancellationTokenSource _aborted = new();
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly TaskScheduler _scheduler = CallerContext.Scheduler;
+    private readonly TaskScheduler _scheduler = SingleThreadTasks.Scheduler;
     private long _heard;
     private int _checks;
     private PingTime? _lastPing;
@@ -49,8 +49,8 @@ internal sealed class LinkConnection
         _counters = counters;
         _socket = handshake.OpenSocket();
         _outbox = new LinkOutbox(_socket, context, handshake.Silo, counters);
-        _calls = new ForwardedCalls(_outbox, context, handshake.Silo);
-        Forwards = new OutgoingForwards(_outbox, context.Options, handshake.Silo);
+        _calls = new IncomingForwardedRequests(_outbox, context, handshake.Silo);
+        Forwards = new OutgoingForwardedRequests(_outbox, context.Options, handshake.Silo);
         int maxFrameBytes = context.Options.FrameBytesMax;
         _decoder = FrameDecoder.ForLink(new ReassemblyLimits(maxFrameBytes, (int)Math.Min(2L * maxFrameBytes, int.MaxValue)));
         _snapshot = new SnapshotAssembler(context.Options.SnapshotBytesMax);
@@ -58,7 +58,7 @@ internal sealed class LinkConnection
 
     public ByteString Process => _handshake.Process;
 
-    public OutgoingForwards Forwards { get; }
+    public OutgoingForwardedRequests Forwards { get; }
 
     /// <summary>
     /// Completes when this connection delivers no more messages and the host has been notified. The task never faults.
@@ -168,7 +168,7 @@ internal sealed class LinkConnection
         List<LinkFrame> frames = [];
         while (true)
         {
-            LinkRead read = await _socket.ReceiveAsync(_aborted.Token);
+            LinkReadResult read = await _socket.ReceiveAsync(_aborted.Token);
             if (read.Problem is not null || read.Bytes.IsEmpty)
                 return read.Problem;
             _counters.Received(read.Bytes.Length);

@@ -29,7 +29,7 @@ namespace Coordinator.Server.Orleans;
 [PreferLocalPlacement]
 [GrainType("coordinator.connection")]
 internal sealed class ConnectionGrain(
-    IReadOnlyList<GroupGateway> gateways, ClusterIdentity cluster, IOptions<HttpInterfaceOptions> options, SiloEnding ending,
+    IReadOnlyList<GroupGateway> gateways, ClusterIdentity cluster, IOptions<HttpInterfaceOptions> options, SiloStoppingSignal ending,
     IClusterMembershipService membership, ILoggerFactory logs)
     : Grain, IConnectionGrain
 {
@@ -134,7 +134,7 @@ internal sealed class ConnectionGrain(
     private Task Open()
     {
         _polledAt = _time.GetTimestamp();
-        _watch = _time.CreateTimer(_ => GiveUpIfUnresponsive(), null, MaxSilence / 4, MaxSilence / 4);
+        _watch = _time.CreateTimer(_ => CloseIfUnresponsive(), null, MaxSilence / 4, MaxSilence / 4);
         string id = this.GetPrimaryKey().ToString();
         // The connection outlives this call, so run it outside the grain's scheduler and the call's execution context.
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
@@ -154,7 +154,7 @@ internal sealed class ConnectionGrain(
                 SiloId = id,
                 ProtocolVersion = Limits.ProtocolVersion,
             };
-            WireSettings settings = new(new CheckedGateway(gateways, options.Value, logger), welcome, options.Value, _time, logger);
+            WireSettings settings = new(new ValidatingGateway(gateways, options.Value, logger), welcome, options.Value, _time, logger);
             using WireConnection connection = new(_channel.OtherEnd, settings, id, Caller.Orleans);
             await connection.RunAsync(_stopping.Token);
         }
@@ -175,7 +175,7 @@ internal sealed class ConnectionGrain(
     /// <summary>
     /// Closes the connection if the client has stopped polling. A live client always has a poll pending.
     /// </summary>
-    private void GiveUpIfUnresponsive()
+    private void CloseIfUnresponsive()
     {
         if (Volatile.Read(ref _polls) == 0 && _time.GetElapsedTime(Volatile.Read(ref _polledAt)) > MaxSilence)
             _channel.Abort();

@@ -59,10 +59,10 @@ public static class CoordinatorSiloBuilderExtensions
         builder.Services.PostConfigureAll<OrleansJsonSerializerOptions>(FormerTypeNames.Write);
         builder.Services.PostConfigureAll<SystemTextJsonGrainStorageSerializerOptions>(
             json => json.JsonSerializerOptions.Converters.Add(new FencedStateJsonConverter()));
-        builder.Services.AddSingleton<SiloEnding>();
-        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<SiloEnding>());
+        builder.Services.AddSingleton<SiloStoppingSignal>();
+        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<SiloStoppingSignal>());
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, GrainsSessionCloser>();
-        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SecretKeyReport>();
+        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SecretKeyIdPublisher>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, AbandonedSessionsLifecycle>();
         builder.Services.AddSingleton<IGrainGateway, GrainGateway>();
         return builder.AddOrleansGroup(tables, membership);

@@ -7,10 +7,10 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.Server.Orleans;
 
 /// <inheritdoc cref="IGrainGateway"/>
-internal sealed class GrainGateway(IReadOnlyList<GroupGateway> groups, IOptions<HttpInterfaceOptions> options, SiloEnding ending, ILoggerFactory logs)
+internal sealed class GrainGateway(IReadOnlyList<GroupGateway> groups, IOptions<HttpInterfaceOptions> options, SiloStoppingSignal ending, ILoggerFactory logs)
     : IGrainGateway
 {
-    private readonly CheckedGateway _gateway = new(groups, options.Value, logs.CreateLogger("Coordinator.Silo.Orleans"));
+    private readonly ValidatingGateway _gateway = new(groups, options.Value, logs.CreateLogger("Coordinator.Silo.Orleans"));
 
     public int Groups => _gateway.Groups;
 

@@ -10,7 +10,7 @@ namespace Coordinator.Server.Orleans;
 /// instead of when the session expires.
 /// </summary>
 internal sealed class GrainsSessionCloser(
-    IServiceProvider services, ISiloStatusOracle silos, SiloEnding ending) : ILifecycleParticipant<ISiloLifecycle>
+    IServiceProvider services, ISiloStatusOracle silos, SiloStoppingSignal ending) : ILifecycleParticipant<ISiloLifecycle>
 {
     // Grains use IGrainFactory, and the application's other services use IClusterClient. Both are resolved lazily,
     // because they are created together with the silo.

@@ -13,7 +13,7 @@ namespace Coordinator.Server.Orleans;
 /// </summary>
 /// <param name="timeout">The time without a heartbeat after which other silos can mark this silo as dead.</param>
 internal sealed class HeartbeatMembership(
-    TimeSpan timeout, IMembershipTable table, SiloProbes probes, IOptions<ClusterMembershipOptions> membership,
+    TimeSpan timeout, IMembershipTable table, SiloProbeResults probes, IOptions<ClusterMembershipOptions> membership,
     IOptionsMonitor<ClusterMembershipOptions> monitored, IOptions<ConnectionOptions> connections, ISiloStatusOracle silos)
     : ILifecycleParticipant<ISiloLifecycle>
 {
@@ -27,16 +27,16 @@ internal sealed class HeartbeatMembership(
     {
         silo.Configure<ClusterMembershipOptions>(options => options.EvictWhenMaxJoinAttemptTimeExceeded = false);
         silo.Configure<ConnectionOptions>(options => options.ConnectionRetryDelay = ConnectionRetryDelay);
-        silo.Services.AddSingleton<IHeartbeats, ServerHeartbeats>();
+        silo.Services.AddSingleton<IHeartbeatStore, ServerHeartbeats>();
         silo.Services.AddSingleton<SiloLifecycleSubject, PartitionTolerantLifecycle>();
-        silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, JoinCheck>();
+        silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SiloJoinGate>();
         silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(
             services => ActivatorUtilities.CreateInstance<HeartbeatMembership>(services, timeout));
     }
 
     public void Participate(ISiloLifecycle lifecycle)
     {
-        ((ObservedMembershipTable)table).HeartbeatTimeout = timeout;
+        ((SkewTolerantMembershipTable)table).HeartbeatTimeout = timeout;
         probes.Changed += LimitWaits;
         lifecycle.Subscribe(nameof(LimitWaits), ServiceLifecycleStage.Active, _ => Task.CompletedTask, _ =>
         {

@@ -9,7 +9,7 @@ namespace Coordinator.Server.Orleans;
 /// A silo lifecycle whose start does not require a response from every active silo. One cut link, or one application
 /// instance with a starved thread pool, would otherwise prevent the start.
 /// </summary>
-internal sealed class PartitionTolerantLifecycle(SiloProbes probes, OrleansGroupOptions options, ILoggerFactory loggers)
+internal sealed class PartitionTolerantLifecycle(SiloProbeResults probes, OrleansGroupOptions options, ILoggerFactory loggers)
     : SiloLifecycleSubject(loggers.CreateLogger<SiloLifecycleSubject>())
 {
     /// <summary>The name under which Orleans exchanges load statistics, which peer placement does not use.</summary>

@@ -35,9 +35,9 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
         _address = address;
         _isSiloGiven = silo != 0;
         _isGatewayGiven = gateway != 0;
-        (int keptSilo, int keptGateway) = ReadKept();
-        Silo = _isSiloGiven ? silo : KeptOrFree(keptSilo, first);
-        Gateway = _isGatewayGiven ? gateway : KeptOrFree(keptGateway, FirstGateway);
+        (int keptSilo, int keptGateway) = ReadSaved();
+        Silo = _isSiloGiven ? silo : SavedOrFree(keptSilo, first);
+        Gateway = _isGatewayGiven ? gateway : SavedOrFree(keptGateway, FirstGateway);
     }
 
     public int Silo { get; private set; }
@@ -94,7 +94,7 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
             reservation.Dispose();
     }
 
-    private (int Silo, int Gateway) ReadKept()
+    private (int Silo, int Gateway) ReadSaved()
     {
         string[] words = File.Exists(_file) ? File.ReadAllText(_file).Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries) : [];
         return words is [var silo, var gateway] && IsPort(silo, out int siloPort) && IsPort(gateway, out int gatewayPort)
@@ -105,7 +105,7 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
     private static bool IsPort(string text, out int port) =>
         int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out port) && port is > 0 and <= IPEndPoint.MaxPort;
 
-    private int KeptOrFree(int kept, int from) => TryReserve(kept) ? kept : FirstFree(from);
+    private int SavedOrFree(int kept, int from) => TryReserve(kept) ? kept : FirstFree(from);
 
     private int FirstFree(int from) => Enumerable.Range(from, Math.Max(0, IPEndPoint.MaxPort - from)).FirstOrDefault(TryReserve);
 

@@ -20,7 +20,7 @@ internal static class FailedRolloutCanceler
 
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(5);
 
-    public static async Task DropAsync(CheckedGateway gateway, IEnumerable<FailedRelease> failed, ILogger log, CancellationToken abandoned)
+    public static async Task DropAsync(ValidatingGateway gateway, IEnumerable<FailedRelease> failed, ILogger log, CancellationToken abandoned)
     {
         foreach (FailedRelease one in failed)
         {

@@ -7,7 +7,7 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 namespace Coordinator.Server.Rollouts;
 
 /// <summary>Reads and writes settings rollouts through the gateway, with the permissions of the given caller.</summary>
-internal sealed class GatewayRolloutStore(CheckedGateway gateway, Caller caller) : IRolloutStore
+internal sealed class GatewayRolloutStore(ValidatingGateway gateway, Caller caller) : IRolloutStore
 {
     private bool _hasFoundInstances;
 

@@ -13,7 +13,7 @@ namespace Coordinator.Server.Rollouts;
 /// identity, and only with the labels and rollouts that the access policy allows the caller to claim.
 /// </remarks>
 internal sealed class InstanceReportHandler(
-    CheckedGateway gateway, GroupGateway group, Caller caller, AccessRejections? rejections, CancellationToken abandoned)
+    ValidatingGateway gateway, GroupGateway group, Caller caller, AccessRejections? rejections, CancellationToken abandoned)
 {
     private const int IgnoredNextMs = 5_000;
 
@@ -27,8 +27,8 @@ internal sealed class InstanceReportHandler(
     {
         string prefix = request.ReportInstance?.Prefix ?? request.FindInstances.Prefix;
         Query read = ReadOf(prefix);
-        if (await AskAsync(read) is { Error: not ErrorCode.Ok } denial)
-            return Reject(request, denial.Error, denial.Error == ErrorCode.PermissionDenied ? DenialText.Of(caller, read) : denial.Message);
+        if (await RequestAsync(read) is { Error: not ErrorCode.Ok } denial)
+            return Reject(request, denial.Error, denial.Error == ErrorCode.PermissionDenied ? PermissionDeniedMessage.Of(caller, read) : denial.Message);
         if (request.ReportInstance is { } claimed)
         {
             // Acknowledge a report that does not count. The instance is allowed to read the settings, and it follows
@@ -37,7 +37,7 @@ internal sealed class InstanceReportHandler(
                 return new ClusterAnswer { Instances = new InstanceReports { NextMs = IgnoredNextMs } };
             request = new ClusterRequest { Group = request.Group, ReportInstance = report };
         }
-        ClusterAnswer response = await new RolloutCanaries(gateway, group, abandoned).ForwardAsync(request);
+        ClusterAnswer response = await new CanaryRegistry(gateway, group, abandoned).ForwardAsync(request);
         return response.Instances?.Refusal switch
         {
             null or ErrorCode.Ok => response,
@@ -54,7 +54,7 @@ internal sealed class InstanceReportHandler(
         if (caller.Identity.Operator)
             return report;
         // Every message and list that names the instance then also shows who reported it.
-        if (!caller.NamesItself)
+        if (!caller.UsesClientName)
             report.Name = Qualify(report.Name, report.Identity);
         if (!await IsAllowedAsync(ReportOf(claimed.Prefix, claimed.Labels)))
         {
@@ -73,7 +73,7 @@ internal sealed class InstanceReportHandler(
             if (other.Key == claimed.Prefix || await IsAllowedAsync(ReadOf(other.Key)))
                 continue;
             foreach (SettingsVersion source in other)
-                GuardedWrite.Withhold(source);
+                ValidatedSettingsWrite.Withhold(source);
         }
         report.Releases.Clear();
         foreach (InstanceRelease rollout in claimed.Releases)
@@ -87,14 +87,14 @@ internal sealed class InstanceReportHandler(
     /// <summary>Checks a claim of a report, and records the denial if the policy does not allow the claim.</summary>
     private async Task<bool> IsAllowedAsync(Query query)
     {
-        QueryAnswer response = await AskAsync(query);
+        QueryAnswer response = await RequestAsync(query);
         if (response.Error is not (ErrorCode.Ok or ErrorCode.PermissionDenied or ErrorCode.Unauthenticated))
             throw Rejection.Of(response.Error, response.Message);
         rejections?.Note(caller, ClusterRequest.RequestOneofCase.ReportInstance, response.Error);
         return response.Error == ErrorCode.Ok;
     }
 
-    private async Task<QueryAnswer> AskAsync(Query query) => caller.Identity.Operator ? new QueryAnswer() : await group.QueryAsync(query, abandoned);
+    private async Task<QueryAnswer> RequestAsync(Query query) => caller.Identity.Operator ? new QueryAnswer() : await group.QueryAsync(query, abandoned);
 
     private Query ReadOf(string prefix) => new()
     {

@@ -15,9 +15,9 @@ namespace Coordinator.Server.Rollouts;
 /// A stored record names the identity that created the rollout. It never contains the previous value of a secret, and
 /// contains the new value only until the rollout ends.
 /// </remarks>
-internal sealed class RolloutRecordSanitizer(CheckedGateway gateway, Caller caller, CancellationToken abandoned)
+internal sealed class RolloutRecordSanitizer(ValidatingGateway gateway, Caller caller, CancellationToken abandoned)
 {
-    public static bool AreIn(Command command) => SecretValues.PutsOf(command).Any(put => ReleaseNames.IsRelease(put.Key));
+    public static bool AreIn(Command command) => SecretValueProtector.PutsOf(command).Any(put => ReleaseNames.IsRelease(put.Key));
 
     /// <summary>
     /// Returns the step of a rollout that a command performs. A command that differs from the steps of
@@ -47,7 +47,7 @@ internal sealed class RolloutRecordSanitizer(CheckedGateway gateway, Caller call
         static RolloutState? StateOf(ConfigOperation operation) => operation.Put is { } put ? StoredRollout.Read(put.Key, put.Value.Span)?.State : null;
     }
 
-    public static bool IsSecret(RolloutChange change, CheckedGateway gateway) => change.LacksPreviousValue || gateway.HasSecretPrefix(change.Key);
+    public static bool IsSecret(RolloutChange change, ValidatingGateway gateway) => change.LacksPreviousValue || gateway.HasSecretPrefix(change.Key);
 
     /// <summary>
     /// Returns a corrected copy of the command. The original is not modified, because it may be sent again.
@@ -56,7 +56,7 @@ internal sealed class RolloutRecordSanitizer(CheckedGateway gateway, Caller call
     public async Task<Command> CorrectAsync(Command command, int group)
     {
         Command corrected = command.Clone();
-        foreach (PutConfig put in SecretValues.PutsOf(corrected).Where(put => ReleaseNames.IsRelease(put.Key)))
+        foreach (PutConfig put in SecretValueProtector.PutsOf(corrected).Where(put => ReleaseNames.IsRelease(put.Key)))
         {
             if (StoredRollout.Read(put.Key, put.Value.Span) is not { } claimed)
                 continue;
@@ -74,7 +74,7 @@ internal sealed class RolloutRecordSanitizer(CheckedGateway gateway, Caller call
         string? reason = claimed.Reason is { } given && !given.StartsWith("by ", StringComparison.Ordinal) ? given : null;
         if (claimed.State == RolloutState.Dropped && reason is null)
             claimed = claimed with { Reason = $"by {NameFor(claimed.Reason?["by ".Length..] ?? "")}" };
-        else if (claimed.State == RolloutState.Dropped && !caller.NamesItself)
+        else if (claimed.State == RolloutState.Dropped && !caller.UsesClientName)
             claimed = claimed with { Reason = $"by {NameFor("")}: {reason}" };
         // Any writer can publish or drop a rollout, which keeps the name of its creator.
         return NameFor(claimed.By) == claimed.By || await ContinuesStoredAsync(key, claimed) ? claimed : claimed with { By = NameFor(claimed.By) };
@@ -82,7 +82,7 @@ internal sealed class RolloutRecordSanitizer(CheckedGateway gateway, Caller call
 
     /// <summary>Returns the caller's identity, or the name that it claims if it has no identity of its own.</summary>
     private string NameFor(string? claimed) =>
-        AccessRules.RecordedName(caller.NamesItself ? new Identity { Name = claimed ?? "" } : caller.Identity);
+        AccessRules.RecordedName(caller.UsesClientName ? new Identity { Name = claimed ?? "" } : caller.Identity);
 
     private async Task<bool> ContinuesStoredAsync(string key, StoredRollout next) =>
         next.State is RolloutState.Published or RolloutState.Dropped

@@ -43,7 +43,7 @@ internal static class SettingsWriteValidator
     /// <param name="proposed">The form of the command that is written to the log.</param>
     /// <exception cref="CoordinatorException">An instance rejected the changes, or the validation failed.</exception>
     public static async Task<CommandAnswer> ExecuteAsync(
-        CheckedGateway gateway, GroupGateway group, IReadOnlyList<string> prefixes, Command command, Command proposed, Caller caller,
+        ValidatingGateway gateway, GroupGateway group, IReadOnlyList<string> prefixes, Command command, Command proposed, Caller caller,
         CancellationToken abandoned)
     {
         // The caller has validated the change. That grants nothing new, because any writer can roll out unchecked.
@@ -54,12 +54,12 @@ internal static class SettingsWriteValidator
             foreach (IGrouping<string, SettingsVersion> same in sources.GroupBy(source => source.Prefix))
             {
                 if (!await IsAllowedAsync(group, Permission.Read, [same.Key], caller, abandoned))
-                    same.ToList().ForEach(GuardedWrite.Withhold);
+                    same.ToList().ForEach(ValidatedSettingsWrite.Withhold);
             }
-            return new CommandAnswer(await GuardedWrite.ExecuteAsync(gateway, group, proposed, sources, abandoned))
+            return new CommandAnswer(await ValidatedSettingsWrite.ExecuteAsync(gateway, group, proposed, sources, abandoned))
             {
                 RequiresValidation = BranchesOf(command).Any(branch => branch.Any(operation => IsChecked(operation, prefixes))),
-                Encrypted = SecretValues.PutsOf(command).All(put => gateway.IsSecret(put.Key)),
+                Encrypted = SecretValueProtector.PutsOf(command).All(put => gateway.IsSecret(put.Key)),
             };
         }
         long began = Stopwatch.GetTimestamp();
@@ -68,7 +68,7 @@ internal static class SettingsWriteValidator
             IReadOnlyList<InstanceSummary> checks = await ValidateAsync(gateway, group, prefixes, command, caller, began, abandoned);
             if (checks.Count == 0)
                 return await group.ExecuteAsync(proposed, abandoned);
-            CommandAnswer response = await GuardedWrite.ExecuteAsync(gateway, group, proposed, new ReleaseCheck(checks).Basis.Sources, abandoned);
+            CommandAnswer response = await ValidatedSettingsWrite.ExecuteAsync(gateway, group, proposed, new ReleaseCheck(checks).Basis.Sources, abandoned);
             if (response.Result.Error != ErrorCode.ReleaseNotChecked || Stopwatch.GetElapsedTime(began) > WaitTimeout - MinRetryTime)
                 return new CommandAnswer(response) { Checks = { checks } };
         }
@@ -78,7 +78,7 @@ internal static class SettingsWriteValidator
     /// <returns>The instances that were asked, and their responses.</returns>
     /// <exception cref="CoordinatorException">An instance rejected the changes, or the validation failed.</exception>
     private static async Task<IReadOnlyList<InstanceSummary>> ValidateAsync(
-        CheckedGateway gateway, GroupGateway group, IReadOnlyList<string> prefixes, Command command, Caller caller, long began, CancellationToken abandoned)
+        ValidatingGateway gateway, GroupGateway group, IReadOnlyList<string> prefixes, Command command, Caller caller, long began, CancellationToken abandoned)
     {
         try
         {
@@ -127,7 +127,7 @@ internal static class SettingsWriteValidator
     };
 
     private static async Task<IReadOnlyList<InstanceSummary>> CheckAsync(
-        CheckedGateway gateway, string prefix, IReadOnlyList<RolloutChange> changes, long began, CancellationToken abandoned)
+        ValidatingGateway gateway, string prefix, IReadOnlyList<RolloutChange> changes, long began, CancellationToken abandoned)
     {
         TimeSpan left = WaitTimeout - Stopwatch.GetElapsedTime(began);
         if (!await Turns.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, abandoned))

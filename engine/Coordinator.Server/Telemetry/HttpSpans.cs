@@ -22,7 +22,7 @@ internal static class HttpSpans
     /// Makes ASP.NET Core add the standard OpenTelemetry tags to request spans. Call this method before the web server
     /// is created.
     /// </summary>
-    public static void AskForTags() => AppContext.SetSwitch(TagsLeftOut, false);
+    public static void EnableTags() => AppContext.SetSwitch(TagsLeftOut, false);
 
     public static void Name(HttpContext context, HttpRoute route)
     {

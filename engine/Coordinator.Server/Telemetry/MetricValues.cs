@@ -61,7 +61,7 @@ internal sealed class ObservedValues(Instrument instrument) : MetricValues(instr
 
 internal sealed class CountedValues(Instrument instrument) : MetricValues(instrument)
 {
-    private readonly SeriesByTags<Sum> _series = new(() => new Sum());
+    private readonly MetricSeriesMap<Sum> _series = new(() => new Sum());
 
     public override void Record(double value, ReadOnlySpan<KeyValuePair<string, object?>> tags)
     {
@@ -93,12 +93,12 @@ internal sealed class HistogramValues : MetricValues
     private static readonly double[] DefaultBounds = [0, 5, 10, 25, 50, 75, 100, 250, 500, 750, 1_000, 2_500, 5_000, 7_500, 10_000];
 
     private readonly double[] _bounds;
-    private readonly SeriesByTags<Buckets> _series;
+    private readonly MetricSeriesMap<Buckets> _series;
 
     public HistogramValues(Instrument instrument) : base(instrument)
     {
         _bounds = BoundsOf(instrument);
-        _series = new SeriesByTags<Buckets>(() => new Buckets(_bounds.Length + 1));
+        _series = new MetricSeriesMap<Buckets>(() => new Buckets(_bounds.Length + 1));
     }
 
     public override void Record(double value, ReadOnlySpan<KeyValuePair<string, object?>> tags)

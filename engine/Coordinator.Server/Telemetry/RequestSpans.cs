@@ -41,7 +41,7 @@ internal static class RequestSpans
             return;
         span.SetTag("error.type", Enum.GetName(error));
         // Only server errors mark the span as failed. An error such as "lock not acquired" is a normal response.
-        if (Problems.StatusOf(error) >= StatusCodes.Status500InternalServerError)
+        if (ProblemDetailsWriter.StatusOf(error) >= StatusCodes.Status500InternalServerError)
             span.SetStatus(ActivityStatusCode.Error);
     }
 

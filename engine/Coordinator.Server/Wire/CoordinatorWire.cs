@@ -44,13 +44,13 @@ public static class CoordinatorWire
         ArgumentNullException.ThrowIfNull(app);
         ArgumentNullException.ThrowIfNull(welcome);
         app.EnsureRequiredMiddleware(gateways);
-        HttpInterfaceOptions options = InterfaceServices.OptionsOf(app);
-        ILogger logger = InterfaceServices.LoggerOf(app);
+        HttpInterfaceOptions options = ClientInterfaceServices.OptionsOf(app);
+        ILogger logger = ClientInterfaceServices.LoggerOf(app);
         Welcome reported = welcome.Clone();
         reported.Groups = gateways.Count;
         reported.ProtocolVersion = Limits.ProtocolVersion;
-        WireSettings settings = new(InterfaceServices.GatewayOf(app, gateways), reported, options, InterfaceServices.TimeOf(app), logger);
-        CancellationToken stopping = InterfaceServices.StoppingOf(app);
+        WireSettings settings = new(ClientInterfaceServices.GatewayOf(app, gateways), reported, options, ClientInterfaceServices.TimeOf(app), logger);
+        CancellationToken stopping = ClientInterfaceServices.StoppingOf(app);
         // WebSocket pings detect a dead connection within PingInterval plus PingTimeout.
         app.UseWebSockets(new WebSocketOptions
         {
@@ -70,13 +70,13 @@ public static class CoordinatorWire
             // Kestrel closes the connection after any response whose Connection header lacks "keep-alive". Include
             // "close" in the header, so that the client expects this.
             context.Response.Headers.Connection = "upgrade, close";
-            await Problems.WriteAsync(context, ErrorCode.InvalidRequest,
+            await ProblemDetailsWriter.WriteAsync(context, ErrorCode.InvalidRequest,
                 "This path requires a WebSocket connection.", status: StatusCodes.Status426UpgradeRequired);
             return;
         }
         using WebSocketChannel channel = new(await context.WebSockets.AcceptWebSocketAsync());
         HttpSpans.Leave();
-        using WireConnection connection = new(channel, settings, context.Connection.Id, InterfaceServices.CallerOf(context));
+        using WireConnection connection = new(channel, settings, context.Connection.Id, ClientInterfaceServices.CallerOf(context));
         try
         {
             await connection.RunAsync(stopping);

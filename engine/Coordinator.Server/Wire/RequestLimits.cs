@@ -13,24 +13,24 @@ internal sealed class RequestLimits(HttpInterfaceOptions options)
 {
     public const string Stopping = "This server is stopping.";
 
-    public static OpenRequestKind KindOf(ClientFrame frame) => frame.BodyCase switch
+    public static PendingRequestKind KindOf(ClientFrame frame) => frame.BodyCase switch
     {
-        ClientFrame.BodyOneofCase.KeepAlive => OpenRequestKind.KeepAlive,
-        ClientFrame.BodyOneofCase.Watch => OpenRequestKind.Watch,
-        ClientFrame.BodyOneofCase.Command when frame.Command.AcquireLock is { WaitUs: not 0 } => OpenRequestKind.Wait,
-        ClientFrame.BodyOneofCase.Command when RequestQuota.IsReturn(frame.Command.OperationCase) => OpenRequestKind.Return,
-        _ => OpenRequestKind.Request,
+        ClientFrame.BodyOneofCase.KeepAlive => PendingRequestKind.KeepAlive,
+        ClientFrame.BodyOneofCase.Watch => PendingRequestKind.Watch,
+        ClientFrame.BodyOneofCase.Command when frame.Command.AcquireLock is { WaitUs: not 0 } => PendingRequestKind.Wait,
+        ClientFrame.BodyOneofCase.Command when RequestRateLimiter.IsReturn(frame.Command.OperationCase) => PendingRequestKind.Return,
+        _ => PendingRequestKind.Request,
     };
 
     /// <summary>
     /// Returns an error code if the connection has reached its limit for this kind of request, otherwise null.
     /// </summary>
     /// <param name="open">The number of pending requests of this kind.</param>
-    public ErrorCode? CheckLimit(OpenRequestKind kind, int open)
+    public ErrorCode? CheckLimit(PendingRequestKind kind, int open)
     {
         if (open < MaxOf(kind))
             return null;
-        return kind == OpenRequestKind.Watch ? ErrorCode.TooManyWatches : ErrorCode.Overloaded;
+        return kind == PendingRequestKind.Watch ? ErrorCode.TooManyWatches : ErrorCode.Overloaded;
     }
 
     public ServerFrame Respond(ClientFrame frame, ErrorCode code)
@@ -71,6 +71,6 @@ internal sealed class RequestLimits(HttpInterfaceOptions options)
         return response.CalculateSize();
     }
 
-    private int MaxOf(OpenRequestKind kind) =>
-        kind == OpenRequestKind.Watch ? options.WatchesPerConnectionMax : options.OpenRequestsPerConnectionMax;
+    private int MaxOf(PendingRequestKind kind) =>
+        kind == PendingRequestKind.Watch ? options.WatchesPerConnectionMax : options.OpenRequestsPerConnectionMax;
 }

@@ -15,7 +15,7 @@ namespace Coordinator.Server.Wire;
 /// wait for each other. If a watcher's send queue is full, the watcher leaves the shared query, sends the batch on its
 /// own and then rejoins. This type is thread-safe.
 /// </remarks>
-internal sealed class SharedWatches(CheckedGateway gateway)
+internal sealed class SharedWatches(ValidatingGateway gateway)
 {
     /// <summary>
     /// A query is shared only if at least this many watchers watch the same data. With fewer watchers, sharing is not
@@ -24,8 +24,8 @@ internal sealed class SharedWatches(CheckedGateway gateway)
     public const int MinWatchers = 8;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<Question, int> _watchers = [];
-    private readonly Dictionary<Question, Audience> _waiting = [];
+    private readonly Dictionary<WatchQuery, int> _watchers = [];
+    private readonly Dictionary<WatchQuery, WatcherGroup> _waiting = [];
 
     /// <summary>Registers a watcher.</summary>
     /// <param name="watch">A watch that has passed validation.</param>
@@ -50,7 +50,7 @@ internal sealed class SharedWatches(CheckedGateway gateway)
         }
     }
 
-    private int CountOf(Question subject)
+    private int CountOf(WatchQuery subject)
     {
         lock (_lock)
             return _watchers[subject];
@@ -58,13 +58,13 @@ internal sealed class SharedWatches(CheckedGateway gateway)
 
     private async Task<Queue<WatchPage>> FollowAsync(Watcher watcher, CancellationToken abandoned)
     {
-        Question question = new(watcher.Subject.Group, watcher.Next);
+        WatchQuery question = new(watcher.Subject.Group, watcher.Next);
         TaskCompletionSource<IReadOnlyList<WatchPage>> left = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        Audience? begun = null;
+        WatcherGroup? begun = null;
         lock (_lock)
         {
-            if (!_waiting.TryGetValue(question, out Audience? audience))
-                _waiting.Add(question, audience = begun = new Audience(question));
+            if (!_waiting.TryGetValue(question, out WatcherGroup? audience))
+                _waiting.Add(question, audience = begun = new WatcherGroup(question));
             watcher.Left = left;
             audience.Add(watcher);
         }
@@ -78,7 +78,7 @@ internal sealed class SharedWatches(CheckedGateway gateway)
 
     private void Leave(Watcher watcher)
     {
-        Audience? audience;
+        WatcherGroup? audience;
         lock (_lock)
         {
             if ((audience = watcher.Audience) is null)
@@ -96,7 +96,7 @@ internal sealed class SharedWatches(CheckedGateway gateway)
     /// handed to the watchers. Otherwise, each watcher would have to read it again separately, and the history might be
     /// compacted by then.
     /// </summary>
-    private async Task ServeAsync(Audience audience, Caller caller)
+    private async Task ServeAsync(WatcherGroup audience, Caller caller)
     {
         List<WatchPage> owed = [];
         try
@@ -134,7 +134,7 @@ internal sealed class SharedWatches(CheckedGateway gateway)
 
     /// <summary>Delivers a batch of watch events to all watchers that share the query.</summary>
     /// <returns>False if no watchers are left.</returns>
-    private bool Report(Audience audience, WatchPage page)
+    private bool Report(WatcherGroup audience, WatchPage page)
     {
         ByteString encoded = page.ToByteString();
         Watch next = After(audience.Question.Watch, page);
@@ -169,15 +169,15 @@ internal sealed class SharedWatches(CheckedGateway gateway)
         return position.Next();
     }
 
-    internal sealed record Question(int Group, Watch Watch);
+    internal sealed record WatchQuery(int Group, Watch Watch);
 
     /// <summary>
     /// A set of watchers that share one query. The set stays registered while it has members. Its cancellation token is
     /// canceled when the last member leaves. The object owns no timer or wait handle and needs no disposal.
     /// </summary>
-    internal sealed class Audience(Question question) : CancellationTokenSource
+    internal sealed class WatcherGroup(WatchQuery question) : CancellationTokenSource
     {
-        public Question Question { get; set; } = question;
+        public WatchQuery Question { get; set; } = question;
 
         public HashSet<Watcher> Members { get; } = [];
 
@@ -202,7 +202,7 @@ internal sealed class SharedWatches(CheckedGateway gateway)
         /// Identifies the watched data and the caller, but not the position in the event history. Watchers can share a
         /// query if their subjects are equal.
         /// </summary>
-        public Question Subject { get; } = new(group, SubjectOf(watch));
+        public WatchQuery Subject { get; } = new(group, SubjectOf(watch));
 
         /// <summary>
         /// The watch request that fetches the next changes. The request starts after the last delivered batch of
@@ -212,7 +212,7 @@ internal sealed class SharedWatches(CheckedGateway gateway)
 
         public Caller Caller => caller;
 
-        public Audience? Audience { get; set; }
+        public WatcherGroup? Audience { get; set; }
 
         public TaskCompletionSource<IReadOnlyList<WatchPage>>? Left { get; set; }
 

@@ -9,7 +9,7 @@ namespace Coordinator.Server.Wire;
 
 /// <summary>The settings and state that all connections of a silo share.</summary>
 internal sealed record WireSettings(
-    CheckedGateway Gateway, Welcome Welcome, HttpInterfaceOptions Options, TimeProvider Time, ILogger Logger)
+    ValidatingGateway Gateway, Welcome Welcome, HttpInterfaceOptions Options, TimeProvider Time, ILogger Logger)
 {
     public SharedWatches Watches { get; } = new(Gateway);
 }
@@ -32,7 +32,7 @@ internal sealed class WireConnection : IDisposable
     private readonly WireReader _reader;
     private readonly WireOutbox _outbox;
     private readonly SessionEndSubscriptions _watches;
-    private readonly WireRequests _requests;
+    private readonly WireRequestHandler _requests;
 
     public WireConnection(IMessageChannel channel, WireSettings settings, string id, Caller caller)
     {
@@ -44,7 +44,7 @@ internal sealed class WireConnection : IDisposable
         _outbox = new WireOutbox(channel, settings.Options);
         _watches = new SessionEndSubscriptions(settings.Gateway.Gateways,
             ended => _outbox.Send(new ServerFrame { SessionEnded = ended }), settings.Options.SessionsPerConnectionMax);
-        _requests = new WireRequests(settings.Gateway, settings.Watches, _outbox, _watches, settings.Options, caller);
+        _requests = new WireRequestHandler(settings.Gateway, settings.Watches, _outbox, _watches, settings.Options, caller);
     }
 
     public async Task RunAsync(CancellationToken stopping)

@@ -33,7 +33,7 @@ internal sealed class WireOutbox(IMessageChannel channel, HttpInterfaceOptions o
     private CancellationTokenSource _sendTimeout = new();
 
     // A budget of one unit is a fair lock. Unlike SemaphoreSlim, it resumes its waiters without the thread pool.
-    private readonly ResponseBudget _turns = new(1);
+    private readonly ResponseMemoryBudget _turns = new(1);
     private TaskCompletionSource? _room;
     private long _waitingBytes;
 
@@ -84,7 +84,7 @@ internal sealed class WireOutbox(IMessageChannel channel, HttpInterfaceOptions o
     /// </summary>
     public async Task WhenRoomAsync(Action send, CancellationToken abandoned)
     {
-        using ResponseBudget.Share turn = _turns.Open();
+        using ResponseMemoryBudget.Share turn = _turns.Open();
         await turn.ReserveAsync(1, abandoned);
         abandoned.ThrowIfCancellationRequested();
         await WhenRoomAsync(abandoned);

@@ -76,7 +76,7 @@ internal sealed class ImportPlan
 
     /// <summary>Computes the plan.</summary>
     /// <exception cref="ArgumentException">A setting cannot be stored.</exception>
-    public static ImportPlan Make(
+    public static ImportPlan Create(
         string prefix, IReadOnlyList<Setting> settings, IReadOnlyList<ConfigEntry> present, bool deletesOthers)
     {
         ImportPlan plan = new(prefix, present, deletesOthers);

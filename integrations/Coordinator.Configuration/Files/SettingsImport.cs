@@ -64,7 +64,7 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
         {
             ConfigSnapshot present =
                 await configuration.SnapshotAsync(prefix, cancellationToken: cancellationToken).ConfigureAwait(false);
-            ImportPlan plan = ImportPlan.Make(prefix, settings, present.Entries, options.DeleteOmittedKeys);
+            ImportPlan plan = ImportPlan.Create(prefix, settings, present.Entries, options.DeleteOmittedKeys);
             ImportResult result = plan.ToResult();
             if (options.DryRun || plan.IsEmpty)
                 return Join(done, result);
@@ -214,7 +214,7 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
         {
             ConfigSnapshot then = await configuration
                 .SnapshotAsync(prefix, new ReadOptions { Revision = revision }, cancellationToken).ConfigureAwait(false);
-            return ImportPlan.Make(prefix, settings, then.Entries, options.DeleteOmittedKeys).IsEmpty;
+            return ImportPlan.Create(prefix, settings, then.Entries, options.DeleteOmittedKeys).IsEmpty;
         }
         // The revision of the import has been compacted, so the result cannot be verified. Return false, so that the
         // next attempt compares with the current state.

@@ -20,7 +20,7 @@ internal static class RolloutPlanner
         if (options.Deletions.FirstOrDefault(path => written.Overlaps(SettingPath.Of(path))) is { } both)
             throw new ArgumentException($"The rollout both sets and deletes \"{both}\".", nameof(options));
         ConfigSnapshot present = await configuration.SnapshotAsync(prefix, cancellationToken: cancellationToken).ConfigureAwait(false);
-        ImportResult result = ImportPlan.Make(prefix, settings, present.Entries, options.DeleteOmittedKeys).ToResult();
+        ImportResult result = ImportPlan.Create(prefix, settings, present.Entries, options.DeleteOmittedKeys).ToResult();
         if (options.Deletions.Count > 0)
             result = WithDeletions(result, prefix, present.Entries, deleted);
         // A setting that already has the wanted value is not a change, but the canaries of an active rollout would keep

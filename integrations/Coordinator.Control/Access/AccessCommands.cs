@@ -55,7 +55,7 @@ internal static class AccessCommands
                 throw new FormatException($"{path} is not valid JSON: {e.Message}", e);
             }
             using SiloApi api = Connection.OpenHttp(parsed);
-            JsonObject response = await api.AskAsync(HttpMethod.Put, Path, policy, isRepeatable: false, cancelled);
+            JsonObject response = await api.RequestAsync(HttpMethod.Put, Path, policy, isRepeatable: false, cancelled);
             // The server treats a missing "enabled" as true.
             bool isEnabled = policy?["enabled"]?.GetValue<bool>() ?? true;
             response["enabled"] = isEnabled;

@@ -16,8 +16,8 @@ internal static class AuditCommand
         {
             Description = "Lists the requests that the contacted server has rejected since it started, instead of changes.",
         };
-        Option<ReadTime?> since = TimeOptions.Make("--since", "Shows only changes made at or after this time."),
-            until = TimeOptions.Make("--until", "Shows only changes made up to this time.");
+        Option<ReadTime?> since = TimeOptions.Create("--since", "Shows only changes made at or after this time."),
+            until = TimeOptions.Create("--until", "Shows only changes made up to this time.");
         Option<string> prefix = new("--prefix")
         {
             Description = "Shows only names that begin with this text.",

@@ -56,7 +56,7 @@ internal static class TokenCommands
                 ["note"] = parsed.GetValue(note),
             };
             using SiloApi api = Connection.OpenHttp(parsed);
-            JsonObject made = await api.AskAsync(HttpMethod.Post, Path, body, isRepeatable: false, cancelled);
+            JsonObject made = await api.RequestAsync(HttpMethod.Post, Path, body, isRepeatable: false, cancelled);
             if (Output.IsJson(parsed))
             {
                 Console.WriteLine(made.ToJsonString());
@@ -78,7 +78,8 @@ internal static class TokenCommands
         end.SetAction(async (parsed, cancelled) =>
         {
             using SiloApi api = Connection.OpenHttp(parsed);
-            await api.AskAsync(HttpMethod.Delete, $"{Path}/{parsed.GetValue(id).ToString(CultureInfo.InvariantCulture)}", null, isRepeatable: false, cancelled);
+            await api.RequestAsync(
+                HttpMethod.Delete, $"{Path}/{parsed.GetValue(id).ToString(CultureInfo.InvariantCulture)}", null, isRepeatable: false, cancelled);
             return ExitCode.Done;
         });
         return end;

@@ -57,7 +57,7 @@ internal static class HoldBackCommand
             using SiloApi api = Connection.OpenHttp(parsed);
             foreach (GroupInfo group in await ClusterCommands.ReadAsync(client, parsed.GetValue(ClusterCommands.Group), cancelled))
             {
-                JsonObject response = await api.AskAsync(
+                JsonObject response = await api.RequestAsync(
                     HttpMethod.Post, $"/v1/groups/{group.Group}/end-hold-back",
                     new JsonObject { ["formerHoldersStopped"] = true }, isRepeatable: true, cancelled);
                 Console.WriteLine(Output.IsJson(parsed) ? response.ToJsonString() : $"Group {group.Group} is granting locks.");

@@ -33,8 +33,8 @@ internal static class HeldCommand
             Description = "The lock, semaphore, election or lease. By default, the past holders of all resources are shown.",
             CompletionSources = { NameCompletion.Holdings },
         };
-        Option<ReadTime?> at = TimeOptions.Make("--at", "Shows the holders at this time."), since = TimeOptions.Make("--since",
-            "Shows the holders since this time."), until = TimeOptions.Make("--until", "Shows the holders up to this time.");
+        Option<ReadTime?> at = TimeOptions.Create("--at", "Shows the holders at this time."), since = TimeOptions.Create("--since",
+            "Shows the holders since this time."), until = TimeOptions.Create("--until", "Shows the holders up to this time.");
         Option<HoldingKind?> kind = new("--kind") { Description = "Shows only this kind of resource.", HelpName = "lock|semaphore|election|lease" };
         Command held =
             new("held", "Shows who held a lock or other resource, for which period, and why each hold ended, most recent first. "

@@ -93,7 +93,7 @@ internal static class HeldProcess
     {
         int received = signals.Received;
         IReadOnlyList<StartedProcess> left = signals.FindLeft();
-        while (left.Count > 0 && !lost.WaitHandle.WaitOne(family.LookInterval))
+        while (left.Count > 0 && !lost.WaitHandle.WaitOne(family.PollInterval))
         {
             left = family.Living(left);
             // Search again, because the exited processes may have started other processes.

@@ -41,7 +41,8 @@ internal static class LeaseCommands
             string name = parsed.GetRequiredValue(Name);
             try
             {
-                JsonObject lease = await api.AskAsync(HttpMethod.Post, $"/v1/leases/{Uri.EscapeDataString(name)}/acquire", body, isRepeatable: true, cancelled);
+                JsonObject lease = await api.RequestAsync(
+                    HttpMethod.Post, $"/v1/leases/{Uri.EscapeDataString(name)}/acquire", body, isRepeatable: true, cancelled);
                 Console.WriteLine(Output.IsJson(parsed) ? lease.ToJsonString() : lease["token"]!.ToString());
                 return ExitCode.Done;
             }

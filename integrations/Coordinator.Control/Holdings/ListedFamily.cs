@@ -20,7 +20,7 @@ internal sealed class ListedFamily : UnixFamily
     public ListedFamily() => _before = [.. List().Select(one => one.Process)];
 
     /// <summary>The polling interval. It is longer than the default, because each poll starts a ps process.</summary>
-    public override TimeSpan LookInterval => TimeSpan.FromMilliseconds(200);
+    public override TimeSpan PollInterval => TimeSpan.FromMilliseconds(200);
 
     public override IReadOnlyList<StartedProcess> Living(IReadOnlyCollection<StartedProcess> processes) =>
         processes.Count == 0 ? [] : [.. List().Where(one => !one.HasEnded).Select(one => one.Process).Intersect(processes)];

@@ -15,7 +15,7 @@ internal abstract class ProcessFamily : IDisposable
     public const string AsOnMac = "Coordinator.Control.FindsProcessesAsOnMac";
 
     /// <summary>The interval at which to poll whether the processes are still running.</summary>
-    public virtual TimeSpan LookInterval => TimeSpan.FromMilliseconds(20);
+    public virtual TimeSpan PollInterval => TimeSpan.FromMilliseconds(20);
 
     /// <summary>
     /// Starts tracking. Call this before the command starts, because processes that exist at this point are excluded.

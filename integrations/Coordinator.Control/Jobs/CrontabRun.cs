@@ -19,7 +19,7 @@ internal sealed class CrontabRun(
     CoordinatorClient client, string name, JobSchedule schedule, CrontabOptions options, TimeProvider time,
     Func<JobRun, int, Task<CrontabResult>> execute, Action<string> report)
 {
-    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// If a run is still not due by the cluster's clock after this much waiting, coordctl warns that this machine's
@@ -44,7 +44,7 @@ internal sealed class CrontabRun(
         if (options.IsVerbose || options.Now)
             ReportAmbiguity();
         long version = await TryAsync(next, () => PutAsync(due, next, options.Restore, stopping), stopping);
-        long dueMs = options.Now ? await AskAsync(next, stopping) : due.ToUnixTimeMilliseconds();
+        long dueMs = options.Now ? await RequestAsync(next, stopping) : due.ToUnixTimeMilliseconds();
         int? code = null;
         try
         {
@@ -58,7 +58,7 @@ internal sealed class CrontabRun(
                             report($"{name}: {end.Reason}");
                         return code ?? (end.IsProblem ? ExitCode.NotRun : ExitCode.Done);
                     case CrontabStep.Wait wait:
-                        await Task.Delay(wait.Time < LookInterval ? wait.Time.Value + TimeSpan.FromMilliseconds(1) : LookInterval, time, stopping);
+                        await Task.Delay(wait.Time < PollInterval ? wait.Time.Value + TimeSpan.FromMilliseconds(1) : PollInterval, time, stopping);
                         break;
                     case CrontabStep.Start start:
                         if (await StartAsync(start, version, next, stopping) is not { } run)
@@ -111,7 +111,7 @@ internal sealed class CrontabRun(
         using CancellationTokenSource over = new(TimeSpan.FromTicks(Math.Clamp(left.Ticks, 0, MaxTimeout.Ticks)), time);
         using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(over.Token, stopping);
         Task reported = run.WaitUntilReportedAsync(timeout.Token);
-        await reported.WaitAsync(LookInterval, time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await reported.WaitAsync(PollInterval, time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!reported.IsCompleted)
             report($"{name}: the cluster has not recorded the run's result yet. Waiting for the cluster to become available.");
         await reported.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -147,13 +147,13 @@ internal sealed class CrontabRun(
                 report($"{name}: the run for {scheduledFor:yyyy-MM-dd HH:mm} is not due yet by the cluster's clock, "
                     + $"so this machine's clock is ahead. Waiting.");
             }
-            await Task.Delay(LookInterval, time, stopping);
+            await Task.Delay(PollInterval, time, stopping);
             return null;
         }
         catch (CoordinatorException e) when (e.Code is ErrorCode.RunAlreadyStarted or ErrorCode.JobPaused)
         {
             if (e.Code == ErrorCode.JobPaused)
-                await Task.Delay(LookInterval, time, stopping);
+                await Task.Delay(PollInterval, time, stopping);
             return null;
         }
         catch (CoordinatorException e) when (e.Code == ErrorCode.ScheduleReplaced)
@@ -194,7 +194,7 @@ internal sealed class CrontabRun(
 
     /// <summary>Requests a manual run.</summary>
     /// <returns>The due time of that run.</returns>
-    private async Task<long> AskAsync(DateTimeOffset? next, CancellationToken stopping)
+    private async Task<long> RequestAsync(DateTimeOffset? next, CancellationToken stopping)
     {
         long before = (await ReadAsync(next, stopping)).DueAfterUnixMs;
         long? due = null;
@@ -231,7 +231,7 @@ internal sealed class CrontabRun(
             throw new LockNotAcquiredException(name,
                 $"Cannot run {name}: {holder.SessionMetadata} holds the lock of that name for something other than a run.", held);
         }
-        await Task.Delay(LookInterval, time, stopping);
+        await Task.Delay(PollInterval, time, stopping);
     }
 
     /// <summary>
@@ -252,7 +252,7 @@ internal sealed class CrontabRun(
                 if (e.Message != _problem)
                     report($"{e.Message} Retrying.");
                 _problem = e.Message;
-                await Task.Delay(LookInterval, time, stopping);
+                await Task.Delay(PollInterval, time, stopping);
             }
         }
     }

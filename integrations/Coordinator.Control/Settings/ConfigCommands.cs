@@ -24,7 +24,7 @@ internal static class ConfigCommands
         HelpName = "number",
     };
 
-    private static readonly Option<ReadTime?> At = TimeOptions.Make("--at", "Reads the state at this time.");
+    private static readonly Option<ReadTime?> At = TimeOptions.Create("--at", "Reads the state at this time.");
 
     private static readonly Option<long?> IfVersion = new("--if-version")
     {

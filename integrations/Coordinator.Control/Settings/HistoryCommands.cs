@@ -43,8 +43,8 @@ internal static class HistoryCommands
     public static Command History()
     {
         Argument<string> key = new("key") { CompletionSources = { NameCompletion.Keys } };
-        Option<ReadTime?> at = TimeOptions.Make("--at", "Shows only the value at this time."),
-            since = TimeOptions.Make("--since", "Shows only changes since this time.");
+        Option<ReadTime?> at = TimeOptions.Create("--at", "Shows only the value at this time."),
+            since = TimeOptions.Create("--since", "Shows only changes since this time.");
         Command history = new("history", "Shows a key's retained history, oldest first. Exits with code 1 if there is none.") { key, at, since };
         history.SetAction(async (parsed, cancelled) =>
         {
@@ -93,7 +93,7 @@ internal static class HistoryCommands
         };
         Argument<long?> before = new("before") { Description = "The earlier revision. Alternatively, use --at.", Arity = ArgumentArity.ZeroOrOne };
         Argument<long?> after = new("after") { Description = "The later revision. The default is the current revision.", Arity = ArgumentArity.ZeroOrOne };
-        Option<ReadTime?> at = TimeOptions.Make("--at", "Compares from the revision that was current at this time.");
+        Option<ReadTime?> at = TimeOptions.Create("--at", "Compares from the revision that was current at this time.");
         Command diff =
             new("diff", "Shows the changes between two revisions, or since a time. Exits with code 1 if there are none.") { prefix, before, after, at };
         diff.SetAction(async (parsed, cancelled) =>
@@ -128,7 +128,7 @@ internal static class HistoryCommands
             CompletionSources = { NameCompletion.Keys },
         };
         Argument<long?> revision = new("revision") { Description = "The revision to restore. Alternatively, use --at.", Arity = ArgumentArity.ZeroOrOne };
-        Option<ReadTime?> at = TimeOptions.Make("--at", "Restores the revision that was current at this time.");
+        Option<ReadTime?> at = TimeOptions.Create("--at", "Restores the revision that was current at this time.");
         Option<bool> dryRun = new("--dry-run") { Description = "Shows the changes without applying them." };
         Option<bool> yes = new("--yes", "-y") { Description = "Does not ask for confirmation on a terminal." };
         Command rollBack = new("rollback", "Restores the keys under a prefix to their values at a revision or time, as one new revision.")

@@ -17,7 +17,7 @@ public class LeaderService<TService>
 {
     // If a service allows several leaders, each leader holds a semaphore permit. The cluster does not send
     // notifications when the holders of a semaphore change, so the holders are polled at this interval.
-    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(2);
 
     private readonly LeaderState _state;
     private readonly CoordinatorClient _client;
@@ -80,7 +80,7 @@ public class LeaderService<TService>
         {
             if (await HoldersNowAsync(cancellationToken).ConfigureAwait(false) is { } holders)
                 yield return holders;
-            await Task.Delay(LookInterval, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(PollInterval, cancellationToken).ConfigureAwait(false);
         }
     }
 

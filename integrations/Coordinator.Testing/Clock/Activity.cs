@@ -14,7 +14,7 @@ internal sealed class Activity
     /// </summary>
     public static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
     /// The number of checks after which a sleeping thread is considered blocked. A check counts only if no other thread
@@ -155,8 +155,8 @@ internal sealed class Activity
             while (!IsIdle())
             {
                 long seen = Version;
-                bool isReported = Monitor.Wait(_gate, LookInterval);
-                waited = isReported || Version != seen ? TimeSpan.Zero : waited + LookInterval;
+                bool isReported = Monitor.Wait(_gate, PollInterval);
+                waited = isReported || Version != seen ? TimeSpan.Zero : waited + PollInterval;
                 if (waited >= WaitTimeout)
                     _givenUp = _running;
                 if (!isReported && _threads.Count(IsAsleep) == _running)

@@ -24,12 +24,12 @@ internal sealed class StallDetector : IDisposable
             return;
         // The timer must not capture the test's execution context.
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
-        _timer = new Timer(_ => Look(), null, timeout / LooksPerTimeout, timeout / LooksPerTimeout);
+        _timer = new Timer(_ => Check(), null, timeout / LooksPerTimeout, timeout / LooksPerTimeout);
     }
 
     public void Dispose() => _timer?.Dispose();
 
-    private void Look()
+    private void Check()
     {
         long version = _activity.Version;
         bool isNews = version != _seen || _driver.IsAdvancing || Debugger.IsAttached;

@@ -8,7 +8,7 @@ namespace Coordinator.Testing.Clock;
 internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
 {
     /// <summary>The real time between checks for pending timers while time advances automatically.</summary>
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
     /// The number of consecutive probes of the thread pool or the test's synchronization context that must find no new
@@ -50,7 +50,7 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
         {
             // Sleep while the test is advancing time itself or no timer is due.
             if (IsAdvancing || !MoveOn(end, ref context))
-                Thread.Sleep(LookInterval);
+                Thread.Sleep(PollInterval);
         }
     }
 

@@ -181,7 +181,7 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
             Send(new ServerFrame { CorrelationId = id, WatchPage = page });
         });
         _abandon[id] = served.End;
-        served.Ask();
+        served.RequestPage();
     }
 
     private void Route<TResponse>(

@@ -4,7 +4,7 @@ using Coordinator.Replica;
 namespace Coordinator.Testing.Silos;
 
 /// <summary>A watch that a silo serves from its own replica.</summary>
-internal sealed class SiloWatch(TestGroup group, TestSilo silo, Watch watch, Action<WatchPage> send) : ServedWatch(watch, group.NowUs)
+internal sealed class SiloWatch(TestGroup group, TestSilo silo, Watch watch, Action<WatchPage> send) : SimulatedSiloWatch(watch, group.NowUs)
 {
     protected override long NowUs => group.NowUs;
 

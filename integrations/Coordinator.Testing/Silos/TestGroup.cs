@@ -207,7 +207,7 @@ internal sealed class TestGroup : IDisposable
     /// Creates the initial storage of each peer, as bootstrapping a real cluster does. The log index and revision start
     /// at the current time, so that fencing tokens are as large as in production.
     /// </summary>
-    private static IEnumerable<MemoryRow> RowsOf(Guid clusterId, int silos, DateTimeOffset now)
+    private static IEnumerable<InMemoryPeerStorage> RowsOf(Guid clusterId, int silos, DateTimeOffset now)
     {
         PeerRecord[] peers = [.. Enumerable.Range(1, silos).Select(id => new PeerRecord(new PeerId(id), Guid.NewGuid(), TestSilo.NameOf(id)))];
         GroupMembership membership = new()
@@ -221,7 +221,7 @@ internal sealed class TestGroup : IDisposable
         long index = now.ToUnixTimeMilliseconds() * 1000;
         ArrayBufferWriter<byte> snapshot = new();
         CoordinationState.Create(StateSettings.Default, membership, index, FirstTerm, baseRevision: index).WithDefaultRetention().WriteSnapshot(snapshot);
-        return peers.Select(peer => new MemoryRow
+        return peers.Select(peer => new InMemoryPeerStorage
         {
             Key = new PeerKey(0, peer.Id),
             StorageId = peer.StorageId,

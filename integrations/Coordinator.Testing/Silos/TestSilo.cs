@@ -8,7 +8,7 @@ namespace Coordinator.Testing.Silos;
 /// A simulated silo that hosts one peer. The peer is a real replica over in-memory storage that survives simulated
 /// crashes. The replica's writes and messages are executed immediately.
 /// </summary>
-internal sealed class TestSilo(TestGroup group, int number, MemoryRow row)
+internal sealed class TestSilo(TestGroup group, int number, InMemoryPeerStorage row)
 {
     private readonly List<Action<ReplicaMachine>> _inbox = [];
     private readonly List<Action<ReplicaMachine>> _batch = [];

@@ -31,7 +31,7 @@ internal static class SiloKeepAlives
 
     private static async Task KeepAliveAsync(WireConnection connection, long session)
     {
-        ServerFrame response = await connection.AskAsync(new ClientFrame { KeepAlive = new SessionKeepAlive { SessionId = session } });
+        ServerFrame response = await connection.RequestAsync(new ClientFrame { KeepAlive = new SessionKeepAlive { SessionId = session } });
         if (response.KeepAlive is not { Error: ErrorCode.Ok })
             throw new InvalidOperationException($"A keep-alive failed: {response}");
     }
@@ -39,7 +39,7 @@ internal static class SiloKeepAlives
     /// <summary>Ends a session on disposal, so that the session does not affect later benchmarks.</summary>
     private sealed class Opened(WireConnection connection, long id) : IAsyncDisposable
     {
-        public async ValueTask DisposeAsync() => await connection.AskAsync(
+        public async ValueTask DisposeAsync() => await connection.RequestAsync(
             new ClientFrame { Command = new Command { SessionId = id, EndSession = new EndSession() } });
     }
 }

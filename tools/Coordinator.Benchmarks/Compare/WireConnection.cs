@@ -38,7 +38,7 @@ internal sealed class WireConnection : IAsyncDisposable
             UriBuilder uri = new(address) { Scheme = Uri.UriSchemeWs, Path = "/v1/connect" };
             await connection._socket.ConnectAsync(uri.Uri, cancellationToken);
             connection._receiving = connection.ReceiveAsync();
-            await connection.AskAsync(new ClientFrame
+            await connection.RequestAsync(new ClientFrame
             {
                 Hello = new Hello { ProtocolVersion = Limits.ProtocolVersion, ClientName = "benchmark" },
             }).WaitAsync(cancellationToken);
@@ -51,7 +51,7 @@ internal sealed class WireConnection : IAsyncDisposable
         }
     }
 
-    public async Task<ServerFrame> AskAsync(ClientFrame frame)
+    public async Task<ServerFrame> RequestAsync(ClientFrame frame)
     {
         frame.CorrelationId = Interlocked.Increment(ref _lastId);
         TaskCompletionSource<ServerFrame> response = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -75,7 +75,7 @@ internal sealed class WireConnection : IAsyncDisposable
     /// <exception cref="InvalidOperationException">The silo rejected the command.</exception>
     public async Task<CommandResult> ExecuteAsync(Command command)
     {
-        CommandAnswer? response = (await AskAsync(new ClientFrame { Command = command })).Command;
+        CommandAnswer? response = (await RequestAsync(new ClientFrame { Command = command })).Command;
         return response?.Result is { Error: ErrorCode.Ok } result
             ? result
             : throw new InvalidOperationException($"{command.OperationCase} was rejected: {response?.Result?.Error} {response?.Message}");

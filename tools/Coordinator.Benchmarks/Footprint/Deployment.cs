@@ -36,7 +36,7 @@ internal sealed class Deployment(string kind, string? program, ApplicationDataba
     {
         Instance first = _instances[0];
         _instances.Remove(first);
-        Task<string> longest = _instances[0].Process.AskAsync("longest 2");
+        Task<string> longest = _instances[0].Process.RequestAsync("longest 2");
         await first.Process.DisposeAsync();
         return await longest;
     }

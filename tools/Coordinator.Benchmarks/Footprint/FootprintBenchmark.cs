@@ -77,7 +77,7 @@ internal static class FootprintBenchmark
             List<double> peaks = [], rates = [];
             foreach (Deployment deployment in deployments)
             {
-                Task<string[]> load = Task.WhenAll(deployment.Instances.Select(instance => instance.Process.AskAsync($"load {LoadSeconds}")));
+                Task<string[]> load = Task.WhenAll(deployment.Instances.Select(instance => instance.Process.RequestAsync($"load {LoadSeconds}")));
                 Dictionary<string, int> peak = await server.PeakConnectionsAsync(load);
                 peaks.AddRange(deployment.Instances.Select(instance => (double)peak.GetValueOrDefault(instance.Name)));
                 rates.AddRange((await load).Select(count => double.Parse(count, CultureInfo.InvariantCulture) / LoadSeconds));

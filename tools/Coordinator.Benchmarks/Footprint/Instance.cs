@@ -10,7 +10,7 @@ internal sealed record Instance(string Name, ApplicationProcess Process)
 {
     public async Task<Usage> ReadUsageAsync(ServerActivity server)
     {
-        long spans = long.Parse(await Process.AskAsync("spans"), CultureInfo.InvariantCulture);
+        long spans = long.Parse(await Process.RequestAsync("spans"), CultureInfo.InvariantCulture);
         return new Usage(
             Stopwatch.GetElapsedTime(0), server.CountStatements(Name), spans, ProcessTimes.Of([Process.Pid]),
             ProcessTimes.OfTieredCompiler(Process.Pid), ProcessTimes.ResidentBytes(Process.Pid), ProcessTimes.PrivateBytes(Process.Pid));

@@ -16,11 +16,11 @@ internal sealed class ApplicationDatabase : IAsyncDisposable
 
     private readonly int _port = ServerProcess.FreePort();
     private readonly string _folder;
-    private readonly ServerAccount _account;
-    private readonly PostgresPrograms _programs;
+    private readonly PostgresOsAccount _account;
+    private readonly PostgresBinaries _programs;
     private string _primary;
 
-    private ApplicationDatabase(string folder, ServerAccount account, PostgresPrograms programs)
+    private ApplicationDatabase(string folder, PostgresOsAccount account, PostgresBinaries programs)
     {
         (_folder, _account, _programs) = (folder, account, programs);
         _primary = Path.Combine(folder, "first");
@@ -38,11 +38,11 @@ internal sealed class ApplicationDatabase : IAsyncDisposable
     public static async Task<ApplicationDatabase> StartAsync(CancellationToken cancellationToken)
     {
         ApplicationDatabase made = new(
-            SiloUnderTest.CreateFolder(), await ServerAccount.ChooseAsync("postgres", cancellationToken),
-            await ProgramSearch.OfThisMachine(null).FindAsync(dataMajor: null, cancellationToken));
+            SiloUnderTest.CreateFolder(), await PostgresOsAccount.ChooseAsync("postgres", cancellationToken),
+            await PostgresBinarySearch.OfThisMachine(null).FindAsync(dataMajor: null, cancellationToken));
         try
         {
-            await made._account.MakeFolderAsync(made._primary, cancellationToken);
+            await made._account.CreateFolderAsync(made._primary, cancellationToken);
             await made.RunAsync(made._programs.Initdb, "-D", made._primary, "-U", User, "-A", "trust", "-E", "UTF8", "--locale=C");
             await made.StartAsync(made._primary, made._port);
             await ExecuteAsync(ConnectionToDefault(made._port), $"CREATE DATABASE {Name}");
@@ -70,9 +70,9 @@ internal sealed class ApplicationDatabase : IAsyncDisposable
     {
         string standby = Path.Combine(_folder, $"standby{Guid.NewGuid():N}");
         int port = ServerProcess.FreePort();
-        await _account.MakeFolderAsync(standby, cancellationToken);
+        await _account.CreateFolderAsync(standby, cancellationToken);
         await RunAsync(
-            PostgresPrograms.PathOf(_programs.Folder, "pg_basebackup"), "-D", standby, "-d", $"host=127.0.0.1 port={_port} user={User}", "-R", "-X", "stream",
+            PostgresBinaries.PathOf(_programs.Folder, "pg_basebackup"), "-D", standby, "-d", $"host=127.0.0.1 port={_port} user={User}", "-R", "-X", "stream",
             "--checkpoint=fast");
         // Stop replication from this point.
         await File.AppendAllTextAsync(Path.Combine(standby, "postgresql.auto.conf"), "primary_conninfo = ''\n", cancellationToken);
@@ -127,7 +127,7 @@ internal sealed class ApplicationDatabase : IAsyncDisposable
     private async Task RunAsync(string program, bool leavesServer, params string[] arguments)
     {
         ProcessStartInfo start = _account.Command(program, arguments, "/");
-        ProgramResult result = await ChildProgram.RunAsync(start, CancellationToken.None, leavesServer);
+        ChildProcessResult result = await ChildProcessRunner.RunAsync(start, CancellationToken.None, leavesServer);
         if (result.ExitCode != 0)
             throw new InvalidOperationException($"{Path.GetFileName(program)} {string.Join(' ', arguments)}: {result.Output}");
     }

@@ -17,7 +17,7 @@ internal sealed class ApplicationProcess : IAsyncDisposable
     {
         _process = process;
         Pid = process.Id;
-        process.OutputDataReceived += (_, line) => Hear(line.Data);
+        process.OutputDataReceived += (_, line) => Observe(line.Data);
         process.ErrorDataReceived += (_, line) =>
         {
             if (line.Data is { Length: > 0 } text)
@@ -75,7 +75,7 @@ internal sealed class ApplicationProcess : IAsyncDisposable
 
     /// <summary>Sends a command to the application and waits for the response without a timeout.</summary>
     /// <returns>The application's response.</returns>
-    public async Task<string> AskAsync(string order)
+    public async Task<string> RequestAsync(string order)
     {
         await _process.StandardInput.WriteLineAsync(order);
         await _process.StandardInput.FlushAsync();
@@ -103,7 +103,7 @@ internal sealed class ApplicationProcess : IAsyncDisposable
         _process.Dispose();
     }
 
-    private void Hear(string? line)
+    private void Observe(string? line)
     {
         if (line == "lost")
             _lost.TrySetResult(Stopwatch.GetTimestamp());

@@ -135,7 +135,7 @@ internal static class LockThroughput
 
         public async Task<Result> MeasureAsync(int workers, int seconds, CancellationToken stopped)
         {
-            string[] figures = (await Process.AskAsync($"measure {workers} {seconds}").WaitAsync(stopped)).Split(' ');
+            string[] figures = (await Process.RequestAsync($"measure {workers} {seconds}").WaitAsync(stopped)).Split(' ');
             return new Result(double.Parse(figures[1], CultureInfo.InvariantCulture), double.Parse(figures[2], CultureInfo.InvariantCulture));
         }
     }

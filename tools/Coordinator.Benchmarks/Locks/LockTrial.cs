@@ -51,9 +51,9 @@ internal sealed class LockTrial(string name, Func<ApplicationProcess, Task> inje
         await using ApplicationProcess holder = await ApplicationProcess.StartAsync(kind, locks, database);
         await using ApplicationProcess next = await ApplicationProcess.StartAsync(kind, locks, database);
         await Prepare();
-        await holder.AskAsync(Order);
-        await holder.AskAsync("write");
-        Task<string> waiting = next.AskAsync("hold");
+        await holder.RequestAsync(Order);
+        await holder.RequestAsync("write");
+        Task<string> waiting = next.RequestAsync("hold");
         long begun = Stopwatch.GetTimestamp();
         await injectFailure(holder);
         bool isGranted = await Task.WhenAny(waiting, Task.Delay(MaxWait)) == waiting;
@@ -63,9 +63,9 @@ internal sealed class LockTrial(string name, Func<ApplicationProcess, Task> inje
         string granted = $"another instance acquires it after {Seconds(begun, grantedAt)} s";
         if (holder.HasExited)
             return granted;
-        await next.AskAsync("write");
+        await next.RequestAsync("write");
         await holder.SignalAsync("CONT");
-        string late = await holder.AskAsync("write");
+        string late = await holder.RequestAsync("write");
         await Task.WhenAny(holder.LostAt, Task.Delay(MaxNotificationWait));
         string reported = !holder.LostAt.IsCompleted ? "the holder is never notified"
             : holder.LostAt.Result <= grantedAt ? $"the holder was notified {Seconds(holder.LostAt.Result, grantedAt)} s earlier"

@@ -30,7 +30,7 @@ internal sealed class ClusterSecurity : IDisposable
 
     /// <summary>Creates a configuration, with new certificates if TLS is enabled.</summary>
     /// <param name="requestsPerSecond">The quota per caller, or 0 for no quota.</param>
-    public static async Task<ClusterSecurity> MakeAsync(bool isEncrypted, bool requiresAuthentication, int requestsPerSecond = 0)
+    public static async Task<ClusterSecurity> CreateAsync(bool isEncrypted, bool requiresAuthentication, int requestsPerSecond = 0)
     {
         string? folder = isEncrypted ? Directory.CreateTempSubdirectory("coordinator-certificates-").FullName : null;
         if (folder is not null)
@@ -42,7 +42,7 @@ internal sealed class ClusterSecurity : IDisposable
     {
         SocketsHttpHandler handler = new();
         if (Authority is { } authority)
-            TlsDialer.Trust(handler, authority);
+            OutgoingTlsOptions.Trust(handler, authority);
         return new HttpClient(handler);
     }
 

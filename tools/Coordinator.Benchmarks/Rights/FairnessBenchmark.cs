@@ -33,8 +33,8 @@ internal static class FairnessBenchmark
     private static async Task RunAsync(bool isOrleans, CancellationToken stopped)
     {
         Console.WriteLine(Machine.Description);
-        using ClusterSecurity free = await ClusterSecurity.MakeAsync(isEncrypted: false, requiresAuthentication: true);
-        using ClusterSecurity limited = await ClusterSecurity.MakeAsync(isEncrypted: false, requiresAuthentication: true, QuotaPerSecond);
+        using ClusterSecurity free = await ClusterSecurity.CreateAsync(isEncrypted: false, requiresAuthentication: true);
+        using ClusterSecurity limited = await ClusterSecurity.CreateAsync(isEncrypted: false, requiresAuthentication: true, QuotaPerSecond);
         await using SiloCluster without = await SiloCluster.StartAsync(isOrleans, free, stopped);
         await using SiloCluster with = await SiloCluster.StartAsync(isOrleans, limited, stopped);
         Side[] sides = [await Side.OpenAsync("no quota", without, stopped), await Side.OpenAsync($"{QuotaPerSecond}/s per tenant", with, stopped)];
@@ -111,7 +111,7 @@ internal static class FairnessBenchmark
         {
             using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(stopped);
             ended.CancelAfter(Slice);
-            Task<(int Served, int Refused)> asking = greedy.AskAsync(SharePerSecond * (isGreedy ? GreedyTimes : 1), ended.Token);
+            Task<(int Served, int Refused)> asking = greedy.RequestAsync(SharePerSecond * (isGreedy ? GreedyTimes : 1), ended.Token);
             double[][] waits = await Task.WhenAll(tenants.Select((client, tenant) => Pace.RunAsync(
                 SharePerSecond, (double)tenant / tenants.Length, () => client.Configuration.PutAsync($"bench/fairness/{tenant}", _value), ended.Token)));
             (int served, int rejected) = await asking;

@@ -25,7 +25,7 @@ internal sealed class GreedyTenant : IAsyncDisposable
     public static async Task<GreedyTenant> OpenAsync(string address, string? token, CancellationToken cancellationToken) =>
         new(await WireConnection.OpenAsync(address, token, cancellationToken));
 
-    public async Task<(int Served, int Rejected)> AskAsync(int perSecond, CancellationToken ended)
+    public async Task<(int Served, int Rejected)> RequestAsync(int perSecond, CancellationToken ended)
     {
         long startedAt = Stopwatch.GetTimestamp();
         List<Task<bool>> asked = [];
@@ -41,7 +41,7 @@ internal sealed class GreedyTenant : IAsyncDisposable
 
         async Task<bool> AskOnceAsync(int number)
         {
-            ServerFrame response = await _connection.AskAsync(new ClientFrame
+            ServerFrame response = await _connection.RequestAsync(new ClientFrame
             {
                 Command = new Command { PutConfig = new PutConfig { Key = $"bench/greedy/{number % 100}", Value = Value } },
             });

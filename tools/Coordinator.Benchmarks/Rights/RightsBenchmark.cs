@@ -39,7 +39,7 @@ internal static class RightsBenchmark
     private static async Task RunAsync(bool isOrleans, bool isEncrypted, bool requiresAuthentication, CancellationToken stopped)
     {
         Console.WriteLine(Machine.Description);
-        using ClusterSecurity security = await ClusterSecurity.MakeAsync(isEncrypted, requiresAuthentication);
+        using ClusterSecurity security = await ClusterSecurity.CreateAsync(isEncrypted, requiresAuthentication);
         await using SiloCluster open = await SiloCluster.StartAsync(isOrleans, stopped);
         await using SiloCluster closed = await SiloCluster.StartAsync(isOrleans, security, stopped);
         if (requiresAuthentication)

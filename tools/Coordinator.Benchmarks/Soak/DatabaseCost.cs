@@ -18,7 +18,7 @@ internal static class DatabaseCost
         {
             await PrintAsync(
                 $"A million locks, {workers} at a time", 1e6 / locks, deployment,
-                () => deployment.Instances[^1].AskAsync($"locks {workers} {locks / workers}").WaitAsync(stopped));
+                () => deployment.Instances[^1].RequestAsync($"locks {workers} {locks / workers}").WaitAsync(stopped));
         }
     }
 

@@ -59,7 +59,7 @@ internal static class SoakBenchmark
     private static async Task<Reading[]> SampleAsync(SoakDeployment deployment, CancellationToken stopped)
     {
         DatabaseUsage before = await DatabaseUsage.ReadAsync(deployment.Databases, stopped);
-        Task<string[]> loads = Task.WhenAll(deployment.Instances.Select(instance => instance.AskAsync($"mixed {SampleSeconds}")));
+        Task<string[]> loads = Task.WhenAll(deployment.Instances.Select(instance => instance.RequestAsync($"mixed {SampleSeconds}")));
         await deployment.RestartOthersAsync();
         double[][] results = [.. (await loads.WaitAsync(stopped)).Select(line => line.Split(' ').Select(ParseNumber).ToArray())];
         DatabaseUsage after = await DatabaseUsage.ReadAsync(deployment.Databases, stopped);

@@ -64,7 +64,7 @@ internal sealed class SoakDeployment : IAsyncDisposable
             await _restarted!.KillAsync();
         await StopRestartedInstanceAsync();
         _restarted = await StartInstanceAsync();
-        await _restarted.AskAsync("mixed 1");
+        await _restarted.RequestAsync("mixed 1");
         if (_cluster is not null && _restarts % InstanceRestartsPerServerRestart == 0)
             await _cluster.RestartAsync(RestartedServer);
     }

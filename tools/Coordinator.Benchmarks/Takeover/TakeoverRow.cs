@@ -21,7 +21,7 @@ internal sealed record TakeoverRow(string Name, string Description, Func<Instanc
     [
         new("kill-standby", "the holder is killed", pair => TimeReleaseAsync(pair.Standby, pair.Primary)),
         new("kill-primary", "the holder is killed, and it was the primary", pair => TimeReleaseAsync(pair.Primary, pair.Standby)),
-        new("starve", "the primary's thread pool is starved for 6 s", pair => ProbeAsync(pair, () => pair.Primary.AskAsync("starve 6"))),
+        new("starve", "the primary's thread pool is starved for 6 s", pair => ProbeAsync(pair, () => pair.Primary.RequestAsync("starve 6"))),
         new("half-core", "the primary is killed after load; the standby has half a core", TakeOverWithHalfCoreAsync),
         OnAnotherMachine(ttl: 2, "kill", "killed", primary => primary.KillAsync()),
         OnAnotherMachine(ttl: 2, "pause", "paused", primary => primary.SignalAsync("STOP")),
@@ -60,8 +60,8 @@ internal sealed record TakeoverRow(string Name, string Description, Func<Instanc
 
     private static async Task<TakeoverResult> TimeReleaseAsync(ApplicationProcess holder, ApplicationProcess waiter)
     {
-        await holder.AskAsync("hold");
-        Task<string> waiting = waiter.AskAsync("hold");
+        await holder.RequestAsync("hold");
+        Task<string> waiting = waiter.RequestAsync("hold");
         await Task.Delay(TimeSpan.FromMilliseconds(300));
         long startedAt = Stopwatch.GetTimestamp();
         await holder.KillAsync();
@@ -73,17 +73,17 @@ internal sealed record TakeoverRow(string Name, string Description, Func<Instanc
     {
         using CpuLimit limit = CpuLimit.Apply(pair.Standby.Pid, cores: 0.5);
         // Fill the log, because the standby must replay it.
-        await pair.Primary.AskAsync("load 2");
+        await pair.Primary.RequestAsync("load 2");
         return await ProbeAsync(pair, pair.Primary.KillAsync);
     }
 
     /// <summary>Injects a failure while the standby holds one lock and repeatedly acquires another.</summary>
     private static async Task<TakeoverResult> ProbeAsync(InstancePair pair, Func<Task> injectFailure)
     {
-        await pair.Standby.AskAsync("hold");
-        await pair.Standby.AskAsync("probe");
+        await pair.Standby.RequestAsync("hold");
+        await pair.Standby.RequestAsync("probe");
         await injectFailure();
-        double stall = double.Parse(await pair.Standby.AskAsync("report"), CultureInfo.InvariantCulture);
+        double stall = double.Parse(await pair.Standby.RequestAsync("report"), CultureInfo.InvariantCulture);
         return new(TimeSpan.FromSeconds(stall), !pair.Standby.LostAt.IsCompleted);
     }
 }

@@ -21,11 +21,11 @@ internal sealed partial class LibraryClient
             if (release.Unconfirmed is not null)
                 Invariants.OrderedReleaseReturned(this, release.Frame!.Command);
             if (isOrdered && holding.Name.StartsWith("lock/", StringComparison.Ordinal) && random.Chance(0.6))
-                Later(random.Skewed(1, 200_000), () => LookAgain(holding.Name));
+                Later(random.Skewed(1, 200_000), () => PollInterval(holding.Name));
         });
     }
 
-    private void LookAgain(string name)
+    private void PollInterval(string name)
     {
         if (random.Chance(0.5))
             Acquire(name);

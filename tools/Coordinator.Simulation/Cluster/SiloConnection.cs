@@ -150,7 +150,7 @@ internal sealed class SiloConnection(
             Send(new ServerFrame { CorrelationId = correlationId, WatchPage = page });
         });
         _watches.Add(correlationId, watch);
-        watch.Ask();
+        watch.RequestPage();
     }
 
     private string LeaderHint() =>

@@ -19,7 +19,7 @@ internal sealed class SiloLinks(World world, Prng random)
     /// <summary>The time since which each pair of peers has been unable to communicate.</summary>
     private readonly Dictionary<(PeerId, PeerId), long> _blockedSinceUs = [];
 
-    public void Start() => Look();
+    public void Start() => Check();
 
     public void Died(SimulatedPeer gone)
     {
@@ -32,20 +32,20 @@ internal sealed class SiloLinks(World world, Prng random)
         }
     }
 
-    private void Look()
+    private void Check()
     {
         foreach (SimulatedPeer one in world.Peers)
         {
             foreach (SimulatedPeer other in world.Peers)
             {
                 if (one.Id < other.Id)
-                    Look(one, other);
+                    Check(one, other);
             }
         }
-        world.Events.After(LookUs, Look);
+        world.Events.After(LookUs, Check);
     }
 
-    private void Look(SimulatedPeer one, SimulatedPeer other)
+    private void Check(SimulatedPeer one, SimulatedPeer other)
     {
         long nowUs = world.Events.NowUs;
         if (!IsBlocked(one, other))

@@ -6,7 +6,7 @@ namespace Coordinator.Simulation.Cluster;
 
 /// <summary>A client's watch at one simulated silo. It sometimes splits a batch of events into two responses.</summary>
 internal sealed class SiloWatch(PeerProcess process, Watch watch, EventQueue events, Prng random, Action<WatchPage> send)
-    : ServedWatch(watch, events.NowUs)
+    : SimulatedSiloWatch(watch, events.NowUs)
 {
     protected override long NowUs => events.NowUs;
 

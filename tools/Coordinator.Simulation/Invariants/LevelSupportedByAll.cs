@@ -17,7 +17,7 @@ internal sealed class LevelSupportedByAll(Func<World> world) : Invariant
     {
         if (entry.Command?.RaiseFeatureLevel is not { } raise)
             return;
-        foreach (IReadOnlyList<PeerId> list in Memberships.Lists(process.Machine!.State.Membership.ConfState))
+        foreach (IReadOnlyList<PeerId> list in MembershipNormalizer.Lists(process.Machine!.State.Membership.ConfState))
         {
             foreach (PeerId id in list)
             {

@@ -43,7 +43,7 @@ internal sealed class PermissionsAreEnforced(RightsLedger rights, HoldingLedger 
     /// the policy.
     /// </summary>
     public override void Granting(long index, ObservedClaim claim) => Require(
-        MayHold(index, claim), () => $"entry {index} grants {claim}, whose owner has no permission for it");
+        CanHold(index, claim), () => $"entry {index} grants {claim}, whose owner has no permission for it");
 
     public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
     {
@@ -52,7 +52,7 @@ internal sealed class PermissionsAreEnforced(RightsLedger rights, HoldingLedger 
         foreach ((QueryTicket ticket, QueryAnswer response) in effects.Answered)
         {
             if (ticket.Query is { Identity: { Operator: false } who } query)
-                CheckResponse(process, query, response.Error, MayAsk(rights.PolicyAt(response.Position?.Index ?? 0), who, query));
+                CheckResponse(process, query, response.Error, CanQuery(rights.PolicyAt(response.Position?.Index ?? 0), who, query));
         }
         foreach ((WatchTicket ticket, WatchPage page) in effects.WatchesAnswered)
         {
@@ -75,7 +75,7 @@ internal sealed class PermissionsAreEnforced(RightsLedger rights, HoldingLedger 
         }
         if (!HoldingLedger.IsExecuted(error))
             return;
-        bool isAllowed = MayExecute(before, who, command);
+        bool isAllowed = CanExecute(before, who, command);
         if (command.RequestId != 0 && !_allowed.TryAdd((command.SessionId, command.RequestId), isAllowed))
             isAllowed = _allowed[(command.SessionId, command.RequestId)];
         Require(
@@ -90,17 +90,17 @@ internal sealed class PermissionsAreEnforced(RightsLedger rights, HoldingLedger 
         happenings.Count(Happening.AccessPolicyPut);
         PlainPolicy now = rights.PolicyAt(entry.Index);
         foreach (ObservedClaim claim in holdings.Held.Concat(holdings.Waiting))
-            Require(MayHold(entry.Index, claim), () => $"{claim} outlives its permission, which entry {entry.Index} revoked");
+            Require(CanHold(entry.Index, claim), () => $"{claim} outlives its permission, which entry {entry.Index} revoked");
         foreach (long session in rights.Owned.Where(holdings.IsAlive))
         {
             Require(
-                now.MayHaveSession(rights.OwnerOf(session)!),
+                now.CanCreateSession(rights.OwnerOf(session)!),
                 () => $"session {session} outlives its permission, which entry {entry.Index} revoked");
         }
         foreach (EndedSession ended in entry.SessionsEnded.Where(ended => ended.Reason == SessionEndReason.Revoked))
         {
             Require(
-                rights.OwnerOf(ended.SessionId) is { } owner && !now.MayHaveSession(owner),
+                rights.OwnerOf(ended.SessionId) is { } owner && !now.CanCreateSession(owner),
                 () => $"entry {entry.Index} ends session {ended.SessionId}, whose owner is allowed to have it");
         }
         foreach (HoldingEnded ended in entry.HoldingsEnded.Where(ended => ended.Reason == HoldingEndReason.Forced))
@@ -123,31 +123,31 @@ internal sealed class PermissionsAreEnforced(RightsLedger rights, HoldingLedger 
         Require(!isAllowed || !HoldingLedger.IsForbidden(error), () => $"peer {process.Peer} responds with {error} to a request that is allowed: {asked}");
     }
 
-    private bool MayHold(long index, ObservedClaim claim) =>
+    private bool CanHold(long index, ObservedClaim claim) =>
         rights.OwnerOf(claim.SessionId != 0 ? claim.SessionId : claim.WaitIndex) is not { } owner
         || rights.PolicyAt(index).May(owner, Permission.Hold, claim.View.Kind, claim.View.Name);
 
     private bool IsOwn(PlainPolicy policy, long session, Identity who) => rights.OwnerOf(session) is { } owner && policy.IsOwn(owner, who);
 
-    private static bool MayExecute(PlainPolicy policy, Identity who, Command command)
+    private static bool CanExecute(PlainPolicy policy, Identity who, Command command)
     {
         return command switch
         {
-            { CreateSession: not null } => policy.MayHaveSession(who),
-            { AcquireLock: { } acquire } => MayHold(acquire.Kind, acquire.Name) && acquire.Also.All(also => MayHold(also.Kind, also.Name)),
-            { AcquireLease: { } lease } => MayHold(HoldingKind.Lease, lease.Name),
-            { RenewLease: { } lease } => MayHold(HoldingKind.Lease, lease.Name),
-            { ReleaseLease: { } lease } => MayHold(HoldingKind.Lease, lease.Name),
+            { CreateSession: not null } => policy.CanCreateSession(who),
+            { AcquireLock: { } acquire } => CanHold(acquire.Kind, acquire.Name) && acquire.Also.All(also => CanHold(also.Kind, also.Name)),
+            { AcquireLease: { } lease } => CanHold(HoldingKind.Lease, lease.Name),
+            { RenewLease: { } lease } => CanHold(HoldingKind.Lease, lease.Name),
+            { ReleaseLease: { } lease } => CanHold(HoldingKind.Lease, lease.Name),
             { PutConfig: { } put } => policy.May(who, Permission.Write, AccessKind.Config, put.Key),
             { DeleteConfig: { } delete } => policy.May(who, Permission.Write, AccessKind.Config, delete.Key),
             // Any other command either comes from an operator or ends something that the caller owns.
             _ => true,
         };
 
-        bool MayHold(HoldingKind kind, string name) => policy.May(who, Permission.Hold, kind, name);
+        bool CanHold(HoldingKind kind, string name) => policy.May(who, Permission.Hold, kind, name);
     }
 
-    private static bool MayAsk(PlainPolicy policy, Identity who, Query query) => query switch
+    private static bool CanQuery(PlainPolicy policy, Identity who, Query query) => query switch
     {
         { GetConfig: { } get } => policy.May(who, Permission.Read, AccessKind.Config, get.Key),
         { ListConfig: { } list } => policy.May(who, Permission.Read, AccessKind.Config, list.Prefix),

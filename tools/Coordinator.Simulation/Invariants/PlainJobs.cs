@@ -13,7 +13,7 @@ namespace Coordinator.Simulation.Invariants;
 internal sealed class PlainJobs(Func<string, long, bool> isHeld)
 {
     private const long ReturnUs = 60_000_000;
-    private const long ClocksApartMs = 60_000;
+    private const long MaxClockSkewMs = 60_000;
 
     /// <summary>
     /// The delay before a job run is retried, indexed by the number of consecutive attempts that ended without a
@@ -168,9 +168,9 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
 
     private static void AlignWithClock(PlainJob job, long unixMs, long dueMs)
     {
-        if (job.SkippedToMs > unixMs + ClocksApartMs)
+        if (job.SkippedToMs > unixMs + MaxClockSkewMs)
             job.SkippedToMs = BeginningAt(unixMs, dueMs);
-        job.LastDueMs = Math.Max(job.SkippedToMs, job.Started.LastUpTo(unixMs + ClocksApartMs));
+        job.LastDueMs = Math.Max(job.SkippedToMs, job.Started.LastUpTo(unixMs + MaxClockSkewMs));
     }
 
     private static long BeginningAt(long unixMs, long dueMs) => Math.Max(1, dueMs == 0 ? unixMs : Math.Min(unixMs, dueMs - 1));

@@ -38,7 +38,7 @@ internal sealed class PlainPolicy(AccessPolicy policy)
     /// Returns whether an identity is allowed to have a session. A named identity needs at least one permission. An
     /// anonymous caller needs the hold or write permission.
     /// </summary>
-    public bool MayHaveSession(Identity who) => IsFree(who) || (who.Name.Length > 0
+    public bool CanCreateSession(Identity who) => IsFree(who) || (who.Name.Length > 0
         ? GrantsOf(who).Any()
         : MaySomewhere(who, Permission.Hold) || MaySomewhere(who, Permission.Write));
 

@@ -26,7 +26,7 @@ internal sealed class LockModel : Model<LockInput, LockOutput, LockState>
             LockInput.Acquire acquire => Acquire(state, acquire, output, out next),
             LockInput.Release release => Release(state, release, output, out next),
             LockInput.Withdraw withdraw => Withdraw(state, withdraw, output, out next),
-            LockInput.Look => Look(state, input, output, out next),
+            LockInput.Look => Check(state, input, output, out next),
             LockInput.EndSession end => EndSession(state, end, output, out next),
             _ => throw new ArgumentException($"Unknown operation {input}.", nameof(input)),
         };
@@ -87,7 +87,7 @@ internal sealed class LockModel : Model<LockInput, LockOutput, LockState>
         };
     }
 
-    private static bool Look(LockState state, LockInput look, LockOutput? output, out LockState next)
+    private static bool Check(LockState state, LockInput look, LockOutput? output, out LockState next)
     {
         next = state;
         switch (output)

@@ -20,7 +20,7 @@ internal sealed class RegisterSimulation
 
     private readonly EventQueue _events;
     private readonly Prng _random;
-    private readonly RegisterCopy<string>[] _copies;
+    private readonly RegisterAcceptor<string>[] _copies;
     private string _longest = "";
     private int _words;
     private int _down = -1;
@@ -30,7 +30,7 @@ internal sealed class RegisterSimulation
     {
         _events = events;
         _random = new Prng(seed);
-        _copies = [.. Enumerable.Range(0, _random.Chance(0.5) ? 3 : 5).Select(_ => new RegisterCopy<string>(NewId()))];
+        _copies = [.. Enumerable.Range(0, _random.Chance(0.5) ? 3 : 5).Select(_ => new RegisterAcceptor<string>(NewId()))];
     }
 
     /// <returns>The number of writes that took effect.</returns>
@@ -75,19 +75,19 @@ internal sealed class RegisterSimulation
 
     private void Send(RegisterAttempt<string> attempt, string returnedBefore)
     {
-        (RegisterPhase phase, Func<RegisterCopy<string>, RegisterCopy<string>> request) = (attempt.Phase, attempt.Request);
+        (RegisterPhase phase, Func<RegisterAcceptor<string>, RegisterAcceptor<string>> request) = (attempt.Phase, attempt.Request);
         foreach (int database in Enumerable.Range(0, _copies.Length))
         {
             if (Fails(0.05))
                 Later(() => _copies[database] = request(_copies[database]));
             Later(() =>
             {
-                RegisterCopy<string>? response = database == _down || Fails(0.1) ? null : _copies[database] = request(_copies[database]);
+                RegisterAcceptor<string>? response = database == _down || Fails(0.1) ? null : _copies[database] = request(_copies[database]);
                 Later(() => Receive(database, Fails(0.05) ? null : response));
             });
         }
 
-        void Receive(int database, RegisterCopy<string>? response)
+        void Receive(int database, RegisterAcceptor<string>? response)
         {
             if (attempt.Phase != phase)
                 return;

@@ -6,7 +6,7 @@ namespace Coordinator.Simulation.Storage;
 /// <summary>
 /// The stored data of one peer, together with simulated database state for the peer's row, such as the row lock.
 /// </summary>
-internal sealed class SimulatedRow : MemoryRow
+internal sealed class SimulatedRow : InMemoryPeerStorage
 {
     /// <summary>
     /// Gets or sets the unique ID of the activation attempt that last updated the row. A peer that received no response

@@ -51,7 +51,7 @@ public sealed class SiloWarningChecksTests : IDisposable
     public async Task An_unresponsive_network_share_blocks_neither_the_other_checks_nor_shutdown()
     {
         using ManualResetEventSlim back = new();
-        Disks disks = new(folder =>
+        DiskSpaceReader disks = new(folder =>
         {
             if (folder == "share")
                 back.Wait();

@@ -17,9 +17,9 @@ internal static class AccessChecks
         if (command.Identity is { Operator: true } || IsInternalOperation(command.OperationCase))
             return ErrorCode.Ok;
         if (IsAdministration(command.OperationCase))
-            return CodeOf(command.Identity, access.MayAdminister(command.Identity));
+            return CodeOf(command.Identity, access.CanAdminister(command.Identity));
         return access.IsEnabled
-            ? CodeOf(command.Identity, MayExecute(access, access.PrincipalOf(command.Identity), command))
+            ? CodeOf(command.Identity, CanExecute(access, access.PrincipalOf(command.Identity), command))
             : ErrorCode.Ok;
     }
 
@@ -29,16 +29,16 @@ internal static class AccessChecks
         if (query.Identity is { Operator: true })
             return ErrorCode.Ok;
         if (IsAdministration(query))
-            return CodeOf(query.Identity, access.MayAdminister(query.Identity));
+            return CodeOf(query.Identity, access.CanAdminister(query.Identity));
         if (!access.IsEnabled)
             return ErrorCode.Ok;
         Principal who = access.PrincipalOf(query.Identity);
         // If the caller is not allowed to see a session, respond as if the session did not exist.
         if (query.GetSession is { } session)
-            return MaySee(state, who, query.Identity, session.SessionId) ? ErrorCode.Ok : ErrorCode.SessionNotFound;
+            return CanSee(state, who, query.Identity, session.SessionId) ? ErrorCode.Ok : ErrorCode.SessionNotFound;
         if (query.GetWait is { } wait)
-            return MaySee(state, who, query.Identity, wait.SessionId) ? ErrorCode.Ok : ErrorCode.NotWaiting;
-        return CodeOf(query.Identity, MayAsk(access, who, query));
+            return CanSee(state, who, query.Identity, wait.SessionId) ? ErrorCode.Ok : ErrorCode.NotWaiting;
+        return CodeOf(query.Identity, CanQuery(access, who, query));
     }
 
     public static ErrorCode Check(CoordinationState state, Watch watch)
@@ -47,7 +47,7 @@ internal static class AccessChecks
         if (watch.Identity is { Operator: true })
             return ErrorCode.Ok;
         if (watch.WatchCase == Watch.WatchOneofCase.Audit)
-            return CodeOf(watch.Identity, access.MayAdminister(watch.Identity));
+            return CodeOf(watch.Identity, access.CanAdminister(watch.Identity));
         if (!access.IsEnabled)
             return ErrorCode.Ok;
         Principal who = access.PrincipalOf(watch.Identity);
@@ -58,15 +58,15 @@ internal static class AccessChecks
             Watch.WatchOneofCase.Election =>
                 CodeOf(watch.Identity, access.Allows(who, Permission.Observe, AccessKind.Election, watch.Election.Name)),
             Watch.WatchOneofCase.Session =>
-                MaySee(state, who, watch.Identity, watch.Session.SessionId) ? ErrorCode.Ok : ErrorCode.SessionNotFound,
+                CanSee(state, who, watch.Identity, watch.Session.SessionId) ? ErrorCode.Ok : ErrorCode.SessionNotFound,
             Watch.WatchOneofCase.Jobs =>
-                MaySee(state, who, watch.Identity, watch.Jobs.SessionId) ? ErrorCode.Ok : ErrorCode.SessionNotFound,
+                CanSee(state, who, watch.Identity, watch.Jobs.SessionId) ? ErrorCode.Ok : ErrorCode.SessionNotFound,
             _ => ErrorCode.PermissionDenied,
         };
     }
 
-    private static bool MaySee(CoordinationState state, Principal who, Identity? identity, long sessionId) =>
-        state.Access.AllowsEverywhere(who, Permission.Observe)
+    private static bool CanSee(CoordinationState state, Principal who, Identity? identity, long sessionId) =>
+        state.Access.AllowsAll(who, Permission.Observe)
         || (state.Sessions.Find(sessionId) is { } session && state.Access.IsOwn(session.Owner, identity));
 
     /// <summary>
@@ -95,67 +95,67 @@ internal static class AccessChecks
         : identity is null or { Name: "" } ? ErrorCode.Unauthenticated
         : ErrorCode.PermissionDenied;
 
-    private static bool MayExecute(AccessControl access, Principal who, Command command) => command.OperationCase switch
+    private static bool CanExecute(AccessControl access, Principal who, Command command) => command.OperationCase switch
     {
-        Command.OperationOneofCase.CreateSession => access.MayHaveSession(who),
+        Command.OperationOneofCase.CreateSession => access.CanCreateSession(who),
         Command.OperationOneofCase.EndSession or Command.OperationOneofCase.ReleaseLock or Command.OperationOneofCase.CancelWait
             or Command.OperationOneofCase.DowngradeLock or Command.OperationOneofCase.Proclaim
             or Command.OperationOneofCase.HandOver => true,
-        Command.OperationOneofCase.AcquireLock => MayAcquire(access, who, command.AcquireLock),
-        Command.OperationOneofCase.AcquireLease => MayHold(access, who, HoldingKind.Lease, command.AcquireLease.Name),
-        Command.OperationOneofCase.RenewLease => MayHold(access, who, HoldingKind.Lease, command.RenewLease.Name),
-        Command.OperationOneofCase.ReleaseLease => MayHold(access, who, HoldingKind.Lease, command.ReleaseLease.Name),
-        Command.OperationOneofCase.RequestRelease => MayHold(access, who, command.RequestRelease.Kind, command.RequestRelease.Name),
+        Command.OperationOneofCase.AcquireLock => CanAcquire(access, who, command.AcquireLock),
+        Command.OperationOneofCase.AcquireLease => CanHold(access, who, HoldingKind.Lease, command.AcquireLease.Name),
+        Command.OperationOneofCase.RenewLease => CanHold(access, who, HoldingKind.Lease, command.RenewLease.Name),
+        Command.OperationOneofCase.ReleaseLease => CanHold(access, who, HoldingKind.Lease, command.ReleaseLease.Name),
+        Command.OperationOneofCase.RequestRelease => CanHold(access, who, command.RequestRelease.Kind, command.RequestRelease.Name),
         Command.OperationOneofCase.ForceRelease =>
             access.Allows(who, Permission.Force, command.ForceRelease.Kind, command.ForceRelease.Name),
         Command.OperationOneofCase.SetSemaphoreLimit =>
             access.Allows(who, Permission.Force, AccessKind.Semaphore, command.SetSemaphoreLimit.Name),
-        Command.OperationOneofCase.PutJob => MayHold(access, who, HoldingKind.Lock, command.PutJob.Name),
+        Command.OperationOneofCase.PutJob => CanHold(access, who, HoldingKind.Lock, command.PutJob.Name),
         Command.OperationOneofCase.ChangeJob when command.ChangeJob.Change is JobChange.RunNow or JobChange.Rerun =>
-            MayHold(access, who, HoldingKind.Lock, command.ChangeJob.Name),
+            CanHold(access, who, HoldingKind.Lock, command.ChangeJob.Name),
         Command.OperationOneofCase.ChangeJob => access.Allows(who, Permission.Force, AccessKind.Lock, command.ChangeJob.Name),
-        Command.OperationOneofCase.PutConfig => MayWrite(access, who, command.PutConfig.Key),
-        Command.OperationOneofCase.DeleteConfig => MayWrite(access, who, command.DeleteConfig.Key),
-        Command.OperationOneofCase.Transaction => MayExecute(access, who, command.Transaction),
+        Command.OperationOneofCase.PutConfig => CanWrite(access, who, command.PutConfig.Key),
+        Command.OperationOneofCase.DeleteConfig => CanWrite(access, who, command.DeleteConfig.Key),
+        Command.OperationOneofCase.Transaction => CanExecute(access, who, command.Transaction),
         Command.OperationOneofCase.RollBackConfig =>
-            MayRead(access, who, command.RollBackConfig.Prefix) && MayWrite(access, who, command.RollBackConfig.Prefix),
+            CanRead(access, who, command.RollBackConfig.Prefix) && CanWrite(access, who, command.RollBackConfig.Prefix),
         _ => false,
     };
 
-    private static bool MayAcquire(AccessControl access, Principal who, AcquireLock acquire) =>
-        MayHold(access, who, acquire.Kind, acquire.Name)
-        && (acquire.Also.Count == 0 || acquire.Also.All(also => MayHold(access, who, also.Kind, also.Name)));
+    private static bool CanAcquire(AccessControl access, Principal who, AcquireLock acquire) =>
+        CanHold(access, who, acquire.Kind, acquire.Name)
+        && (acquire.Also.Count == 0 || acquire.Also.All(also => CanHold(access, who, also.Kind, also.Name)));
 
     // A transaction's comparison reveals information about the compared key, so it requires read permission for that
     // key.
-    private static bool MayExecute(AccessControl access, Principal who, Transaction transaction) =>
-        transaction.Compares.All(compare => MayRead(access, who, compare.Key))
+    private static bool CanExecute(AccessControl access, Principal who, Transaction transaction) =>
+        transaction.Compares.All(compare => CanRead(access, who, compare.Key))
         && transaction.Then.Concat(transaction.Else).All(operation => operation.OperationCase switch
         {
-            ConfigOperation.OperationOneofCase.Put => MayWrite(access, who, operation.Put.Key),
-            ConfigOperation.OperationOneofCase.Delete => MayWrite(access, who, operation.Delete.Key),
-            ConfigOperation.OperationOneofCase.DeletePrefix => MayWrite(access, who, operation.DeletePrefix.Prefix),
-            ConfigOperation.OperationOneofCase.Get => MayRead(access, who, operation.Get.Key),
+            ConfigOperation.OperationOneofCase.Put => CanWrite(access, who, operation.Put.Key),
+            ConfigOperation.OperationOneofCase.Delete => CanWrite(access, who, operation.Delete.Key),
+            ConfigOperation.OperationOneofCase.DeletePrefix => CanWrite(access, who, operation.DeletePrefix.Prefix),
+            ConfigOperation.OperationOneofCase.Get => CanRead(access, who, operation.Get.Key),
             _ => false,
         });
 
-    private static bool MayAsk(AccessControl access, Principal who, Query query) => query.QueryCase switch
+    private static bool CanQuery(AccessControl access, Principal who, Query query) => query.QueryCase switch
     {
-        Query.QueryOneofCase.GetConfig => MayRead(access, who, query.GetConfig.Key),
-        Query.QueryOneofCase.ListConfig => MayRead(access, who, query.ListConfig.Prefix),
+        Query.QueryOneofCase.GetConfig => CanRead(access, who, query.GetConfig.Key),
+        Query.QueryOneofCase.ListConfig => CanRead(access, who, query.ListConfig.Prefix),
         Query.QueryOneofCase.GetLock => access.Allows(who, Permission.Observe, query.GetLock.Kind, query.GetLock.Name),
         Query.QueryOneofCase.ListLocks => access.Allows(who, Permission.Observe, query.ListLocks.Kind, query.ListLocks.Prefix),
-        Query.QueryOneofCase.FindHoldings => MayFind(
+        Query.QueryOneofCase.FindHoldings => CanFind(
             access, who, query.FindHoldings.HasKind ? query.FindHoldings.Kind : null, query.FindHoldings.Prefix),
-        Query.QueryOneofCase.FindKeys => MayRead(access, who, query.FindKeys.Prefix),
-        Query.QueryOneofCase.FindRevision => MayRead(access, who, query.FindRevision.Prefix),
-        Query.QueryOneofCase.ListPastHoldings => MayFind(
+        Query.QueryOneofCase.FindKeys => CanRead(access, who, query.FindKeys.Prefix),
+        Query.QueryOneofCase.FindRevision => CanRead(access, who, query.FindRevision.Prefix),
+        Query.QueryOneofCase.ListPastHoldings => CanFind(
             access, who, query.ListPastHoldings.HasKind ? query.ListPastHoldings.Kind : null, query.ListPastHoldings.Name + query.ListPastHoldings.Prefix),
         Query.QueryOneofCase.ListJobs => access.Allows(
             who, Permission.Observe, AccessKind.Lock, query.ListJobs.Name.Length > 0 ? query.ListJobs.Name : query.ListJobs.Prefix),
         Query.QueryOneofCase.ListSessions or Query.QueryOneofCase.ListForcedReleases =>
-            access.AllowsEverywhere(who, Permission.Observe),
-        Query.QueryOneofCase.GetSummary => access.AllowsSomewhere(who, Permission.Observe) || access.AllowsSomewhere(who, Permission.Read),
+            access.AllowsAll(who, Permission.Observe),
+        Query.QueryOneofCase.GetSummary => access.AllowsAny(who, Permission.Observe) || access.AllowsAny(who, Permission.Read),
         Query.QueryOneofCase.ListQuotas => true,
         Query.QueryOneofCase.CheckAccess => query.CheckAccess.Permission switch
         {
@@ -167,16 +167,16 @@ internal static class AccessChecks
         _ => false,
     };
 
-    private static bool MayFind(AccessControl access, Principal who, HoldingKind? asked, string prefix) => asked is { } one
+    private static bool CanFind(AccessControl access, Principal who, HoldingKind? asked, string prefix) => asked is { } one
         ? access.Allows(who, Permission.Observe, one, prefix)
-        : Array.TrueForAll(HoldingSearch.Kinds, kind => access.Allows(who, Permission.Observe, kind, prefix));
+        : Array.TrueForAll(LockSearch.Kinds, kind => access.Allows(who, Permission.Observe, kind, prefix));
 
-    private static bool MayRead(AccessControl access, Principal who, string prefix) =>
+    private static bool CanRead(AccessControl access, Principal who, string prefix) =>
         access.Allows(who, Permission.Read, AccessKind.Config, prefix);
 
-    private static bool MayWrite(AccessControl access, Principal who, string prefix) =>
+    private static bool CanWrite(AccessControl access, Principal who, string prefix) =>
         access.Allows(who, Permission.Write, AccessKind.Config, prefix);
 
-    private static bool MayHold(AccessControl access, Principal who, HoldingKind kind, string name) =>
+    private static bool CanHold(AccessControl access, Principal who, HoldingKind kind, string name) =>
         access.Allows(who, Permission.Hold, kind, name);
 }

@@ -119,22 +119,22 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
     }
 
     /// <summary>Returns whether a principal has a permission for at least one resource or key.</summary>
-    public bool AllowsSomewhere(Principal who, Permission permission) =>
+    public bool AllowsAny(Principal who, Permission permission) =>
         !IsEnabled || who.IsOperator || who.GrantsOf(Index).Exists(grant => Has(grant, permission));
 
     /// <summary>
     /// Returns whether an identity is allowed to administer the cluster. If an access policy is enabled, this requires
     /// the <c>Administer</c> permission. Otherwise, it depends on <see cref="StateSettings.OperatorsAdminister"/>.
     /// </summary>
-    public bool MayAdminister(Identity? who) => IsEnabled
-        ? AllowsSomewhere(PrincipalOf(who), Permission.Administer)
+    public bool CanAdminister(Identity? who) => IsEnabled
+        ? AllowsAny(PrincipalOf(who), Permission.Administer)
         : !operatorsAdminister || who is not { Admitted: true };
 
     /// <summary>
     /// Returns whether a principal has a permission for every resource and key of every kind. The policy must list the
     /// permission explicitly, so a permission that is only implied by another does not count.
     /// </summary>
-    public bool AllowsEverywhere(Principal who, Permission permission) => !IsEnabled || who.IsOperator
+    public bool AllowsAll(Principal who, Permission permission) => !IsEnabled || who.IsOperator
         || Array.TrueForAll(Kinds, kind => who.GrantsOf(Index).Exists(grant => grant.Permissions.Contains(permission)
             && grant.Prefix.Length == 0 && (grant.Kinds.Count == 0 || grant.Kinds.Contains(kind))));
 
@@ -143,8 +143,8 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
     /// reads. An anonymous caller must have the <c>Hold</c> or <c>Write</c> permission, because anonymous readers could
     /// otherwise exhaust the session limit.
     /// </summary>
-    public bool MayHaveSession(Principal who) => !IsEnabled || who.IsOperator || (who.Name.Length > 0 && who.GrantsOf(Index).Count > 0)
-        || AllowsSomewhere(who, Permission.Hold) || AllowsSomewhere(who, Permission.Write);
+    public bool CanCreateSession(Principal who) => !IsEnabled || who.IsOperator || (who.Name.Length > 0 && who.GrantsOf(Index).Count > 0)
+        || AllowsAny(who, Permission.Hold) || AllowsAny(who, Permission.Write);
 
     /// <summary>
     /// Returns whether a caller is allowed to act as the owner of a session or lease. An ordinary identity that has the

@@ -15,7 +15,7 @@ internal static class AccessQueries
                 response.AccessPolicy = state.Access.Policy;
                 break;
             case Query.QueryOneofCase.CheckAccess when query.CheckAccess.Permission == Permission.None:
-                response.AccessPolicy = RightsOf(state.Access, query.Identity);
+                response.AccessPolicy = PermissionsOf(state.Access, query.Identity);
                 break;
             case Query.QueryOneofCase.FindAccessToken:
                 if (state.AccessTokens.Find(query.FindAccessToken.Hash) is not { } found)
@@ -35,7 +35,7 @@ internal static class AccessQueries
         return ErrorCode.Ok;
     }
 
-    private static AccessPolicy RightsOf(AccessControl access, Identity? who)
+    private static AccessPolicy PermissionsOf(AccessControl access, Identity? who)
     {
         var rights = new AccessPolicy { Enabled = access.IsEnabled };
         if (access.IsEnabled)

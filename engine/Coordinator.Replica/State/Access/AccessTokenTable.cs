@@ -21,15 +21,15 @@ internal sealed class AccessTokenTable
     public const int MaxTokens = 10_000;
 
     /// <summary>How long a token is retained after it has expired.</summary>
-    private const long KeptAfterEndMs = 30L * 24 * 3600 * 1000;
+    private const long RetentionMs = 30L * 24 * 3600 * 1000;
 
-    private readonly SortedBlocks<long, AccessToken, Int64Order> _byId = new();
+    private readonly BlockSortedMap<long, AccessToken, Int64Order> _byId = new();
 
     // An index of the tokens by hash. It is used only for lookups and never enumerated, so its nondeterministic order
     // cannot affect the replicated state.
     private readonly Dictionary<ByteString, AccessToken> _byHash = [];
 
-    public SortedBlocks<long, AccessToken, Int64Order> ById => _byId;
+    public BlockSortedMap<long, AccessToken, Int64Order> ById => _byId;
 
     public AccessToken? Find(ByteString hash) => _byHash.GetValueOrDefault(hash);
 
@@ -38,7 +38,7 @@ internal sealed class AccessTokenTable
         // If the token already exists, this command is a retry by a silo that did not receive the first response.
         if (Find(create.Hash) is { } known)
             return OperationResult.Done(known.Id);
-        long forgettableMs = create.CreatedUnixMs - KeptAfterEndMs;
+        long forgettableMs = create.CreatedUnixMs - RetentionMs;
         if (context.Level < FeatureLevels.HoldsApart)
             Forget(forgettableMs);
         // The silo that creates the new token uses its own clock to decide which tokens have expired, and that clock

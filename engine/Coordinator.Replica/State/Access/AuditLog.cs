@@ -49,9 +49,9 @@ internal sealed record AuditEntry(
 /// Record numbers are consecutive, and each hash covers the previous hash, so an omitted or altered record can be
 /// detected. The access policy limits the number of retained records.
 /// </remarks>
-internal sealed class AuditLog : ILargeList
+internal sealed class AuditLog : ILargeStateSection
 {
-    public const int KeptByDefault = 10_000;
+    public const int DefaultRetainedRecords = 10_000;
 
     private const int MinDropped = 1024;
 
@@ -76,7 +76,7 @@ internal sealed class AuditLog : ILargeList
     public int Count => _entries.Count - _start;
 
     /// <summary>The sum of the hashes of the retained records.</summary>
-    ulong ILargeList.Hash => _contentsHash;
+    ulong ILargeStateSection.Hash => _contentsHash;
 
     /// <summary>The number of the oldest retained record, or <see cref="NextNumber"/> if there are none.</summary>
     public long FirstNumber => NextNumber - Count;
@@ -100,7 +100,7 @@ internal sealed class AuditLog : ILargeList
     }
 
     /// <summary>Appends a record.</summary>
-    /// <param name="kept">The number of records to retain, or 0 for <see cref="KeptByDefault"/>.</param>
+    /// <param name="kept">The number of records to retain, or 0 for <see cref="DefaultRetainedRecords"/>.</param>
     public void Add(Identity? who, string sessionMetadata, AuditedChange change, in ApplyContext context, int kept)
     {
         // Reuse the previous strings, so that thousands of records from one caller share them.
@@ -112,7 +112,7 @@ internal sealed class AuditLog : ILargeList
         Restore(new AuditEntry(
             NextNumber, context.Index, context.LogTimeUs, _lastCaller, _lastAddress, change, HashOfNext(context.Index, change),
             context.UnixMs, context.Level >= FeatureLevels.TimesOfDay ? sessionMetadata : ""));
-        for (int keptFrom = _entries.Count - (kept == 0 ? KeptByDefault : kept); _start < keptFrom; _start++)
+        for (int keptFrom = _entries.Count - (kept == 0 ? DefaultRetainedRecords : kept); _start < keptFrom; _start++)
             _contentsHash -= _entries[_start].StateHash();
         if (_start < Math.Max(MinDropped, Count))
             return;
@@ -147,7 +147,7 @@ internal sealed class AuditLog : ILargeList
             pieces[i] = writer =>
             {
                 foreach (AuditEntry entry in entries.AsSpan(first, Math.Min(PieceEntries, entries.Length - first)))
-                    SnapshotAccess.Write(entry, FeatureLevels.TimesOfDay, writer);
+                    AccessSnapshotSection.Write(entry, FeatureLevels.TimesOfDay, writer);
             };
         }
         return pieces;

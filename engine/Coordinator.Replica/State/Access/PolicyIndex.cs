@@ -38,7 +38,8 @@ internal sealed class PolicyIndex
     /// </param>
     public List<AccessGrant> GrantsOf(string name, IReadOnlyList<string> groups)
     {
-        string[] roles = [.. _roles.OfIdentity(name).Concat(_roles.OfGroups(name, groups)).Concat(_roles.OfEverybody).Distinct().Order(StringComparer.Ordinal)];
+        string[] roles =
+            [.. _roles.OfIdentity(name).Concat(_roles.OfGroups(name, groups)).Concat(_roles.ForAllCallers).Distinct().Order(StringComparer.Ordinal)];
         // Role names contain no control characters, so the key is unambiguous.
         string key = string.Join('\n', roles);
         if (!_grants.TryGetValue(key, out List<AccessGrant>? grants))
@@ -51,7 +52,7 @@ internal sealed class PolicyIndex
     /// The identity's name. It is empty for an anonymous caller, to which only the quotas for all callers apply.
     /// </param>
     public QuotaLimits LimitsOf(string name, IReadOnlyList<string> groups) =>
-        QuotaLimits.OfIdentity(_quotas.OfIdentity(name), _quotas.OfGroups(name, groups), _quotas.OfEverybody);
+        QuotaLimits.OfIdentity(_quotas.OfIdentity(name), _quotas.OfGroups(name, groups), _quotas.ForAllCallers);
 
     private sealed class Named<T>
     {
@@ -64,10 +65,10 @@ internal sealed class PolicyIndex
             _ofIdentities = list.SelectMany(one => one.Identities, (one, name) => (name, one.What))
                 .ToLookup(one => one.name, one => one.What, StringComparer.Ordinal);
             _ofGroups = list.SelectMany(one => one.Groups, (one, name) => (name, one.What)).ToLookup(one => one.name, one => one.What, StringComparer.Ordinal);
-            OfEverybody = [.. list.Where(one => one.Everybody).Select(one => one.What)];
+            ForAllCallers = [.. list.Where(one => one.Everybody).Select(one => one.What)];
         }
 
-        public IReadOnlyList<T> OfEverybody { get; }
+        public IReadOnlyList<T> ForAllCallers { get; }
 
         public IEnumerable<T> OfIdentity(string name) => name.Length > 0 ? _ofIdentities[name] : [];
 

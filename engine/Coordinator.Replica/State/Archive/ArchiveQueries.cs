@@ -89,10 +89,10 @@ internal static class ArchiveQueries
             .Where(marker => marker.Key.StartsWith(prefix, StringComparison.Ordinal) || prefix.StartsWith(marker.Key, StringComparison.Ordinal));
     }
 
-    private static IEnumerable<T> Under<T>(SortedBlocks<string, T, OrdinalOrder> map, string prefix)
+    private static IEnumerable<T> Under<T>(BlockSortedMap<string, T, OrdinalOrder> map, string prefix)
         where T : class
     {
-        SortedBlocks<string, T, OrdinalOrder>.Cursor items = map.From(prefix);
+        BlockSortedMap<string, T, OrdinalOrder>.Cursor items = map.From(prefix);
         while (items.MoveNext() && items.Key.StartsWith(prefix, StringComparison.Ordinal))
             yield return items.Current;
     }

@@ -25,7 +25,7 @@ internal sealed class ArchivedKey(string name, ArchivedNamespace space) : Archiv
 
 internal sealed class ArchivedNamespace(string name) : ArchiveUsage(name)
 {
-    public UsageHeap<ArchivedKey> Keys { get; } = new();
+    public ArchiveUsageHeap<ArchivedKey> Keys { get; } = new();
 
     /// <summary>Returns a key's first segment with its slash. Keys without a slash share the empty namespace.</summary>
     public static string NameOf(string key) => key[..(key.IndexOf('/') + 1)];

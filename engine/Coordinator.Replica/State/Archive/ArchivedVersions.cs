@@ -10,15 +10,15 @@ namespace Coordinator.Replica.State;
 internal sealed class ArchivedVersions
 {
     private readonly LinkedList<ArchivedVersion> _versions = new();
-    private readonly UsageHeap<ArchivedNamespace> _bySize = new();
+    private readonly ArchiveUsageHeap<ArchivedNamespace> _bySize = new();
 
     // The oldest version that DiscardSecrets has not examined. It is not replicated, because examining a version again
     // changes nothing.
     private Node? _unexamined;
 
-    public SortedBlocks<string, ArchivedKey, OrdinalOrder> Keys { get; } = new();
+    public BlockSortedMap<string, ArchivedKey, OrdinalOrder> Keys { get; } = new();
 
-    public SortedBlocks<string, ArchivedNamespace, OrdinalOrder> Namespaces { get; } = new();
+    public BlockSortedMap<string, ArchivedNamespace, OrdinalOrder> Namespaces { get; } = new();
 
     public long Bytes { get; private set; }
 

@@ -100,12 +100,12 @@ internal sealed class ConfigCommands(ConfigStore store)
 
     private OperationResult RollBack(RollBackConfig rollBack, in ApplyContext context)
     {
-        if (store.WhyUnreadable(rollBack.Revision) is { } unreadable)
+        if (store.GetUnreadableReason(rollBack.Revision) is { } unreadable)
             return OperationResult.Rejected(unreadable);
         if (store.IsBeforeBuffer(rollBack.Revision))
             return RollBackFromArchive(rollBack, context);
         var draft = new ConfigDraft(store, context.UnixMs, context.Caller);
-        SortedBlocks<string, ChangeQueue, OrdinalOrder>.Cursor keys = store.History.ByKey.From(rollBack.Prefix);
+        BlockSortedMap<string, ChangeQueue, OrdinalOrder>.Cursor keys = store.History.ByKey.From(rollBack.Prefix);
         while (keys.MoveNext() && keys.Key.StartsWith(rollBack.Prefix, StringComparison.Ordinal))
         {
             if (context.Level >= FeatureLevels.SettingsArchive && ConfigArchive.IsPartitionRecord(keys.Key))

@@ -83,7 +83,7 @@ internal sealed class ConfigDraft(ConfigStore store, long unixMs, Principal? cal
     public ErrorCode DeletePrefix(string prefix, Session? session, out int deleted)
     {
         deleted = 0;
-        SortedBlocks<string, ConfigRecord, OrdinalOrder>.Cursor records = store.Records.From(prefix);
+        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = store.Records.From(prefix);
         while (records.MoveNext() && records.Key.StartsWith(prefix, StringComparison.Ordinal))
         {
             ErrorCode error = Delete(records.Key, session, out int one);

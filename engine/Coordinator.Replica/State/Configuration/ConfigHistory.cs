@@ -18,7 +18,7 @@ internal sealed class ConfigHistory(long compactedRevision)
     /// </summary>
     public const int DroppedPerEntry = 512;
 
-    private readonly SortedBlocks<string, ChangeQueue, OrdinalOrder> _byKey = new();
+    private readonly BlockSortedMap<string, ChangeQueue, OrdinalOrder> _byKey = new();
     private readonly ChangeQueue _changes = new();
 
     // The position of the first change that is not compacted. The next two fields hold the hash sum and the byte sum of
@@ -59,7 +59,7 @@ internal sealed class ConfigHistory(long compactedRevision)
     public ConfigChange[] Copy() => _changes.From(_first);
 
     /// <summary>The changes for each key. They can include compacted changes.</summary>
-    public SortedBlocks<string, ChangeQueue, OrdinalOrder> ByKey => _byKey;
+    public BlockSortedMap<string, ChangeQueue, OrdinalOrder> ByKey => _byKey;
 
     /// <summary>
     /// Returns the changes after <paramref name="revision"/>, including compacted changes that are still in memory. Use

@@ -12,7 +12,7 @@ internal static class ConfigQueries
             ArchiveQueries.ListChanges(store, get.Key, get.ArchivedAfter, response);
             return ErrorCode.Ok;
         }
-        if (WhyUnreadable(store, get.Revision, response) is { } unreadable)
+        if (GetUnreadableReason(store, get.Revision, response) is { } unreadable)
             return unreadable;
         ConfigRecord? record = get.Revision == 0 ? store.Find(get.Key) : store.FindAt(get.Key, get.Revision);
         if (record is null && store.IsBeforeBuffer(get.Revision))
@@ -30,7 +30,7 @@ internal static class ConfigQueries
 
     public static ErrorCode List(ConfigStore store, ListConfig list, QueryAnswer response)
     {
-        if (WhyUnreadable(store, list.Revision, response) is { } unreadable)
+        if (GetUnreadableReason(store, list.Revision, response) is { } unreadable)
             return unreadable;
         if (store.IsBeforeBuffer(list.Revision))
         {
@@ -118,9 +118,9 @@ internal static class ConfigQueries
         return ErrorCode.Compacted;
     }
 
-    private static ErrorCode? WhyUnreadable(ConfigStore store, long revision, QueryAnswer response)
+    private static ErrorCode? GetUnreadableReason(ConfigStore store, long revision, QueryAnswer response)
     {
-        ErrorCode? why = revision == 0 ? null : store.WhyUnreadable(revision);
+        ErrorCode? why = revision == 0 ? null : store.GetUnreadableReason(revision);
         if (why == ErrorCode.Compacted)
             response.CompactedRevision = revision < store.OldestRevision ? store.OldestRevision : store.History.CompactedRevision;
         return why;

@@ -8,9 +8,9 @@ namespace Coordinator.Replica.State;
 /// <see cref="Revision"/> increases by exactly one with each committed change. A key that is bound to a session is
 /// always in that session's key set.
 /// </remarks>
-internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, long compactedRevision, long revision)
+internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quotas, long compactedRevision, long revision)
 {
-    private const int ContentTypesKept = 256;
+    private const int MaxCachedContentTypes = 256;
 
     // The approximate size of a record's numbers and length prefixes in a snapshot.
     private const int FixedBytes = 48;
@@ -21,12 +21,12 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
     // nondeterministic order cannot affect the replicated state.
     private readonly Dictionary<string, string> _contentTypes = new(StringComparer.Ordinal);
 
-    private readonly SortedBlocks<long, SortedSet<string>, Int64Order> _bySession = new();
-    private readonly SortedBlocks<string, ConfigRecord, OrdinalOrder> _records = new();
+    private readonly BlockSortedMap<long, SortedSet<string>, Int64Order> _bySession = new();
+    private readonly BlockSortedMap<string, ConfigRecord, OrdinalOrder> _records = new();
     private ulong _recordsHash;
     private long _recordBytes;
 
-    public SortedBlocks<string, ConfigRecord, OrdinalOrder> Records => _records;
+    public BlockSortedMap<string, ConfigRecord, OrdinalOrder> Records => _records;
 
     public ConfigHistory History { get; } = new(compactedRevision);
 
@@ -70,7 +70,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
         _bySession.TryGet(sessionId, out SortedSet<string>? keys) ? keys : NoKeys;
 
     /// <summary>Returns the reason why a revision cannot be read, or <see langword="null"/> if it can.</summary>
-    public ErrorCode? WhyUnreadable(long asked) =>
+    public ErrorCode? GetUnreadableReason(long asked) =>
         asked > Revision ? ErrorCode.RevisionInFuture
         : IsBeforeBuffer(asked) && !Archive.Covers(asked) ? ErrorCode.Compacted
         : null;
@@ -115,7 +115,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
     /// <summary>
     /// Compacts the history according to its limits. This method is called after each log entry is applied.
     /// </summary>
-    public void Tidy(long logTimeUs)
+    public void CompactToLimits(long logTimeUs)
     {
         // Free the previously compacted changes before compacting again. In this order, the changes of the current log
         // entry remain available to watchers, even if those changes are compacted immediately.
@@ -155,7 +155,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
     {
         if (_contentTypes.TryGetValue(contentType, out string? kept))
             return kept;
-        if (_contentTypes.Count < ContentTypesKept)
+        if (_contentTypes.Count < MaxCachedContentTypes)
             _contentTypes.Add(contentType, contentType);
         return contentType;
     }

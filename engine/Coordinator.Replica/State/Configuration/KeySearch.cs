@@ -4,7 +4,7 @@ namespace Coordinator.Replica.State;
 
 /// <summary>
 /// Finds keys that contain a search text, or lists the direct children of a key prefix as if the prefix were a folder.
-/// As in <see cref="HoldingSearch"/>, one query examines a limited number of keys. A subfolder counts as one key
+/// As in <see cref="LockSearch"/>, one query examines a limited number of keys. A subfolder counts as one key
 /// regardless of how many keys it contains.
 /// </summary>
 internal static class KeySearch
@@ -12,8 +12,8 @@ internal static class KeySearch
     public static QueryAnswer Respond(ConfigStore store, FindKeys find, QueryAnswer response)
     {
         var page = new StateQueries.Page(find.Limit);
-        int looks = HoldingSearch.MaxLooks;
-        SortedBlocks<string, ConfigRecord, OrdinalOrder>.Cursor records = find.Folders
+        int looks = LockSearch.MaxExamined;
+        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = find.Folders
             && find.AfterKey.Length > find.Prefix.Length && find.AfterKey.EndsWith('/')
             ? store.Records.From(Behind(find.AfterKey))
             : StateQueries.Start(store.Records, find.Prefix, find.AfterKey);

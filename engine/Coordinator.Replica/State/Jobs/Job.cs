@@ -9,9 +9,9 @@ namespace Coordinator.Replica.State;
 /// The job has a <see cref="Run"/> only while that lock is held with the run's fencing token. The current schedule is
 /// never in the list of replaced schedules. If the last session with the current schedule expires, its application
 /// instance may still reconnect. The job therefore keeps rejecting replaced schedules until
-/// <see cref="DueItem.DueUs"/>.
+/// <see cref="ExpiringItem.DueUs"/>.
 /// </remarks>
-internal sealed class Job(long id, string name) : DueItem(id)
+internal sealed class Job(long id, string name) : ExpiringItem(id)
 {
     private string _schedule = "";
 
@@ -66,7 +66,7 @@ internal sealed class Job(long id, string name) : DueItem(id)
     public long UnknownUntilMs { get; set; }
 
     /// <summary>The due times of the runs that have been started, in Unix time.</summary>
-    public StartedTimes Started { get; } = new();
+    public StartedRunRanges Started { get; } = new();
 
     /// <summary>The Unix time of the next run for display, or 0 if there is none.</summary>
     public long NextDueMs { get; set; }
@@ -80,7 +80,7 @@ internal sealed class Job(long id, string name) : DueItem(id)
     public bool IsOnce { get; set; }
 
     /// <summary>The current run, or <see langword="null"/> if none is in progress.</summary>
-    public PresentRun? Run { get; set; }
+    public CurrentRun? Run { get; set; }
 
     /// <summary>
     /// A further attempt of a scheduled run, or the manual run that replaced it, or <see langword="null"/> if there is
@@ -109,7 +109,7 @@ internal sealed class Job(long id, string name) : DueItem(id)
     public long ChangedIndex { get; set; }
 
     /// <summary>The sessions that have registered the job and can run it, by session ID.</summary>
-    public SortedDictionary<long, JobFollower> Followers { get; } = [];
+    public SortedDictionary<long, JobRegistration> Followers { get; } = [];
 
     /// <summary>The number of sessions that have registered the job with its current schedule.</summary>
     public int PresentFollowers { get; set; }
@@ -186,7 +186,7 @@ internal enum RunKind : byte
 /// The hash of the schedule that the session registered, which is not necessarily the job's current schedule.
 /// </param>
 /// <param name="SinceIndex">The index of the log entry in which the session registered the job.</param>
-internal sealed record JobFollower(Session Session, ulong Schedule, long SinceIndex);
+internal sealed record JobRegistration(Session Session, ulong Schedule, long SinceIndex);
 
 /// <summary>Identifies one attempt of a job run.</summary>
 /// <param name="DueMs">
@@ -201,7 +201,7 @@ internal sealed record JobFollower(Session Session, ulong Schedule, long SinceIn
 internal readonly record struct DueRun(long DueMs, int Attempt, RunKind Kind, int Failures = 0, int Losses = 0)
 {
     /// <summary>Whether the run was requested manually instead of by the schedule.</summary>
-    public bool IsAskedFor => Kind != RunKind.Scheduled;
+    public bool IsManual => Kind != RunKind.Scheduled;
 
     /// <summary>Whether the run waits alongside other runs instead of replacing them.</summary>
     public bool IsAdditional => Kind is RunKind.Extra or RunKind.Rerun;
@@ -218,9 +218,9 @@ internal sealed record WaitingRun(DueRun Due, long NotBeforeUs, bool IsUnknown =
 /// <param name="StartedUs">The start in log time.</param>
 /// <param name="StartedMs">The start in Unix time, by the leader's clock.</param>
 /// <param name="IsAgainIfLost">Whether another instance restarts the run if its holder dies.</param>
-internal sealed record PresentRun(DueRun Due, long Token, string Instance, long StartedUs, long StartedMs, bool IsAgainIfLost);
+internal sealed record CurrentRun(DueRun Due, long Token, string Instance, long StartedUs, long StartedMs, bool IsAgainIfLost);
 
 /// <summary>A run that has ended.</summary>
 /// <param name="EndedUs">The end in log time.</param>
 /// <param name="EndedMs">The end in Unix time by the leader's clock, or 0 if no result was reported.</param>
-internal sealed record PastRun(PresentRun Run, long EndedUs, long EndedMs, Contracts.RunOutcome Outcome, string Message);
+internal sealed record PastRun(CurrentRun Run, long EndedUs, long EndedMs, Contracts.RunOutcome Outcome, string Message);

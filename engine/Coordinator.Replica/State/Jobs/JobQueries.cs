@@ -20,7 +20,7 @@ internal static class JobQueries
             return ErrorCode.Ok;
         }
         var page = new StateQueries.Page(list.Limit);
-        SortedBlocks<string, Job, OrdinalOrder>.Cursor jobs = StateQueries.Start(state.Jobs.ByName, list.Prefix, list.AfterName);
+        BlockSortedMap<string, Job, OrdinalOrder>.Cursor jobs = StateQueries.Start(state.Jobs.ByName, list.Prefix, list.AfterName);
         while (jobs.MoveNext() && jobs.Key.StartsWith(list.Prefix, StringComparison.Ordinal))
         {
             if (jobs.Current.IsAbandoned && !list.Abandoned)
@@ -82,7 +82,7 @@ internal static class JobQueries
         List<Job> latest = [.. state.Jobs.ChangedSince(seenIndex).Take(jobs.Count + 1)];
         foreach (Job job in latest.Count <= jobs.Count ? latest : jobs.All.Select(followed => followed.Job).OfType<Job>())
         {
-            if (job.ChangedIndex > seenIndex && job.Followers.TryGetValue(session.Id, out JobFollower? follower) && follower.SinceIndex <= seenIndex)
+            if (job.ChangedIndex > seenIndex && job.Followers.TryGetValue(session.Id, out JobRegistration? follower) && follower.SinceIndex <= seenIndex)
                 changed.Add((job.ChangedIndex, job.Name, job));
         }
         return changed;
@@ -131,17 +131,17 @@ internal static class JobQueries
         DueUnixMs = waiting.Due.DueMs,
         Attempt = waiting.Due.Attempt,
         Failures = waiting.Due.Failures,
-        AskedFor = waiting.Due.IsAskedFor,
+        AskedFor = waiting.Due.IsManual,
         Rerun = waiting.Due.Kind == RunKind.Rerun,
         WaitUs = Math.Max(0, waiting.NotBeforeUs - nowUs),
     };
 
-    private static JobRunInfo Describe(PresentRun run, long nowUs) => new()
+    private static JobRunInfo Describe(CurrentRun run, long nowUs) => new()
     {
         DueUnixMs = run.Due.DueMs,
         Attempt = run.Due.Attempt,
         Failures = run.Due.Failures,
-        AskedFor = run.Due.IsAskedFor,
+        AskedFor = run.Due.IsManual,
         Rerun = run.Due.Kind == RunKind.Rerun,
         Token = run.Token,
         Instance = run.Instance,

@@ -13,10 +13,10 @@ namespace Coordinator.Replica.State;
 /// </remarks>
 internal sealed partial class JobTable
 {
-    public const int PastKept = 20;
+    public const int RetainedRuns = 20;
 
     private const string UnknownMessage = "It is unknown whether this run took place, because the cluster was restored or its database failed over.";
-    private const long ClocksApartMs = 60_000;
+    private const long MaxClockSkewMs = 60_000;
     private const long FirstLossWaitUs = 10_000_000;
     private const long LossWaitMaxUs = 300_000_000;
 
@@ -40,14 +40,14 @@ internal sealed partial class JobTable
                 job.IsPaused = false;
                 job.SkippedToMs = Math.Max(job.SkippedToMs, change.AsOfUnixMs);
                 SetDueAfter(job, Math.Max(job.DueAfterMs, job.SkippedToMs));
-                if (job.Waiting is { Due.IsAskedFor: false })
+                if (job.Waiting is { Due.IsManual: false })
                     job.Waiting = null;
                 break;
             case JobChange.RunNow:
-                RunRequests.RunNow(job, change, context);
+                ManualRunQueue.RunNow(job, change, context);
                 break;
             case JobChange.Rerun:
-                if (RunRequests.Rerun(job, change, context) is not ErrorCode.Ok and var rejected)
+                if (ManualRunQueue.Rerun(job, change, context) is not ErrorCode.Ok and var rejected)
                     return OperationResult.Rejected(rejected);
                 break;
         }
@@ -76,7 +76,7 @@ internal sealed partial class JobTable
             return rejection;
         DueRun run = Take(job, start, context);
         // The record is dated at the due time, so that later runs do not count as having overlapped it.
-        var unknown = new PresentRun(run, context.Index, Instance: "", context.LogTimeUs, run.DueMs, start.AgainIfLost);
+        var unknown = new CurrentRun(run, context.Index, Instance: "", context.LogTimeUs, run.DueMs, start.AgainIfLost);
         AddPast(job, new PastRun(unknown, context.LogTimeUs, EndedMs: 0, RunOutcome.Lost, UnknownMessage));
         if (start.AgainIfLost)
             StartAgain(job, RunOutcome.Lost, afterUs: 0, run, context.LogTimeUs);
@@ -95,7 +95,7 @@ internal sealed partial class JobTable
     /// <summary>Returns whether the job run that an acquire request specifies is already in progress.</summary>
     public bool IsRunInProgress(AcquireLock acquire, out long token)
     {
-        PresentRun? run = Find(acquire.Name)?.Run;
+        CurrentRun? run = Find(acquire.Name)?.Run;
         token = run?.Token ?? 0;
         return run is not null && run.Due.DueMs == acquire.Run.DueUnixMs;
     }
@@ -106,7 +106,7 @@ internal sealed partial class JobTable
     {
         Job job = Find(acquire.Name)!;
         StartRun start = acquire.Run;
-        job.Run = new PresentRun(Take(job, start, context), token, acquire.Label, context.LogTimeUs, start.AsOfUnixMs, start.AgainIfLost);
+        job.Run = new CurrentRun(Take(job, start, context), token, acquire.Label, context.LogTimeUs, start.AsOfUnixMs, start.AgainIfLost);
         NoteChange(job, context);
         size.Count(job);
     }
@@ -115,7 +115,7 @@ internal sealed partial class JobTable
     /// Ends the run whose lock is being released. Does nothing if the lock was not acquired for a run.
     /// </summary>
     /// <param name="result">The run's result, or <see langword="null"/> if none was reported.</param>
-    public void End(Resource resource, long token, RunResult? result, in ApplyContext context)
+    public void End(LockResource resource, long token, RunResult? result, in ApplyContext context)
     {
         if (FindRun(resource, token) is not { Run: { } run } job)
             return;
@@ -140,7 +140,7 @@ internal sealed partial class JobTable
     /// <summary>
     /// Queues a job run again because the client never received the lock for it, and therefore did no work.
     /// </summary>
-    public void TakeBack(Resource resource, long token, in ApplyContext context)
+    public void TakeBack(LockResource resource, long token, in ApplyContext context)
     {
         if (FindRun(resource, token) is not { Run: { } run } job)
             return;
@@ -151,7 +151,7 @@ internal sealed partial class JobTable
     }
 
     /// <summary>Updates the fencing token of a job run after its lock was upgraded, which issues a new token.</summary>
-    public void GoOn(Resource resource, long tokenBefore, long token)
+    public void UpdateToken(LockResource resource, long tokenBefore, long token)
     {
         if (FindRun(resource, tokenBefore) is { Run: { } run } job)
             job.Run = run with { Token = token };
@@ -160,7 +160,7 @@ internal sealed partial class JobTable
     public static void AddPast(Job job, PastRun past)
     {
         job.Past.Add(past);
-        if (job.Past.Count > PastKept)
+        if (job.Past.Count > RetainedRuns)
             job.Past.RemoveAt(0);
     }
 
@@ -178,12 +178,12 @@ internal sealed partial class JobTable
         job.AddWaiting(new WaitingRun(next, ApplyContext.After(nowUs, afterUs)));
     }
 
-    private Job? FindRun(Resource resource, long token) =>
+    private Job? FindRun(LockResource resource, long token) =>
         resource.Kind == HoldingKind.Lock && ByName.Count > 0 && Find(resource.Name) is { } job && job.Run?.Token == token ? job : null;
 
     private static ErrorCode FindRejection(Job job, WaitingRun? waiting, StartRun start, in ApplyContext context)
     {
-        if (job.IsPaused && waiting is not { Due.IsAskedFor: true })
+        if (job.IsPaused && waiting is not { Due.IsManual: true })
             return ErrorCode.JobPaused;
         if (start.ScheduleVersion != job.Version || job.DueAfterMs == 0)
             return ErrorCode.ScheduleReplaced;
@@ -211,7 +211,7 @@ internal sealed partial class JobTable
     /// Returns the Unix time at which a run ended, or 0 if it has no result. A result can reach the leader long after
     /// the end of the run, for example after an outage.
     /// </summary>
-    private static long EndOf(PresentRun run, RunResult? result, in ApplyContext context) =>
+    private static long EndOf(CurrentRun run, RunResult? result, in ApplyContext context) =>
         result is { TookUs: > 0 } && context.Level >= FeatureLevels.JobReruns
             ? Math.Min(result.AsOfUnixMs, run.StartedMs + (result.TookUs / 1000))
             : result?.AsOfUnixMs ?? 0;
@@ -235,9 +235,9 @@ internal sealed partial class JobTable
         // This is the first command for the job since a restore, so no lost entry can have started a later run.
         if (job.DueAfterMs == 0)
             job.UnknownUntilMs = Math.Min(job.UnknownUntilMs, unixMs);
-        if (job.SkippedToMs - unixMs > ClocksApartMs)
+        if (job.SkippedToMs - unixMs > MaxClockSkewMs)
             job.SkippedToMs = BeginningAt(unixMs, firstDueMs);
-        long dueAfterMs = Math.Max(job.SkippedToMs, job.Started.LastUpTo(unixMs + ClocksApartMs));
+        long dueAfterMs = Math.Max(job.SkippedToMs, job.Started.LastUpTo(unixMs + MaxClockSkewMs));
         if (dueAfterMs == job.DueAfterMs)
             return;
         if (dueAfterMs < job.DueAfterMs)

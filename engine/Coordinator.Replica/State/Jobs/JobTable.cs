@@ -6,7 +6,7 @@ namespace Coordinator.Replica.State;
 /// The group's scheduled jobs by name, with their schedules and the sessions that have registered them. Another part of
 /// this class manages the runs.
 /// </summary>
-internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSize size)
+internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quotas, StateSizeEstimator size)
 {
     public const int MaxJobs = 10_000;
 
@@ -16,7 +16,7 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
     /// </summary>
     public const int MaxFollowed = 1024;
 
-    public const int ReplacedKept = 16;
+    public const int RetainedSchedules = 16;
 
     /// <summary>
     /// The time for which a job keeps rejecting its earlier schedules after a session with the current schedule has
@@ -28,7 +28,7 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
     private readonly SortedSet<Job> _byChange = new(Comparer<Job>.Create((x, y) =>
         x.ChangedIndex != y.ChangedIndex ? x.ChangedIndex.CompareTo(y.ChangedIndex) : string.CompareOrdinal(x.Name, y.Name)));
 
-    public SortedBlocks<string, Job, OrdinalOrder> ByName { get; } = new();
+    public BlockSortedMap<string, Job, OrdinalOrder> ByName { get; } = new();
 
     public Job? Find(string name) => ByName.TryGet(name, out Job? job) ? job : null;
 
@@ -52,7 +52,7 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
         job.LastUsedUs = context.LogTimeUs;
         // If the job already exists, for example after a restore, ignore a first due time that is far in the past. That
         // run may already have happened before the group's data was lost.
-        long firstDueMs = job.Version == 0 || put.AsOfUnixMs - put.FirstDueUnixMs <= ClocksApartMs ? put.FirstDueUnixMs : 0;
+        long firstDueMs = job.Version == 0 || put.AsOfUnixMs - put.FirstDueUnixMs <= MaxClockSkewMs ? put.FirstDueUnixMs : 0;
         AlignWithClock(job, put.AsOfUnixMs, firstDueMs, context);
         if (!put.Once)
             Follow(session, job, schedule, context);
@@ -127,7 +127,7 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
         ByName.Add(job.Name, job);
         _byChange.Add(job);
         quotas.Count(job, 1);
-        foreach (JobFollower follower in job.Followers.Values)
+        foreach (JobRegistration follower in job.Followers.Values)
             (follower.Session.Jobs ??= new()).Set(new SessionJob(job.Name, job, follower.SinceIndex));
         job.PresentFollowers = CountPresent(job);
         if (job.DueUs != long.MaxValue)
@@ -139,7 +139,7 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
     /// Shortens the time that application instances have to register their restored jobs again. This method is called
     /// when the grace period after a restore ends earlier than <see cref="RestoredJob"/> assumed.
     /// </summary>
-    public void ReturnSooner(long heldBackUntilUs, long nowUs)
+    public void ShortenRegistrationDeadline(long heldBackUntilUs, long nowUs)
     {
         long returnUs = ApplyContext.After(heldBackUntilUs, ReturnUs);
         foreach (Job job in ByName.All())
@@ -204,7 +204,7 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
         bool isFirst = job.Version == 0;
         if (!isFirst && context.Level >= FeatureLevels.JobReruns && put.AsOfUnixMs > Math.Max(job.DueAfterMs, job.ScheduleSinceMs))
             job.Earlier.Add(new ReplacedSchedule(job.Schedule, job.ScheduleSinceMs, put.AsOfUnixMs));
-        if (job.Earlier.Count > ReplacedKept)
+        if (job.Earlier.Count > RetainedSchedules)
             job.Earlier.RemoveAt(0);
         job.Schedule = put.Schedule;
         job.Version = context.Index;
@@ -212,7 +212,7 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
         job.Replaced.Remove(job.ScheduleHash);
         if (!isFirst)
             job.Replaced.Add(before);
-        if (job.Replaced.Count > ReplacedKept)
+        if (job.Replaced.Count > RetainedSchedules)
             job.Replaced.RemoveAt(0);
         job.PresentFollowers = CountPresent(job);
         StopReturn(job);
@@ -221,9 +221,9 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
 
     private static void Follow(Session session, Job job, ulong schedule, in ApplyContext context)
     {
-        if (job.Followers.TryGetValue(session.Id, out JobFollower? known) && known.Schedule == schedule)
+        if (job.Followers.TryGetValue(session.Id, out JobRegistration? known) && known.Schedule == schedule)
             return;
-        job.Followers[session.Id] = new JobFollower(session, schedule, context.Index);
+        job.Followers[session.Id] = new JobRegistration(session, schedule, context.Index);
         (session.Jobs ??= new()).Set(new SessionJob(job.Name, job, context.Index));
         job.PresentFollowers += (schedule == job.ScheduleHash ? 1 : 0) - (known?.Schedule == job.ScheduleHash ? 1 : 0);
         context.Effects.JobsFollowed.Add(session.Id);
@@ -231,7 +231,7 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
 
     private void Unfollow(Session session, Job job, bool hasExpired, in ApplyContext context)
     {
-        job.Followers.Remove(session.Id, out JobFollower? follower);
+        job.Followers.Remove(session.Id, out JobRegistration? follower);
         session.Jobs!.Remove(job.Name);
         job.LastUsedUs = context.LogTimeUs;
         size.Count(job);
@@ -271,7 +271,7 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
     {
         ulong present = job.ScheduleHash;
         int count = 0;
-        foreach (JobFollower follower in job.Followers.Values)
+        foreach (JobRegistration follower in job.Followers.Values)
             count += follower.Schedule == present ? 1 : 0;
         return count;
     }

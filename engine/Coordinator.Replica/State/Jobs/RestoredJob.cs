@@ -38,11 +38,11 @@ internal static class RestoredJob
         if (before.Run is { } run)
             JobTable.AddPast(job, new PastRun(run, Math.Max(run.StartedUs, before.LastUsedUs), EndedMs: 0, RunOutcome.Lost, ""));
         if (level >= FeatureLevels.JobReruns)
-            KeepOwedRuns(before, job, lostUntilMs);
+            KeepMissedRuns(before, job, lostUntilMs);
         return job;
     }
 
-    private static void KeepOwedRuns(Job before, Job job, long? lostUntilMs)
+    private static void KeepMissedRuns(Job before, Job job, long? lostUntilMs)
     {
         job.SkippedToMs = before.SkippedToMs;
         job.Earlier.AddRange(before.Earlier);

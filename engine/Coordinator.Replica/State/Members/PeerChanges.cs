@@ -65,7 +65,7 @@ internal static class PeerChanges
     /// <summary>
     /// Removes the records of peers that have left. Their IDs stay below the next peer ID, so they are never reused.
     /// </summary>
-    private static GroupMembership Listed(GroupMembership membership) => Memberships.Canonical(
+    private static GroupMembership Listed(GroupMembership membership) => MembershipNormalizer.Canonical(
         membership with { Peers = [.. membership.Peers.Where(peer => membership.ConfState.Contains(peer.Id))] });
 
     private static bool IsAlreadyApplied(GroupMembership membership, PeerChange change)

@@ -1,10 +1,10 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// A client's session. Its ID is the index of the entry that created it, and <see cref="DueItem.DueUs"/> is its
+/// A client's session. Its ID is the index of the entry that created it, and <see cref="ExpiringItem.DueUs"/> is its
 /// deadline, which only increases. All of its grants and waits end with it.
 /// </summary>
-internal sealed class Session(long id) : DueItem(id)
+internal sealed class Session(long id) : ExpiringItem(id)
 {
     public required long TtlUs { get; init; }
 
@@ -29,16 +29,16 @@ internal sealed class Session(long id) : DueItem(id)
     /// </summary>
     public long NoticeIndex { get; set; } = id;
 
-    public RequestTable Requests { get; } = new();
+    public RequestResultTable Requests { get; } = new();
 
     /// <summary>The session's waiting acquire requests, in log order.</summary>
-    public LinkedList<Claim> Waits { get; } = new();
+    public LinkedList<LockClaim> Waits { get; } = new();
 
     /// <summary>
     /// The session's granted acquire requests. No logic may depend on their order, because snapshots do not preserve
     /// it.
     /// </summary>
-    public LinkedList<Claim> Holdings { get; } = new();
+    public LinkedList<LockClaim> Holdings { get; } = new();
 
     /// <summary>
     /// The number of resources that the session holds or waits for. A resource counts once for each acquire request
@@ -52,28 +52,28 @@ internal sealed class Session(long id) : DueItem(id)
     /// <summary>
     /// Returns the session's granted acquire requests in log order, which is the same on every replica.
     /// </summary>
-    public Claim[] HoldingsInOrder()
+    public LockClaim[] HoldingsInOrder()
     {
-        Claim[] holdings = [.. Holdings];
+        LockClaim[] holdings = [.. Holdings];
         Array.Sort(holdings, (x, y) => x.Id.CompareTo(y.Id));
         return holdings;
     }
 
-    public Claim? FindClaimByRequest(long requestId) =>
+    public LockClaim? FindClaimByRequest(long requestId) =>
         Find(Waits, requestId, byRequest: true) ?? Find(Holdings, requestId, byRequest: true);
 
-    public Claim? FindClaimByEntry(long entryIndex) =>
+    public LockClaim? FindClaimByEntry(long entryIndex) =>
         Find(Waits, entryIndex, byRequest: false) ?? Find(Holdings, entryIndex, byRequest: false);
 
     /// <summary>
     /// Returns the lock that the given acquire request acquired reentrantly, or <see langword="null"/> if there is
     /// none.
     /// </summary>
-    public ClaimPart? FindReentry(long requestId)
+    public LockClaimPart? FindReentry(long requestId)
     {
-        for (LinkedListNode<Claim>? node = Holdings.First; node is not null; node = node.Next)
+        for (LinkedListNode<LockClaim>? node = Holdings.First; node is not null; node = node.Next)
         {
-            foreach (ClaimPart part in node.Value.Parts)
+            foreach (LockClaimPart part in node.Value.Parts)
             {
                 if (part.Reentries?.Exists(reentry => reentry.RequestId == requestId) == true)
                     return part;
@@ -82,11 +82,11 @@ internal sealed class Session(long id) : DueItem(id)
         return null;
     }
 
-    public bool WaitsFor(Resource resource)
+    public bool WaitsFor(LockResource resource)
     {
-        for (LinkedListNode<Claim>? node = Waits.First; node is not null; node = node.Next)
+        for (LinkedListNode<LockClaim>? node = Waits.First; node is not null; node = node.Next)
         {
-            foreach (ClaimPart part in node.Value.Parts)
+            foreach (LockClaimPart part in node.Value.Parts)
             {
                 if (ReferenceEquals(part.Resource, resource))
                     return true;
@@ -98,25 +98,25 @@ internal sealed class Session(long id) : DueItem(id)
     /// <summary>
     /// Returns the session's earliest grant of a resource, or <see langword="null"/> if it holds none.
     /// </summary>
-    public ClaimPart? FirstHoldingOf(Resource resource) => HoldingsOf(resource).MinBy(part => part.Claim.Id);
+    public LockClaimPart? FirstHoldingOf(LockResource resource) => HoldingsOf(resource).MinBy(part => part.Claim.Id);
 
     /// <summary>Returns the session's grants of a resource. Their order is not part of the replicated state.</summary>
-    public IEnumerable<ClaimPart> HoldingsOf(Resource resource)
+    public IEnumerable<LockClaimPart> HoldingsOf(LockResource resource)
     {
         // Scan either the resource's holders or the session's grants, whichever list is shorter. Either one can be
         // long.
         if (resource.Holders.Count <= Holdings.Count)
         {
-            for (LinkedListNode<ClaimPart>? node = resource.Holders.First; node is not null; node = node.Next)
+            for (LinkedListNode<LockClaimPart>? node = resource.Holders.First; node is not null; node = node.Next)
             {
                 if (ReferenceEquals(node.Value.Claim.Session, this))
                     yield return node.Value;
             }
             yield break;
         }
-        for (LinkedListNode<Claim>? node = Holdings.First; node is not null; node = node.Next)
+        for (LinkedListNode<LockClaim>? node = Holdings.First; node is not null; node = node.Next)
         {
-            foreach (ClaimPart part in node.Value.Parts)
+            foreach (LockClaimPart part in node.Value.Parts)
             {
                 if (ReferenceEquals(part.Resource, resource))
                     yield return part;
@@ -124,9 +124,9 @@ internal sealed class Session(long id) : DueItem(id)
         }
     }
 
-    private static Claim? Find(LinkedList<Claim> claims, long id, bool byRequest)
+    private static LockClaim? Find(LinkedList<LockClaim> claims, long id, bool byRequest)
     {
-        for (LinkedListNode<Claim>? node = claims.First; node is not null; node = node.Next)
+        for (LinkedListNode<LockClaim>? node = claims.First; node is not null; node = node.Next)
         {
             if ((byRequest ? node.Value.RequestId : node.Value.Id) == id)
                 return node.Value;

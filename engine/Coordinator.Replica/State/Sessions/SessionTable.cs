@@ -7,12 +7,12 @@ namespace Coordinator.Replica.State;
 /// The live sessions, indexed by ID and by creation nonce. Every session is in the deadline heap, so none outlives its
 /// deadline.
 /// </summary>
-internal sealed class SessionTable(StateSettings settings, DueHeap due, QuotaLedger quotas, StateSize size)
+internal sealed class SessionTable(StateSettings settings, DeadlineHeap due, QuotaUsageTracker quotas, StateSizeEstimator size)
 {
-    private readonly SortedBlocks<long, Session, Int64Order> _byId = new();
-    private readonly SortedBlocks<UInt128, Session, UInt128Order> _byNonce = new();
+    private readonly BlockSortedMap<long, Session, Int64Order> _byId = new();
+    private readonly BlockSortedMap<UInt128, Session, UInt128Order> _byNonce = new();
 
-    public SortedBlocks<long, Session, Int64Order> ById => _byId;
+    public BlockSortedMap<long, Session, Int64Order> ById => _byId;
 
     public int Count => _byId.Count;
 

@@ -26,7 +26,7 @@ public sealed class FrozenState
     // The large lists, such as the audit log, with the offset in `_beginning` at which each is inserted. They all come
     // after the request results.
     private readonly List<(int At, IReadOnlyList<Action<SnapshotWriter>> Pieces)> _lists = [];
-    private readonly SortedBlocks<string, ConfigRecord, OrdinalOrder> _records;
+    private readonly BlockSortedMap<string, ConfigRecord, OrdinalOrder> _records;
     private readonly ConfigChange[] _changes;
     private readonly ArchivedVersion[] _archived;
     private readonly int _level;
@@ -109,7 +109,7 @@ public sealed class FrozenState
         {
             while (WriteBeginning(writer, ref written, at))
                 yield return false;
-            SnapshotSessions.Write(results.Span, writer);
+            SessionSnapshotSection.Write(results.Span, writer);
             yield return false;
         }
         foreach ((int at, IReadOnlyList<Action<SnapshotWriter>> pieces) in _lists.Append((_beginning.WrittenCount, [])))
@@ -122,23 +122,23 @@ public sealed class FrozenState
                 yield return false;
             }
         }
-        SortedBlocks<string, ConfigRecord, OrdinalOrder>.Cursor records = _records.All();
+        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = _records.All();
         while (records.MoveNext())
         {
-            SnapshotConfig.Write(records.Key, records.Current, _level, writer);
+            ConfigSnapshotSection.Write(records.Key, records.Current, _level, writer);
             yield return false;
         }
         writer.Int32(_changes.Length);
         for (int i = _changes.Length - 1; i >= 0; i--)
         {
-            SnapshotHistory.Write(_changes[i], _level, writer);
+            ConfigHistorySnapshotSection.Write(_changes[i], _level, writer);
             yield return false;
         }
         if (_level >= FeatureLevels.SettingsArchive)
             writer.Int32(_archived.Length);
         foreach (ArchivedVersion version in _archived)
         {
-            SnapshotArchive.Write(version, _level, writer);
+            ArchiveSnapshotSection.Write(version, _level, writer);
             yield return false;
         }
         writer.Finish();

@@ -45,7 +45,7 @@ public static class RestoredState
             throw new ArgumentOutOfRangeException(
                 nameof(start), start, $"The value must be between {Math.Max(saved.AppliedIndex, saved.Revision) + 1} and {StartMax}.");
         }
-        var state = new CoordinationState(saved.Settings, membership, new StateOrigin
+        var state = new CoordinationState(saved.Settings, membership, new InitialStateValues
         {
             Index = start,
             Term = term,
@@ -56,7 +56,7 @@ public static class RestoredState
             Hash = saved.Hash,
             FeatureLevel = Math.Max(saved.FeatureLevel, FeatureLevels.GrantsHeldBack),
         });
-        SortedBlocks<string, ConfigRecord, OrdinalOrder>.Cursor records = saved.Config.Records.All();
+        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = saved.Config.Records.All();
         while (records.MoveNext())
         {
             // Sessions are not restored, so skip the keys that are bound to a session. If the history is kept, those
@@ -97,7 +97,7 @@ public static class RestoredState
         foreach (ConfigChange change in saved.Config.History.Copy())
             config.Archive.Add(change);
         config.Archive.Restores.Add((saved.Revision, config.Revision));
-        config.Tidy(saved.LogTimeUs);
+        config.CompactToLimits(saved.LogTimeUs);
     }
 
     /// <summary>

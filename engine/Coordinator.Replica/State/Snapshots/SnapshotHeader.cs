@@ -56,7 +56,7 @@ internal static class SnapshotHeader
         int level = ReadFeatureLevel(reader);
         reader.Require(level <= FeatureLevels.Known, $"feature level {level} is not supported by this version.");
         StateSettings settings = ReadSettings(reader);
-        var origin = new StateOrigin
+        var origin = new InitialStateValues
         {
             Index = reader.Int64("the applied index", 0, long.MaxValue),
             Term = new Term(reader.Int64("the applied term", 0, long.MaxValue)),
@@ -145,7 +145,7 @@ internal static class SnapshotHeader
             writer.Guid(peer.StorageId);
             writer.Text(peer.Silo);
         }
-        foreach (IReadOnlyList<PeerId> list in Memberships.Lists(membership.ConfState))
+        foreach (IReadOnlyList<PeerId> list in MembershipNormalizer.Lists(membership.ConfState))
         {
             writer.Int32(list.Count);
             foreach (PeerId id in list)

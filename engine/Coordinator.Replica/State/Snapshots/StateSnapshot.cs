@@ -26,21 +26,21 @@ internal static class StateSnapshot
     /// the request results.
     /// </param>
     public static void WriteUpToConfig(
-        CoordinationState state, SnapshotWriter writer, Action<RequestTable> writeResults, Action<ILargeList> writeList)
+        CoordinationState state, SnapshotWriter writer, Action<RequestResultTable> writeResults, Action<ILargeStateSection> writeList)
     {
         SnapshotHeader.Write(state, writer);
         writer.Int32(state.Sessions.Count);
         foreach (Session session in state.Sessions.ById.All())
         {
-            SnapshotSessions.Write(session, state.FeatureLevel, writer);
+            SessionSnapshotSection.Write(session, state.FeatureLevel, writer);
             writeResults(session.Requests);
         }
-        SnapshotHoldings.Write(state, writer);
-        SnapshotAudit.Write(state.ForcedReleases, state.FeatureLevel, writer);
-        SnapshotAccess.Write(state, writer, writeList);
-        SnapshotJobs.Write(state, writer);
-        SnapshotEnded.Write(state, writer, writeList);
-        SnapshotArchive.WriteLimits(state, writer);
+        LockSnapshotSection.Write(state, writer);
+        ForcedReleaseSnapshotSection.Write(state.ForcedReleases, state.FeatureLevel, writer);
+        AccessSnapshotSection.Write(state, writer, writeList);
+        JobSnapshotSection.Write(state, writer);
+        PastGrantSnapshotSection.Write(state, writer, writeList);
+        ArchiveSnapshotSection.WriteLimits(state, writer);
         writer.Int32(state.Config.Records.Count);
     }
 
@@ -49,16 +49,16 @@ internal static class StateSnapshot
     public static CoordinationState Read(SnapshotReader reader)
     {
         CoordinationState state = SnapshotHeader.Read(reader);
-        SnapshotSessions.Read(state, reader);
-        SnapshotHoldings.Read(state, reader);
-        SnapshotAudit.Read(state, reader);
-        SnapshotAccess.Read(state, reader);
-        SnapshotJobs.Read(state, reader);
-        SnapshotEnded.Read(state, reader);
-        SnapshotArchive.ReadLimits(state, reader);
-        SnapshotConfig.Read(state, reader);
-        SnapshotHistory.Read(state, reader);
-        SnapshotArchive.ReadVersions(state, reader);
+        SessionSnapshotSection.Read(state, reader);
+        LockSnapshotSection.Read(state, reader);
+        ForcedReleaseSnapshotSection.Read(state, reader);
+        AccessSnapshotSection.Read(state, reader);
+        JobSnapshotSection.Read(state, reader);
+        PastGrantSnapshotSection.Read(state, reader);
+        ArchiveSnapshotSection.ReadLimits(state, reader);
+        ConfigSnapshotSection.Read(state, reader);
+        ConfigHistorySnapshotSection.Read(state, reader);
+        ArchiveSnapshotSection.ReadVersions(state, reader);
         reader.End();
         state.Quotas.Restart(state);
         return state;

@@ -11,7 +11,7 @@ namespace Coordinator.Server.Http;
 /// </summary>
 [SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed class EventStreams(
-    CheckedGateway gateway, HttpInterfaceOptions options, TimeProvider time, ILogger logger, CancellationToken stopping)
+    ValidatingGateway gateway, HttpInterfaceOptions options, TimeProvider time, ILogger logger, CancellationToken stopping)
 {
     // Sending a change to thousands of watchers takes seconds. This semaphore limits how many streams format events at
     // the same time, so that the streams do not fill the thread pool queue and delay other requests.
@@ -43,10 +43,10 @@ internal sealed class EventStreams(
         fields.ReadGroup(gateway.Groups);
         if (fields.Validate() is { } rejection)
         {
-            await Problems.WriteAsync(context, rejection);
+            await ProblemDetailsWriter.WriteAsync(context, rejection);
             return;
         }
-        LongRunningRequests lasting = InterfaceServices.LongRunningRequestsOf(context);
+        LongRunningRequests lasting = ClientInterfaceServices.LongRunningRequestsOf(context);
         bool hasPlace = Interlocked.Increment(ref _open) <= options.StreamsMax;
         bool hasConnection = lasting.TryEnter();
         try
@@ -57,7 +57,7 @@ internal sealed class EventStreams(
             }
             else
             {
-                await Problems.WriteAsync(
+                await ProblemDetailsWriter.WriteAsync(
                     context, ErrorCode.TooManyWatches, hasPlace
                         ? lasting.Rejection
                         : $"This server has reached its limit of {options.StreamsMax} open event streams.");
@@ -73,7 +73,7 @@ internal sealed class EventStreams(
 
     private async Task ServeAsync(HttpContext context, int? group, Watch watch, IWatchEventFormatter formatter)
     {
-        Caller caller = InterfaceServices.CallerOf(context);
+        Caller caller = ClientInterfaceServices.CallerOf(context);
         await using WatchReader pages = new(gateway, group, watch, caller, context.RequestAborted, stopping);
         // Wait for the first batch of watch events before sending the HTTP status, so that an invalid watch gets a
         // regular error response.
@@ -81,7 +81,7 @@ internal sealed class EventStreams(
         HttpResponses.SetPositionHeaders(context, first.Position);
         if (first.Error != ErrorCode.Ok)
         {
-            await Problems.WriteAsync(context, first.Error, first.Message, quota: first.Quota);
+            await ProblemDetailsWriter.WriteAsync(context, first.Error, first.Message, quota: first.Quota);
             return;
         }
         EventStream stream = new(context, _turns, options, time, logger);
@@ -110,7 +110,7 @@ internal sealed class EventStreams(
             // Send the error only between events. Inside an unfinished event, the client would parse the error as the
             // end of that event. If the stream closes mid-event, the client discards the event and gets the error after
             // reconnecting.
-            text.AddEvent("error", id: null, ResponseJson.Default.ProblemJson, Problems.ToJson(page.Error, page.Message));
+            text.AddEvent("error", id: null, ResponseJson.Default.ProblemJson, ProblemDetailsWriter.ToJson(page.Error, page.Message));
         return [text.TakePiece()];
     }
 }

@@ -22,7 +22,7 @@ internal sealed class WatchReader : IAsyncDisposable
     /// Canceled when the silo stops. The reader then returns a final batch that carries an error.
     /// </param>
     public WatchReader(
-        CheckedGateway gateway, int? group, Watch watch, Caller caller, CancellationToken abandoned, CancellationToken stopping)
+        ValidatingGateway gateway, int? group, Watch watch, Caller caller, CancellationToken abandoned, CancellationToken stopping)
     {
         _stopping = stopping;
         _ended = CancellationTokenSource.CreateLinkedTokenSource(abandoned, stopping);

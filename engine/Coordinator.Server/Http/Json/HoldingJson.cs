@@ -44,7 +44,7 @@ internal sealed record HoldingJson(
     /// Formats the time until a waiting request times out, as a number of seconds or as the string "unbounded".
     /// </summary>
     public static JsonValue Remaining(long remainingUs) =>
-        remainingUs < 0 ? JsonValue.Create(HoldingResource.Unbounded) : JsonValue.Create(JsonFormat.Seconds(remainingUs));
+        remainingUs < 0 ? JsonValue.Create(AcquireReleaseResource.Unbounded) : JsonValue.Create(JsonFormat.Seconds(remainingUs));
 
     public static string ModeOf(bool isShared, bool isUpgradeable) =>
         isUpgradeable ? "upgradeable" : isShared ? "shared" : "exclusive";

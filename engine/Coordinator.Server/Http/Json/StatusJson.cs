@@ -23,7 +23,7 @@ internal sealed record StatusJson(
                 ? new(database.Available, database.CheckedAt, database.Refusals, Math.Round((database.OldestSnapshotAge ?? TimeSpan.Zero).TotalSeconds, 1),
                     database.Outage)
                 : null,
-            UpgradeOf(groups), groups[0].Silos.Count > 0 ? SilosOf(groups, warnings) : null, ProgramVersion.Number, ToJson(warnings));
+            UpgradeOf(groups), groups[0].Silos.Count > 0 ? SilosOf(groups, warnings) : null, BuildVersion.Number, ToJson(warnings));
     }
 
     /// <summary>
@@ -52,7 +52,7 @@ internal sealed record StatusJson(
         return groups[0].Silos.Select(silo => new SiloJson(
             silo.SiloId, silo.Url, silo.Address, silo.Link,
             Leads: groups.Length > 1 ? led[silo.SiloId].Count() : null,
-            Program: silo.Link == "self" ? ProgramVersion.Number : silo.Report?.Program,
+            Program: silo.Link == "self" ? BuildVersion.Number : silo.Report?.Program,
             ToJson(silo.Link == "self" ? warnings : silo.Report?.Warnings)));
     }
 

@@ -23,11 +23,12 @@ internal static class ApiErrors
 
     /// <summary>Creates a response for each status that has an error specific to the operation.</summary>
     public static IEnumerable<(string Status, JsonObject Response)> ResponsesOf(ApiOperation operation, ResponseSchemas schemas) =>
-        operation.Errors.Concat(operation.Fields.SelectMany(field => field.Errors)).Except(General).GroupBy(Problems.StatusOf).OrderBy(same => same.Key)
+        operation.Errors.Concat(operation.Fields.SelectMany(field => field.Errors)).Except(General).GroupBy(ProblemDetailsWriter.StatusOf)
+            .OrderBy(same => same.Key)
             .Select(same => (
                 same.Key.ToString(CultureInfo.InvariantCulture),
                 ResponseOf(schemas, string.Join(", ", same),
-                    same.Concat(General.Where(code => Problems.StatusOf(code) == same.Key)).Select(code => code.ToString()))));
+                    same.Concat(General.Where(code => ProblemDetailsWriter.StatusOf(code) == same.Key)).Select(code => code.ToString()))));
 
     private static JsonObject ResponseOf(ResponseSchemas schemas, string description, IEnumerable<string> codes) => new()
     {

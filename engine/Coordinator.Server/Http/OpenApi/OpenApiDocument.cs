@@ -33,7 +33,7 @@ internal static class OpenApiDocument
         return new()
         {
             ["openapi"] = "3.1.0",
-            ["info"] = new JsonObject { ["title"] = "Coordinator", ["version"] = ProgramVersion.Number, ["description"] = Conventions },
+            ["info"] = new JsonObject { ["title"] = "Coordinator", ["version"] = BuildVersion.Number, ["description"] = Conventions },
             // The empty requirement makes the token optional, because authentication depends on the server's options.
             ["security"] = new JsonArray(new JsonObject(), new JsonObject { ["bearer"] = new JsonArray() }),
             ["paths"] = paths,

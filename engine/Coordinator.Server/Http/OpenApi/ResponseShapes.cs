@@ -13,8 +13,8 @@ internal static class ResponseShapes
         (nameof(WaiterJson) or nameof(SessionWaitJson), "remainingSeconds") => new()
         {
             // Without a type, a generated client reads both forms. With "anyOf", some generators read neither.
-            ["description"] = $"A number of seconds, or \"{HoldingResource.Unbounded}\".",
-            ["x-any-of"] = new JsonArray(new JsonObject { ["type"] = "number" }, ApiField.EnumOf([HoldingResource.Unbounded])),
+            ["description"] = $"A number of seconds, or \"{AcquireReleaseResource.Unbounded}\".",
+            ["x-any-of"] = new JsonArray(new JsonObject { ["type"] = "number" }, ApiField.EnumOf([AcquireReleaseResource.Unbounded])),
         },
         (nameof(AccessPolicyJson), "quotas") => AccessOperations.Quotas.Schema(),
         (nameof(QuotaPageJson), "quotas") => QuotaUsage().Schema(),

@@ -33,13 +33,13 @@ internal static class HttpCommands
     }
 
     /// <summary>Executes a command whose fields are in the body. The query string must be empty.</summary>
-    /// <inheritdoc cref="ExecuteAsync(HttpContext,CheckedGateway,Command,RequestFields)"/>
+    /// <inheritdoc cref="ExecuteAsync(HttpContext,ValidatingGateway,Command,RequestFields)"/>
     public static async Task<CommandAnswer?> ExecuteAsync(
-        HttpContext context, RequestTarget target, CheckedGateway gateway, Command command, RequestFields fields)
+        HttpContext context, RequestTarget target, ValidatingGateway gateway, Command command, RequestFields fields)
     {
         if ((QueryString.Read(target.Query).Validate() ?? fields.Validate()) is not { } rejection)
             return await ExecuteAsync(context, gateway, command, fields);
-        await Problems.WriteAsync(context, rejection);
+        await ProblemDetailsWriter.WriteAsync(context, rejection);
         return null;
     }
 
@@ -47,23 +47,23 @@ internal static class HttpCommands
     /// <param name="fields">The request's fields, which may specify the Raft group.</param>
     /// <returns>The response, or null if an error response has been written.</returns>
     public static async Task<CommandAnswer?> ExecuteAsync(
-        HttpContext context, CheckedGateway gateway, Command command, RequestFields fields)
+        HttpContext context, ValidatingGateway gateway, Command command, RequestFields fields)
     {
-        Caller caller = InterfaceServices.CallerOf(context);
+        Caller caller = ClientInterfaceServices.CallerOf(context);
         CommandAnswer response = command.AcquireLock is { WaitUs: not 0 }
             ? await WaitAsync(context, gateway, command, fields, caller)
             : await gateway.ExecuteAsync(fields.RequestedGroup, command, caller, context.RequestAborted);
         HttpResponses.SetPositionHeaders(context, response.Position);
         if (response.Result.Error == ErrorCode.Ok)
             return response;
-        await Problems.WriteAsync(context, response.Result.Error, response.Message, response.LeaderHint, quota: response.Result.Quota);
+        await ProblemDetailsWriter.WriteAsync(context, response.Result.Error, response.Message, response.LeaderHint, quota: response.Result.Quota);
         return null;
     }
 
     private static async Task<CommandAnswer> WaitAsync(
-        HttpContext context, CheckedGateway gateway, Command command, RequestFields fields, Caller caller)
+        HttpContext context, ValidatingGateway gateway, Command command, RequestFields fields, Caller caller)
     {
-        LongRunningRequests lasting = InterfaceServices.LongRunningRequestsOf(context);
+        LongRunningRequests lasting = ClientInterfaceServices.LongRunningRequestsOf(context);
         if (!lasting.TryEnter())
             return new CommandAnswer { Result = new CommandResult { Error = ErrorCode.Overloaded }, Message = lasting.Rejection };
         try
@@ -83,11 +83,11 @@ internal static class HttpCommands
     /// if the caller had disconnected.
     /// </summary>
     private static async Task<CommandAnswer> WaitWhileAuthenticatedAsync(
-        HttpContext context, CheckedGateway gateway, Command command, RequestFields fields, Caller caller)
+        HttpContext context, ValidatingGateway gateway, Command command, RequestFields fields, Caller caller)
     {
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
         Task<CommandAnswer> responding = gateway.ExecuteAsync(fields.RequestedGroup, command, caller, ended.Token);
-        Task outdated = caller.WhenOutdatedAsync(InterfaceServices.TimeOf(context), ended.Token);
+        Task outdated = caller.WhenOutdatedAsync(ClientInterfaceServices.TimeOf(context), ended.Token);
         await Task.WhenAny(responding, outdated);
         await ended.CancelAsync();
         await outdated;

@@ -15,22 +15,22 @@ internal static class HttpQueries
     /// <param name="showsSecrets">False if the response will not include the values of secret keys.</param>
     /// <returns>The response, or null if an error response has been written.</returns>
     public static async Task<QueryAnswer?> ExecuteAsync(
-        HttpContext context, CheckedGateway gateway, Query query, RequestFields fields, bool showsSecrets = true)
+        HttpContext context, ValidatingGateway gateway, Query query, RequestFields fields, bool showsSecrets = true)
     {
         query.Serializable = fields.Choice("consistency", "linearizable", "serializable") == "serializable";
         query.SeenIndex = SeenIndex(context, fields);
         fields.ReadGroup(gateway.Groups);
         if (fields.Validate() is { } rejection)
         {
-            await Problems.WriteAsync(context, rejection);
+            await ProblemDetailsWriter.WriteAsync(context, rejection);
             return null;
         }
         QueryAnswer response = await gateway.QueryAsync(
-            fields.RequestedGroup, query, InterfaceServices.CallerOf(context), context.RequestAborted, showsSecrets);
+            fields.RequestedGroup, query, ClientInterfaceServices.CallerOf(context), context.RequestAborted, showsSecrets);
         HttpResponses.SetPositionHeaders(context, response.Position);
         if (response.Error == ErrorCode.Ok)
             return response;
-        await Problems.WriteAsync(context, response.Error, response.Message, response.LeaderHint);
+        await ProblemDetailsWriter.WriteAsync(context, response.Error, response.Message, response.LeaderHint);
         return null;
     }
 

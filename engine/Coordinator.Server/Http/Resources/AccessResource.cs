@@ -9,7 +9,7 @@ namespace Coordinator.Server.Http;
 /// <summary>
 /// Serves /v1/access (the access policy), /v1/access/me (the caller's identity) and /v1/access/quotas (quota usage).
 /// </summary>
-internal sealed class AccessResource(CheckedGateway gateway)
+internal sealed class AccessResource(ValidatingGateway gateway)
 {
     public IReadOnlyList<HttpRoute> Routes =>
     [
@@ -49,14 +49,14 @@ internal sealed class AccessResource(CheckedGateway gateway)
             put.ExpectedVersion = version;
         if ((QueryString.Read(target.Query).Validate() ?? fields.Validate()) is { } rejection)
         {
-            await Problems.WriteAsync(context, rejection);
+            await ProblemDetailsWriter.WriteAsync(context, rejection);
             return;
         }
         // Check that all groups support quotas. Skip the check for an invalid policy, so that the caller gets the
         // validation error instead.
         if (put.Policy.Quotas.Count > 0 && AccessRules.Check(put.Policy) is null && await FindQuotaRejectionAsync(context) is { } notYet)
         {
-            await Problems.WriteAsync(context, notYet.Error, notYet.Message);
+            await ProblemDetailsWriter.WriteAsync(context, notYet.Error, notYet.Message);
             return;
         }
         int group = 0, taken = 0;
@@ -65,7 +65,7 @@ internal sealed class AccessResource(CheckedGateway gateway)
             // Once the first group has stored the policy, continue even if the caller disconnects. Only the first
             // command counts against the caller's request quota.
             CommandAnswer response = await gateway.ExecuteAsync(
-                group, new Command { PutAccessPolicy = put.Clone() }, InterfaceServices.CallerOf(context),
+                group, new Command { PutAccessPolicy = put.Clone() }, ClientInterfaceServices.CallerOf(context),
                 taken == 0 ? context.RequestAborted : CancellationToken.None, isCounted: taken == 0);
             if (response.Result.Error == ErrorCode.ConditionFailed && !put.HasExpectedVersion)
             {
@@ -76,8 +76,8 @@ internal sealed class AccessResource(CheckedGateway gateway)
             if (response.Result.Error != ErrorCode.Ok)
             {
                 await (taken == 0
-                    ? Problems.WriteAsync(context, response.Result.Error, response.Message, response.LeaderHint)
-                    : Problems.WriteAsync(context, ErrorCode.OutcomeUnknown, DescribePartialUpdate(taken, group, response)));
+                    ? ProblemDetailsWriter.WriteAsync(context, response.Result.Error, response.Message, response.LeaderHint)
+                    : ProblemDetailsWriter.WriteAsync(context, ErrorCode.OutcomeUnknown, DescribePartialUpdate(taken, group, response)));
                 return;
             }
             put.Policy.Version = response.Result.Version;
@@ -106,7 +106,7 @@ internal sealed class AccessResource(CheckedGateway gateway)
         for (int group = 0; group < gateway.Groups; group++)
         {
             ClusterAnswer response = await gateway.AdministerAsync(
-                new ClusterRequest { Group = group, Describe = new DescribeGroup() }, InterfaceServices.CallerOf(context), context.RequestAborted);
+                new ClusterRequest { Group = group, Describe = new DescribeGroup() }, ClientInterfaceServices.CallerOf(context), context.RequestAborted);
             if (response.Error != ErrorCode.Ok)
                 return response;
             if (response.Group.FeatureLevel is > 0 and < FeatureLevels.Quotas and var level)
@@ -144,7 +144,7 @@ internal sealed class AccessResource(CheckedGateway gateway)
     /// </summary>
     private async Task DescribeCallerAsync(HttpContext context)
     {
-        Caller caller = InterfaceServices.CallerOf(context);
+        Caller caller = ClientInterfaceServices.CallerOf(context);
         Identity identity = caller.Identity;
         QueryAnswer rights = await gateway.QueryAsync(
             0, new Query { Serializable = true, CheckAccess = new CheckAccess() }, caller, context.RequestAborted);

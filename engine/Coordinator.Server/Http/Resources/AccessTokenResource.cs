@@ -10,7 +10,7 @@ namespace Coordinator.Server.Http;
 /// Serves /v1/access/tokens, which creates, lists and revokes access tokens. A token is returned only once, in the
 /// response to the request that creates it. The cluster stores only the token's hash.
 /// </summary>
-internal sealed class AccessTokenResource(CheckedGateway gateway, HttpInterfaceOptions options)
+internal sealed class AccessTokenResource(ValidatingGateway gateway, HttpInterfaceOptions options)
 {
     private const string Path = "/v1/access/tokens";
 

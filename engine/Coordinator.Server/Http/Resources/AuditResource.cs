@@ -7,7 +7,7 @@ namespace Coordinator.Server.Http;
 /// Serves <c>/v1/audit</c>, which lists the changes in the audit log, and <c>/v1/audit/refusals</c>, which lists the
 /// requests that this silo rejected.
 /// </summary>
-internal sealed class AuditResource(CheckedGateway gateway, AccessRejections rejections, EventStreams streams)
+internal sealed class AuditResource(ValidatingGateway gateway, AccessRejections rejections, EventStreams streams)
 {
     public IReadOnlyList<HttpRoute> Routes =>
     [

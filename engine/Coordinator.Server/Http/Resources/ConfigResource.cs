@@ -11,7 +11,7 @@ namespace Coordinator.Server.Http;
 /// path compact the key history and roll back keys. The path after /v1/config/ is the key, and the raw body is the
 /// value.
 /// </summary>
-internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOptions options, EventStreams streams)
+internal sealed class ConfigResource(ValidatingGateway gateway, HttpInterfaceOptions options, EventStreams streams)
 {
     private const string DefaultContentType = "application/octet-stream";
 
@@ -46,7 +46,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         {
             Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
         };
-        if (await AtRevision.ReadAsync(context, gateway, fields, command.RollBackConfig.Prefix) is not { } revision)
+        if (await RevisionParameter.ReadAsync(context, gateway, fields, command.RollBackConfig.Prefix) is not { } revision)
             return;
         command.RollBackConfig.Revision = revision;
         await ChangeAsync(context, target, fields, command);
@@ -68,12 +68,12 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         bool bindSession = fields.Flag("bindSession") ?? false;
         if ((fields.Validate() ?? ContentTypeProblem(context.Request)) is { } rejection)
         {
-            await Problems.WriteAsync(context, rejection);
+            await ProblemDetailsWriter.WriteAsync(context, rejection);
             return;
         }
         if (await RequestBody.ReadAsync(context, Limits.ValueBytesMax) is not { } value)
         {
-            await Problems.WriteAsync(
+            await ProblemDetailsWriter.WriteAsync(
                 context, ErrorCode.ValueTooLarge, $"The value exceeds the limit of {Limits.ValueBytesMax} bytes.");
             return;
         }
@@ -104,7 +104,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         if (expected.ModifyRevision is { } revision)
             command.DeleteConfig.ExpectedModifyRevision = revision;
         if (fields.Validate() is { } rejection)
-            await Problems.WriteAsync(context, rejection);
+            await ProblemDetailsWriter.WriteAsync(context, rejection);
         else if (await HttpCommands.ExecuteAsync(context, gateway, command, fields) is { Result: var result })
             await HttpResponses.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision));
     }
@@ -112,7 +112,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
     private async Task GetAsync(HttpContext context, RequestTarget target, string key)
     {
         RequestFields fields = QueryString.Read(target.Query);
-        if (await AtRevision.ReadAsync(context, gateway, fields, key, isKey: true) is not { } revision)
+        if (await RevisionParameter.ReadAsync(context, gateway, fields, key, isKey: true) is not { } revision)
             return;
         Query query = new() { GetConfig = new GetConfig { Key = key, Revision = revision } };
         if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is not { } response)
@@ -122,7 +122,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         HttpResponses.SetHeader(context, "X-Coordinator-Create-Revision", entry.CreateRevision);
         HttpResponses.SetHeader(context, "X-Coordinator-Modify-Revision", entry.ModifyRevision);
         if (entry.ModifyUnixMs != 0)
-            context.Response.Headers["X-Coordinator-Modified-At"] = AtRevision.TextOf(entry.ModifyUnixMs);
+            context.Response.Headers["X-Coordinator-Modified-At"] = RevisionParameter.TextOf(entry.ModifyUnixMs);
         if (gateway.IsSecret(key))
             context.Response.Headers["X-Coordinator-Secret"] = "true";
         if (entry.SessionId != 0)
@@ -152,7 +152,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
             CountOnly = fields.Choice("count", "false", "true") == "true",
             History = fields.Choice("history", "false", "true") == "true" || fields.Has("at"),
         };
-        if (await AtRevision.ReadAsync(context, gateway, fields, list.Prefix) is not { } revision)
+        if (await RevisionParameter.ReadAsync(context, gateway, fields, list.Prefix) is not { } revision)
             return;
         list.Revision = revision;
         bool showsSecrets = fields.Choice("secrets", "false", "true") == "true";

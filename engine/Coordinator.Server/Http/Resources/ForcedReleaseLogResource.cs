@@ -7,10 +7,10 @@ namespace Coordinator.Server.Http;
 /// Serves /v1/forced-releases, which lists the locks and other resources that were forcibly released, oldest first.
 /// Each record includes the caller that forced the release and the reason.
 /// </summary>
-internal sealed class ForcedReleaseLogResource(CheckedGateway gateway)
+internal sealed class ForcedReleaseLogResource(ValidatingGateway gateway)
 {
     public IReadOnlyList<HttpRoute> Routes =>
-        [new("GET", "/v1/forced-releases", HoldingOperations.ListForced, (context, target, _) => ListAsync(context, target))];
+        [new("GET", "/v1/forced-releases", LockApiOperations.ListForced, (context, target, _) => ListAsync(context, target))];
 
     private async Task ListAsync(HttpContext context, RequestTarget target)
     {

@@ -10,7 +10,7 @@ namespace Coordinator.Server.Http;
 /// Serves the administration routes. The routes under /v1/groups/{group} list, add and remove the peers of a Raft group
 /// and transfer its leadership. The route /v1/confirm-upgrade applies to all groups.
 /// </summary>
-internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions options)
+internal sealed class GroupResource(ValidatingGateway gateway, HttpInterfaceOptions options)
 {
     private const string Peers = "/v1/groups/{group}/peers";
 
@@ -52,7 +52,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
         if (!IsNumber(parameters[0], out int group) || !IsId(parameters[1], out long peer))
         {
-            await Problems.WriteAsync(
+            await ProblemDetailsWriter.WriteAsync(
                 context, ErrorCode.InvalidRequest, "The group must be a non-negative integer, and the peer id must be a positive integer.");
             return;
         }
@@ -115,14 +115,14 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         RequestRejection? surplus = target is null ? null : QueryString.Read(target.Query).Validate();
         if ((surplus ?? fields.Validate()) is { } rejection)
         {
-            await Problems.WriteAsync(context, rejection);
+            await ProblemDetailsWriter.WriteAsync(context, rejection);
             return null;
         }
-        ClusterAnswer response = await gateway.AdministerAsync(request, InterfaceServices.CallerOf(context), context.RequestAborted);
+        ClusterAnswer response = await gateway.AdministerAsync(request, ClientInterfaceServices.CallerOf(context), context.RequestAborted);
         SetPosition(context, request.Group);
         if (response.Error == ErrorCode.Ok)
             return response;
-        await Problems.WriteAsync(context, response.Error, response.Message);
+        await ProblemDetailsWriter.WriteAsync(context, response.Error, response.Message);
         return null;
     }
 
@@ -148,7 +148,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
     private static RouteHandler WithGroup(Func<HttpContext, RequestTarget, int, Task> next) => (context, target, parameters) =>
         IsNumber(parameters[0], out int group)
             ? next(context, target, group)
-            : Problems.WriteAsync(context, ErrorCode.InvalidRequest, "The group must be a non-negative integer.");
+            : ProblemDetailsWriter.WriteAsync(context, ErrorCode.InvalidRequest, "The group must be a non-negative integer.");
 
     private static bool IsNumber(string text, out int number) =>
         int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out number);

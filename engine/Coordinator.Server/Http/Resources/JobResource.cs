@@ -7,7 +7,7 @@ namespace Coordinator.Server.Http;
 /// <summary>
 /// Serves the operator routes for scheduled jobs: list, get, pause, resume, run now, rerun and remove.
 /// </summary>
-internal sealed class JobResource(CheckedGateway gateway, HttpInterfaceOptions options)
+internal sealed class JobResource(ValidatingGateway gateway, HttpInterfaceOptions options)
 {
     public const string Path = "/v1/jobs";
 

@@ -8,7 +8,7 @@ namespace Coordinator.Server.Http;
 /// Serves the routes that application instances use to run scheduled jobs. An instance registers the schedule, starts a
 /// run that is due and reports the run's outcome.
 /// </summary>
-internal sealed class JobRunResource(CheckedGateway gateway, HttpInterfaceOptions options)
+internal sealed class JobRunResource(ValidatingGateway gateway, HttpInterfaceOptions options)
 {
     public static readonly string[] Outcomes = [.. JobJson.Outcomes.Where(outcome => outcome.Value != RunOutcome.Lost).Select(outcome => outcome.Key)];
 

@@ -8,17 +8,17 @@ namespace Coordinator.Server.Http;
 /// <summary>
 /// Serves /v1/leases, which lists, describes, acquires, renews and releases leases. Leases need no session.
 /// </summary>
-internal sealed class LeaseResource(CheckedGateway gateway, HttpInterfaceOptions options)
+internal sealed class LeaseResource(ValidatingGateway gateway, HttpInterfaceOptions options)
 {
-    private readonly HoldingQueryResource _pages = new(gateway, HoldingKind.Lease);
+    private readonly LockQueryResource _pages = new(gateway, HoldingKind.Lease);
 
     public IReadOnlyList<HttpRoute> Routes =>
     [
         .. _pages.Routes,
-        ToRoute("acquire", HoldingOperations.AcquireLease, ReadAcquire),
-        ToRoute("renew", HoldingOperations.RenewLease, ReadRenew),
-        ToRoute("release", HoldingOperations.ReleaseLease, ReadRelease),
-        .. new OperatorReleaseResource(gateway, options, HoldingKind.Lease, _pages.Path).Routes,
+        ToRoute("acquire", LockApiOperations.AcquireLease, ReadAcquire),
+        ToRoute("renew", LockApiOperations.RenewLease, ReadRenew),
+        ToRoute("release", LockApiOperations.ReleaseLease, ReadRelease),
+        .. new ForceReleaseResource(gateway, options, HoldingKind.Lease, _pages.Path).Routes,
     ];
 
     private HttpRoute ToRoute(string verb, ApiOperation operation, Func<RequestFields, string, Command> read) => new(

@@ -8,7 +8,7 @@ namespace Coordinator.Server.Http;
 /// Serves the routes that list and describe partitioned services. A service consists of ordinary keys and locks, which
 /// are read with the caller's permissions.
 /// </summary>
-internal sealed class PartitionResource(CheckedGateway gateway)
+internal sealed class PartitionResource(ValidatingGateway gateway)
 {
     /// <summary>The largest page of services. It is small because counting a service reads all of its locks.</summary>
     private const int MaxServices = 20;
@@ -59,7 +59,7 @@ internal sealed class PartitionResource(CheckedGateway gateway)
         fields.PositiveNumber("limit", Limits.PageItemsMax) is > 0 and var limit ? (int)Math.Min(limit, maxItems) : maxItems);
 
     /// <summary>Runs the queries of one request. Each method returns null if it has written an error.</summary>
-    private sealed class Reader(HttpContext context, CheckedGateway gateway, RequestFields fields)
+    private sealed class Reader(HttpContext context, ValidatingGateway gateway, RequestFields fields)
     {
         private Query? _first;
 
@@ -90,7 +90,8 @@ internal sealed class PartitionResource(CheckedGateway gateway)
                 return null;
             if (mustExist && keys.TrueForAll(entry => PartitionKeys.IsShared(name, entry.Key)))
             {
-                await Problems.WriteAsync(context, new RequestRejection(ErrorCode.KeyNotFound, $"The partitioned service \"{name}\" does not exist."));
+                await ProblemDetailsWriter.WriteAsync(
+                    context, new RequestRejection(ErrorCode.KeyNotFound, $"The partitioned service \"{name}\" does not exist."));
                 return null;
             }
             List<Client.HoldingDescription> locks = [];
@@ -122,10 +123,10 @@ internal sealed class PartitionResource(CheckedGateway gateway)
                 return await HttpQueries.ExecuteAsync(context, gateway, _first = query, fields);
             (query.Serializable, query.SeenIndex) = (_first.Serializable, _first.SeenIndex);
             QueryAnswer response = await gateway.QueryAsync(
-                fields.RequestedGroup, query, InterfaceServices.CallerOf(context), context.RequestAborted, isCounted: false);
+                fields.RequestedGroup, query, ClientInterfaceServices.CallerOf(context), context.RequestAborted, isCounted: false);
             if (response.Error == ErrorCode.Ok)
                 return response;
-            await Problems.WriteAsync(context, response.Error, response.Message, response.LeaderHint);
+            await ProblemDetailsWriter.WriteAsync(context, response.Error, response.Message, response.LeaderHint);
             return null;
         }
     }

@@ -16,7 +16,7 @@ namespace Coordinator.Server.Http;
 /// Serves /v1/releases, which manages rollouts of changed settings, and /v1/instances, which lists the application
 /// instances that use the settings.
 /// </summary>
-internal sealed class RolloutResource(CheckedGateway gateway, HttpInterfaceOptions options)
+internal sealed class RolloutResource(ValidatingGateway gateway, HttpInterfaceOptions options)
 {
     public const string Path = "/v1/releases";
 
@@ -63,11 +63,11 @@ internal sealed class RolloutResource(CheckedGateway gateway, HttpInterfaceOptio
             fields.Reject(ErrorCode.DuplicateKey, "\"changes\" contains the same key more than once.");
         await RespondAsync(context, target, fields, async () =>
         {
-            GatewayRolloutStore store = new(gateway, InterfaceServices.CallerOf(context));
+            GatewayRolloutStore store = new(gateway, ClientInterfaceServices.CallerOf(context));
             Dictionary<string, ConfigEntry> present = await RolloutSettingsReader.ReadAsync(store, prefix, [.. changes.Select(KeyOf)], context.RequestAborted);
             List<RolloutChange> stored = changes.ConvertAll(change => RolloutChange.Of(
                 KeyOf(change), present.GetValueOrDefault(KeyOf(change)), change.Put is { } put ? StoredValue.Of(put.ContentType, put.Value.Span) : null));
-            StoredRollout rollout = await new RolloutWorkflow(store, InterfaceServices.TimeOf(context))
+            StoredRollout rollout = await new RolloutWorkflow(store, ClientInterfaceServices.TimeOf(context))
                 .BeginAsync(prefix, stored, first.Length > 0 ? first : null, timeout, context.RequestAborted);
             return ToJson(rollout);
         });
@@ -94,7 +94,7 @@ internal sealed class RolloutResource(CheckedGateway gateway, HttpInterfaceOptio
             if (id is null)
             {
                 await EmptyRolloutMarker.ThrowIfLatestAsync(
-                    new GatewayRolloutStore(gateway, InterfaceServices.CallerOf(context)), prefix, context.RequestAborted);
+                    new GatewayRolloutStore(gateway, ClientInterfaceServices.CallerOf(context)), prefix, context.RequestAborted);
             }
             ReleaseCheck? check = await FlowFor(context).CheckDropAsync(prefix, id, context.RequestAborted);
             (StoredRollout rollout, IReadOnlyList<string> kept) =
@@ -109,7 +109,7 @@ internal sealed class RolloutResource(CheckedGateway gateway, HttpInterfaceOptio
         string prefix = PrefixIn(fields);
         await RespondAsync(context, fields, ResponseJson.Default.InstanceListJson, async () =>
         {
-            InstanceReports reports = await new GatewayRolloutStore(gateway, InterfaceServices.CallerOf(context))
+            InstanceReports reports = await new GatewayRolloutStore(gateway, ClientInterfaceServices.CallerOf(context))
                 .FindInstancesAsync(new FindInstances { Prefix = prefix }, context.RequestAborted);
             return new(reports.Summaries.Select(ToJson));
         });
@@ -130,19 +130,19 @@ internal sealed class RolloutResource(CheckedGateway gateway, HttpInterfaceOptio
     private static string KeyOf(ConfigOperation change) => change.Put?.Key ?? change.Delete?.Key ?? "";
 
     private RolloutWorkflow FlowFor(HttpContext context) =>
-        new(new GatewayRolloutStore(gateway, InterfaceServices.CallerOf(context)), InterfaceServices.TimeOf(context));
+        new(new GatewayRolloutStore(gateway, ClientInterfaceServices.CallerOf(context)), ClientInterfaceServices.TimeOf(context));
 
     /// <summary>Handles a request whose fields are in the body. The query string must be empty.</summary>
     private static Task RespondAsync(HttpContext context, RequestTarget target, RequestFields fields, Func<Task<ReleaseJson>> ask) =>
         QueryString.Read(target.Query).Validate() is { } rejection
-            ? Problems.WriteAsync(context, rejection)
+            ? ProblemDetailsWriter.WriteAsync(context, rejection)
             : RespondAsync(context, fields, ResponseJson.Default.ReleaseJson, ask);
 
     private static async Task RespondAsync<T>(HttpContext context, RequestFields fields, JsonTypeInfo<T> type, Func<Task<T>> ask)
     {
         if (fields.Validate() is { } rejection)
         {
-            await Problems.WriteAsync(context, rejection);
+            await ProblemDetailsWriter.WriteAsync(context, rejection);
             return;
         }
         T response;
@@ -152,7 +152,7 @@ internal sealed class RolloutResource(CheckedGateway gateway, HttpInterfaceOptio
         }
         catch (CoordinatorException e)
         {
-            await Problems.WriteAsync(context, e.Code, e.Message);
+            await ProblemDetailsWriter.WriteAsync(context, e.Code, e.Message);
             return;
         }
         await HttpResponses.WriteAsync(context, type, response);

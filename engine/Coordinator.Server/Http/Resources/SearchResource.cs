@@ -9,7 +9,7 @@ namespace Coordinator.Server.Http;
 /// elections and leases, and /v1/keys searches configuration keys. Each request has a time limit and returns a cursor
 /// from which the search can continue.
 /// </summary>
-internal sealed class SearchResource(CheckedGateway gateway)
+internal sealed class SearchResource(ValidatingGateway gateway)
 {
     /// <summary>The time after which a search returns its partial results and a cursor to continue from.</summary>
     public static readonly TimeSpan WaitTimeout = TimeSpan.FromMilliseconds(200);
@@ -19,7 +19,7 @@ internal sealed class SearchResource(CheckedGateway gateway)
 
     public IReadOnlyList<HttpRoute> Routes =>
     [
-        new("GET", "/v1/holdings", HoldingOperations.Search, (context, target, _) => FindHoldingsAsync(context, target)),
+        new("GET", "/v1/holdings", LockApiOperations.Search, (context, target, _) => FindHoldingsAsync(context, target)),
         new("GET", "/v1/keys", ConfigOperations.Search, (context, target, _) => FindKeysAsync(context, target)),
     ];
 
@@ -85,7 +85,7 @@ internal sealed class SearchResource(CheckedGateway gateway)
         fields.ReadGroup(gateway.Groups);
         if (fields.Validate() is { } rejection)
         {
-            await Problems.WriteAsync(context, rejection);
+            await ProblemDetailsWriter.WriteAsync(context, rejection);
             return;
         }
 
@@ -100,12 +100,12 @@ internal sealed class SearchResource(CheckedGateway gateway)
             Query query = ask(next.Value, left);
             (query.Serializable, query.SeenIndex) = (isSerializable, seenIndex);
             QueryAnswer response = await gateway.QueryAsync(
-                next.Value.Group, query, InterfaceServices.CallerOf(context), context.RequestAborted, showsSecrets: false);
+                next.Value.Group, query, ClientInterfaceServices.CallerOf(context), context.RequestAborted, showsSecrets: false);
             if (responses.Count == 0 && only is not null)
                 HttpResponses.SetPositionHeaders(context, response.Position);
             if (response.Error != ErrorCode.Ok)
             {
-                await Problems.WriteAsync(context, response.Error, response.Message, response.LeaderHint);
+                await ProblemDetailsWriter.WriteAsync(context, response.Error, response.Message, response.LeaderHint);
                 return;
             }
             responses.Add(response);

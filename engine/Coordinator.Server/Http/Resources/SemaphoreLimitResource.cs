@@ -5,10 +5,10 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Server.Http;
 
 /// <summary>Serves the set-limit action, which changes the number of permits of a semaphore that is in use.</summary>
-internal sealed class SemaphoreLimitResource(CheckedGateway gateway, HttpInterfaceOptions options, string path)
+internal sealed class SemaphoreLimitResource(ValidatingGateway gateway, HttpInterfaceOptions options, string path)
 {
     public IReadOnlyList<HttpRoute> Routes =>
-        [new("POST", $"{path}/{HttpRoute.NameParameter}/set-limit", HoldingOperations.SetLimit, HttpRoute.WithName(ExecuteAsync))];
+        [new("POST", $"{path}/{HttpRoute.NameParameter}/set-limit", LockApiOperations.SetLimit, HttpRoute.WithName(ExecuteAsync))];
 
     private async Task ExecuteAsync(HttpContext context, RequestTarget target, string name)
     {

@@ -7,7 +7,7 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Server.Http;
 
 /// <summary>Serves /v1/sessions, which creates, lists, describes, renews and closes client sessions.</summary>
-internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptions options)
+internal sealed class SessionResource(ValidatingGateway gateway, HttpInterfaceOptions options)
 {
     public IReadOnlyList<HttpRoute> Routes =>
     [
@@ -64,24 +64,24 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         if (await ReadNoFieldsAsync(context, target, session) is not { } fields)
             return;
         KeepAliveAnswer response = await gateway.KeepAliveAsync(
-            session.Group, session.Id, InterfaceServices.CallerOf(context), context.RequestAborted);
+            session.Group, session.Id, ClientInterfaceServices.CallerOf(context), context.RequestAborted);
         // Keep-alives are batched, and their responses contain no log position. Report this server's log position,
         // unless the read below returns one.
         HttpResponses.SetPositionHeaders(context, gateway.Gateways[session.Group].GetStatus());
         if (response.Error != ErrorCode.Ok)
         {
-            await Problems.WriteAsync(context, response.Error, ErrorText.Of(response.Error));
+            await ProblemDetailsWriter.WriteAsync(context, response.Error, ErrorText.Of(response.Error));
             return;
         }
         // Each response lists all remaining grants from a linearizable read. A holder therefore detects a loss even if
         // it misses a response or changes servers. The read is not charged to the request quota, because that quota
         // must never cause a lost lock.
         Query query = new() { GetSession = new GetSession { SessionId = session.Id } };
-        QueryAnswer read = await gateway.QueryAsync(session.Group, query, InterfaceServices.CallerOf(context), context.RequestAborted, isCounted: false);
+        QueryAnswer read = await gateway.QueryAsync(session.Group, query, ClientInterfaceServices.CallerOf(context), context.RequestAborted, isCounted: false);
         HttpResponses.SetPositionHeaders(context, read.Position);
         if (read.Error == ErrorCode.SessionNotFound)
         {
-            await Problems.WriteAsync(context, read.Error, read.Message);
+            await ProblemDetailsWriter.WriteAsync(context, read.Error, read.Message);
             return;
         }
         // The session was renewed even if the read failed. Omit the grants in that case, as earlier releases do.
@@ -155,17 +155,17 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         body.RequireGroup(session.Group, "the session");
         if ((QueryString.Read(target.Query).Validate() ?? body.Validate()) is not { } rejection)
             return body;
-        await Problems.WriteAsync(context, rejection);
+        await ProblemDetailsWriter.WriteAsync(context, rejection);
         return null;
     }
 
     private RouteHandler WithId(Func<HttpContext, RequestTarget, (int Group, long Id), Task> next) => WithId(gateway, next);
 
     public static RouteHandler WithId(
-        CheckedGateway gateway, Func<HttpContext, RequestTarget, (int Group, long Id), Task> next) => (context, target, parameter) =>
+        ValidatingGateway gateway, Func<HttpContext, RequestTarget, (int Group, long Id), Task> next) => (context, target, parameter) =>
         SessionIdFormat.Parse(parameter[0], gateway.Groups) is { } session
             ? next(context, target, session)
-            : Problems.WriteAsync(context, ErrorCode.InvalidRequest, SessionIdFormat.Allowed(gateway.Groups));
+            : ProblemDetailsWriter.WriteAsync(context, ErrorCode.InvalidRequest, SessionIdFormat.Allowed(gateway.Groups));
 
     private static string? NamespaceProblem(string text) =>
         text.Contains('/', StringComparison.Ordinal) ? "A namespace cannot contain '/'." : ResourceName.Problem(text);

@@ -8,7 +8,7 @@ namespace Coordinator.Server.Http;
 /// <summary>
 /// Serves /v1/groups/{group}/snapshot, which lets an operator download the group's complete state as a file.
 /// </summary>
-internal sealed class SnapshotResource(CheckedGateway gateway, SnapshotSender streams)
+internal sealed class SnapshotResource(ValidatingGateway gateway, SnapshotSender streams)
 {
     public IReadOnlyList<HttpRoute> Routes => [new("GET", "/v1/groups/{group}/snapshot", ClusterOperations.Snapshot, SaveAsync)];
 
@@ -16,20 +16,20 @@ internal sealed class SnapshotResource(CheckedGateway gateway, SnapshotSender st
     {
         if (QueryString.Read(target.Query).Validate() is { } surplus)
         {
-            await Problems.WriteAsync(context, surplus);
+            await ProblemDetailsWriter.WriteAsync(context, surplus);
             return;
         }
         if (!int.TryParse(parameters[0], NumberStyles.None, CultureInfo.InvariantCulture, out int group))
         {
-            await Problems.WriteAsync(context, ErrorCode.InvalidRequest, "The group must be a non-negative integer.");
+            await ProblemDetailsWriter.WriteAsync(context, ErrorCode.InvalidRequest, "The group must be a non-negative integer.");
             return;
         }
-        using SavedGroup saved = await gateway.SaveAsync(group, InterfaceServices.CallerOf(context), context.RequestAborted);
+        using SavedGroup saved = await gateway.SaveAsync(group, ClientInterfaceServices.CallerOf(context), context.RequestAborted);
         if (saved.State is not { } state)
         {
             if (group < gateway.Groups)
                 HttpResponses.SetPositionHeaders(context, gateway.Gateways[group].GetStatus());
-            await Problems.WriteAsync(context, saved.Error, saved.Message);
+            await ProblemDetailsWriter.WriteAsync(context, saved.Error, saved.Message);
             return;
         }
         HttpResponses.SetPositionHeaders(context, new Position

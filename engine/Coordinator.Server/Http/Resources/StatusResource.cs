@@ -6,7 +6,7 @@ using Coordinator.Server.Hosts;
 namespace Coordinator.Server.Http;
 
 /// <summary>Serves /v1/status, /health/live, /health/started and /health/ready.</summary>
-internal sealed class StatusResource(CheckedGateway gateway)
+internal sealed class StatusResource(ValidatingGateway gateway)
 {
     private volatile bool _hasBeenReady;
 
@@ -48,17 +48,17 @@ internal sealed class StatusResource(CheckedGateway gateway)
         GroupStatus[] groups = GetStatus(context);
         if (IsReady && !gateway.Gateways.All(group => group.HasTakenPart()))
         {
-            return Problems.WriteAsync(
+            return ProblemDetailsWriter.WriteAsync(
                 context, "Starting", "This server forwards requests, but its own peers are not running yet. Do not stop another server now.",
                 StatusCodes.Status503ServiceUnavailable);
         }
         return IsReady
             ? HttpResponses.WriteAsync(context, ResponseJson.Default.HealthJson, new("ready", StatusJson.WeakestOf(groups).Durability?.FaultsTolerated))
-            : Problems.WriteAsync(context, ErrorCode.NoQuorum, WhyNotReady());
+            : ProblemDetailsWriter.WriteAsync(context, ErrorCode.NoQuorum, GetNotReadyReason());
     }
 
     // Do not name the unavailable databases here, because health checks are not authenticated.
-    private string WhyNotReady()
+    private string GetNotReadyReason()
     {
         int missing = gateway.Gateways.Count(group => !group.IsReady);
         return gateway.Groups == 1

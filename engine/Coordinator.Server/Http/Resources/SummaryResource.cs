@@ -4,7 +4,7 @@ using Coordinator.Server.Access;
 namespace Coordinator.Server.Http;
 
 /// <summary>Serves /v1/summary, which adds up the counts and the recent activity of all groups.</summary>
-internal sealed class SummaryResource(CheckedGateway gateway)
+internal sealed class SummaryResource(ValidatingGateway gateway)
 {
     private const int MaxConcurrentQueries = 32;
 
@@ -18,12 +18,12 @@ internal sealed class SummaryResource(CheckedGateway gateway)
         fields.ReadGroup(gateway.Groups);
         if (fields.Validate() is { } rejection)
         {
-            await Problems.WriteAsync(context, rejection);
+            await ProblemDetailsWriter.WriteAsync(context, rejection);
             return;
         }
 
         int[] groups = fields.RequestedGroup is { } only ? [only] : [.. Enumerable.Range(0, gateway.Groups)];
-        DateTimeOffset now = InterfaceServices.TimeOf(context).GetUtcNow();
+        DateTimeOffset now = ClientInterfaceServices.TimeOf(context).GetUtcNow();
         // A log index belongs to one group.
         Query query = new()
         {
@@ -35,7 +35,7 @@ internal sealed class SummaryResource(CheckedGateway gateway)
         foreach (int[] batch in groups.Chunk(MaxConcurrentQueries))
         {
             responses.AddRange(await Task.WhenAll(batch.Select(group => gateway.QueryAsync(
-                group, query.Clone(), InterfaceServices.CallerOf(context), context.RequestAborted, isCounted: group == groups[0]))));
+                group, query.Clone(), ClientInterfaceServices.CallerOf(context), context.RequestAborted, isCounted: group == groups[0]))));
             if (groups.Length == 1)
                 HttpResponses.SetPositionHeaders(context, responses[0].Position);
             if (responses.Find(response => response.Error != ErrorCode.Ok) is { } failed)
@@ -44,7 +44,7 @@ internal sealed class SummaryResource(CheckedGateway gateway)
                 string message = failed.Error == ErrorCode.InvalidRequest
                     ? "A server that runs an earlier version cannot provide the summary. Upgrade all servers."
                     : failed.Message;
-                await Problems.WriteAsync(context, failed.Error, message, failed.LeaderHint);
+                await ProblemDetailsWriter.WriteAsync(context, failed.Error, message, failed.LeaderHint);
                 return;
             }
         }

@@ -10,7 +10,7 @@ namespace Coordinator.Server.Http;
 /// Serves /v1/txn, which runs a transaction on configuration keys. The transaction executes one list of operations if
 /// all of its comparisons succeed, and another list otherwise.
 /// </summary>
-internal sealed class TransactionResource(CheckedGateway gateway)
+internal sealed class TransactionResource(ValidatingGateway gateway)
 {
     public IReadOnlyList<HttpRoute> Routes =>
         [new("POST", "/v1/txn", ConfigOperations.Transact, (context, target, _) => ExecuteAsync(context, target))];

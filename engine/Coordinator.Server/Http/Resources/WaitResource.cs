@@ -8,7 +8,7 @@ namespace Coordinator.Server.Http;
 /// Serves /v1/sessions/{id}/wait, which shows the resources that an acquire request is waiting for, and
 /// /v1/sessions/{id}/cancel-wait, which cancels that wait.
 /// </summary>
-internal sealed class WaitResource(CheckedGateway gateway, HttpInterfaceOptions options)
+internal sealed class WaitResource(ValidatingGateway gateway, HttpInterfaceOptions options)
 {
     private const string WhichRequest = "Specify exactly one of \"requestId\" and \"entryIndex\" to identify the request.";
 

@@ -30,7 +30,7 @@ internal static class ConsolePage
     /// </summary>
     private static readonly string Version = VersionOf(Files);
 
-    private static readonly byte[] Index = MakeIndex();
+    private static readonly byte[] Index = BuildIndex();
 
     /// <summary>
     /// Returns whether a browser is requesting the console page or one of its files. At the root path, clients that do
@@ -96,7 +96,7 @@ internal static class ConsolePage
     /// <summary>
     /// Builds the index page with a preload link for each module, so that the browser fetches the modules in parallel.
     /// </summary>
-    private static byte[] MakeIndex()
+    private static byte[] BuildIndex()
     {
         IEnumerable<string> links = Files.Keys.Where(name => name.EndsWith(".js", StringComparison.Ordinal)).Order(StringComparer.Ordinal)
             .Select(name => $"""<link rel="modulepreload" href="{Folder}/VERSION/{name}">""");

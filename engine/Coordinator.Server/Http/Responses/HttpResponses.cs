@@ -72,12 +72,12 @@ internal static class HttpResponses
         context.Response.Headers[header] = value.ToString(CultureInfo.InvariantCulture);
 
     /// <summary>Returns the formatter for the session ids of the Raft group that produced a response.</summary>
-    public static SessionIdFormat SessionsOf(this CheckedGateway gateway, Position? position) =>
+    public static SessionIdFormat SessionsOf(this ValidatingGateway gateway, Position? position) =>
         new(gateway.Groups, position?.Group ?? 0);
 
-    /// <inheritdoc cref="SessionsOf(CheckedGateway,Position?)"/>
+    /// <inheritdoc cref="SessionsOf(ValidatingGateway,Position?)"/>
     /// <param name="fields">The fields of a request whose session id identifies the group.</param>
-    public static SessionIdFormat SessionsOf(this CheckedGateway gateway, RequestFields fields) =>
+    public static SessionIdFormat SessionsOf(this ValidatingGateway gateway, RequestFields fields) =>
         new(gateway.Groups, fields.RequestedGroup ?? 0);
 
     private static void SetPositionHeaders(HttpContext context, int group, long term, long index, long revision)

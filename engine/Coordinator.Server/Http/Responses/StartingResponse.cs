@@ -8,7 +8,7 @@ internal static class StartingResponse
 {
     public static Task WriteAsync(HttpContext context) => context.Request.Path == "/health/live"
         ? StatusResource.LiveAsync(context)
-        : Problems.WriteAsync(
+        : ProblemDetailsWriter.WriteAsync(
             context, "Starting", "The server is starting. Try again shortly. If it is waiting for a database, its log names the database.",
             StatusCodes.Status503ServiceUnavailable);
 }

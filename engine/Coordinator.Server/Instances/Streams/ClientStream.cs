@@ -36,7 +36,7 @@ internal sealed class ClientStream : IMessageSocket
     public TimeSpan Silence => Stopwatch.GetElapsedTime(Volatile.Read(ref _heardAt));
 
     /// <summary>Connects and performs the handshake.</summary>
-    public void Connect(IPEndPoint endpoint, InstanceKeys keys, ReadOnlySpan<byte> greeting, CancellationToken aborted, DatabaseConnections? database = null)
+    public void Connect(IPEndPoint endpoint, SiloTlsKeys keys, ReadOnlySpan<byte> greeting, CancellationToken aborted, DatabaseConnections? database = null)
     {
         using CancellationTokenRegistration registration = aborted.Register(Abort);
         _socket.Connect(endpoint);

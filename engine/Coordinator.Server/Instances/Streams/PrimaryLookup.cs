@@ -13,14 +13,14 @@ namespace Coordinator.Server.Instances.Streams;
 /// </summary>
 /// <remarks>Invariant: it runs no statement while the silo is ready and its heartbeats are on time.</remarks>
 internal sealed class PrimaryLookup(
-    PrimaryRoute route, InstanceHeartbeat heartbeat, OrleansGroupList groups, RemotePeerReports reports, OwnSiloLimits limits, PeerDatabases databases,
+    PrimaryRoute route, InstanceHeartbeat heartbeat, OrleansGroupList groups, RemotePeerReports reports, LocalSiloCapabilities limits, PeerDatabases databases,
     ILocalSiloDetails silo, ILoggerFactory loggers)
     : ILifecycleParticipant<ISiloLifecycle>
 {
     /// <summary>How long a silo waits for the first report of the primary instance.</summary>
     private static readonly TimeSpan ReportTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly ILogger _log = new GuardedLogger(loggers.CreateLogger<PrimaryLookup>());
+    private readonly ILogger _log = new ExceptionSafeLogger(loggers.CreateLogger<PrimaryLookup>());
     private readonly TaskCompletionSource _stopping = new();
 
     // A reactivation needs the same connection, and must not wait for a lookup.
@@ -61,7 +61,8 @@ internal sealed class PrimaryLookup(
     /// <summary>Returns the primary instance, or null if there is none or the silos' reports should decide.</summary>
     private SiloAddress? Find()
     {
-        List<ListedInstance> listed = databases.SharedConnections!.UseBlocking(connection => InstanceReach.ReadAsync(connection, CancellationToken.None));
+        List<ListedInstance> listed = databases.SharedConnections!.UseBlocking(
+            connection => UnreachableInstanceDetector.ReadAsync(connection, CancellationToken.None));
         if (listed.Find(one => one.IsPrimary) is not { } found)
             return null;
         SiloAddress primary = SiloAddress.New(found.Place, found.Generation);
@@ -72,7 +73,7 @@ internal sealed class PrimaryLookup(
         if (heartbeat.IsLate && primary.Equals(route.Primary))
             return primary;
         // Without a report, only a handshake shows that the instance is reachable and has the same options.
-        using CancellationTokenSource timeout = new(ReportTimeout, TimerThread.For(TimeProvider.System));
+        using CancellationTokenSource timeout = new(ReportTimeout, DedicatedTimerThread.For(TimeProvider.System));
         using ClientStream probe = route.Open(primary, ReportTimeout, stalled: () => { }, timeout.Token);
         return primary;
     }

@@ -16,10 +16,10 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
     /// <summary>The host in the endpoint of a stream. It is a placeholder, and the path is the silo address.</summary>
     public const string Host = "primary-instance";
 
-    private readonly InstanceKeys _keys;
+    private readonly SiloTlsKeys _keys;
     private readonly OrleansGroup _group;
     private readonly RemotePeerReports _reports;
-    private readonly OwnSiloLimits _limits;
+    private readonly LocalSiloCapabilities _limits;
     private readonly PeerDatabases _databases;
     private readonly ISiloStatusOracle _silos;
     private volatile ConcurrentDictionary<ClientStream, SiloAddress> _open = [];
@@ -28,7 +28,7 @@ internal sealed class PrimaryRoute : ISiloStatusListener, IDisposable
     private volatile bool _isDisposed;
 
     public PrimaryRoute(
-        InstanceKeys keys, OrleansGroupList groups, RemotePeerReports reports, OwnSiloLimits limits, PeerDatabases databases, ISiloStatusOracle silos)
+        SiloTlsKeys keys, OrleansGroupList groups, RemotePeerReports reports, LocalSiloCapabilities limits, PeerDatabases databases, ISiloStatusOracle silos)
     {
         _keys = keys;
         (_group, _reports, _limits, _databases) = (groups[0], reports, limits, databases);

@@ -22,7 +22,7 @@ namespace Coordinator.Server.Instances.Streams;
 /// </summary>
 [SuppressMessage("Reliability", "CA2213", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class StreamServer(
-    InstanceKeys keys, HttpInterfaceOptions options, OrleansGroupList groups, ClusterIdentity cluster, OwnSiloLimits limits, PeerDatabases databases,
+    SiloTlsKeys keys, HttpInterfaceOptions options, OrleansGroupList groups, ClusterIdentity cluster, LocalSiloCapabilities limits, PeerDatabases databases,
     ILogger log)
     : IConnectionListenerFactory, ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
@@ -43,7 +43,7 @@ internal sealed class StreamServer(
     private SharedSiloPort? _port;
 
     /// <summary>Makes a silo serve streams, and registers its <see cref="PrimaryRoute"/>.</summary>
-    public static void AddTo(ISiloBuilder silo, InstanceKeys keys, HttpInterfaceOptions options, ILogger log)
+    public static void AddTo(ISiloBuilder silo, SiloTlsKeys keys, HttpInterfaceOptions options, ILogger log)
     {
         silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<StreamServer>(services, keys, options, log));
         silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<PrimaryRoute>(services, keys));
@@ -110,8 +110,8 @@ internal sealed class StreamServer(
         try
         {
             using SslStream tls = Authenticate(socket);
-            using ServedStream stream = new(socket, tls);
-            stream.Run(served => OwnConnection.ServeAsync(served, groups.Gateways, options, cluster.Id, log, _stopping.Token));
+            using PrimaryStreamEnd stream = new(socket, tls);
+            stream.Run(served => InProcessConnection.ServeAsync(served, groups.Gateways, options, cluster.Id, log, _stopping.Token));
         }
         // Anyone who reaches the port can cause a failure, which must not end the process.
         catch (Exception e)
@@ -129,7 +129,7 @@ internal sealed class StreamServer(
         SslStream? tls = null;
         try
         {
-            using CancellationTokenSource timeout = new(StreamProtocol.HandshakeTimeout, TimerThread.For(TimeProvider.System));
+            using CancellationTokenSource timeout = new(StreamProtocol.HandshakeTimeout, DedicatedTimerThread.For(TimeProvider.System));
             using CancellationTokenRegistration registration = timeout.Token.Register(socket.Dispose);
             SocketStream plain = new(socket, MaxStall, stalled: () => { });
             tls = new SslStream(plain);

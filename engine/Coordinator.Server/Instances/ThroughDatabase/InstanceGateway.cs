@@ -10,7 +10,8 @@ namespace Coordinator.Server.Instances;
 /// </summary>
 /// <param name="here">Returns the group's own gateway while its peer runs in this instance, otherwise null.</param>
 /// <param name="failed">Returns the failed primary instances that this instance has replaced.</param>
-internal sealed class InstanceGateway(int group, TimeSpan leaderTimeout, OtherSilos others, Func<GroupGateway?> here, Func<IEnumerable<SiloStatus>> failed)
+internal sealed class InstanceGateway(
+    int group, TimeSpan leaderTimeout, RemoteSiloReports others, Func<GroupGateway?> here, Func<IEnumerable<SiloStatus>> failed)
     : GroupGateway(group, leaderTimeout, TimeProvider.System, others)
 {
     public override GroupStatus GetStatus() =>

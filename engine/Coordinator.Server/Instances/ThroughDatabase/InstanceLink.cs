@@ -29,18 +29,18 @@ internal sealed class InstanceLink
     /// </summary>
     private static readonly TimeSpan DeadAfter = TimeSpan.FromSeconds(4);
 
-    private readonly MessageSocket _socket;
+    private readonly MessageTableSocket _socket;
     private readonly LinkConnection _connection;
     private readonly Lock _reporting = new();
 
     /// <summary>Creates the link.</summary>
     /// <param name="other">The other instance's name.</param>
     /// <param name="begins">Whether this instance opened the link and therefore sends the pings.</param>
-    public InstanceLink(MessageSocket socket, string other, bool begins, LinkContext context)
+    public InstanceLink(MessageTableSocket socket, string other, bool begins, LinkContext context)
     {
         _socket = socket;
         Other = other;
-        LinkProofs seals = new(socket.Conversation.ToByteArray(), [], []);
+        LinkAuthentication seals = new(socket.Conversation.ToByteArray(), [], []);
         _connection = new LinkConnection(
             new HandshakeResult(socket, other, ByteString.Empty, LinkPurpose.OpenLink, seals, begins), context, new LinkCounters());
     }
@@ -63,7 +63,7 @@ internal sealed class InstanceLink
             PingInterval = PingInterval,
             DeadAfter = DeadAfter,
         },
-        handlers, TimerThread.For(TimeProvider.System), log);
+        handlers, DedicatedTimerThread.For(TimeProvider.System), log);
 
     /// <summary>Runs the link until it closes. Pending requests then fail with an unknown outcome.</summary>
     public async Task RunAsync()
@@ -78,9 +78,9 @@ internal sealed class InstanceLink
             _connection.Report(facts);
     }
 
-    public async Task<ForwardedAnswer> AskAsync(ForwardedRequest request, CancellationToken abandoned)
+    public async Task<ForwardedAnswer> RequestAsync(ForwardedRequest request, CancellationToken abandoned)
     {
-        await foreach (ForwardedAnswer response in _connection.Forwards.AskAsync(request, abandoned))
+        await foreach (ForwardedAnswer response in _connection.Forwards.RequestAsync(request, abandoned))
             return response;
         return ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, $"Instance {Other} ended the request without a response.");
     }

@@ -27,7 +27,7 @@ internal sealed class MessageTable : IAsyncDisposable
     /// The interval at which to poll the database for new messages and for a change of the primary instance, in case a
     /// PostgreSQL notification was missed.
     /// </summary>
-    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// The shortest polling interval. It is used when messages arrive but their PostgreSQL notifications do not.
@@ -35,18 +35,18 @@ internal sealed class MessageTable : IAsyncDisposable
     private static readonly TimeSpan FallbackPollInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>The interval of those polls that notifications have made unnecessary.</summary>
-    private static readonly TimeSpan RareLookInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan SlowPollInterval = TimeSpan.FromSeconds(5);
 
     private readonly InstanceDatabase _database;
     private readonly NpgsqlDataSource _source;
     private readonly NpgsqlConnection _connection;
-    private readonly MessageConnection _shared;
-    private readonly Action<MessageSocket> _accept;
+    private readonly MessageTableConnection _shared;
+    private readonly Action<MessageTableSocket> _accept;
     private readonly Channel<Outgoing> _outgoing = Channel.CreateUnbounded<Outgoing>(new UnboundedChannelOptions { SingleReader = true });
-    private readonly ConcurrentDictionary<Guid, MessageSocket> _open = new();
+    private readonly ConcurrentDictionary<Guid, MessageTableSocket> _open = new();
     private readonly CancellationTokenSource _ending = new();
     private volatile TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private volatile PrimaryInstance? _primary;
+    private volatile PrimaryInstanceRow? _primary;
     private volatile bool _isNotified;
     private volatile bool _hasBeenNotified;
     private volatile bool _isPrimaryNotified;
@@ -55,13 +55,13 @@ internal sealed class MessageTable : IAsyncDisposable
     private bool _listens;
     private readonly PrimaryHeartbeats? _heartbeats;
 
-    private MessageTable(InstanceDatabase database, NpgsqlDataSource source, Action<MessageSocket> accept, PrimaryHeartbeats? heartbeats)
+    private MessageTable(InstanceDatabase database, NpgsqlDataSource source, Action<MessageTableSocket> accept, PrimaryHeartbeats? heartbeats)
     {
         _database = database;
         _source = source;
         _heartbeats = heartbeats;
         _connection = source.CreateConnection();
-        _shared = new MessageConnection(_connection, heartbeats?.Commands);
+        _shared = new MessageTableConnection(_connection, heartbeats?.Commands);
         _accept = accept;
     }
 
@@ -71,12 +71,12 @@ internal sealed class MessageTable : IAsyncDisposable
     public long Timeline { get; private set; }
 
     /// <summary>The primary instance's row as it was last read, or null if instances connect directly.</summary>
-    public PrimaryInstance? PrimaryInstance => _primary;
+    public PrimaryInstanceRow? PrimaryInstanceRow => _primary;
 
-    /// <inheritdoc cref="MessageConnection.HasStalled"/>
+    /// <inheritdoc cref="MessageTableConnection.HasStalled"/>
     public bool HasStalled => _shared.HasStalled;
 
-    /// <summary>Completes at the next read of <see cref="PrimaryInstance"/>.</summary>
+    /// <summary>Completes at the next read of <see cref="PrimaryInstanceRow"/>.</summary>
     public Task Changed => _changed.Task;
 
     /// <summary>
@@ -87,12 +87,12 @@ internal sealed class MessageTable : IAsyncDisposable
     /// <summary>Connects to the database.</summary>
     /// <param name="accept">Called for each conversation that another instance starts. It must not block.</param>
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>
-    public static Task<MessageTable> OpenAsync(InstanceDatabase database, Action<MessageSocket> accept, CancellationToken cancellationToken) =>
+    public static Task<MessageTable> OpenAsync(InstanceDatabase database, Action<MessageTableSocket> accept, CancellationToken cancellationToken) =>
         OpenAsync(database, accept, heartbeats: null, cancellationToken);
 
     /// <summary>Connects to the database, and exchanges heartbeats if the caller can become the primary.</summary>
     public static async Task<MessageTable> OpenAsync(
-        InstanceDatabase database, Action<MessageSocket> accept, PrimaryHeartbeats? heartbeats, CancellationToken cancellationToken)
+        InstanceDatabase database, Action<MessageTableSocket> accept, PrimaryHeartbeats? heartbeats, CancellationToken cancellationToken)
     {
         NpgsqlDataSource source = database.OpenMessages();
         MessageTable? opened = null;
@@ -114,9 +114,9 @@ internal sealed class MessageTable : IAsyncDisposable
     /// Opens a logical connection (conversation) to the instance with the given address. If no instance has that
     /// address, the socket never receives a response.
     /// </summary>
-    public MessageSocket Connect(Guid other)
+    public MessageTableSocket Connect(Guid other)
     {
-        MessageSocket socket = new(this, Guid.NewGuid(), other);
+        MessageTableSocket socket = new(this, Guid.NewGuid(), other);
         _open[socket.Conversation] = socket;
         return socket;
     }
@@ -126,7 +126,7 @@ internal sealed class MessageTable : IAsyncDisposable
     /// A task that completes when the message has been written to the table. The task is canceled if the write could
     /// not be confirmed.
     /// </returns>
-    public Task Post(MessageSocket from, int number, byte[] message)
+    public Task Post(MessageTableSocket from, int number, byte[] message)
     {
         Outgoing outgoing = new(from, number, message, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
         if (!_outgoing.Writer.TryWrite(outgoing))
@@ -134,16 +134,17 @@ internal sealed class MessageTable : IAsyncDisposable
         return outgoing.Sent.Task;
     }
 
-    public void Forget(MessageSocket ended) => _open.TryRemove(ended.Conversation, out _);
+    public void Forget(MessageTableSocket ended) => _open.TryRemove(ended.Conversation, out _);
 
     /// <summary>
     /// Makes this instance the primary, unless another instance has become the primary since <paramref name="seen"/>
     /// was read.
     /// </summary>
-    public Task<bool> TakeAsync(PrimaryInstance seen, string name, CancellationToken cancellationToken) => WriteAsync(
+    public Task<bool> TakeAsync(PrimaryInstanceRow seen, string name, CancellationToken cancellationToken) => WriteAsync(
         async () =>
         {
-            bool isTaken = await PrimaryInstance.TakeAsync(_connection, seen, Address, name, _listens ? _connection.ProcessID : 0, Timeline, cancellationToken);
+            bool isTaken = await PrimaryInstanceRow.TakeAsync(
+                _connection, seen, Address, name, _listens ? _connection.ProcessID : 0, Timeline, cancellationToken);
             _isPrimaryNotified = true;
             return isTaken;
         },
@@ -152,11 +153,11 @@ internal sealed class MessageTable : IAsyncDisposable
     /// <summary>Makes the next read of the primary's row happen now, because there is new evidence.</summary>
     public Task ReadSoonAsync(CancellationToken cancellationToken) => WriteAsync(() => Task.FromResult(_isPrimaryNotified = true), cancellationToken);
 
-    /// <inheritdoc cref="PrimaryInstance.LeaveAsync"/>
+    /// <inheritdoc cref="PrimaryInstanceRow.LeaveAsync"/>
     public Task LeaveAsync(CancellationToken cancellationToken) => WriteAsync(
         async () =>
         {
-            await PrimaryInstance.LeaveAsync(_connection, Address, cancellationToken);
+            await PrimaryInstanceRow.LeaveAsync(_connection, Address, cancellationToken);
             return true;
         },
         cancellationToken);
@@ -177,7 +178,7 @@ internal sealed class MessageTable : IAsyncDisposable
         _connection.Notification += (_, reported) =>
         {
             _hasBeenNotified = true;
-            if (reported.Channel == PrimaryInstance.Channel)
+            if (reported.Channel == PrimaryInstanceRow.Channel)
                 _isPrimaryNotified = true;
             else
                 _isNotified = true;
@@ -186,14 +187,14 @@ internal sealed class MessageTable : IAsyncDisposable
         _listens = _connection.IsDirect();
         if (_listens)
         {
-            await using NpgsqlCommand listen = new($"LISTEN \"{ChannelOf}{Address:N}\"; LISTEN {PrimaryInstance.Channel}", _connection);
+            await using NpgsqlCommand listen = new($"LISTEN \"{ChannelOf}{Address:N}\"; LISTEN {PrimaryInstanceRow.Channel}", _connection);
             await listen.ExecuteNonQueryAsync();
         }
         // Messages that are older than a minute were addressed to an instance that has exited.
         await using NpgsqlBatch expire = _connection.CreateWrite(
             "DELETE FROM coordinator_orleans.instance_message WHERE sent_at < clock_timestamp() - interval '1 minute'");
         await expire.ExecuteNonQueryAsync();
-        return (await ServerHistory.ReadMomentAsync(_connection)).Timeline;
+        return (await WalPositionReader.ReadMomentAsync(_connection)).Timeline;
     }
 
     private async Task BeginAsync(CancellationToken cancellationToken)
@@ -208,13 +209,13 @@ internal sealed class MessageTable : IAsyncDisposable
 
     private async Task RunAsync()
     {
-        List<Task> loops = [CallerContext.Run(ReceiveAsync), CallerContext.Run(SendAsync)];
+        List<Task> loops = [SingleThreadTasks.Run(ReceiveAsync), SingleThreadTasks.Run(SendAsync)];
         if (_listens)
             loops.Add(_shared.ListenAsync());
-        Task first = await CallerContext.WhenAny([.. loops]);
+        Task first = await SingleThreadTasks.WhenAny([.. loops]);
         _ending.Cancel();
         _outgoing.Writer.TryComplete();
-        foreach (MessageSocket socket in _open.Values)
+        foreach (MessageTableSocket socket in _open.Values)
             socket.Abort();
         await _shared.DisposeAsync();
         await Task.WhenAll(loops).WhenEnded();
@@ -245,9 +246,9 @@ internal sealed class MessageTable : IAsyncDisposable
             // If notifications are not arriving, poll quickly at first, and back off as the time since the last message
             // grows.
             TimeSpan messageInterval = missesNotifications
-                ? TimeSpan.FromTicks(Math.Clamp(Stopwatch.GetElapsedTime(takenAt).Ticks / 4, FallbackPollInterval.Ticks, LookInterval.Ticks))
-                : _hasBeenNotified ? RareLookInterval : LookInterval;
-            TimeSpan primaryInterval = _heartbeats?.NextExchange ?? LookInterval;
+                ? TimeSpan.FromTicks(Math.Clamp(Stopwatch.GetElapsedTime(takenAt).Ticks / 4, FallbackPollInterval.Ticks, PollInterval.Ticks))
+                : _hasBeenNotified ? SlowPollInterval : PollInterval;
+            TimeSpan primaryInterval = _heartbeats?.NextExchange ?? PollInterval;
             TimeSpan untilMessages = messageInterval - Stopwatch.GetElapsedTime(polledAt);
             TimeSpan untilPrimary = primaryInterval - Stopwatch.GetElapsedTime(primaryReadAt);
             bool isMessageDue = _isNotified || untilMessages <= TimeSpan.Zero, isPrimaryDue = _isPrimaryNotified || untilPrimary <= TimeSpan.Zero;
@@ -274,7 +275,7 @@ internal sealed class MessageTable : IAsyncDisposable
             if (_hasWritten && !_listens)
                 (_hasWritten, takenAt, polledAt) = (false, Stopwatch.GetTimestamp(), 0);
             else
-                await CallerContext.WaitAsync(_woken.Task, pause, TimeProvider.System, _ending.Token);
+                await SingleThreadTasks.WaitAsync(_woken.Task, pause, TimeProvider.System, _ending.Token);
         }
     }
 
@@ -285,9 +286,9 @@ internal sealed class MessageTable : IAsyncDisposable
         _woken.TrySetResult();
     }
 
-    private Task<PrimaryInstance?> ReadPrimaryAsync(CancellationToken cancellationToken) =>
+    private Task<PrimaryInstanceRow?> ReadPrimaryAsync(CancellationToken cancellationToken) =>
         _heartbeats?.ExchangeAsync(_shared, Address, Timeline, cancellationToken)
-        ?? _shared.UseAsync(connection => PrimaryInstance.ReadAsync(connection, CancellationToken.None), cancellationToken);
+        ?? _shared.UseAsync(connection => PrimaryInstanceRow.ReadAsync(connection, CancellationToken.None), cancellationToken);
 
     private Task<bool> PrepareAsync(NpgsqlBatch batch) => _shared.UseAsync(
         async _ =>
@@ -309,7 +310,7 @@ internal sealed class MessageTable : IAsyncDisposable
 
     private void Receive(Guid conversation, int number, Guid sender, byte[] message)
     {
-        if (!_open.TryGetValue(conversation, out MessageSocket? socket))
+        if (!_open.TryGetValue(conversation, out MessageTableSocket? socket))
         {
             if (number != 1)
             {
@@ -318,17 +319,17 @@ internal sealed class MessageTable : IAsyncDisposable
                 // consider this instance dead. The marker's message number is unique and sorts after all other message
                 // numbers.
                 if (message.Length > 0)
-                    Post(new MessageSocket(this, conversation, sender), int.MaxValue - number, []);
+                    Post(new MessageTableSocket(this, conversation, sender), int.MaxValue - number, []);
                 return;
             }
-            socket = new MessageSocket(this, conversation, sender);
+            socket = new MessageTableSocket(this, conversation, sender);
             _open[conversation] = socket;
             _accept(socket);
         }
         socket.Receive(message);
     }
 
-    private void Report(PrimaryInstance? primary)
+    private void Report(PrimaryInstanceRow? primary)
     {
         if (primary is { IsToolWaiting: true })
             _database.Invitations.Raise();
@@ -391,5 +392,5 @@ internal sealed class MessageTable : IAsyncDisposable
 
     private sealed record Incoming(Guid Conversation, int Number, Guid Sender, byte[] Message);
 
-    private sealed record Outgoing(MessageSocket From, int Number, byte[] Message, TaskCompletionSource Sent);
+    private sealed record Outgoing(MessageTableSocket From, int Number, byte[] Message, TaskCompletionSource Sent);
 }

@@ -16,7 +16,7 @@ internal sealed class PrimaryHeartbeats(TimeSpan timeout, Func<bool> isSuspended
     private static readonly TimeSpan EarlierVersionTimeout = TimeSpan.FromSeconds(2);
 
     private readonly FailoverPolicy<Guid> _policy = new(FailoverTimeouts.IntervalOf(timeout));
-    private volatile PrimaryInstance? _unresponsive;
+    private volatile PrimaryInstanceRow? _unresponsive;
     private long _signsOfLife;
     private bool _isLate;
 
@@ -24,7 +24,7 @@ internal sealed class PrimaryHeartbeats(TimeSpan timeout, Func<bool> isSuspended
     public TimeSpan Timeout => timeout;
 
     /// <summary>The command timeout, which replaces a dropped connection before sessions expire.</summary>
-    public AdaptiveTimeout Commands { get; } = new(TimeSpan.FromSeconds(2), MessageConnection.MaxTimeout, TimeProvider.System);
+    public AdaptiveTimeout Commands { get; } = new(TimeSpan.FromSeconds(2), MessageTableConnection.MaxTimeout, TimeProvider.System);
 
     /// <summary>The time from the last exchange to the next.</summary>
     public TimeSpan NextExchange { get; private set; }
@@ -38,17 +38,17 @@ internal sealed class PrimaryHeartbeats(TimeSpan timeout, Func<bool> isSuspended
         _policy.OnReadFailed();
     }
 
-    public void OnLinkTimedOut(PrimaryInstance primary) => _unresponsive = primary;
+    public void OnLinkTimedOut(PrimaryInstanceRow primary) => _unresponsive = primary;
 
     /// <summary>Writes the heartbeat if this instance is the primary, and judges the primary otherwise.</summary>
-    /// <inheritdoc cref="PrimaryInstance.ReadAsync" path="/returns"/>
-    public async Task<PrimaryInstance?> ExchangeAsync(MessageConnection shared, Guid own, long timeline, CancellationToken cancellationToken)
+    /// <inheritdoc cref="PrimaryInstanceRow.ReadAsync" path="/returns"/>
+    public async Task<PrimaryInstanceRow?> ExchangeAsync(MessageTableConnection shared, Guid own, long timeline, CancellationToken cancellationToken)
     {
         TimeSpan startedAt = Now;
-        PrimaryInstance? primary = await shared.UseAsync(
+        PrimaryInstanceRow? primary = await shared.UseAsync(
             connection => isSuspended()
-                ? PrimaryInstance.ReadAsync(connection, CancellationToken.None)
-                : PrimaryInstance.ExchangeAsync(connection, own, _isLate),
+                ? PrimaryInstanceRow.ReadAsync(connection, CancellationToken.None)
+                : PrimaryInstanceRow.ExchangeAsync(connection, own, _isLate),
             cancellationToken);
         if (shared.HasStalled)
             _policy.OnReadFailed();
@@ -58,7 +58,7 @@ internal sealed class PrimaryHeartbeats(TimeSpan timeout, Func<bool> isSuspended
         return primary is null ? null : primary with { HasFailed = decision.Verdicts.Count > 0 };
     }
 
-    private MemberEvidence<Guid> EvidenceOf(PrimaryInstance primary, Guid address, long timeline)
+    private MemberEvidence<Guid> EvidenceOf(PrimaryInstanceRow primary, Guid address, long timeline)
     {
         // An earlier version writes no heartbeat. Its open connection counts as one until its link times out.
         bool hasTimedOut = _unresponsive?.Address == address;

@@ -26,9 +26,9 @@ internal sealed class OfflineGateway(InstanceDatabase database, CoordinationStat
 {
     private const int MaxStarts = 5;
 
-    private readonly StoredSilo _stored = new(state);
+    private readonly StoredStateGateway _stored = new(state);
     private readonly Lock _gate = new();
-    private volatile Task<KeptPeers>? _peers;
+    private volatile Task<PrimaryInstancePeers>? _peers;
     private volatile bool _isStopping;
     private volatile bool _hasForwardedCommand;
     private bool _hasWarned;
@@ -52,7 +52,7 @@ internal sealed class OfflineGateway(InstanceDatabase database, CoordinationStat
             return await _stored.QueryAsync(query, abandoned);
         GroupGateway reader = peers is { IsCompletedSuccessfully: true, Result.Ended.IsCompleted: false }
             ? peers.Result.Groups.Gateways[0]
-            : new StoredSilo(await StoredState.ReadAsync(database, abandoned));
+            : new StoredStateGateway(await StoredStateReader.ReadAsync(database, abandoned));
         return await reader.QueryAsync(query, abandoned);
     }
 
@@ -118,10 +118,11 @@ internal sealed class OfflineGateway(InstanceDatabase database, CoordinationStat
     {
         if (objection is not null)
             return (null, objection);
-        Task<KeptPeers> peers;
+        Task<PrimaryInstancePeers> peers;
         lock (_gate)
         {
-            KeptPeers? fenced = restarts && CanStart && _peers is { IsCompletedSuccessfully: true, Result.Ended.IsCompleted: true } ? _peers.Result : null;
+            PrimaryInstancePeers? fenced = restarts && CanStart
+                && _peers is { IsCompletedSuccessfully: true, Result.Ended.IsCompleted: true } ? _peers.Result : null;
             peers = _peers = _peers is { } known && fenced is null ? known : Task.Run(() => StartAsync(fenced), CancellationToken.None);
         }
         try
@@ -135,7 +136,7 @@ internal sealed class OfflineGateway(InstanceDatabase database, CoordinationStat
         }
     }
 
-    private async Task<KeptPeers> StartAsync(KeptPeers? fenced)
+    private async Task<PrimaryInstancePeers> StartAsync(PrimaryInstancePeers? fenced)
     {
         if (fenced is not null)
             await fenced.DisposeAsync();
@@ -153,7 +154,7 @@ internal sealed class OfflineGateway(InstanceDatabase database, CoordinationStat
             _starts++;
             try
             {
-                return await KeptPeers.StartAsync(options, _ => { }, NullLoggerFactory.Instance, CancellationToken.None);
+                return await PrimaryInstancePeers.StartAsync(options, _ => { }, NullLoggerFactory.Instance, CancellationToken.None);
             }
             catch (GroupStartException) when (CanStart)
             {

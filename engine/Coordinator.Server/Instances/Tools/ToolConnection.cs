@@ -15,8 +15,8 @@ namespace Coordinator.Server.Instances;
 /// Connects the client of <c>coordctl</c> to the cluster in an application's database, using only a connection string.
 /// </summary>
 /// <remarks>
-/// A running instance serves the requests if one accepts an invitation (<see cref="ToolInvitations"/>). Otherwise, this
-/// process serves them itself (<see cref="OfflineGateway"/>).
+/// A running instance serves the requests if one accepts an invitation (<see cref="ToolConnectionAcceptor"/>).
+/// Otherwise, this process serves them itself (<see cref="OfflineGateway"/>).
 /// </remarks>
 internal sealed class ToolConnection : IAsyncDisposable
 {
@@ -27,10 +27,10 @@ internal sealed class ToolConnection : IAsyncDisposable
     private const int MaxInvitations = 2;
 
     /// <summary>How long the instances have to accept. It also exceeds the interval between their heartbeats.</summary>
-    private static readonly TimeSpan AcceptTimeout = ToolInvitations.PollInterval + TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan AcceptTimeout = ToolConnectionAcceptor.PollInterval + TimeSpan.FromSeconds(4);
 
     private readonly InstanceDatabase _database;
-    private readonly Channel<MessageSocket> _accepted = Channel.CreateUnbounded<MessageSocket>();
+    private readonly Channel<MessageTableSocket> _accepted = Channel.CreateUnbounded<MessageTableSocket>();
     private MessageTable? _table;
     private OfflineGateway? _offline;
     private HttpInterfaceOptions _offlineOptions = new();
@@ -84,21 +84,21 @@ internal sealed class ToolConnection : IAsyncDisposable
     {
         await using NpgsqlDataSource tables = _database.OpenTables();
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken);
-        await EmptiedSchema.RejectAsync(connection);
+        await EmptiedSchemaDetector.RejectAsync(connection);
         await using NpgsqlCommand find = new("SELECT to_regclass('coordinator_orleans.instance_keeper') IS NOT NULL", connection);
         bool hasInstanceTables = await find.ExecuteScalarAsync(cancellationToken) is true;
         string? objection = null;
         if (hasInstanceTables)
         {
-            List<ListedInstance> listed = await InstanceReach.ReadAsync(connection, cancellationToken);
-            bool mightRun = listed.Count > 0 || await PrimaryInstance.ReadAsync(connection, cancellationToken) is { Address: not null, Lives: true };
+            List<ListedInstance> listed = await UnreachableInstanceDetector.ReadAsync(connection, cancellationToken);
+            bool mightRun = listed.Count > 0 || await PrimaryInstanceRow.ReadAsync(connection, cancellationToken) is { Address: not null, Lives: true };
             for (int invitations = 0; mightRun && invitations < MaxInvitations; invitations++)
             {
                 if (await InviteAsync(cancellationToken))
                     return;
                 // A killed instance stays listed, but it writes no more heartbeats. Each start of an application that
                 // crashes repeatedly is a new generation, and must not prevent the repair.
-                List<ListedInstance> now = await InstanceReach.ReadAsync(connection, cancellationToken);
+                List<ListedInstance> now = await UnreachableInstanceDetector.ReadAsync(connection, cancellationToken);
                 listed = [.. now.Where(one => listed.Any(former => former != one && (former.Place, former.Generation) == (one.Place, one.Generation)))];
                 mightRun = listed.Count > 0;
             }
@@ -108,7 +108,7 @@ internal sealed class ToolConnection : IAsyncDisposable
                     + "or are standalone servers. Try again, use --endpoint, or stop them.";
             }
         }
-        CoordinationState state = await StoredState.ReadAsync(_database, cancellationToken);
+        CoordinationState state = await StoredStateReader.ReadAsync(_database, cancellationToken);
         if (!hasInstanceTables && state.Membership.ClusterId != Guid.Empty)
             objection = "The database belongs to a standalone server. Change its settings with --endpoint.";
         _offlineOptions = secrets.OptionsFor(state);
@@ -125,7 +125,7 @@ internal sealed class ToolConnection : IAsyncDisposable
     private async Task<bool> InviteAsync(CancellationToken cancellationToken)
     {
         _table ??= await MessageTable.OpenAsync(_database, socket => _accepted.Writer.TryWrite(socket), cancellationToken);
-        await ToolInvitations.PostAsync(_table).WaitAsync(cancellationToken);
+        await ToolConnectionAcceptor.PostAsync(_table).WaitAsync(cancellationToken);
         try
         {
             return await _accepted.Reader.WaitToReadAsync(cancellationToken).AsTask().WaitAsync(AcceptTimeout, cancellationToken);
@@ -139,11 +139,11 @@ internal sealed class ToolConnection : IAsyncDisposable
     private async Task<IMessageChannel> OpenSocketAsync(CancellationToken cancellationToken)
     {
         if (_offline is not null)
-            return OwnConnection.Open([_offline], _offlineOptions, _offline.ClusterId, NullLogger.Instance, CancellationToken.None);
+            return InProcessConnection.Open([_offline], _offlineOptions, _offline.ClusterId, NullLogger.Instance, CancellationToken.None);
         if (!_accepted.Reader.TryPeek(out _))
-            await ToolInvitations.PostAsync(_table!).WaitAsync(cancellationToken);
-        MessageSocket socket = await _accepted.Reader.ReadAsync(cancellationToken);
-        await ToolInvitations.ReceiveGreetingAsync(socket, cancellationToken);
+            await ToolConnectionAcceptor.PostAsync(_table!).WaitAsync(cancellationToken);
+        MessageTableSocket socket = await _accepted.Reader.ReadAsync(cancellationToken);
+        await ToolConnectionAcceptor.ReceiveGreetingAsync(socket, cancellationToken);
         return socket;
     }
 }

@@ -20,7 +20,8 @@ internal static class TakeoverWarmUp
 {
     /// <summary>The types that a takeover refers to, but that serve data loss, larger groups or logging.</summary>
     private static readonly FrozenSet<Type> Unused =
-        [typeof(StorageRenewal), typeof(RenewedRows), typeof(EnvelopeCodec), typeof(PeerSender), typeof(HostLog), typeof(StorageLog), typeof(OrleansLog)];
+        [typeof(DataLossRecovery), typeof(DataLossRecoveryStore), typeof(EnvelopeCodec), typeof(PeerMessageSender), typeof(HostLog),
+            typeof(StorageLog), typeof(OrleansLog)];
 
     private static int _isStarted;
 
@@ -35,13 +36,13 @@ internal static class TakeoverWarmUp
     /// <returns>The methods that were compiled without being run.</returns>
     internal static IReadOnlySet<MethodBase> Run()
     {
-        ReplicaRehearsal.Run(new ServerOptions { DataFolder = "", DurabilityMarker = new(), Interfaces = new(), Peers = 1, IsCompact = true }.Replica);
-        Precompiler compiler = new(IsFollowed);
+        ReplicaWarmUp.Run(new ServerOptions { DataFolder = "", DurabilityMarker = new(), Interfaces = new(), Peers = 1, IsCompact = true }.Replica);
+        JitPrecompiler compiler = new(IsFollowed);
         compiler.Compile(typeof(SiloPoller), nameof(SiloPoller.CheckExitAsync));
         compiler.Compile(typeof(PeerPlacementDirector), nameof(PeerPlacementDirector.OnAddActivation));
         compiler.Compile(typeof(RaftPeerGrain), nameof(RaftPeerGrain.OnActivateAsync));
         foreach (Type marker in (Type[])[
-            typeof(RenewableDurabilityMarker), typeof(OriginDurabilityMarker), typeof(TableDurabilityMarker), typeof(DurabilityMarkerFile)])
+            typeof(SinglePeerDurabilityMarker), typeof(SharedDatabaseDurabilityMarker), typeof(TableDurabilityMarker), typeof(DurabilityMarkerFile)])
         {
             compiler.Compile(marker, nameof(IDurabilityMarker.ReadAsync));
             compiler.Compile(marker, nameof(IDurabilityMarker.WriteAsync));
@@ -59,7 +60,7 @@ internal static class TakeoverWarmUp
 
     /// <summary>
     /// Sends the parameter types of the first writes. Npgsql creates its array converters at run time, so the
-    /// <see cref="Precompiler"/> cannot reach them.
+    /// <see cref="JitPrecompiler"/> cannot reach them.
     /// </summary>
     /// <returns>Whether the statement succeeded.</returns>
     public static async Task<bool> TrySendParametersAsync(DatabaseConnections database, ILogger log)

@@ -20,7 +20,7 @@ internal sealed class LinkOutbox
     private readonly Channel<OutgoingItem> _waiting =
         Channel.CreateUnbounded<OutgoingItem>(new UnboundedChannelOptions { SingleReader = true });
     private readonly ConcurrentQueue<(Envelope Snapshot, long Ping)> _unconfirmed = new();
-    private readonly LinkLanes _lanes;
+    private readonly LinkSendQueues _lanes;
     private long _peerBytes;
     private int _peerMessages;
     private long _forwardBytes;
@@ -34,7 +34,7 @@ internal sealed class LinkOutbox
         _context = context;
         _silo = silo;
         _counters = counters;
-        _lanes = new LinkLanes { FrameWritten = FrameWritten, SnapshotWritten = SnapshotWritten };
+        _lanes = new LinkSendQueues { FrameWritten = FrameWritten, SnapshotWritten = SnapshotWritten };
     }
 
     /// <summary>
@@ -175,7 +175,7 @@ internal sealed class LinkOutbox
                 break;
             case OutgoingItem.Snapshot(Envelope snapshot):
                 if (_lanes.Add(snapshot) is { } givenUp)
-                    SnapshotGivenUp(givenUp, replaced: givenUp != snapshot);
+                    OnSnapshotDropped(givenUp, replaced: givenUp != snapshot);
                 break;
             case OutgoingItem.ForwardedFrame(LinkFrame request, int size):
                 _lanes.Add(request, size);
@@ -196,7 +196,7 @@ internal sealed class LinkOutbox
 
     // Report a failure only if a queued snapshot was replaced. If the new snapshot was dropped instead, an earlier
     // snapshot of the same Raft term is already on its way, and the sender will get a response to the earlier snapshot.
-    private void SnapshotGivenUp(Envelope snapshot, bool replaced)
+    private void OnSnapshotDropped(Envelope snapshot, bool replaced)
     {
         Interlocked.Decrement(ref _snapshots);
         if (replaced)

@@ -7,7 +7,7 @@ namespace Coordinator.Server.Links;
 /// The result of reading one message. It contains the message's frames, or an error in <c>Problem</c>. Both
 /// are empty if the connection was closed.
 /// </summary>
-internal readonly record struct LinkRead(ReadOnlyMemory<byte> Bytes, string? Problem);
+internal readonly record struct LinkReadResult(ReadOnlyMemory<byte> Bytes, string? Problem);
 
 /// <summary>
 /// Sends and receives HMAC-authenticated messages on a channel, with one buffer per direction. Every returned message
@@ -31,26 +31,26 @@ internal sealed class LinkSocket(IMessageChannel channel, LinkHmac outgoing, Lin
 
     /// <summary>Receives and verifies a message.</summary>
     /// <returns>The frames, which are valid until the next call.</returns>
-    public async ValueTask<LinkRead> ReceiveAsync(CancellationToken aborted)
+    public async ValueTask<LinkReadResult> ReceiveAsync(CancellationToken aborted)
     {
-        LinkRead read = await ReceiveAsync(channel, _incoming, aborted);
+        LinkReadResult read = await ReceiveAsync(channel, _incoming, aborted);
         if (read.Problem is not null || read.Bytes.IsEmpty)
             return read;
         int frames = read.Bytes.Length - LinkHmac.Bytes;
         return frames > 0 && incoming.Matches(read.Bytes.Span[..frames], read.Bytes.Span[frames..])
-            ? new LinkRead(read.Bytes[..frames], null)
-            : new LinkRead(default, "A message failed HMAC verification. It was modified in transit or is out of sequence.");
+            ? new LinkReadResult(read.Bytes[..frames], null)
+            : new LinkReadResult(default, "A message failed HMAC verification. It was modified in transit or is out of sequence.");
     }
 
     /// <summary>Reads one message, which must fit in the buffer.</summary>
-    public static async ValueTask<LinkRead> ReceiveAsync(
+    public static async ValueTask<LinkReadResult> ReceiveAsync(
         IMessageChannel channel, Memory<byte> buffer, CancellationToken aborted)
     {
         ChannelRead read = await channel.ReceiveAsync(buffer, aborted);
         return read.IsClosed ? default
-            : read.IsInvalid ? new LinkRead(default, read.Reason)
-            : read.Length == 0 ? new LinkRead(default, "Received an empty message.")
-            : new LinkRead(buffer[..read.Length], null);
+            : read.IsInvalid ? new LinkReadResult(default, read.Reason)
+            : read.Length == 0 ? new LinkReadResult(default, "Received an empty message.")
+            : new LinkReadResult(buffer[..read.Length], null);
     }
 
     public void Dispose()

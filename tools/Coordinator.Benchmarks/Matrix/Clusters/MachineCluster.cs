@@ -32,7 +32,7 @@ internal abstract class MachineCluster(Deployment deployment, MatrixOptions opti
         string? programs = null;
         foreach (Machine machine in deployment.Databases.Select(MachineOf))
         {
-            string folder = programs ??= (await ProgramSearch.OfThisMachine(null).FindAsync(null, CancellationToken.None)).Folder;
+            string folder = programs ??= (await PostgresBinarySearch.OfThisMachine(null).FindAsync(null, CancellationToken.None)).Folder;
             machine.Database = new Service(machine, () => MachineDatabase.Command(machine, folder), line => Log($"{machine.Letter}-postgres", line));
         }
         await RepairAsync();

@@ -41,8 +41,8 @@ internal sealed class StandaloneServers(Deployment deployment, MatrixOptions opt
         SocketsHttpHandler handler = new();
         if (options.UsesTls)
         {
-            CertificatesCommand.Make(Certificates, [.. "abc".Select(letter => new Machine(letter).Address)], DateTimeOffset.UtcNow);
-            TlsDialer.Trust(handler, Authority);
+            CertificatesCommand.Create(Certificates, [.. "abc".Select(letter => new Machine(letter).Address)], DateTimeOffset.UtcNow);
+            OutgoingTlsOptions.Trust(handler, Authority);
         }
         return handler;
     }

@@ -41,7 +41,7 @@ internal static class ConfigOperations
     ];
 
     private static readonly ApiField[] ReadHeaders =
-        [Text("ETag", "The value for If-Match and If-None-Match."), Number(AtRevision.Header, "The revision at the time in \"at\".", min: 0)];
+        [Text("ETag", "The value for If-Match and If-None-Match."), Number(RevisionParameter.Header, "The revision at the time in \"at\".", min: 0)];
 
     public static readonly ApiOperation List = new(
         "listConfig", "Lists, counts or watches keys.", Json<ConfigPageJson>(),

@@ -1,0 +1,76 @@
+using Coordinator.Peers.Storage;
+using Coordinator.Replica.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// Detects a database rollback for a Raft group that has only one peer. This durability marker consists of a row in the
+/// peer's own database and an <see cref="SharedDatabaseDurabilityMarker"/>.
+/// </summary>
+/// <remarks>
+/// A restore or failover rolls back both the row and the peer's data. That rollback is still detected, because the
+/// server identity in the row no longer matches the actual PostgreSQL server. A rollback of the whole PostgreSQL server
+/// does not change the identity, so only the file can reveal it. A file that cannot be written is skipped, as when
+/// the instance starts. Otherwise, a full or read-only disk would block a takeover.
+/// </remarks>
+/// <param name="folder">The directory of the marker file, or <see langword="null"/> if no file is used.</param>
+internal sealed class SinglePeerDurabilityMarker(DurabilityMarkerTable table, PeerKey key, Guid storageId, string? folder, ILogger log) : IDurabilityMarker
+{
+    private readonly IDurabilityMarker _row = table.Of(key, storageId);
+    private readonly SharedDatabaseDurabilityMarker _originAndFile = new(table, key, storageId, folder, log);
+    private long _epochInRow = -1;
+    private bool _hasWarned;
+
+    /// <summary>Reads the durability marker from the row and from the file, and merges the two.</summary>
+    /// <returns>The merged marker. Its database identity and WAL position come from the row.</returns>
+    public async Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken)
+    {
+        StorageWitness? stored = await _row.ReadAsync(cancellationToken);
+        StorageWitness? kept = await _originAndFile.ReadAsync(cancellationToken);
+        if (stored is null || kept is null)
+            return stored ?? (kept is null ? null : kept with { Moment = default });
+        return new StorageWitness(
+            kept.Mark.Covers(stored.Mark) ? kept.Mark : stored.Mark, stored.Moment with { Origin = kept.Moment.Origin }, stored.Verdict ?? kept.Verdict);
+    }
+
+    public Task PrepareAsync(DatabaseMoment moment, CancellationToken cancellationToken) =>
+        Task.WhenAll(_row.PrepareAsync(moment, cancellationToken), WriteOriginAndFileAsync(new(new StorageMark(storageId, 0, 0), moment), cancellationToken));
+
+    /// <summary>
+    /// Updates the durability marker. The database row is written only once per activation. Updating the row after
+    /// every storage write would be useless, because a database rollback would undo the row updates too.
+    /// </summary>
+    public async Task<StorageMark> WriteAsync(StorageWitness marker, CancellationToken cancellationToken)
+    {
+        if (marker.Mark.Epoch != _epochInRow || marker.Verdict is not null)
+        {
+            StorageMark held = await _row.WriteAsync(marker, cancellationToken);
+            if (!marker.Mark.Covers(held))
+                return held;
+            _epochInRow = marker.Mark.Epoch;
+        }
+        return await WriteOriginAndFileAsync(marker, cancellationToken);
+    }
+
+    public async Task DeleteAsync(CancellationToken cancellationToken)
+    {
+        await _row.DeleteAsync(cancellationToken);
+        await _originAndFile.DeleteAsync(cancellationToken);
+    }
+
+    private async Task<StorageMark> WriteOriginAndFileAsync(StorageWitness marker, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await _originAndFile.WriteAsync(marker, cancellationToken);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // Only the file can fail in this way, because the table retries the origin, which is written first.
+            if (!Interlocked.Exchange(ref _hasWarned, true))
+                OrleansLog.MarkerCopySkipped(log, key.ToString(), e.Message);
+            return marker.Mark;
+        }
+    }
+}

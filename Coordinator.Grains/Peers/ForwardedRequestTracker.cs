@@ -1,0 +1,119 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+using Coordinator.Contracts;
+using Orleans.Runtime;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// Tracks the requests that this silo has forwarded and the forwarded requests that it is serving. This type is
+/// thread-safe.
+/// </summary>
+/// <remarks>
+/// When a connection between two live silos is reset, Orleans does not fail the calls whose responses were in transit.
+/// A request that waits for a lock could then hang for a day. The silos therefore query each other for pending
+/// requests.
+/// <para>Invariant: a request counts as lost only if two consecutive checks fail to find the request on any silo. A
+/// single check can miss a request that is in transit or has just completed.</para>
+/// </remarks>
+internal sealed class ForwardedRequestTracker
+{
+    private readonly ConcurrentDictionary<long, Sent> _sent = [];
+    private readonly ConcurrentDictionary<long, bool> _open = [];
+    private long _last = Random.Shared.NextInt64();
+
+    /// <summary>Forwards a request and tracks it until it completes.</summary>
+    /// <param name="target">The silo that is expected to serve the request, or null if it is unknown.</param>
+    /// <param name="ask">Sends the request without retrying.</param>
+    /// <exception cref="TimeoutException">
+    /// The request or its response was lost. The request may have been executed.
+    /// </exception>
+    public async Task<byte[]> SendAsync(
+        ForwardedRequest request, SiloAddress? target, Func<ForwardedRequest, CancellationToken, Task<byte[]>> ask, CancellationToken abandoned)
+    {
+        Sent sent = new(target);
+        request.Number = Interlocked.Increment(ref _last);
+        _sent[request.Number] = sent;
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, sent.Lost.Token);
+        try
+        {
+            return await ask(request, either.Token).WaitAsync(either.Token);
+        }
+        catch (OperationCanceledException) when (!abandoned.IsCancellationRequested && sent.Lost.IsCancellationRequested)
+        {
+            throw new TimeoutException("The request or its response was lost in transit.");
+        }
+        finally
+        {
+            _sent.TryRemove(request.Number, out _);
+        }
+    }
+
+    /// <summary>Fails the pending requests to a silo whose responses cannot arrive.</summary>
+    public void Fail(SiloAddress target)
+    {
+        foreach (Sent sent in _sent.Values.Where(sent => target.Equals(sent.Target)))
+            sent.Lost.Cancel();
+    }
+
+    /// <summary>Serves another silo's request, and tracks it as pending until it completes.</summary>
+    public async Task<ForwardedAnswer> ServeAsync(long number, Func<Task<ForwardedAnswer>> serve)
+    {
+        _open[number] = true;
+        try
+        {
+            return await serve();
+        }
+        finally
+        {
+            _open.TryRemove(number, out _);
+        }
+    }
+
+    /// <summary>Filters the given request numbers to the forwarded requests that this silo is still serving.</summary>
+    public long[] FindOpen(long[] numbers) => [.. numbers.Where(_open.ContainsKey)];
+
+    /// <summary>
+    /// Detects forwarded requests that were lost and makes them fail. Call this method periodically, and not
+    /// concurrently.
+    /// </summary>
+    /// <param name="askAll">
+    /// Returns the request numbers that are pending on any other silo, or <see langword="null"/> if a silo did not
+    /// respond.
+    /// </param>
+    public async Task CheckAsync(Func<long[], Task<long[]?>> askAll)
+    {
+        // Check only requests that were already pending at the previous check, because most requests complete sooner.
+        long[] old = [.. _sent.Where(one => one.Value.IsSeen).Select(one => one.Key)];
+        foreach (Sent sent in _sent.Values)
+            sent.IsSeen = true;
+        if (old.Length == 0 || await askAll(old) is not { } open)
+            return;
+        HashSet<long> found = [.. open, .. FindOpen(old)];
+        foreach (long number in old)
+        {
+            if (!_sent.TryGetValue(number, out Sent? sent))
+                continue;
+            if (found.Contains(number))
+                sent.IsMissed = false;
+            else if (sent.IsMissed)
+                await sent.Lost.CancelAsync();
+            else
+                sent.IsMissed = true;
+        }
+    }
+
+    [SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is never used.")]
+    private sealed class Sent(SiloAddress? target)
+    {
+        public SiloAddress? Target => target;
+
+        public CancellationTokenSource Lost { get; } = new();
+
+        /// <summary>Whether the request was already pending at an earlier check.</summary>
+        public bool IsSeen { get; set; }
+
+        /// <summary>Whether the last check failed to find the request on any silo.</summary>
+        public bool IsMissed { get; set; }
+    }
+}

@@ -1,0 +1,84 @@
+using Coordinator.Grains.Orleans;
+using Coordinator.Raft;
+using Coordinator.Replica;
+using Coordinator.Replica.Storage;
+using Microsoft.Extensions.Logging;
+using Orleans;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// Sends a peer's messages to other peers through grain calls, without blocking. A message that cannot be sent is
+/// dropped, and a dropped snapshot is reported to its sender.
+/// </summary>
+/// <remarks>Invariant: at most one snapshot is in transit between two peers.</remarks>
+internal sealed class PeerMessageSender(Func<PeerKey, IRaftPeerGrain> grainOf, Func<PeerKey, PeerLoop?> local, Func<PeerKey, bool> canAddress, ILogger log)
+{
+    // Each process uses a random sender ID. After a peer moves to another silo, receivers therefore cannot confuse the
+    // peer's new message numbers with the old ones.
+    private readonly long _sender = Random.Shared.NextInt64();
+    private readonly HashSet<(PeerKey From, PeerId To)> _snapshots = [];
+    private long _number;
+
+    public void Send(Envelope envelope)
+    {
+        if (local(new PeerKey(envelope.Group, envelope.To)) is { } here)
+            here.TryPost(envelope);
+        else if (envelope.Message.Snapshot is null)
+            SendOneWay(envelope);
+        else if (TryBegin(envelope))
+            _ = SendSnapshotAsync(envelope);
+    }
+
+    private static PeerKey FromOf(Envelope envelope) => new(envelope.Group, envelope.From);
+
+    private IRaftPeerGrain GrainOf(Envelope envelope) => grainOf(new PeerKey(envelope.Group, envelope.To));
+
+    private void SendOneWay(Envelope envelope)
+    {
+        try
+        {
+            if (canAddress(new PeerKey(envelope.Group, envelope.To)))
+                GrainOf(envelope).ReceiveMessageAsync(EnvelopeCodec.Encode(envelope)).Ignore();
+        }
+        catch (Exception e)
+        {
+            // The silo is stopping, or Orleans rejected the call. Raft treats this as a lost message.
+            OrleansLog.MessageLost(log, envelope.To.Value, e.Message);
+        }
+    }
+
+    private bool TryBegin(Envelope envelope)
+    {
+        lock (_snapshots)
+        {
+            return _snapshots.Add((FromOf(envelope), envelope.To));
+        }
+    }
+
+    private async Task SendSnapshotAsync(Envelope envelope)
+    {
+        await Task.Yield();
+        bool isTaken = false;
+        try
+        {
+            byte[][] parts = [.. MessageReassembler.Split(EnvelopeCodec.Encode(envelope))];
+            long number = Interlocked.Increment(ref _number);
+            IRaftPeerGrain grain = GrainOf(envelope);
+            isTaken = true;
+            for (int part = 0; isTaken && part < parts.Length; part++)
+                isTaken = await grain.ReceiveSnapshotPartAsync(_sender ^ envelope.From.Value, number, part, parts.Length, parts[part]);
+        }
+        catch (Exception e)
+        {
+            isTaken = false;
+            OrleansLog.MessageLost(log, envelope.To.Value, e.Message);
+        }
+        lock (_snapshots)
+        {
+            _snapshots.Remove((FromOf(envelope), envelope.To));
+        }
+        if (!isTaken)
+            local(FromOf(envelope))?.Post(replica => replica.ReportSnapshot(envelope.To, SnapshotStatus.Failed));
+    }
+}

@@ -1,0 +1,36 @@
+using Coordinator.Peers;
+
+namespace Coordinator.Grains;
+
+/// <summary>Detects forwarded requests that were lost between silos.</summary>
+internal sealed partial class PeerSupervisor
+{
+    private static readonly TimeSpan ForwardedCheckInterval = TimeSpan.FromSeconds(5);
+
+    public async Task CheckForwardedAsync(CancellationToken stopping)
+    {
+        while (!stopping.IsCancellationRequested)
+        {
+            await AlignedPolling.DelayAsync(ForwardedCheckInterval, TimeProvider.System, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await forwarded.CheckAsync(numbers => FindOpenAsync(numbers, stopping));
+        }
+    }
+
+    /// <summary>
+    /// Returns the requests that are pending on other silos, or <see langword="null"/> if a silo did not respond or
+    /// runs an older version without this query.
+    /// </summary>
+    private async Task<long[]?> FindOpenAsync(long[] numbers, CancellationToken stopping)
+    {
+        try
+        {
+            return [.. (await Task.WhenAll(OthersOf(Live()).Select(other => others.FindOpenAsync(other, numbers))).WaitAsync(stopping))
+                .SelectMany(open => open)];
+        }
+        catch (Exception e)
+        {
+            OrleansLog.ForwardedNotChecked(log, e.Message);
+            return null;
+        }
+    }
+}

@@ -1,0 +1,121 @@
+using System.Diagnostics;
+using System.Security.Cryptography;
+using Coordinator.Contracts;
+using Coordinator.GrainApi;
+using Google.Protobuf;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// Sends the requests of the API grain for one name, and throws for every error that the grain does not expect.
+/// Invariant: every request is idempotent (safety rule 14), so it is retried during a failover.
+/// </summary>
+internal sealed class ApiGrainRequestSender(IGrainGateway gateway, string name)
+{
+    /// <summary>The ID of the only request in the session of a lock grant.</summary>
+    public const long RequestId = 1;
+
+    public static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
+
+    private static readonly TimeSpan RetryTimeout = TimeSpan.FromSeconds(10);
+
+    private int Group => GroupOfName.Of(name, gateway.Groups);
+
+    public static CoordinatorGrainException Failure(ErrorCode code, string? message = null) =>
+        new(code, $"{code}. {(string.IsNullOrEmpty(message) ? ErrorText.Of(code) : message)}");
+
+    public static bool IsTransient(ErrorCode code) => code is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown
+        or ErrorCode.Overloaded or ErrorCode.Stopping or ErrorCode.StorageUnavailable or ErrorCode.DeadlineExceeded or ErrorCode.ReplicaBehind;
+
+    public static void CheckWait(TimeSpan wait)
+    {
+        if (wait < TimeSpan.Zero || wait > Limits.WaitMax)
+            throw Failure(ErrorCode.InvalidWait, $"The wait is {DurationFormat.Of(wait)}, but must be from zero to one day.");
+    }
+
+    /// <summary>Validates a command with a placeholder session, so that an invalid request creates none.</summary>
+    public static void Validate(Command command)
+    {
+        (command.SessionId, command.RequestId) = (1, RequestId);
+        if (CommandRules.CheckFromClient(command) is var (code, message))
+            throw Failure(code, message);
+    }
+
+    /// <summary>Combines a nonce with the request's content, because a modified copy is not a retry.</summary>
+    public static ByteString NonceOf(Guid nonce, IMessage content) => nonce == Guid.Empty
+        ? throw Failure(ErrorCode.InvalidRequest, "The nonce is empty. Omit it, or use a value that is unique to the request.")
+        : ByteString.CopyFrom(SHA256.HashData([.. nonce.ToByteArray(), .. content.ToByteArray()]).AsSpan(..16));
+
+    public void CheckGrant(string grantedName)
+    {
+        if (grantedName != name)
+            throw Failure(ErrorCode.InvalidRequest, $"The grant belongs to \"{grantedName}\", but was sent to the grain of \"{name}\".");
+    }
+
+    /// <summary>Assigns a command to its own session, which a retry finds again by the nonce.</summary>
+    public async Task OpenSessionAsync(Command command, Guid nonce, TimeSpan ttl)
+    {
+        Validate(command);
+        command.SessionId = await OpenSessionAsync(NonceOf(nonce, command), ttl);
+    }
+
+    /// <summary>Creates the session with the given nonce, or renews it if it exists.</summary>
+    public async Task<long> OpenSessionAsync(ByteString nonce, TimeSpan ttl)
+    {
+        CreateSession create = new() { Nonce = nonce, TtlUs = ttl.Ticks / TimeSpan.TicksPerMicrosecond, Metadata = "grain request" };
+        return (await ExecuteAsync(new Command { CreateSession = create })).SessionId;
+    }
+
+    public Task CloseSessionAsync(long sessionId) => ExecuteAsync(new Command { SessionId = sessionId, EndSession = new() }, ErrorCode.SessionNotFound);
+
+    /// <returns>False if the session has ended.</returns>
+    public async Task<bool> KeepAliveAsync(long sessionId) =>
+        (await SendAsync(token => gateway.KeepAliveAsync(Group, sessionId, token), response => (response.Error, ""), [ErrorCode.SessionNotFound]))
+        .Error == ErrorCode.Ok;
+
+    public async Task<CommandResult> ExecuteAsync(Command command, params ErrorCode[] expected) =>
+        (await SendAsync(token => gateway.ExecuteAsync(Group, command.Clone(), token), response => (response.Result.Error, response.Message), expected)).Result;
+
+    public Task<QueryAnswer> QueryAsync(Query query, params ErrorCode[] expected) =>
+        SendAsync(token => gateway.QueryAsync(Group, query.Clone(), token), response => (response.Error, response.Message), expected);
+
+    public async Task<GrantStatus> DescribeAsync(HoldingKind kind)
+    {
+        QueryAnswer response = await QueryAsync(new Query { GetLock = new() { Kind = kind, Name = name } }, ErrorCode.LockNotFound, ErrorCode.LeaseNotFound);
+        LockInfo info = response.Locks.FirstOrDefault() ?? new();
+        GrantHolder[] holders = [.. info.Holders.Select(holder => new GrantHolder(holder.Token, holder.Label, TimeSpan.FromMicroseconds(holder.HeldUs)))];
+        return new GrantStatus(holders, info.Waiters.Count + info.WaitersLeftOut);
+    }
+
+    private async Task<T> SendAsync<T>(Func<CancellationToken, Task<T>> send, Func<T, (ErrorCode, string)> errorOf, ErrorCode[] expected)
+    {
+        bool isInDoubt = false;
+        long? failingSince = null;
+        try
+        {
+            while (true)
+            {
+                long sentAt = Stopwatch.GetTimestamp();
+                // Leave the grain's scheduler, which can stop before the gateway's work does.
+                T response = await Task.Run(() => send(gateway.Stopping));
+                (ErrorCode code, string message) = errorOf(response);
+                if (code == ErrorCode.Ok || expected.Contains(code))
+                    return response;
+                if (!IsTransient(code))
+                    throw Failure(code, message);
+                // A later rejection does not prove that an earlier attempt had no effect (safety rule 15).
+                isInDoubt |= code == ErrorCode.OutcomeUnknown;
+                // A long wait can outlast several failovers.
+                if (failingSince is null || (code == ErrorCode.OutcomeUnknown && Stopwatch.GetElapsedTime(sentAt) > RetryTimeout))
+                    failingSince = Stopwatch.GetTimestamp();
+                if (Stopwatch.GetElapsedTime(failingSince.Value) > RetryTimeout)
+                    throw Failure(isInDoubt ? ErrorCode.OutcomeUnknown : code, $"{message} {gateway.NoticeOf(Group)}".Trim());
+                await Task.Delay(RetryDelay, gateway.Stopping);
+            }
+        }
+        catch (OperationCanceledException) when (gateway.Stopping.IsCancellationRequested)
+        {
+            throw Failure(ErrorCode.OutcomeUnknown, "The silo is stopping. Send the same request again.");
+        }
+    }
+}

@@ -1,0 +1,54 @@
+using System.Collections.Concurrent;
+using Coordinator.Replica.Failover;
+using Orleans.Runtime;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// Stores the latest result of probing each other silo. It decides nothing. This type is thread-safe.
+/// </summary>
+internal sealed class SiloProbeResults(MembershipHeartbeats heartbeats)
+{
+    private readonly ConcurrentDictionary<SiloAddress, (MemberContact Contact, PortState Port)> _latest = [];
+    private volatile TaskCompletionSource _nextExit = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Occurs when <see cref="IsAnyUnreachable"/> might have changed.</summary>
+    public event Action? Changed;
+
+    /// <summary>Completes when the next exit is reported.</summary>
+    public Task NextExit => _nextExit.Task;
+
+    /// <summary>Whether the last connection attempt to any silo has failed.</summary>
+    public bool IsAnyUnreachable => _latest.Any(one => one.Value is { Port: not PortState.Open, Contact: not MemberContact.Exited });
+
+    /// <summary>The silos that did not respond to their latest probe.</summary>
+    public IEnumerable<SiloAddress> Unresponsive =>
+        _latest.Where(one => one.Value.Contact is not (MemberContact.Unknown or MemberContact.Responsive)).Select(one => one.Key);
+
+    public MemberContact ContactOf(SiloAddress silo)
+    {
+        MemberContact contact = _latest.GetValueOrDefault(silo).Contact;
+        return contact != MemberContact.Responsive && heartbeats.HasEnded(silo) == true ? MemberContact.Exited : contact;
+    }
+
+    public PortState PortOf(SiloAddress silo) => _latest.GetValueOrDefault(silo).Port;
+
+    public void Report(SiloAddress silo, MemberContact contact, PortState port)
+    {
+        if (_latest.GetValueOrDefault(silo) == (contact, port))
+            return;
+        _latest[silo] = (contact, port);
+        Changed?.Invoke();
+        if (contact == MemberContact.Exited)
+            Interlocked.Exchange(ref _nextExit, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+    }
+
+    public void RetainOnly(IEnumerable<SiloAddress> listed)
+    {
+        foreach (SiloAddress gone in _latest.Keys.Except(listed))
+        {
+            _latest.TryRemove(gone, out _);
+            Changed?.Invoke();
+        }
+    }
+}

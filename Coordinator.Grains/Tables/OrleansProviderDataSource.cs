@@ -1,0 +1,75 @@
+using System.Data;
+using System.Data.Common;
+using System.Diagnostics.CodeAnalysis;
+using Coordinator.Grains.Orleans;
+using Npgsql;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// The data source of the Orleans ADO.NET providers. Each command sets the search path for its own transaction, because
+/// a connection pooler does not keep a search path for a connection.
+/// </summary>
+/// <remarks>
+/// Qualified names cannot replace the search path here. The providers have a fixed query for the table of query texts,
+/// and a silo of an earlier version overwrites those texts when it starts.
+/// </remarks>
+/// <param name="tables">The source of the connections, which the caller owns.</param>
+internal sealed class OrleansProviderDataSource(NpgsqlDataSource tables) : DbDataSource
+{
+    public override string ConnectionString => tables.ConnectionString;
+
+    // The providers create an unopened connection only to check its type. They run commands on opened connections.
+    protected override DbConnection CreateDbConnection() => tables.CreateConnection();
+
+    protected override DbConnection OpenDbConnection() => new Connection(tables.OpenConnection());
+
+    protected override async ValueTask<DbConnection> OpenDbConnectionAsync(CancellationToken cancellationToken = default) =>
+        new Connection(await tables.OpenConnectionAsync(cancellationToken));
+
+    private sealed class Connection(NpgsqlConnection inner) : DbConnection
+    {
+        [AllowNull]
+        public override string ConnectionString
+        {
+            get => inner.ConnectionString;
+            set => inner.ConnectionString = value;
+        }
+
+        public override string Database => inner.Database;
+
+        public override string DataSource => inner.DataSource;
+
+        public override string ServerVersion => inner.ServerVersion;
+
+        public override ConnectionState State => inner.State;
+
+        public override void ChangeDatabase(string databaseName) => inner.ChangeDatabase(databaseName);
+
+        public override void Open() => inner.Open();
+
+        public override void Close() => inner.Close();
+
+        protected override DbTransaction BeginDbTransaction(IsolationLevel isolationLevel) => inner.BeginTransaction(isolationLevel);
+
+        protected override DbCommand CreateDbCommand() => new Command(inner);
+
+        protected override void Dispose(bool disposing)
+        {
+            if (disposing)
+                inner.Dispose();
+            base.Dispose(disposing);
+        }
+    }
+
+    private sealed class Command(NpgsqlConnection connection) : NpgsqlCommand(null, connection)
+    {
+        // Both statements share one implicit transaction. Outside a DO block, SET LOCAL would raise a warning.
+        [AllowNull]
+        public override string CommandText
+        {
+            get => base.CommandText;
+            set => base.CommandText = $"DO $$ BEGIN SET LOCAL search_path = {OrleansTables.Schema}; END $$; {value}";
+        }
+    }
+}

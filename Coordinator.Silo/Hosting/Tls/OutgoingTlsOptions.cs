@@ -1,0 +1,25 @@
+using System.Net.Security;
+using System.Security.Authentication;
+using Coordinator.Client.Connection;
+
+namespace Coordinator.Silo.Hosting;
+
+/// <summary>Configures which certificates a silo trusts when it connects to another silo.</summary>
+internal static class OutgoingTlsOptions
+{
+    /// <summary>
+    /// Configures the handler to trust only the given certificate authority. The file is read again for each new
+    /// connection.
+    /// </summary>
+    /// <param name="authority">The authority's PEM file, which is used instead of the system trust store.</param>
+    /// <exception cref="IOException">
+    /// The file cannot be read or contains no certificate. Only the current connection fails.
+    /// </exception>
+    public static void Trust(SocketsHttpHandler dialer, string authority)
+    {
+        RemoteCertificateValidationCallback isTrusted = SiloTrust.OfAuthority(authority);
+        SiloTrust.Use(dialer.SslOptions, (sender, certificate, chain, errors) =>
+            isTrusted(sender, certificate, chain, errors) ? true
+                : throw new AuthenticationException($"The remote certificate does not match the host name or is not signed by an authority in {authority}."));
+    }
+}

@@ -1,0 +1,92 @@
+using System.Collections.Concurrent;
+using System.Threading.Channels;
+using Coordinator.Peers;
+
+namespace Coordinator.Tests.Peers;
+
+public sealed class RequestBurstLimiterTests
+{
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(1);
+
+    private readonly Channel<TaskCompletionSource<bool>> _roundTrips = Channel.CreateUnbounded<TaskCompletionSource<bool>>();
+    private readonly ConcurrentQueue<int> _started = [];
+    private readonly RequestBurstLimiter _queue;
+    private Task _draining = Task.CompletedTask;
+
+    /// <summary>Begins a burst with requests that never complete, such as waits for a held lock.</summary>
+    public RequestBurstLimiterTests()
+    {
+        _queue = new RequestBurstLimiter(ReachLeaderAsync, draining => _draining = draining);
+        for (int i = 0; i < RequestBurstLimiter.Threshold; i++)
+            _ = _queue.RunAsync(1, _ => new TaskCompletionSource<bool>().Task, CancellationToken.None);
+    }
+
+    [Fact]
+    public async Task Each_round_trip_starts_one_batch_in_which_the_sessions_take_turns()
+    {
+        Send(session: 1, count: 3 * RequestBurstLimiter.BatchSize);
+        Send(session: 2, count: 1, first: -1);
+        Assert.Empty(_started);
+
+        (await NextRoundTripAsync()).SetResult(true);
+        await NextRoundTripAsync();
+
+        Assert.Equal([0, -1, .. Enumerable.Range(1, RequestBurstLimiter.BatchSize - 2)], _started);
+    }
+
+    [Fact]
+    public async Task Abandoned_requests_are_skipped_and_long_waits_do_not_prolong_the_burst()
+    {
+        using CancellationTokenSource abandoned = new();
+        Task<bool>[] requests = Send(session: 1, count: 3 * RequestBurstLimiter.BatchSize, abandoned: abandoned.Token);
+        await abandoned.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(requests));
+
+        (await NextRoundTripAsync()).SetResult(true);
+        await _draining.WaitAsync(WaitTimeout);
+
+        Assert.Empty(_started);
+        Assert.All(Send(session: 1, count: 2 * RequestBurstLimiter.Threshold), request => Assert.True(request.IsCompletedSuccessfully));
+    }
+
+    [Fact]
+    public async Task All_queued_requests_fail_together_without_a_leader()
+    {
+        Task<bool>[] requests = Send(session: 1, count: 3 * RequestBurstLimiter.BatchSize);
+
+        (await NextRoundTripAsync()).SetResult(false);
+
+        Assert.DoesNotContain(true, await Task.WhenAll(requests).WaitAsync(WaitTimeout));
+    }
+
+    [Fact]
+    public async Task An_exception_in_a_round_trip_does_not_block_the_queue()
+    {
+        Task<bool> request = Send(session: 1, count: 1)[0];
+
+        (await NextRoundTripAsync()).SetException(new IOException());
+
+        Assert.True(await request.WaitAsync(WaitTimeout));
+    }
+
+    private Task<bool>[] Send(long session, int count, int first = 0, CancellationToken abandoned = default) =>
+    [
+        .. Enumerable.Range(first, count).Select(number => _queue.RunAsync(
+            session,
+            hasLeader =>
+            {
+                _started.Enqueue(number);
+                return Task.FromResult(hasLeader);
+            },
+            abandoned)),
+    ];
+
+    private Task<TaskCompletionSource<bool>> NextRoundTripAsync() => _roundTrips.Reader.ReadAsync().AsTask().WaitAsync(WaitTimeout);
+
+    private async Task<bool> ReachLeaderAsync()
+    {
+        TaskCompletionSource<bool> response = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        await _roundTrips.Writer.WriteAsync(response);
+        return await response.Task;
+    }
+}

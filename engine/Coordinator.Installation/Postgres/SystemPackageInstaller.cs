@@ -1,0 +1,53 @@
+using System.Diagnostics;
+
+namespace Coordinator.Installation.Postgres;
+
+/// <summary>
+/// Installs PostgreSQL with Homebrew, winget or dnf. These change the system, so the user must confirm the command.
+/// </summary>
+/// <param name="commandFor">Returns the command line that installs a major version, or any version for null.</param>
+internal sealed class SystemPackageInstaller(Func<int?, string[]> commandFor, TextReader input, TextWriter output)
+{
+    private const int DefaultMajor = 17;
+
+    public static SystemPackageInstaller? Find()
+    {
+        Func<int?, string[]>[] known = [Winget, Homebrew, Dnf];
+        return Array.Find(known, command => ChildProcessRunner.FindOnPath(command(null).First(word => word != "sudo")) is not null) is { } found
+            ? new(found, Console.In, Console.Out)
+            : null;
+    }
+
+    /// <summary>Returns the command with which a user installs PostgreSQL on this operating system.</summary>
+    public static string Advice(int? major) =>
+        OperatingSystem.IsWindows() ? string.Join(' ', Winget(major))
+        : OperatingSystem.IsMacOS() ? string.Join(' ', Homebrew(major))
+        : $"apt install postgresql{(major is null ? "" : $"-{major}")}   (Debian, Ubuntu; elsewhere dnf install postgresql-server, apk add postgresql)";
+
+    /// <summary>Shows the command, and runs it on the terminal if the user agrees.</summary>
+    /// <exception cref="IOException">The command failed.</exception>
+    public async Task OfferAsync(int? major, CancellationToken cancellationToken)
+    {
+        string[] command = commandFor(major);
+        string line = string.Join(' ', command);
+        await output.WriteAsync($"PostgreSQL was not found. Install it with \"{line}\"? [y/N] ");
+        // The console's ReadLineAsync blocks and ignores cancellation.
+        string? reply = await Task.Run(input.ReadLine, cancellationToken).WaitAsync(cancellationToken);
+        if (reply?.Trim().ToUpperInvariant() is not ("Y" or "YES"))
+            return;
+        using Process process = Process.Start(command[0], command[1..]);
+        await process.WaitForExitAsync(cancellationToken);
+        if (process.ExitCode != 0)
+            throw new IOException($"\"{line}\" exited with code {process.ExitCode}.");
+    }
+
+    private static string[] Winget(int? major) => ["winget", "install", $"PostgreSQL.PostgreSQL.{major ?? DefaultMajor}"];
+
+    private static string[] Homebrew(int? major) => ["brew", "install", $"postgresql@{major ?? DefaultMajor}"];
+
+    private static string[] Dnf(int? major)
+    {
+        string[] command = ["dnf", "install", $"postgresql{major}-server"];
+        return Environment.IsPrivilegedProcess ? command : ["sudo", .. command];
+    }
+}

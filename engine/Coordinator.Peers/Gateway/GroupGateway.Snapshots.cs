@@ -1,0 +1,84 @@
+using Coordinator.Contracts;
+using Coordinator.Grains.Backup;
+using Coordinator.Peers;
+using Coordinator.Replica;
+
+namespace Coordinator.Grains;
+
+/// <summary>Saves snapshots for operators.</summary>
+/// <remarks>
+/// Invariant: a silo handles one snapshot at a time, because each snapshot keeps a group's entire state in memory. A
+/// snapshot is in progress from the request until the last byte is sent or the caller disconnects.
+/// </remarks>
+public partial class GroupGateway
+{
+    /// <summary>
+    /// The guard that limits the silo to one snapshot request at a time. All groups of the silo share it.
+    /// </summary>
+    internal SnapshotRequestLimiter SnapshotRequestLimiter { get; set; } = new();
+
+    /// <summary>
+    /// Takes a snapshot that reflects the group's state at some time after this call started. Dispose the result after
+    /// sending it.
+    /// </summary>
+    /// <param name="abandoned">Cancels the caller's wait with an <see cref="OperationCanceledException"/>.</param>
+    public virtual async Task<SavedGroup> SaveAsync(int group, CancellationToken abandoned)
+    {
+        if (group != _group)
+            return Unsaved(ErrorCode.InvalidRequest, $"The request is for group {group}, but this gateway serves group {_group}.");
+        if (!SnapshotRequestLimiter.TryTake())
+            return Unsaved(ErrorCode.SnapshotInProgress, ErrorText.Of(ErrorCode.SnapshotInProgress));
+        SavedGroup? saved = null;
+        SaveFuture? asked = null;
+        try
+        {
+            RequestOrigin origin = NewOrigin();
+            while (true)
+            {
+                if (await FindAsync(LocateSnapshotSource, origin, abandoned) is not ServingPeer.Local target)
+                    return GetNotLocalReason(origin);
+                var future = new SaveFuture();
+                if (!target.Peer.TryPost(future))
+                    return Unsaved(FullCode, OverloadedText);
+                asked = future;
+                SaveOutcome outcome = await future.Outcome.WaitAsync(abandoned);
+                if (outcome.State is not null)
+                    return saved = new SavedGroup(ErrorCode.Ok, "", outcome.State, ReleaseSnapshotSlot);
+                if (!await ShouldRerouteAsync(target, outcome.Error, LocateReader, abandoned))
+                    return Unsaved(outcome.Error, outcome.Message);
+            }
+        }
+        finally
+        {
+            // The replica continues to create the snapshot after the caller disconnects, so block other snapshot
+            // requests until it has finished.
+            if (asked is { Outcome.IsCompleted: false })
+                RunInBackground(ReleaseAfterAsync(asked));
+            else if (saved is null)
+                ReleaseSnapshotSlot();
+        }
+    }
+
+    /// <summary>
+    /// Returns a local peer that can save its state. Snapshot requests are never forwarded to other silos.
+    /// </summary>
+    private ServingPeer.Local? LocateSnapshotSource() => LocateReader(isForwarded: true) as ServingPeer.Local;
+
+    private SavedGroup GetNotLocalReason(RequestOrigin origin) =>
+        _others is not null && _peers.Count == 0
+            ? Unsaved(ErrorCode.NotLeader,
+                $"This server cannot save a snapshot of group {_group} because it has no peer of that group. Use a server that has one.")
+        : _others?.LeadersSilo(LocalStatus()) is not null
+            ? Unsaved(ErrorCode.NotLeader, $"This server's peer of group {_group} is still catching up. Use another server.")
+        : Unsaved(NoLeaderCodeFor(origin), NoLeaderText);
+
+    private async Task ReleaseAfterAsync(SaveFuture asked)
+    {
+        await asked.Outcome;
+        ReleaseSnapshotSlot();
+    }
+
+    private void ReleaseSnapshotSlot() => SnapshotRequestLimiter.Release();
+
+    private static SavedGroup Unsaved(ErrorCode error, string message) => new(error, message, null);
+}

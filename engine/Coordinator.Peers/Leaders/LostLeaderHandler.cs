@@ -1,0 +1,86 @@
+using Coordinator.Grains;
+using Coordinator.Raft;
+using Coordinator.Replica;
+using Coordinator.Replica.State;
+
+namespace Coordinator.Peers;
+
+/// <summary>
+/// Makes a follower forget its leader and start an election when the leader's silo is gone (safety rule 26). The
+/// followers start their elections at staggered times, because a split vote would leave the group without a leader for
+/// another election timeout.
+/// </summary>
+internal static class LostLeaderHandler
+{
+    /// <summary>The number of checks that cover all first election timeouts after a loss was detected.</summary>
+    private const int MaxChecks = 15;
+
+    /// <summary>The number of consecutive checks that find the same election before its vote counts as split.</summary>
+    private const int ChecksOfSplitVote = 5;
+
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan Turn = TimeSpan.FromMilliseconds(150);
+    private static readonly TimeSpan MaxJitter = TimeSpan.FromMilliseconds(30);
+
+    /// <summary>Makes the follower forget the leader, and schedules its campaign.</summary>
+    /// <param name="isUp">Returns whether a member is running and can therefore also campaign.</param>
+    public static void Forget(PeerLoop follower, PeerId leader, Func<PeerRecord, bool> isUp, TimeProvider time)
+    {
+        ReplicaStatus status = follower.Status;
+        follower.Post(replica => replica.ForgetLeader(leader));
+        if (!status.Membership.ConfState.Voters.Contains(follower.Peer))
+            return;
+        _ = CampaignAsync(follower, (Turn * CountEarlierTurns(follower, status, leader, isUp)) + (MaxJitter * Random.Shared.NextDouble()), time);
+    }
+
+    /// <summary>
+    /// Makes the first remaining voter campaign once more if its election stalls. A lost machine is detected at about
+    /// the time at which the election timers expire, so the turns cannot prevent every split vote.
+    /// </summary>
+    public static void RetrySplitVote(PeerLoop survivor, PeerId leader, Func<PeerRecord, bool> isUp, TimeProvider time)
+    {
+        if (CountEarlierTurns(survivor, survivor.Status, leader, isUp) == 0)
+            _ = RetryAsync();
+
+        async Task RetryAsync()
+        {
+            if (await IsVoteSplitAsync(() => survivor.Status is { Role: RaftState.Candidate } status ? status.Term.Value : 0, time))
+                survivor.Post(replica => replica.Campaign());
+        }
+    }
+
+    /// <summary>Observes a peer briefly, and returns whether it stays a candidate in one term.</summary>
+    /// <param name="candidateTerm">Returns the term in which the peer is a candidate, or 0.</param>
+    internal static async Task<bool> IsVoteSplitAsync(Func<long> candidateTerm, TimeProvider time)
+    {
+        (long term, int repeated) = (0, 0);
+        for (int check = 0; check < MaxChecks; check++)
+        {
+            long current = candidateTerm();
+            (term, repeated) = (current, current == term ? repeated + 1 : 1);
+            if (term != 0 && repeated == ChecksOfSplitVote)
+                return true;
+            await Task.Delay(CheckInterval, time);
+        }
+        return false;
+    }
+
+    private static int CountEarlierTurns(PeerLoop follower, ReplicaStatus status, PeerId leader, Func<PeerRecord, bool> isUp) =>
+        status.Membership.Peers.Count(other => other.Id != leader && other.Id != follower.Peer
+            && TurnOf(other.Id, follower, status) < TurnOf(follower.Peer, follower, status)
+            && status.Membership.ConfState.Voters.Contains(other.Id) && isUp(other));
+
+    private static int TurnOf(PeerId peer, PeerLoop follower, ReplicaStatus status) =>
+        LeaderElectionOrder.Of(peer, follower.Key.Group, status.Membership);
+
+    /// <summary>
+    /// Campaigns after the delay if there is still no leader. A peer that has stopped in the meantime ignores the
+    /// request.
+    /// </summary>
+    private static async Task CampaignAsync(PeerLoop follower, TimeSpan delay, TimeProvider time)
+    {
+        await Task.Delay(delay, time);
+        if (follower.Status is { Role: RaftState.Follower, Leader.IsNone: true })
+            follower.Post(replica => replica.Campaign());
+    }
+}

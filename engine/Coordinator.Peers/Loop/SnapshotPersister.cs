@@ -1,0 +1,66 @@
+using Coordinator.Contracts;
+using Coordinator.Grains.Storage;
+using Coordinator.Replica;
+using Coordinator.Replica.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Peers;
+
+/// <summary>
+/// Stores a peer's snapshots, whether created locally or received from the leader, and deletes superseded ones.
+/// </summary>
+internal sealed class SnapshotPersister(PeerKey key, PeerDatabase database, TimeProvider time, ILogger log)
+{
+    /// <summary>Writes the chunks of a snapshot.</summary>
+    /// <returns>
+    /// The number of bytes written, or <see langword="null"/> if not all chunks are known to be durable.
+    /// </returns>
+    public async Task<long?> WriteAsync(SnapshotBytes snapshot, CancellationToken stopping)
+    {
+        long bytes = 0;
+        int chunk = 0;
+        foreach (ReadOnlyMemory<byte> data in snapshot.Source.Chunks())
+        {
+            if (!await WriteChunkAsync(snapshot, chunk++, data, stopping))
+                return null;
+            bytes += data.Length;
+        }
+        return bytes;
+    }
+
+    private async Task<bool> WriteChunkAsync(SnapshotBytes snapshot, int chunk, ReadOnlyMemory<byte> data, CancellationToken stopping)
+    {
+        ExponentialBackoff backoff = PeerStorageWorker.CreateBackoff();
+        while (!stopping.IsCancellationRequested)
+        {
+            try
+            {
+                if (await database.WriteSnapshotChunkAsync(
+                    key, snapshot.Epoch, snapshot.Id, chunk, data, stopping))
+                {
+                    return true;
+                }
+
+                await Task.Delay(backoff.NextDelay(), time, stopping);
+            }
+            catch (OperationCanceledException)
+            {
+                return false;
+            }
+        }
+        return false;
+    }
+
+    public async Task DeleteOthersAsync(SnapshotPointer inForce, CancellationToken stopping)
+    {
+        try
+        {
+            await database.DeleteSnapshotsExceptAsync(key, inForce, stopping);
+        }
+        catch (Exception problem)
+        {
+            // Leftover chunks only waste space. They are deleted when the next snapshot takes effect.
+            HostLog.SnapshotGarbageKept(log, key.ToString(), problem);
+        }
+    }
+}

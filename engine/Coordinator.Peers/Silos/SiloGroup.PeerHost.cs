@@ -1,0 +1,186 @@
+using Coordinator.Contracts;
+using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Raft;
+using Coordinator.Replica;
+using Coordinator.Replica.State;
+using Google.Protobuf;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// Implements <see cref="IPeerHost"/> for the embedded host and for a silo with its own database. In both cases, the
+/// storage location of a peer is identified by a silo ID.
+/// </summary>
+public sealed partial class SiloGroup
+{
+    /// <summary>
+    /// The group member that is assigned to this silo but whose storage is lost, or <c>PeerId.None</c> if there is
+    /// none.
+    /// </summary>
+    private PeerId _lost;
+
+    Guid IPeerHost.ClusterId => ClusterId;
+
+    string IPeerHost.Caller => Options.SiloId;
+
+    bool IPeerHost.IsAlone => Others is null;
+
+    TimeSpan IPeerHost.LeaderTimeout => Options.LeaderTimeout;
+
+    TimeSpan? IPeerHost.ReplaceLostAfter => Others is null ? TimeSpan.Zero : Options.ReplaceLostPeersAfter;
+
+    /// <summary>
+    /// Returns whether a local peer is still starting. Local peers that will never run again are ignored, because this
+    /// silo forwards their requests to the other silos.
+    /// </summary>
+    bool IPeerHost.AwaitsPeers(GroupView view) => !AllRun || Peers.Any(peer => peer.Status is
+    { Service: ServiceState.Comparing or ServiceState.Suspended } or { Service: ServiceState.Running, Leader.IsNone: true } or { IsCatchingUp: true });
+
+    Durability? IPeerHost.GetDurability()
+    {
+        ReplicaStatus[] all = [.. Peers.Select(peer => peer.Status)];
+        return all.MaxBy(status => status.AppliedIndex) is not { } best ? null : Durability.Of(
+            best.Membership.ConfState,
+            voter => all.FirstOrDefault(status => status.Peer == voter) is { } here
+                ? here.Service == ServiceState.Running ? OwnServer() : null
+                : Others?.ServerOf(voter));
+    }
+
+    FailureTolerance IPeerHost.GetTolerance(GroupView view) => FailureTolerance.Of(view, member =>
+        Others is not { } others ? [PeerDependency.SharedDatabase]
+        : member.Silo == Options.SiloId ? [PeerDependency.PostgreSql(OwnServer()), PeerDependency.Machine(ProcessIdentity.MachineId)]
+        : [PeerDependency.PostgreSql(others.ServerOf(new PeerId(member.PeerId))), PeerDependency.Machine(others.MachineOf(member.Silo))]);
+
+    DatabaseHealth IPeerHost.GetDatabaseHealth() => Storage.Health;
+
+    IReadOnlyList<SiloFeatureLevel> IPeerHost.GetSupportedLevels() => Others?.SupportedLevels() ?? Options.OtherLevels();
+
+    IReadOnlyList<SiloSecretKey> IPeerHost.GetSecretKeys() => Others?.SecretKeys() ?? [];
+
+    string IPeerHost.LocationOf(PeerId peer) =>
+        Find(peer) is null && Others is { } others ? others.SiloOrOwn(peer) : Options.SiloId;
+
+    string IPeerHost.TitleOf(string location) => $"Server {location}";
+
+    string IPeerHost.DefaultLocation(GroupMembership membership, PeerId replaced) =>
+        Others is null ? Options.SiloId : membership.Find(replaced)?.Silo ?? "";
+
+    ClusterAnswer? IPeerHost.GetUnusableReason(string location)
+    {
+        if (location == Options.SiloId)
+            return null;
+        if (location.Length == 0)
+            return PeerAdministrator.Rejected(ErrorCode.SiloNotFound, "Specify the server for the new peer in \"silo\".");
+        if (Others is not { } others || !others.IsListed(location))
+        {
+            return PeerAdministrator.Rejected(
+                ErrorCode.SiloNotFound, $"Server {location} is not listed in Coordinator:Cluster:Silos on the leader's server {Options.SiloId}.");
+        }
+        return others.RunsAll(location)
+            ? null
+            : PeerAdministrator.Rejected(ErrorCode.SiloUnreachable, $"Server {location} is unreachable, starting or stopping.");
+    }
+
+    async Task<PeerMade> IPeerHost.CreateAsync(
+        string location, PeerId id, PeerPurpose purpose, CancellationToken cancellationToken)
+    {
+        if (location == Options.SiloId)
+            return await _creator.CreateAsync(id, purpose, cancellationToken);
+        var request = new MakePeer
+        {
+            PeerId = id.Value,
+            ClusterId = ByteString.CopyFrom(ClusterId.ToByteArray()),
+            Purpose = purpose,
+        };
+        // Use a timeout, because all other membership changes of the group are blocked until this request completes.
+        using var limit = new CancellationTokenSource(Options.LeaderTimeout, _time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellationToken);
+        ForwardedAnswer response;
+        try
+        {
+            response = await Others!.RequestAsync(location, new ForwardedRequest { MakePeer = request }, either.Token);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            response = new ForwardedAnswer();
+        }
+        if (response.PeerMade is { } made)
+            return made;
+        // If the request or response was lost, the peer may still have been created.
+        return response.Failure?.Code is null or ErrorCode.OutcomeUnknown
+            ? PeerCreator.Rejected(
+                ErrorCode.OutcomeUnknown, $"Server {location} did not confirm whether it created the peer. It is safe to retry.")
+            : PeerCreator.Rejected(ErrorCode.SiloUnreachable, $"Server {location} is unreachable: {response.Failure.Message}");
+    }
+
+    /// <summary>
+    /// Determines whether a peer without a status report is missing. The peer is missing if its silo has already
+    /// started all peers in the silo's database.
+    /// </summary>
+    ValueTask<bool?> IPeerHost.IsMissingAsync(PeerRecord peer, CancellationToken cancellationToken) =>
+        ValueTask.FromResult<bool?>(peer.Silo == Options.SiloId || Others is null || Others.RunsAll(peer.Silo));
+
+    AbsentPeer IPeerHost.DescribeAbsent(MemberFact member)
+    {
+        string silo = member.Silo;
+        // Only a voter is reported as lost. A learner without a status report has probably just been created.
+        if (member.Voter && (silo == Options.SiloId || Others is null ? AllRun : Others.RunsAll(silo)))
+        {
+            return AbsentPeer.Lost(Others is null
+                ? "The peer is missing from the database and is being replaced."
+                : $"The peer is missing from the database of server {silo}. Replace the peer.");
+        }
+        return AbsentPeer.Unknown(
+            silo == Options.SiloId || Others is null || Others.IsUp(silo) ? $"Server {silo} is starting or stopping."
+            : Others.IsListed(silo) ? $"Server {silo} is unreachable from server {Options.SiloId}."
+            : $"Server {silo} is not listed in Coordinator:Cluster:Silos on server {Options.SiloId}.");
+    }
+
+    async Task IPeerHost.ReleasePeerAsync(PeerLoop peer, CancellationToken cancellationToken)
+    {
+        if (!_peers.TryRemove(KeyValuePair.Create(peer.Peer, peer)))
+            return;
+        AttachPeers();
+        await peer.DisposeAsync();
+        await PeerActivation.ForgetAsync(peer.Key, peer.StorageId, Options.Witness, _log, cancellationToken);
+    }
+
+    void IPeerHost.BeforeReconciling(GroupView view)
+    {
+        if (Others is null)
+            return;
+        PeerId lost = Peers.Count > 0 ? PeerId.None
+            : new PeerId(view.Members.FirstOrDefault(member => member.Silo == Options.SiloId)?.PeerId ?? 0);
+        if (!lost.IsNone && lost != _lost)
+            HostLog.PeerIsLost(_log, Options.SiloId, new(Group, lost));
+        _lost = lost;
+        Gateway.Notice = Peers.Count > 0 ? null
+            : lost.IsNone ? $"Server {Options.SiloId} has no peer of the group and forwards requests to the other servers. You can add a peer to it."
+            : $"Peer {lost} is lost, because server {Options.SiloId} no longer has the database that stored it. "
+                + $"The peer cannot restart from an empty database, which lacks its votes and acknowledged entries. "
+                + $"This server forwards requests to the other servers until the peer is replaced.";
+    }
+
+    private string? OwnServer() => Others is null ? "here" : RemoteSiloReports.NameOf(Storage.Health.System);
+
+    /// <summary>Creates a peer at the request of the remote silo that hosts the leader.</summary>
+    private async Task<PeerMade> CreateForRemoteSiloAsync(MakePeer request, CancellationToken cancellationToken)
+    {
+        if (request.ClusterId.Length != 16 || new Guid(request.ClusterId.Span) != ClusterId || !AllRun)
+            return PeerCreator.Rejected(ErrorCode.SiloUnreachable, $"Server {Options.SiloId} is still starting or belongs to another cluster.");
+        if (request.Purpose is not { Nonce.Length: CommandRules.NonceBytes })
+            return PeerCreator.Rejected(ErrorCode.InvalidRequest, "The request does not specify the purpose of the peer.");
+        // Use a timeout to avoid a deadlock. Two silos can each believe that they host the leader and call each other.
+        if (!await Hosted.Changing.WaitAsync(Options.LeaderTimeout, cancellationToken))
+            return PeerCreator.Rejected(ErrorCode.PeerChangeInProgress);
+        try
+        {
+            return await _creator.CreateAsync(new PeerId(request.PeerId), request.Purpose, cancellationToken);
+        }
+        finally
+        {
+            Hosted.Changing.Release();
+        }
+    }
+}

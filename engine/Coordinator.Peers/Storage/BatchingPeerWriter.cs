@@ -1,0 +1,292 @@
+using System.Collections.Concurrent;
+using System.Data;
+using Coordinator.Grains.Storage;
+using Coordinator.Peers.Threads;
+using Coordinator.Replica.Storage;
+using Microsoft.Extensions.Logging;
+using Npgsql;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>
+/// Batches the writes of all peers in a database. Writes that arrive while a statement is in flight go into the next
+/// statement.
+/// </summary>
+/// <remarks>Invariants: each peer has at most one write in flight. Every write gets exactly one outcome.</remarks>
+internal sealed class BatchingPeerWriter : IAsyncDisposable
+{
+    /// <summary>
+    /// The log size that is assumed for the write timeout when a snapshot from the leader replaces a peer's log. The
+    /// log can be this large if the peer was previously the leader and retained entries for its followers.
+    /// </summary>
+    private const long MaxReplacedBytes = 1L << 30;
+
+    /// <summary>The generation of an activation whose connection broke between two writes.</summary>
+    private const int Broken = -1;
+
+    private readonly DatabaseConnections _connections;
+    private readonly PeerDatabaseOptions _options;
+    private readonly ILogger _log;
+    private readonly ConcurrentDictionary<PeerKey, bool> _inFlight = new();
+    private readonly WorkQueue<PendingWrite> _waiting;
+    private readonly Dictionary<PeerKey, (long Epoch, int Generation)> _activations = [];
+    private readonly ReadOnlyCheck _readOnlyCheck;
+    private readonly Lock _turn = new();
+    private WriteStatement? _statement;
+    private bool _isDisposed;
+    private int _generation;
+
+    public BatchingPeerWriter(DatabaseConnections connections, PeerDatabaseOptions options, PeerThreads threads, ILogger log)
+    {
+        _connections = connections;
+        _options = options;
+        _log = log;
+        _readOnlyCheck = new ReadOnlyCheck(connections);
+        _waiting = new WorkQueue<PendingWrite>(threads, WriteWaiting);
+    }
+
+    public Task<WriteOutcome> WriteAsync(PeerWrite write, Action<WriteOutcome>? ended)
+    {
+        PeerWriteValidator.Validate(write);
+        if (!_inFlight.TryAdd(write.Key, true))
+        {
+            throw new InvalidOperationException($"Peer {write.Key} already has a write in flight (rule 3).");
+        }
+
+        var pending = new PendingWrite(write, ended);
+        if (!_waiting.TryAdd(pending))
+        {
+            Complete(pending, WriteOutcome.Failed);
+        }
+
+        return pending.Outcome;
+    }
+
+    /// <summary>
+    /// Runs a short command on the connection of the writes and on the calling thread. If the connection breaks, each
+    /// peer's next write fails, so that the peer reactivates (safety rule 4).
+    /// </summary>
+    public T RunBetweenWrites<T>(Func<NpgsqlConnection, T> command)
+    {
+        lock (_turn)
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
+            long startedAt = _connections.Time.GetTimestamp();
+            try
+            {
+                if (_statement is null)
+                    Prepare([]);
+                NpgsqlConnection connection = _statement!.Connection;
+                return CommandTimeoutWatchdog.Run(connection, () => command(connection), _connections.WriteTimeout, _connections.Time);
+            }
+            catch (Exception e) when (!IsRolledBack(e) || _statement?.Connection.State != ConnectionState.Open)
+            {
+                DropStatement();
+                if (e is TimeoutException)
+                    _connections.Writes.Record(startedAt);
+                _connections.CloseAfterTimeout(e);
+                foreach (PeerKey key in _activations.Keys.ToArray())
+                    _activations[key] = (_activations[key].Epoch, Broken);
+                throw;
+            }
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _waiting.CloseAsync();
+        lock (_turn)
+        {
+            _isDisposed = true;
+            DropStatement();
+        }
+    }
+
+    private void WriteWaiting()
+    {
+        List<PendingWrite> gathered = Gather();
+        WriteOutcome[] outcomes;
+        lock (_turn)
+            outcomes = Write([.. gathered.Select(p => p.Write)]);
+        for (int i = 0; i < gathered.Count; i++)
+        {
+            Complete(gathered[i], outcomes[i]);
+        }
+    }
+
+    private List<PendingWrite> Gather()
+    {
+        var gathered = new List<PendingWrite>();
+        long rows = 0;
+        long bytes = 0;
+        while (_waiting.TryPeek(out PendingWrite? next))
+        {
+            rows += next.Write.Entries.Count;
+            bytes += WriteBatch.BytesOf(next.Write);
+            if (gathered.Count > 0 && (rows > _options.StatementRowsMax || bytes > _options.StatementBytesMax))
+            {
+                break;
+            }
+
+            _waiting.TryTake(out _);
+            gathered.Add(next);
+        }
+
+        return gathered;
+    }
+
+    private void Complete(PendingWrite pending, WriteOutcome outcome)
+    {
+        if (outcome is WriteOutcome.Fenced or WriteOutcome.Busy or WriteOutcome.Missing)
+        {
+            StorageLog.WriteDidNotMatch(_log, pending.Write.Key, pending.Write.Epoch, pending.Write.WriteSeq, outcome);
+        }
+
+        // Allow the peer's next write before reporting the outcome of this one.
+        _inFlight.TryRemove(pending.Write.Key, out _);
+        pending.Complete(outcome);
+    }
+
+    private WriteOutcome[] Write(IReadOnlyList<PeerWrite> writes)
+    {
+        long startedAt = _connections.Time.GetTimestamp();
+        try
+        {
+            // Send nothing if the last health check found that PostgreSQL does not meet the requirements, even if a
+            // connection is already open.
+            if (_connections.Rejections is { Count: > 0 } rejections)
+            {
+                throw DatabaseConnections.Rejected(rejections);
+            }
+
+            Prepare(writes);
+        }
+        catch (Exception e)
+        {
+            // Nothing was sent, so the writes definitely failed.
+            if (e is TimeoutException)
+                _connections.Writes.Record(startedAt);
+            _connections.CloseAfterTimeout(e);
+            if (!_connections.Outage.Report(_log, e))
+                StorageLog.WritesNotSent(_log, writes.Count, e);
+            return All(writes, WriteOutcome.Failed);
+        }
+
+        TimeSpan allowance = AllowanceFor(writes);
+        startedAt = _connections.Time.GetTimestamp();
+        try
+        {
+            WriteOutcome[] outcomes = _statement!.Execute(writes, _connections.WriteTimeout + allowance, _connections.Time);
+            _connections.Outage.EndByWrite(_log);
+            _connections.SlowDatabaseDetector.Record(startedAt, allowance);
+            return outcomes;
+        }
+        catch (Exception e)
+        {
+            // After the statement was sent, the outcome is unknown unless the server reported a rollback.
+            DropStatement();
+            _connections.CloseAfterTimeout(e);
+            WriteOutcome outcome = IsRolledBack(e) ? WriteOutcome.Failed : WriteOutcome.Unknown;
+            if (!_connections.Outage.Report(_log, e))
+                StorageLog.WritesLost(_log, writes.Count, outcome, e);
+            return All(writes, outcome);
+        }
+        finally
+        {
+            _connections.Writes.Record(startedAt, allowance);
+        }
+    }
+
+    private void Prepare(IReadOnlyList<PeerWrite> writes)
+    {
+        int generation = _connections.Generation;
+        RequireReactivation(writes, generation);
+        try
+        {
+            if (_statement is { } prepared && (generation != _generation || prepared.IsOutdated(writes, _connections)))
+                DropStatement();
+            _generation = generation;
+            _statement ??= BlockingConnection.Open(() => WriteStatement.PrepareAsync(_connections));
+            _readOnlyCheck.RunIfDue(_statement.Connection, _connections.WriteTimeout);
+        }
+        catch
+        {
+            DropStatement();
+            throw;
+        }
+    }
+
+    /// <summary>
+    /// Fails the writes if a peer was activated before the current set of database connections was opened. The failure
+    /// makes the peer reactivate, as it does after a broken connection. On reactivation, the peer records the identity
+    /// of the database server that it now reaches. Without that record, the next process would mistake a lossless
+    /// database switchover for data loss.
+    /// </summary>
+    private void RequireReactivation(IReadOnlyList<PeerWrite> writes, int generation)
+    {
+        foreach (PeerWrite write in writes)
+        {
+            if (!_activations.TryGetValue(write.Key, out (long Epoch, int Generation) last) || last.Epoch != write.Epoch)
+                _activations[write.Key] = (write.Epoch, generation);
+            else if (last.Generation == Broken)
+                throw new NpgsqlException("The database connection was lost after the previous write.");
+            else if (last.Generation != generation)
+                throw new DatabaseRefusedException($"The database became read-only after peer {write.Key} was activated.");
+        }
+    }
+
+    /// <summary>
+    /// Returns the extra time for the size of the writes. A follower that is catching up writes a lot at once,
+    /// and would otherwise retry the same timed-out write forever.
+    /// </summary>
+    private static TimeSpan AllowanceFor(IReadOnlyList<PeerWrite> writes) => DatabaseConnections.TimeFor(
+        writes.Sum(write => WriteBatch.BytesOf(write) + (write.ReplaceLog ? MaxReplacedBytes : 0)));
+
+    // An ERROR aborts the statement and its implicit transaction. FATAL and PANIC end the session, possibly in the
+    // middle of the commit (57P01, 57P02), and 40003 explicitly means that the outcome is unknown.
+    private static bool IsRolledBack(Exception e) =>
+        e is PostgresException
+        {
+            InvariantSeverity: "ERROR",
+            SqlState: not PostgresErrorCodes.StatementCompletionUnknown,
+        } error && !error.IsFromPooler();
+
+    private void DropStatement()
+    {
+        if (_statement is { } statement)
+        {
+            _statement = null;
+            try
+            {
+                statement.Dispose();
+            }
+            catch (Exception e)
+            {
+                StorageLog.ConnectionNotClosed(_log, e);
+            }
+        }
+    }
+
+    private static WriteOutcome[] All(IReadOnlyList<PeerWrite> writes, WriteOutcome outcome)
+    {
+        var outcomes = new WriteOutcome[writes.Count];
+        Array.Fill(outcomes, outcome);
+        return outcomes;
+    }
+
+    private sealed class PendingWrite(PeerWrite write, Action<WriteOutcome>? ended)
+    {
+        private readonly TaskCompletionSource<WriteOutcome> _outcome =
+            new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public PeerWrite Write { get; } = write;
+
+        public Task<WriteOutcome> Outcome => _outcome.Task;
+
+        public void Complete(WriteOutcome outcome)
+        {
+            ended?.Invoke(outcome);
+            _outcome.SetResult(outcome);
+        }
+    }
+}

@@ -1,0 +1,6 @@
+using Coordinator.Grains.Storage;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>The data to store when a silo's database joins a cluster.</summary>
+internal sealed record ClusterJoinRecord(Guid ClusterId, int Groups, StoredSilo Silo);

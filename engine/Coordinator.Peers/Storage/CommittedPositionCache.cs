@@ -1,0 +1,45 @@
+using Coordinator.Replica.Storage;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>
+/// Remembers the highest epoch and write sequence number that this process has committed for each peer, across restarts
+/// of its silo (safety rule 4). Unlike a durability marker, the memory never lags. This type is thread-safe.
+/// </summary>
+internal sealed class CommittedPositionCache
+{
+    private readonly Lock _gate = new();
+    private readonly Dictionary<(PeerKey, Guid), StorageMark> _committed = [];
+
+    public bool IsEmpty
+    {
+        get
+        {
+            lock (_gate)
+                return _committed.Count == 0;
+        }
+    }
+
+    public void Remember(PeerKey key, StorageMark committed)
+    {
+        lock (_gate)
+            _committed[(key, committed.StorageId)] = StorageMark.Max(committed, _committed.GetValueOrDefault((key, committed.StorageId)));
+    }
+
+    /// <summary>Advances a marker to the remembered position. The memory alone never vouches for storage.</summary>
+    public StorageWitness? Advance(PeerKey key, Guid storageId, StorageWitness? marker)
+    {
+        lock (_gate)
+        {
+            return _committed.TryGetValue((key, storageId), out StorageMark known)
+                ? new StorageWitness(StorageMark.Max(known, marker?.Mark ?? default), marker?.Moment ?? default, marker?.Verdict)
+                : marker;
+        }
+    }
+
+    public void Forget(PeerKey key, Guid storageId)
+    {
+        lock (_gate)
+            _committed.Remove((key, storageId));
+    }
+}

@@ -1,0 +1,223 @@
+using Coordinator.Contracts;
+using Coordinator.Grains.Storage;
+using Coordinator.Peers.Threads;
+using Microsoft.Extensions.Logging;
+using Npgsql;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>Checks the health of a database at startup and then periodically (safety rule 7).</summary>
+/// <remarks>
+/// Invariant: after a check rejects the server, no connection is handed out until a later check accepts it.
+/// </remarks>
+internal sealed class DatabaseHealthMonitor : IAsyncDisposable
+{
+    /// <summary>
+    /// The health check interval while PostgreSQL is unavailable or does not meet the requirements. It is short because
+    /// the server can recover quickly, for example when a standby is promoted.
+    /// </summary>
+    private static readonly TimeSpan FaultInterval = TimeSpan.FromSeconds(1);
+
+    /// <summary>The time in which a healthy database responds to the first query of a requested check.</summary>
+    private static readonly TimeSpan MaxResponse = TimeSpan.FromMilliseconds(500);
+
+    private readonly DatabaseConnections _connections;
+    private readonly PeerDatabaseOptions _options;
+    private readonly Action<DatabaseHealth> _changed;
+    private readonly ILogger _log;
+    private readonly StandbySnapshotAge _standbys;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _loop;
+    private volatile DatabaseHealth _health;
+    private volatile TaskCompletionSource<long> _requestedAt = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private string? _warnedBy;
+    private bool _hasWarnedOfFsync;
+
+    public DatabaseHealthMonitor(
+        DatabaseConnections connections, PeerDatabaseOptions options, Action<DatabaseHealth> changed, ILogger log)
+    {
+        _connections = connections;
+        _options = options;
+        _changed = changed;
+        _log = log;
+        _standbys = new StandbySnapshotAge(connections.Time);
+        _health = new DatabaseHealth(connections.Time.GetUtcNow(), true, [], null, false);
+        _loop = connections.RunInBackground(RunAsync);
+    }
+
+    public DatabaseHealth Health => _health;
+
+    /// <summary>Whether the database is late in responding to a requested check.</summary>
+    public bool IsOverdue => _requestedAt.Task is { IsCompleted: true } requested && _connections.Time.GetElapsedTime(requested.Result) > MaxResponse;
+
+    /// <summary>Starts a health check without waiting for the interval.</summary>
+    public void RequestCheck() => _requestedAt.TrySetResult(_connections.Time.GetTimestamp());
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelInCallerContextAsync();
+        await _loop;
+        _stopping.Dispose();
+    }
+
+    private async Task RunAsync()
+    {
+        // Run the first health check immediately. The server settings were verified when the database was opened, but
+        // the age of MVCC snapshots was not checked.
+        using var timer = new PeriodicTimer(_options.CheckInterval, SingleThreadTimeProvider.For(_connections.Time));
+        async Task TickAsync() => await timer.WaitForNextTickAsync(_stopping.Token);
+        try
+        {
+            Task tick = Task.CompletedTask;
+            while (!_stopping.IsCancellationRequested)
+            {
+                Apply(await CheckAsync());
+                EndRequest();
+                LogServerWarning();
+                bool isInOrder = _health is { Available: true, Refusals.Count: 0 };
+                timer.Period = !isInOrder && FaultInterval < _options.CheckInterval ? FaultInterval : _options.CheckInterval;
+                if (tick.IsCompleted)
+                    tick = TickAsync();
+                await SingleThreadTasks.WhenAny(tick, _requestedAt.Task);
+            }
+        }
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        {
+        }
+    }
+
+    private void EndRequest() => _requestedAt = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    private async Task<DatabaseHealth> CheckAsync()
+    {
+        try
+        {
+            DatabaseHealth found = await _connections.CheckAsync(ReadAsync, _stopping.Token);
+            _connections.Outage.End(_log);
+            return found;
+        }
+        catch (DatabaseRefusedException e)
+        {
+            _connections.Outage.End(_log);
+            return _health with { CheckedAt = _connections.Time.GetUtcNow(), Available = true, Refusals = e.Rejections ?? [e.Message] };
+        }
+        catch (Exception e) when (DatabaseConnections.IsFault(e))
+        {
+            _connections.Outage.Begin(_log, e);
+            // Keep the problems of the last check until a successful check clears them.
+            return _health with { Available = false };
+        }
+    }
+
+    private async Task<DatabaseHealth> ReadAsync(NpgsqlConnection connection)
+    {
+        PostgresDurabilityRequirements settings = await PostgresDurabilityRequirements.ReadAsync(connection);
+        EndRequest();
+        if (settings.IsReadOnly)
+        {
+            _connections.Discard();
+        }
+
+        if (_options.AllowFsyncOff && !settings.IsCrashSafe && !_hasWarnedOfFsync)
+        {
+            _hasWarnedOfFsync = true;
+            StorageLog.FsyncOffAllowed(_log, settings.Fsync, settings.FullPageWrites);
+        }
+
+        await using var command = new NpgsqlCommand(
+            """
+            SELECT max(extract(epoch FROM clock_timestamp() - since))::float8 FROM (
+                SELECT xact_start AS since FROM pg_stat_activity
+                WHERE datname = current_database() AND backend_xmin IS NOT NULL AND pid <> pg_backend_pid()
+                  AND backend_type = 'client backend'
+                UNION ALL
+                SELECT prepared FROM pg_prepared_xacts WHERE database = current_database()
+            ) AS snapshots
+            """,
+            connection);
+        await using var hidden = new NpgsqlCommand(
+            """
+            SELECT EXISTS (
+                SELECT FROM pg_stat_activity
+                WHERE datname = current_database() AND NOT pg_has_role(usesysid, 'USAGE')
+                  AND NOT pg_has_role('pg_read_all_stats', 'USAGE'))
+            """,
+            connection);
+        TimeSpan offset = await ReadClockOffsetAsync(connection);
+        long system = (await WalPositionReader.ReadMomentAsync(connection)).System;
+        TimeSpan? oldest = await command.ExecuteScalarAsync() is double seconds ? TimeSpan.FromSeconds(seconds) : null;
+        if (await _standbys.ReadAgeAsync(connection) is { } standbys && !(oldest >= standbys))
+        {
+            oldest = standbys;
+        }
+
+        return new DatabaseHealth(
+            _connections.Time.GetUtcNow(), true, settings.Rejections(_options.AllowFsyncOff), oldest, oldest > _options.SnapshotAgeAlarm)
+        {
+            System = system,
+            ClockOffset = offset,
+            SnapshotsHidden = (bool)(await hidden.ExecuteScalarAsync())!,
+        };
+    }
+
+    private async Task<TimeSpan> ReadClockOffsetAsync(NpgsqlConnection connection)
+    {
+        await using var command = new NpgsqlCommand("SELECT clock_timestamp()", connection);
+        DateTimeOffset asked = _connections.Time.GetUtcNow();
+        var reported = (DateTime)(await command.ExecuteScalarAsync())!;
+        return ClockOffset.AtLeast(asked, reported, _connections.Time.GetUtcNow());
+    }
+
+    /// <summary>
+    /// Logs the latest server warning unless it repeats the previous one, because a warning can occur on every write.
+    /// </summary>
+    private void LogServerWarning()
+    {
+        PostgresNotice? warning = _connections.TakeWarning();
+        if (warning is not null && warning.Routine != _warnedBy)
+        {
+            StorageLog.ServerWarns(_log, warning.MessageText, warning.Hint ?? "");
+        }
+
+        _warnedBy = warning?.Routine;
+    }
+
+    private void Apply(DatabaseHealth found)
+    {
+        DatabaseHealth before = _health;
+        // Update the connection pool before publishing the health status. When a caller sees the new status, the pool
+        // then already accepts or rejects writes accordingly.
+        _connections.Rejections = found.Refusals;
+        _health = found;
+        bool rejectionsDiffer = !found.Refusals.SequenceEqual(before.Refusals);
+        if (rejectionsDiffer && found.Refusals.Count > 0)
+        {
+            StorageLog.ServerRefused(_log, string.Join("; ", found.Refusals));
+        }
+        else if (rejectionsDiffer)
+        {
+            StorageLog.ServerAccepted(_log);
+        }
+
+        if (found.SnapshotAlarm && !before.SnapshotAlarm)
+        {
+            StorageLog.OldSnapshot(_log, DurationFormat.Of(found.OldestSnapshotAge!.Value), DurationFormat.Of(_options.SnapshotAgeAlarm));
+        }
+
+        if (found.SnapshotsHidden && !before.SnapshotsHidden)
+        {
+            StorageLog.SnapshotsHidden(_log);
+        }
+
+        if (ClockOffset.IsExcessive(found.ClockOffset) && !ClockOffset.IsExcessive(before.ClockOffset))
+        {
+            StorageLog.ClockDiffers(_log, DurationFormat.Of(found.ClockOffset!.Value));
+        }
+
+        if (rejectionsDiffer || found.SnapshotAlarm != before.SnapshotAlarm || found.Available != before.Available
+            || found.System != before.System)
+        {
+            _changed(found);
+        }
+    }
+}

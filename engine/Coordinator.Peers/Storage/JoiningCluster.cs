@@ -1,6 +1,0 @@
-using Coordinator.Grains.Storage;
-
-namespace Coordinator.Peers.Storage;
-
-/// <summary>The data to store when a silo's database joins a cluster.</summary>
-internal sealed record JoiningCluster(Guid ClusterId, int Groups, StoredSilo Silo);

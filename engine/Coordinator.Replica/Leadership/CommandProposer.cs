@@ -1,0 +1,288 @@
+using Coordinator.Contracts;
+using Coordinator.Raft;
+using Coordinator.Replica.State;
+using Google.Protobuf;
+
+namespace Coordinator.Replica;
+
+/// <summary>
+/// Collects the commands and keep-alives of one replica turn and proposes them to Raft when the turn ends. Pending
+/// keep-alives are always proposed before any entry whose timestamp could expire their sessions (safety rule 11).
+/// </summary>
+internal sealed class CommandProposer(
+    ReplicaContext replica, LogTime time, CommandResponder responses, CommandPreconditions checks, LeadershipTransfer transfer,
+    PeerChangeRequests peerChanges, FeatureLevelUpgrader raises, EarlyReleaseAcknowledger ordered)
+{
+    /// <summary>
+    /// The maximum number of lease renewals in one log entry. With the longest possible lease names, such an entry is
+    /// about half a megabyte.
+    /// </summary>
+    private const int MaxSharedRenewals = 1_000;
+
+    private readonly List<CommandTicket> _commands = [];
+    private readonly List<KeepAliveTicket> _keepAlives = [];
+    private Proposal[] _proposals = new Proposal[256];
+    private long _keepAlivesSinceUs;
+    private long _proposedStampUs;
+
+    /// <summary>The target of a leadership transfer that starts after this turn's proposals.</summary>
+    private PeerId _transferTo;
+
+    public bool IsEmpty => _commands.Count + _keepAlives.Count == 0 && peerChanges.IsEmpty && raises.IsEmpty;
+
+    public void Add(CommandTicket ticket)
+    {
+        JobCommandTimestamper.Set(ticket, replica.UnixMs);
+        if (replica.IsLeader && checks.RejectionOf(ticket.Command) is { } rejection)
+        {
+            responses.Complete(ticket, new CommandResult { Error = rejection.Code }, rejection.Message);
+            return;
+        }
+        ticket.DeadlineUs = replica.NowUs + replica.Options.CommandTimeoutUs;
+        if (ticket.Command.ChangePeers is not null)
+            peerChanges.Add(ticket);
+        else if (ticket.Command.RaiseFeatureLevel is not null)
+            raises.Add(ticket);
+        else
+            _commands.Add(ticket);
+    }
+
+    public void Add(KeepAliveTicket ticket)
+    {
+        // Keep-alives are combined into one log entry that carries no caller identities. Therefore, check here that the
+        // caller owns the session.
+        if (replica.IsLeader && !replica.State.IsOwnSession(ticket.SessionId, ticket.Identity))
+        {
+            responses.Reject(ticket, ErrorCode.PermissionDenied);
+            return;
+        }
+        if (_keepAlives.Count == 0)
+            _keepAlivesSinceUs = replica.NowUs;
+        _keepAlives.Add(ticket);
+    }
+
+    /// <summary>Resets the proposer when this replica becomes the leader.</summary>
+    public void Restart()
+    {
+        _proposedStampUs = 0;
+        _commands.RemoveAll(ticket => ticket.IsOrdered);
+        ordered.Reset();
+    }
+
+    /// <summary>
+    /// Requests a leadership transfer. A transfer blocks all proposals, so ordered releases are proposed first.
+    /// </summary>
+    public void TransferLeadership(PeerId to)
+    {
+        if (_commands.Exists(ticket => ticket.IsOrdered))
+        {
+            ordered.EndDelay();
+            _transferTo = to;
+        }
+        else
+        {
+            transfer.Request(to);
+        }
+    }
+
+    public void Propose()
+    {
+        if (!replica.IsLeader)
+        {
+            Reject();
+            return;
+        }
+        if (replica.State.FeatureLevel >= FeatureLevels.TimesOfDay)
+        {
+            foreach (CommandTicket ticket in _commands)
+            {
+                // An ordered release keeps the time of the turn that acknowledged it.
+                if (!ticket.IsOrdered)
+                    WallClockTimestamper.Set(ticket, replica.UnixMs);
+            }
+        }
+        ordered.Respond(_commands);
+        ProposeCommandsAndTime();
+        peerChanges.Propose();
+        raises.Propose();
+        if (!_transferTo.IsNone)
+            transfer.Request(_transferTo);
+        _transferTo = PeerId.None;
+    }
+
+    /// <summary>
+    /// Rejects all collected requests, because this replica is not the leader or is out of service. None of them was
+    /// proposed.
+    /// </summary>
+    public void Reject()
+    {
+        ErrorCode code = RejectionMessages.CodeOf(replica.Service);
+        foreach (CommandTicket ticket in _commands)
+            responses.Reject(ticket, code);
+        _commands.Clear();
+        ordered.Reset();
+        _transferTo = PeerId.None;
+        peerChanges.Reject(code);
+        raises.Reject(code);
+        foreach (KeepAliveTicket ticket in _keepAlives)
+            responses.Reject(ticket, code);
+        _keepAlives.Clear();
+    }
+
+    private void ProposeCommandsAndTime()
+    {
+        bool endsSomething = replica.State.NextDueUs <= time.StampUs;
+        // If a session, lease or other item is due to expire, propose a new timestamp, unless an in-flight entry
+        // already has a timestamp that is late enough. In both cases, propose keep-alives before commands, because a
+        // command's timestamp could expire more sessions.
+        bool due = endsSomething && _proposedStampUs < replica.State.NextDueUs;
+        bool hurries = due || (endsSomething && _commands.Count > 0);
+        CommandTicket[] shared = TakeSharedRenewals();
+        RenewLease[] renewed = endsSomething && replica.State.FeatureLevel >= FeatureLevels.LeasesKeptAlive
+            ? [.. _commands.Where(ticket => replica.State.Renews(ticket.Command)).Select(ticket => ticket.Command.RenewLease)]
+            : [];
+        if (renewed.Length + shared.Length > 0
+            || (_keepAlives.Count > 0 && (hurries || replica.NowUs - _keepAlivesSinceUs >= replica.Options.KeepAliveGatherUs)))
+        {
+            ProposeKeepAlives(renewed, shared);
+            ordered.EndDelay();
+        }
+        if (_commands.Count > 0 && (due || !ordered.CanDelay(_commands)))
+            ProposeCommands();
+        else if (_commands.Count == 0 && (due || IsStartUnwritten()))
+            ProposeAdvanceTime();
+    }
+
+    /// <summary>
+    /// Extracts and returns the pending lease renewals whose only effect is to extend a lease. These renewals can be
+    /// combined into one log entry.
+    /// </summary>
+    private CommandTicket[] TakeSharedRenewals()
+    {
+        if (_commands.Count < replica.Options.SharedRenewalsMin || replica.State.FeatureLevel < FeatureLevels.LeasesKeptAlive)
+            return [];
+        // Take only the renewals at the front of the list, because a renewal must not overtake an earlier release or
+        // access policy change.
+        CommandTicket[] shared = [.. _commands.TakeWhile(ticket => replica.State.OnlyExtends(ticket.Command)).Take(MaxSharedRenewals)];
+        if (shared.Length < replica.Options.SharedRenewalsMin)
+            return [];
+        _commands.RemoveRange(0, shared.Length);
+        return shared;
+    }
+
+    /// <summary>
+    /// Proposes one log entry that contains the pending session keep-alives and the given lease renewals.
+    /// </summary>
+    /// <param name="renewed">
+    /// Renewals that are also proposed as separate log entries. Including them here prevents the timestamps of those
+    /// entries from expiring the leases before the renewals apply.
+    /// </param>
+    /// <param name="shared">Renewals that have no separate log entry. They complete when this entry is applied.</param>
+    private void ProposeKeepAlives(RenewLease[] renewed, CommandTicket[] shared)
+    {
+        var keepAlive = new KeepAlive { AsOfUs = time.StampUs, Leases = { shared.Select(ticket => ticket.Command.RenewLease), renewed } };
+        foreach (KeepAliveTicket ticket in _keepAlives)
+            keepAlive.SessionIds.Add(ticket.SessionId);
+        var batch = new KeepAliveBatch(new Command { KeepAlive = keepAlive }, [.. _keepAlives], shared)
+        {
+            DeadlineUs = replica.NowUs + replica.Options.CommandTimeoutUs,
+        };
+        _keepAlives.Clear();
+        ProposalResult result = replica.Raft.Propose([new Proposal(batch.Payload, Stamp: 0)], Reserve);
+        if (result == ProposalResult.Appended)
+            responses.Appended(batch, replica.Raft.LastIndex);
+        else
+            responses.Reject(batch, RejectionMessages.CodeOf(result));
+    }
+
+    private void ProposeCommands()
+    {
+        bool tooSlow = replica.Writes.UnwrittenBytes > replica.Options.UnwrittenBytesMax;
+        if (tooSlow)
+            transfer.ToFurthest();
+        ProposalResult result = tooSlow ? ProposalResult.UncommittedLimit : ProposeCommands(reserve: 0);
+        if (result == ProposalResult.UncommittedLimit)
+        {
+            RejectOversized(tooSlow ? 0 : replica.Raft.UncommittedRoom);
+            if (_commands.Count > 0)
+                result = ProposeCommands(Reserve);
+        }
+        if (result != ProposalResult.Appended)
+        {
+            foreach (CommandTicket ticket in _commands)
+                responses.Reject(ticket, RejectionMessages.CodeOf(result));
+            // An ordered release stays ahead of all later commands of this term (safety rule 32).
+            _commands.RemoveAll(ticket => !ticket.IsOrdered);
+            return;
+        }
+        _commands.Clear();
+    }
+
+    private ProposalResult ProposeCommands(long reserve)
+    {
+        int count = _commands.Count;
+        if (_proposals.Length < count)
+            _proposals = new Proposal[Math.Max(count, _proposals.Length * 2)];
+        for (int i = 0; i < count; i++)
+            _proposals[i] = new Proposal(_commands[i].Payload, time.StampUs);
+        ProposalResult result = replica.Raft.Propose(_proposals.AsSpan(0, count), reserve);
+        Array.Clear(_proposals, 0, count);
+        if (result != ProposalResult.Appended)
+            return result;
+        long first = replica.Raft.LastIndex - count + 1;
+        for (int i = 0; i < count; i++)
+            responses.Appended(_commands[i], first + i);
+        _proposedStampUs = time.StampUs;
+        return result;
+    }
+
+    /// <summary>
+    /// The extra allowance of uncommitted bytes above <see cref="ReplicaOptions.UncommittedBytesMax"/>. Only
+    /// keep-alives and priority commands (<see cref="HasOverloadPriority"/>) can use this allowance.
+    /// </summary>
+    private long Reserve => replica.Options.UncommittedBytesMax / 4;
+
+    private void RejectOversized(long room) => _commands.RemoveAll(ticket =>
+    {
+        if (HasOverloadPriority(ticket.Command))
+            return false;
+        bool fits = ticket.Payload.Length <= room;
+        if (fits)
+            room -= ticket.Payload.Length;
+        else
+            responses.Reject(ticket, ErrorCode.Overloaded);
+        return !fits;
+    });
+
+    /// <summary>
+    /// Returns whether a command has priority when the leader is overloaded. Such a command either releases a resource
+    /// that other callers may be waiting for, or renews a lease that its caller would otherwise lose.
+    /// </summary>
+    private static bool HasOverloadPriority(Command command) => command.OperationCase is Command.OperationOneofCase.ReleaseLock
+        or Command.OperationOneofCase.DowngradeLock or Command.OperationOneofCase.CancelWait or Command.OperationOneofCase.EndSession
+        or Command.OperationOneofCase.HandOver or Command.OperationOneofCase.ForceRelease or Command.OperationOneofCase.ReleaseLease
+        or Command.OperationOneofCase.RenewLease;
+
+    /// <summary>Returns whether this new leader still has to write its starting time to the Raft log.</summary>
+    /// <remarks>
+    /// The leader started its clock from the previous leader's last clock reading, which the peers hold only in memory.
+    /// Unless the log records that time, the time is lost when a freshly restarted peer becomes the next leader. If
+    /// that happened repeatedly, log time would not advance and nothing would ever expire.
+    /// </remarks>
+    private bool IsStartUnwritten() =>
+        _proposedStampUs == 0 && replica.State.NextDueUs != long.MaxValue && time.StampUs > replica.State.LogTimeUs;
+
+    /// <summary>
+    /// Proposes an entry that only advances log time. This is needed when an expiration is due and no other command
+    /// carries a timestamp (safety rule 12).
+    /// </summary>
+    private void ProposeAdvanceTime()
+    {
+        long unixMs = replica.State.FeatureLevel >= FeatureLevels.TimesOfDay ? replica.UnixMs : 0;
+        byte[] payload = new Command { AdvanceTime = new AdvanceTime(), UnixMs = unixMs }.ToByteArray();
+        if (replica.Raft.Propose(payload, time.StampUs) != ProposalResult.Appended)
+            return;
+        _proposedStampUs = time.StampUs;
+        time.Appended(replica.Raft.LastIndex);
+    }
+}

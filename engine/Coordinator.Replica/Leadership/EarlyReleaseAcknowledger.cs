@@ -1,0 +1,127 @@
+using Coordinator.Contracts;
+using Coordinator.Raft;
+using Coordinator.Replica.State;
+
+namespace Coordinator.Replica;
+
+/// <summary>
+/// Acknowledges uncontended releases before they are written, so that they can share a commit with the next entry
+/// (safety rule 32). An acknowledged release stays in the <see cref="CommandProposer"/>'s list until it is appended.
+/// </summary>
+/// <remarks>
+/// Invariant: within the leader's term, no later command is appended before an ordered release, and no later read is
+/// confirmed before that release is committed.
+/// </remarks>
+internal sealed class EarlyReleaseAcknowledger(ReplicaContext replica, CommandResponder responses, ReadRounds rounds)
+{
+    /// <summary>
+    /// The maximum number of unproposed commands among which a release is acknowledged early. The limit applies when
+    /// Raft accepts no proposals, because the leader cannot reject a release that it has acknowledged.
+    /// </summary>
+    private const int MaxUnproposed = 4_096;
+
+    /// <summary>The read confirmations that wait for an ordered release to be committed, oldest first.</summary>
+    private readonly Queue<(CommandTicket Release, Action<long> Confirm)> _reads = new();
+
+    private CommandTicket? _last;
+    private long _writeByUs;
+
+    /// <summary>Whether a read must go through <see cref="ConfirmAfterCommit"/>.</summary>
+    public bool AffectsReads => _last is not null;
+
+    /// <summary>
+    /// Responds to the new commands that need no commit first. Removes those that must not be proposed.
+    /// </summary>
+    public void Respond(List<CommandTicket> commands)
+    {
+        int kept = 0;
+        for (int i = 0; i < commands.Count; i++)
+        {
+            CommandTicket ticket = commands[i];
+            if (!ticket.IsOrdered && TryComplete(ticket))
+                continue;
+            if (kept < MaxUnproposed && CanAcknowledge(ticket))
+                Acknowledge(ticket);
+            commands[kept++] = ticket;
+        }
+        commands.RemoveRange(kept, commands.Count - kept);
+    }
+
+    /// <summary>Returns whether all commands are ordered releases for which nothing waits yet.</summary>
+    public bool CanDelay(List<CommandTicket> commands)
+    {
+        if (replica.NowUs >= _writeByUs || !rounds.IsEmpty || _reads.Count > 0)
+            return false;
+        // Search from the end, where a command that is not an ordered release is most likely.
+        for (int i = commands.Count - 1; i >= 0; i--)
+        {
+            if (!commands[i].IsOrdered || !replica.State.IsUncontendedRelease(commands[i].Command))
+                return false;
+        }
+        return true;
+    }
+
+    /// <summary>Ends the delay of the releases that have been ordered so far.</summary>
+    public void EndDelay() => _writeByUs = 0;
+
+    /// <summary>Delays the confirmation of a read until all releases that were ordered so far are committed.</summary>
+    /// <param name="confirm">Receives the lowest index at which the read can be served.</param>
+    public void ConfirmAfterCommit(Action<long> confirm) => _reads.Enqueue((_last!, confirm));
+
+    /// <summary>Confirms the reads whose releases are committed.</summary>
+    public void ConfirmReads()
+    {
+        while (_reads.TryPeek(out (CommandTicket Release, Action<long> Confirm) read) && IsCommitted(read.Release))
+        {
+            _reads.Dequeue();
+            read.Confirm(read.Release.EntryIndex);
+        }
+    }
+
+    /// <summary>
+    /// Forgets the releases and reads of a term that has ended. The clients repeat the releases, and the reads are
+    /// retried.
+    /// </summary>
+    public void Reset()
+    {
+        _last = null;
+        _reads.Clear();
+    }
+
+    private bool IsCommitted(CommandTicket release) => replica.IsLeader && release.EntryIndex != 0 && release.EntryIndex <= replica.Raft.CommitIndex;
+
+    private bool TryComplete(CommandTicket ticket)
+    {
+        Command command = ticket.Command;
+        if (command.OrderedTerm != 0 && new Term(command.OrderedTerm) != replica.Raft.Term)
+        {
+            responses.Complete(
+                ticket, new CommandResult { Error = ErrorCode.ReplicaBehind }, "The leader changed, and the client must first repeat its releases.");
+            return true;
+        }
+        // A stored result proves that the release is committed, so the repetition needs no entry.
+        if (command.ReleaseLock is { Mode: ReleaseMode.Repeated } && replica.State.IsOwnSession(command.SessionId, command.Identity)
+            && replica.State.TryGetStoredResult(command, out ApplyResult stored))
+        {
+            responses.Complete(ticket, stored.Result, stored.Message);
+            return true;
+        }
+        return false;
+    }
+
+    // An earlier version would ignore Command.OrderedTerm, so the feature level must exclude such a successor.
+    private bool CanAcknowledge(CommandTicket ticket) =>
+        ticket is { IsCompleted: false, Command: { RequestId: not 0, ReleaseLock: { Mode: ReleaseMode.Ordered, Result: null } } }
+        && replica.Options.ReleaseDelayUs > 0 && replica.State.FeatureLevel >= FeatureLevels.OrderedReleases
+        && replica.State.AppliedTerm == replica.Raft.Term && replica.Raft.LeadTransferee.IsNone
+        && replica.State.IsUncontendedRelease(ticket.Command);
+
+    private void Acknowledge(CommandTicket ticket)
+    {
+        if (_last is not { EntryIndex: 0 })
+            _writeByUs = replica.NowUs + replica.Options.ReleaseDelayUs;
+        _last = ticket;
+        ticket.IsOrdered = true;
+        responses.Complete(ticket, new CommandResult { Outcome = Outcome.Ordered });
+    }
+}

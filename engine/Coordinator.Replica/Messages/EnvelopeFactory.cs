@@ -1,0 +1,26 @@
+using Coordinator.Raft;
+
+namespace Coordinator.Replica;
+
+/// <summary>
+/// Wraps each outgoing Raft message in an <see cref="Envelope"/> that identifies the sending activation (safety rule
+/// 5).
+/// </summary>
+internal sealed class EnvelopeFactory(ReplicaContext replica, PeerContactTracker peers, StateHashSchedule checks, LogTime time)
+{
+    public Envelope Of(Message message) => new(
+        replica.Key.Group, replica.Key.Peer, replica.Stored.StorageId, replica.Stored.Epoch, message.To, peers.EpochOf(message.To), checks.Report,
+        message)
+    {
+        PromisedWriteSeq = replica.Writes.PromisedWriteSeq,
+        CommitIndex = replica.Raft.CommitIndex,
+        CommitTerm = replica.Raft.TermAt(replica.Raft.CommitIndex) ?? Term.Zero,
+        ClockUs = time.ClockReadingFor(message),
+    };
+
+    /// <summary>
+    /// Creates a message that the replica generates itself, outside Raft. The message carries Raft's current term.
+    /// </summary>
+    public Envelope Of(MessageType type, PeerId to) =>
+        Of(new Message { Type = type, From = replica.Key.Peer, To = to, Term = replica.Raft.Term });
+}

@@ -1,0 +1,58 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>
+/// Queues the runs that users request. A repeated request for a waiting run only ends that run's delay.
+/// </summary>
+internal static class ManualRunQueue
+{
+    /// <summary>The number of waiting requests at which a further rerun is rejected.</summary>
+    public const int MaxReruns = 20;
+
+    /// <summary>
+    /// The upper bound of <see cref="Job.Requested"/>. It leaves room for two manual runs, and for the retry of the
+    /// rerun that was in progress when the limit was reached.
+    /// </summary>
+    public const int MaxRequested = MaxReruns + 3;
+
+    public static void RunNow(Job job, ChangeJob change, in ApplyContext context)
+    {
+        if (job.AllWaiting.FirstOrDefault(waiting => waiting.Due.Kind is RunKind.Manual or RunKind.Extra) is { } asked)
+        {
+            Replace(job, asked.Due, Math.Min(asked.NotBeforeUs, context.LogTimeUs));
+            return;
+        }
+        long dueMs = job.Started.FirstFree(Math.Max(change.AsOfUnixMs, job.DueAfterMs + 1));
+        while (job.Requested.Exists(waiting => waiting.Due.DueMs == dueMs))
+            dueMs = job.Started.FirstFree(dueMs + 1);
+        RunKind kind = change.KeepRetry && context.Level >= FeatureLevels.JobReruns ? RunKind.Extra : RunKind.Manual;
+        if (kind == RunKind.Manual)
+            job.Waiting = null;
+        job.AddWaiting(new WaitingRun(new DueRun(dueMs, Attempt: 1, kind), context.LogTimeUs));
+    }
+
+    /// <summary>
+    /// Queues a further attempt for a due time. The attempt has all retries of the job available again.
+    /// </summary>
+    public static ErrorCode Rerun(Job job, ChangeJob change, in ApplyContext context)
+    {
+        long dueMs = change.DueUnixMs;
+        WaitingRun? waiting = job.FindWaiting(dueMs);
+        if (waiting is null && dueMs > Math.Max(change.AsOfUnixMs, job.DueAfterMs))
+            return ErrorCode.RunNotDue;
+        if (job.Run?.Due.DueMs == dueMs)
+            return ErrorCode.RunAlreadyStarted;
+        if (waiting is not { Due.Kind: RunKind.Rerun } && job.Requested.Count >= MaxReruns)
+            return ErrorCode.TooManyWaiters;
+        int attempt = waiting?.Due.Attempt ?? (job.Past.FindLast(past => past.Run.Due.DueMs == dueMs)?.Run.Due.Attempt ?? 0) + 1;
+        Replace(job, new DueRun(dueMs, attempt, RunKind.Rerun), context.LogTimeUs);
+        return ErrorCode.Ok;
+    }
+
+    private static void Replace(Job job, DueRun run, long notBeforeUs)
+    {
+        job.RemoveWaiting(waiting => waiting.DueMs == run.DueMs);
+        job.AddWaiting(new WaitingRun(run, notBeforeUs));
+    }
+}

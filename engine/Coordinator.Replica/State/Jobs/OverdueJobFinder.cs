@@ -1,0 +1,80 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>Finds the scheduled jobs that are overdue for a successful run.</summary>
+/// <remarks>
+/// The group does not evaluate schedules, and knows only the next due time that an instance last reported. A run that
+/// an instance skipped because the previous run was still in progress does not count as missed.
+/// </remarks>
+internal static class OverdueJobFinder
+{
+    /// <summary>The tolerance before a run is late. It allows for instance restarts and clock differences.</summary>
+    public const long TimeoutMs = 5 * 60_000;
+
+    /// <summary>Counts the late jobs.</summary>
+    /// <param name="unixMs">The current time by the leader's clock.</param>
+    public static int Count(JobTable jobs, long unixMs)
+    {
+        int late = 0;
+        foreach (Job job in jobs.ByName.All())
+            late += IsLate(job, unixMs) ? 1 : 0;
+        return late;
+    }
+
+    /// <summary>
+    /// Returns the run that makes a job count as failed, or <see langword="null"/>. Unlike <see cref="IsLate"/>, this
+    /// includes a failure that a retry might still repair.
+    /// </summary>
+    public static PastRun? FindFailure(Job job) => job.IsPaused ? null
+        : job.FindUnrepaired() ?? (job.Past is [.., { Outcome: RunOutcome.Failed or RunOutcome.Lost } last] && IsMissed(job, last) ? last : null);
+
+    public static bool IsLate(Job job, long unixMs)
+    {
+        if (job.IsPaused || (job.Followers.Count == 0 && !job.IsOnce))
+            return false;
+        if (job.FindUnrepaired() is not null)
+            return true;
+        PastRun? last = job.Past.Count > 0 ? job.Past[^1] : null;
+        bool isNextOver = job.NextDueMs > Math.Max(job.DueAfterMs, last?.EndedMs ?? 0) && IsOver(job.NextDueMs, unixMs);
+        if (job.Run is null)
+        {
+            if (isNextOver || job.AllWaiting.Any(waiting => IsOver(StartOf(waiting, last), unixMs)))
+                return true;
+            if (!job.AllWaiting.Any() && last is not null && IsMissed(job, last))
+                return true;
+        }
+        return HaveTwoFailed(job, isNextOver);
+    }
+
+    /// <summary>
+    /// Returns whether neither of the last two due times had a successful run. A run in progress does not count as
+    /// successful.
+    /// </summary>
+    private static bool HaveTwoFailed(Job job, bool isNextOver)
+    {
+        long dueMs = job.Run?.Due.DueMs ?? 0;
+        int failed = (isNextOver ? 1 : 0) + (job.Run is null ? 0 : 1);
+        for (int i = job.Past.Count - 1; i >= 0 && failed < 2 && IsMissed(job, job.Past[i]); i--)
+        {
+            failed += job.Past[i].Run.Due.DueMs == dueMs ? 0 : 1;
+            dueMs = job.Past[i].Run.Due.DueMs;
+        }
+        return failed >= 2;
+    }
+
+    /// <summary>
+    /// Returns whether a past run counts as a failure. Runs that were due before the job was last resumed do not count,
+    /// because the operator already knows about them.
+    /// </summary>
+    private static bool IsMissed(Job job, PastRun past) => past.Outcome != RunOutcome.Succeeded && past.Run.Due.DueMs > job.SkippedToMs;
+
+    /// <summary>
+    /// Estimates a waiting run's start in Unix time. The estimate is approximate, because log time may have paused.
+    /// </summary>
+    private static long StartOf(WaitingRun waiting, PastRun? last) => last is null
+        ? waiting.Due.DueMs
+        : Math.Max(waiting.Due.DueMs, last.Run.StartedMs + ((waiting.NotBeforeUs - last.Run.StartedUs) / 1000));
+
+    private static bool IsOver(long dueMs, long unixMs) => unixMs - dueMs > TimeoutMs;
+}

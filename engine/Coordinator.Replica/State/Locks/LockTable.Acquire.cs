@@ -1,0 +1,242 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>
+/// The part of the table that handles acquire requests. Each request is granted immediately, queued or rejected.
+/// </summary>
+internal sealed partial class LockTable
+{
+    public OperationResult Acquire(Session session, AcquireLock acquire, long requestId, in ApplyContext context)
+    {
+        LockClaim claim = CreateClaim(session, acquire, requestId, context);
+        if (claim.IsUpgrade && UpgradeRejection(session, claim.Parts[0].Resource) is { } noUpgrade)
+            return noUpgrade;
+        for (int i = 0; i < claim.Parts.Count; i++)
+        {
+            LockClaimPart part = claim.Parts[i];
+            // A session can have several grants of a semaphore, but only one grant of a lock.
+            if (part.Mode != LockMode.Permits && !claim.IsUpgrade && OwnClaimTo(part, acquire, requestId, context) is { } own)
+                return own;
+            if (!part.Resource.IsIdle && part.Resource.Limit != LimitOf(acquire, i))
+                return OperationResult.Rejected(ErrorCode.LimitMismatch);
+        }
+        // An upgrade to a write lock replaces the session's read lock, so it does not count toward the limit of grants
+        // per session.
+        bool isOneMore = !claim.IsUpgrade || context.Level < FeatureLevels.HoldsApart;
+        if (isOneMore && session.ResourceCount + claim.Parts.Count > settings.HoldingsPerSession)
+            return OperationResult.Rejected(ErrorCode.TooManyHoldings);
+
+        bool isFree = IsFree(claim, context);
+        if (!isFree)
+            RequestCachedLocks(claim, context);
+        if (!isFree && LineRejection(claim, acquire, context) is { } rejected)
+            return rejected;
+        // A lock with a minimum hold time stays blocked even after its session has ended. The per-session limits do not
+        // cover such blocked locks, so limit their total number.
+        if (claim.AtLeastUs > 0 && DelayedCount >= MaxDelayedResources)
+            return OperationResult.Rejected(ErrorCode.ConfigurationFull);
+        if (!claim.IsUpgrade && quotas.Binds(context.Caller) && FindExceeded(claim, session.Owner, waits: !isFree) is { } exceeded)
+            return OperationResult.Exceeds(exceeded);
+        for (int i = 0; i < claim.Parts.Count; i++)
+            Adopt(claim.Parts[i].Resource, LimitOf(acquire, i));
+        if (isFree)
+            return Grant(claim, context);
+        Enqueue(claim, context.LogTimeUs);
+        return OperationResult.Queued;
+    }
+
+    private ExceededQuota? FindExceeded(LockClaim claim, Principal owner, bool waits) =>
+        quotas.FindExceeded(owner, ledger => claim.Parts.ForEach(part => ledger.Count(part, waits, 1)));
+
+    private LockClaim CreateClaim(Session session, AcquireLock acquire, long requestId, in ApplyContext context)
+    {
+        var claim = new LockClaim(context.Index, session)
+        {
+            RequestId = requestId,
+            Label = acquire.Label,
+            TraceId = acquire.TraceId,
+            Value = acquire.Value,
+            MaxHoldUs = acquire.MaxHoldUs,
+            LockDelayUs = acquire.LockDelayUs,
+            AtLeastUs = acquire.AtLeastUs,
+            IsUpgrade = acquire.Upgrade && !acquire.Upgradeable,
+            UpgradedRequestId = acquire.Upgrade && context.Level >= FeatureLevels.HoldsApart ? Math.Max(0, acquire.UpgradedRequestId) : 0,
+            IsConcurrent = acquire.Concurrent,
+            IsCacheable = CanBeCached(acquire),
+            SinceUs = context.LogTimeUs,
+            DueUs = acquire.WaitUs > 0 ? ApplyContext.After(context.LogTimeUs, acquire.WaitUs) : long.MaxValue,
+        };
+        claim.Parts.Add(CreatePart(claim, acquire.Kind, acquire.Name, acquire.Shared, acquire.Permits));
+        if (acquire.Upgradeable)
+            claim.Parts[0].Mode = LockMode.Upgradeable;
+        foreach (AlsoAcquire also in acquire.Also)
+            claim.Parts.Add(CreatePart(claim, also.Kind, also.Name, also.Shared, also.Permits));
+        return claim;
+    }
+
+    // If the resource does not exist yet, create it but do not add it to the table. It is added only when the acquire
+    // request is granted or queued.
+    private LockClaimPart CreatePart(LockClaim claim, HoldingKind kind, string name, bool isShared, int permits) => new(
+        claim,
+        Find(kind, name) ?? new LockResource(kind, name),
+        kind == HoldingKind.Semaphore ? LockMode.Permits : isShared ? LockMode.Shared : LockMode.Exclusive,
+        permits);
+
+    private static int LimitOf(AcquireLock acquire, int part) => part == 0 ? acquire.Limit : acquire.Also[part - 1].Limit;
+
+    private void Adopt(LockResource resource, int limit)
+    {
+        if (Find(resource.Kind, resource.Name) is null)
+            Remember(resource);
+        if (resource.IsIdle)
+            resource.Limit = limit;
+    }
+
+    /// <summary>
+    /// Returns the result for a session that already holds or waits for the lock, or <see langword="null"/> if it does
+    /// neither.
+    /// </summary>
+    private OperationResult? OwnClaimTo(LockClaimPart part, AcquireLock acquire, long requestId, in ApplyContext context)
+    {
+        if (part.Claim.Session!.FirstHoldingOf(part.Resource) is { } held)
+        {
+            bool isEnough = held.Mode == LockMode.Exclusive || part.Mode == LockMode.Shared;
+            return acquire.Reentrant && isEnough ? Reenter(held, acquire, requestId, context) : AlreadyHeld(held);
+        }
+        // Reject the request if the session is already waiting for this lock, because a second request could be granted
+        // only after the session itself released the lock. The request cannot be a retry, because retries were already
+        // recognized by their request ID.
+        return part.Claim.Session.WaitsFor(part.Resource) ? OperationResult.Rejected(ErrorCode.LockAlreadyHeld) : null;
+    }
+
+    private OperationResult Reenter(LockClaimPart held, AcquireLock acquire, long requestId, in ApplyContext context)
+    {
+        if (held.Holds >= settings.ReentriesPerHolding)
+            return OperationResult.Rejected(ErrorCode.TooManyReentries);
+        bool isApart = context.Level >= FeatureLevels.HoldsApart;
+        // Give a reentrant acquisition its own end time only if the client asks for it. Older clients assume that the
+        // maximum hold time of the first acquisition applies to all of them.
+        long endsUs = context.Level >= FeatureLevels.HoldTimesApart && acquire.OwnEnd ? EndOfHold(acquire.MaxHoldUs, context.LogTimeUs) : 0;
+        (held.Reentries ??= []).Add(new Reentry(requestId, isApart && acquire.Shared, endsUs));
+        SetEnd(held.Claim);
+        size.Count(held.Claim);
+        // Use the longest lock delay of all reentrant acquisitions. If the holder dies, there is no way to know which
+        // of them was in use.
+        if (isApart)
+            held.Claim.LockDelayUs = Math.Max(held.Claim.LockDelayUs, acquire.LockDelayUs);
+        return Entered(held, requestId);
+    }
+
+    private static OperationResult Entered(LockClaimPart held, long requestId) =>
+        WithCurrentState(new OperationResult(ErrorCode.Ok, Outcome.Granted, held.Claim.Token, held.Floor, Holds: held.Holds), held, requestId);
+
+    /// <summary>
+    /// Completes the result of a reentrant acquire request with the response fields that are computed from the current
+    /// state instead of being stored.
+    /// </summary>
+    /// <param name="entered">
+    /// The lock that was reentered, or <see langword="null"/> if that acquisition has been released.
+    /// </param>
+    public static OperationResult WithCurrentState(OperationResult result, LockClaimPart? entered, long requestId) => result with
+    {
+        HasOwnEnd = entered?.Reentries?.Find(reentry => reentry.RequestId == requestId) is { EndsUs: not 0 },
+        IsAwaited = entered is { Resource.Queue.Count: > 0 },
+    };
+
+    private static OperationResult AlreadyHeld(LockClaimPart held) =>
+        OperationResult.Rejected(ErrorCode.LockAlreadyHeld) with { Token = held.Claim.Token, Floor = held.Floor };
+
+    private bool IsFree(LockClaim claim, in ApplyContext context)
+    {
+        if (_gracePeriodDeadline is not null)
+            return false;
+        foreach (LockClaimPart part in claim.Parts)
+        {
+            if (!Fits(part))
+                return false;
+        }
+        foreach (LockClaimPart part in claim.Parts)
+        {
+            if (!claim.IsUpgrade && !PassesQueue(part, context))
+                return false;
+        }
+        return true;
+    }
+
+    private static bool Fits(LockClaimPart part) => part.Mode != LockMode.Permits || !part.Resource.IsIdle
+        ? part.Resource.HasRoomFor(part)
+        : part.Resource.Delay is null;
+
+    /// <summary>
+    /// Returns the reason why an acquire request cannot join the wait queue, or <see langword="null"/> if it can.
+    /// </summary>
+    private OperationResult? LineRejection(LockClaim claim, AcquireLock acquire, in ApplyContext context)
+    {
+        // A request with a wait time of zero normally fails here. However, if another session has only cached the lock,
+        // the request waits briefly for its release. A request that starts a job run never waits. Its next attempt
+        // succeeds, because the other session has been asked to release the lock.
+        if (acquire.WaitUs == 0 && (acquire.Run is not null || !AwaitsCachedLocks(claim, context)))
+            return NotGranted;
+        foreach (LockClaimPart part in claim.Parts)
+        {
+            if (part.Resource.Queue.Count >= settings.WaitersPerResource)
+                return OperationResult.Rejected(ErrorCode.TooManyWaiters);
+        }
+        return DeadlockDetector.ClosesCycle(claim, context.Level)
+            ? OperationResult.Rejected(ErrorCode.DeadlockDetected)
+            : null;
+    }
+
+    private static OperationResult? UpgradeRejection(Session session, LockResource resource)
+    {
+        if (session.FirstHoldingOf(resource) is not { } held)
+            return OperationResult.Rejected(ErrorCode.LockNotHeld);
+        if (held.Mode == LockMode.Exclusive)
+            return AlreadyHeld(held);
+        // Reject the upgrade if another reader is already upgrading or holds the upgradeable lock. The two readers
+        // would otherwise wait for each other to release.
+        return resource.Queue.First is { Value.Claim.IsUpgrade: true } || (resource.Upgradeable ?? held) != held
+            ? OperationResult.Rejected(ErrorCode.UpgradeInProgress)
+            : null;
+    }
+
+    // Replaces the session's read lock with the write lock that it upgraded to. The write lock has a new fencing token
+    // (safety rule 18) and keeps the reentrancy count.
+    private void ReplaceUpgraded(LockClaim upgrade, in ApplyContext context)
+    {
+        LockClaimPart part = upgrade.Parts[0];
+        LockClaimPart shared = upgrade.Session!.FirstHoldingOf(part.Resource)
+            ?? throw new InvalidOperationException(
+                $"Entry {context.Index} upgrades '{part.Resource.Name}', which session {upgrade.Session.Id} does not hold.");
+        part.Reentries = shared.Reentries;
+        if (context.Level >= FeatureLevels.HoldsApart)
+            TakeOver(shared, part, context);
+        upgrade.UpgradedFrom = shared.Claim.Token;
+        upgrade.WasUpgradeable = shared.Mode == LockMode.Upgradeable;
+        jobs.UpdateToken(part.Resource, shared.Claim.Token, context.Index);
+        if (context.Level >= FeatureLevels.TimesOfDay)
+            Ended.Add(shared, HoldingEnd.Upgraded, endedBy: "", context);
+        RemoveHolder(shared);
+    }
+
+    /// <summary>
+    /// Moves the session's acquisitions of a read lock to the write lock that replaces it. The acquisition that was
+    /// upgraded becomes the write lock's first acquisition. The other acquisitions remain marked as needing only shared
+    /// access.
+    /// </summary>
+    private static void TakeOver(LockClaimPart shared, LockClaimPart upgraded, in ApplyContext context)
+    {
+        LockClaim before = shared.Claim;
+        LockClaim upgrade = upgraded.Claim;
+        upgrade.LockDelayUs = Math.Max(upgrade.LockDelayUs, before.LockDelayUs);
+        long endsUs = context.Level >= FeatureLevels.HoldTimesApart ? EndOfOwn(before) : 0;
+        List<Reentry> holds =
+            [.. (shared.Reentries ?? []).Select(reentry => reentry with { IsShared = true, EndsUs = reentry.EndsUs == 0 ? endsUs : reentry.EndsUs })];
+        if (!shared.IsOwnOver)
+            holds.Insert(0, new Reentry(before.RequestId, IsShared: true, endsUs));
+        int own = upgrade.UpgradedRequestId == 0 ? 0 : holds.FindIndex(hold => hold.RequestId == upgrade.UpgradedRequestId);
+        holds.RemoveAt(Math.Max(own, 0));
+        upgraded.Reentries = holds.Count == 0 ? null : holds;
+    }
+}

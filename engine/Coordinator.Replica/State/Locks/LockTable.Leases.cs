@@ -1,0 +1,135 @@
+using System.Buffers.Binary;
+using Coordinator.Contracts;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>
+/// Implements leases, which are grants with their own TTL instead of a session. A lease's ID is its fencing token.
+/// Requests for a lease never queue.
+/// </summary>
+internal sealed partial class LockTable
+{
+    private readonly BlockSortedMap<UInt128, LockClaim, UInt128Order> _leasesByNonce = new();
+
+    public int LeaseCount { get; private set; }
+
+    public bool KnowsLeaseNonce(UInt128 nonce) => _leasesByNonce.TryGet(nonce, out _);
+
+    /// <summary>
+    /// Returns the live lease that was acquired with the same nonce, or <see langword="null"/> if there is none or the
+    /// request has no nonce.
+    /// </summary>
+    public LockClaim? FindRepeated(AcquireLease acquire) =>
+        NonceOf(acquire) is { } nonce && _leasesByNonce.TryGet(nonce, out LockClaim? live) ? live : null;
+
+    /// <summary>
+    /// Acquires a lease. If a live lease has the same nonce, the request is a retry and that lease is returned. The
+    /// lease is also renewed, because the owner measures the TTL from the time it sent the retry.
+    /// </summary>
+    public ApplyResult AcquireLease(AcquireLease acquire, Principal owner, in ApplyContext context)
+    {
+        if (FindRepeated(acquire) is { } live)
+        {
+            return live.Parts[0].Resource.Name == acquire.Name && live.Label == acquire.Owner
+                ? Renewed(live, Outcome.Granted, owner, context)
+                : OperationResult.Rejected(ErrorCode.RequestMismatch).ToApplyResult();
+        }
+        var claim = new LockClaim(context.Index, session: null)
+        {
+            Label = acquire.Owner,
+            TraceId = acquire.TraceId,
+            LockDelayUs = acquire.LockDelayUs,
+            Lease = new LeaseTerms(acquire.TtlUs, NonceOf(acquire), owner),
+        };
+        LockClaimPart part = CreatePart(claim, HoldingKind.Lease, acquire.Name, isShared: false, permits: 0);
+        claim.Parts.Add(part);
+        if (_gracePeriodDeadline is not null || !part.Resource.HasRoomFor(part))
+            return NotGranted.ToApplyResult();
+        if (LeaseCount >= settings.LeasesMax)
+            return OperationResult.Rejected(ErrorCode.TooManyLeases).ToApplyResult();
+        if (quotas.Binds(context.Caller) && FindExceeded(claim, owner, waits: false) is { } exceeded)
+            return OperationResult.Exceeds(exceeded).ToApplyResult();
+        Adopt(part.Resource, limit: 0);
+        Remember(claim);
+        return WithTtl(claim, Grant(claim, context));
+    }
+
+    public ApplyResult RenewLease(RenewLease renew, Principal owner, in ApplyContext context) =>
+        FindLease(renew.Name, renew.LeaseId) is { } lease
+            ? Renewed(lease, Outcome.Done, owner, context)
+            : OperationResult.Rejected(ErrorCode.LeaseNotFound).ToApplyResult();
+
+    public ApplyResult ReleaseLease(ReleaseLease release, in ApplyContext context)
+    {
+        if (FindLease(release.Name, release.LeaseId) is not { } lease)
+            return OperationResult.Rejected(ErrorCode.LeaseNotFound).ToApplyResult();
+        EndHolding(lease, HoldingEnd.Released, context);
+        return new OperationResult(ErrorCode.Ok, Outcome.Released, lease.Token).ToApplyResult();
+    }
+
+    /// <summary>Extends the live leases in a keep-alive batch, in the same way as sessions.</summary>
+    public void KeepLeasesAlive(KeepAlive keepAlive)
+    {
+        foreach (RenewLease renewed in keepAlive.Leases)
+        {
+            if (FindLease(renewed.Name, renewed.LeaseId) is { } lease
+                && ApplyContext.After(keepAlive.AsOfUs, lease.Lease!.TtlUs) is var endUs && endUs > lease.DueUs)
+            {
+                due.Postpone(lease, endUs);
+            }
+        }
+    }
+
+    /// <summary>Returns the latest log time at which a live lease was renewed, or 0 if there is none.</summary>
+    public long LastRenewedUs() => due.Items.OfType<LockClaim>().Max(claim => claim.DueUs - claim.Lease?.TtlUs) ?? 0;
+
+    /// <summary>
+    /// Returns the result for a lease renewal that was combined into a keep-alive batch. It is the same result that a
+    /// separate renewal command would have had.
+    /// </summary>
+    public CommandResult ResultOfKeptAlive(RenewLease renew) => Reported(FindLease(renew.Name, renew.LeaseId)!, Outcome.Done).Result;
+
+    public LockClaim? FindLease(string name, long leaseId) =>
+        Find(HoldingKind.Lease, name)?.Holders.First?.Value.Claim is { } lease && lease.Token == leaseId ? lease : null;
+
+    private static UInt128? NonceOf(AcquireLease acquire) =>
+        acquire.Nonce.IsEmpty ? null : BinaryPrimitives.ReadUInt128BigEndian(acquire.Nonce.Span);
+
+    private ApplyResult Renewed(LockClaim lease, Outcome outcome, Principal owner, in ApplyContext context)
+    {
+        LeaseTerms terms = lease.Lease!;
+        quotas.Count(lease, -1);
+        lease.Lease = terms with { Owner = terms.Owner.AfterUseBy(owner) };
+        quotas.Count(lease, 1);
+        // Never move the lease's deadline earlier. A keep-alive batch may already have set a later deadline, because
+        // keep-alive batches extend leases without advancing the log time.
+        due.Postpone(lease, Math.Max(lease.DueUs, ApplyContext.After(context.LogTimeUs, terms.TtlUs)));
+        return Reported(lease, outcome);
+    }
+
+    private static ApplyResult Reported(LockClaim lease, Outcome outcome) =>
+        WithTtl(lease, new OperationResult(ErrorCode.Ok, outcome, lease.Token, lease.Parts[0].Floor));
+
+    private static ApplyResult WithTtl(LockClaim lease, OperationResult result)
+    {
+        CommandResult reported = result.ToCommandResult();
+        reported.TtlUs = lease.Lease!.TtlUs;
+        return new ApplyResult(reported, 0);
+    }
+
+    private void Remember(LockClaim lease)
+    {
+        LeaseCount++;
+        if (lease.Lease!.Nonce is { } nonce)
+            _leasesByNonce.Add(nonce, lease);
+    }
+
+    private void Forget(LeaseTerms? terms)
+    {
+        if (terms is null)
+            return;
+        LeaseCount--;
+        if (terms.Nonce is { } nonce)
+            _leasesByNonce.Remove(nonce);
+    }
+}

@@ -1,0 +1,347 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>Handles releases, cancellations, downgrades, forced releases and release requests.</summary>
+internal sealed partial class LockTable
+{
+    /// <summary>Returns whether a session's request table has room for the result of another command.</summary>
+    /// <remarks>
+    /// A client with a full table must still be able to release its locks. Release and downgrade commands therefore
+    /// have a separate limit. Beyond that limit, such a command is accepted only if it actually releases or downgrades
+    /// a lock. The number of locks that the session holds therefore bounds these extra results.
+    /// </remarks>
+    public bool HasRoomFor(Command command, RequestFingerprint fingerprint, Session session, in ApplyContext context)
+    {
+        if (context.Level < FeatureLevels.ReleasesAlwaysPass || !fingerprint.IsReleaseOrDowngrade)
+            return HasRoom(session.Requests, context);
+        if (session.Requests.ReleaseRequestCount < settings.OpenRequestsPerSession)
+            return true;
+        return command.ReleaseLock is { } release
+            ? FindReleased(session, release, context, out _) is not null
+            : EndsExclusive(session, command.DowngradeLock);
+    }
+
+    private bool HasRoom(RequestResultTable requests, in ApplyContext context)
+    {
+        int apart = context.Level >= FeatureLevels.ReleasesAlwaysPass ? requests.ReleaseRequestCount : 0;
+        return requests.Count - apart < settings.OpenRequestsPerSession;
+    }
+
+    private bool EndsExclusive(Session session, DowngradeLock downgrade) =>
+        FindHeld(session, HoldingKind.Lock, downgrade.Name, downgrade.Token) is { Mode: LockMode.Exclusive } held
+        && (downgrade.AcquireRequestId == 0 || held.IsExclusiveFor(downgrade.AcquireRequestId));
+
+    public OperationResult Release(Session session, ReleaseLock release, in ApplyContext context)
+    {
+        long acquire = AcquireOf(release, context);
+        if (FindReleased(session, release, context, out bool isAmbiguous) is not { } held)
+            return OperationResult.Rejected(isAmbiguous ? ErrorCode.HoldingAmbiguous : ErrorCode.LockNotHeld);
+        var released = new OperationResult(ErrorCode.Ok, Outcome.Released, held.Claim.Token);
+        if (release.Unused)
+            jobs.TakeBack(held.Resource, held.Claim.Token, context);
+        else if (release.Result is not null)
+            jobs.End(held.Resource, held.Claim.Token, release.Result, context);
+        if (held.Holds == 1)
+        {
+            EndPart(held, HoldingEnd.Released, context, release.Unused);
+            return released;
+        }
+        held.EndHold(acquire, prefersNameless: context.Level >= FeatureLevels.HoldsApart);
+        if (IsLeftByAll(held, context))
+        {
+            EndPart(held, HoldingEnd.Released, context, release.Unused);
+            return released;
+        }
+        EndUpgradeOf(held, acquire, context);
+        ShareUnlessNeeded(held, context);
+        return released with { Holds = held.Holds };
+    }
+
+    /// <summary>Returns whether a session holds the resource of a release, and no request waits for it.</summary>
+    public bool IsUncontended(Session session, ReleaseLock release) =>
+        Find(release.Kind, release.Name) is { Queue.Count: 0 } resource && session.FirstHoldingOf(resource) is not null;
+
+    public OperationResult Downgrade(Session session, DowngradeLock downgrade, in ApplyContext context)
+    {
+        if (FindHeld(session, HoldingKind.Lock, downgrade.Name, downgrade.Token) is not { } held)
+            return OperationResult.Rejected(ErrorCode.LockNotHeld);
+        if (held.Mode == LockMode.Exclusive && (context.Level < FeatureLevels.HoldsApart || downgrade.AcquireRequestId == 0))
+        {
+            MakeShared(held, context);
+        }
+        else if (held.Mode == LockMode.Exclusive)
+        {
+            held.Claim.IsCacheable = false;
+            held.ShareHold(downgrade.AcquireRequestId);
+            ShareUnlessNeeded(held, context);
+        }
+        return OperationResult.Done(held.Claim.Token);
+    }
+
+    /// <summary>
+    /// Fails a waiting upgrade request if the read lock acquisition that it would upgrade has been released.
+    /// </summary>
+    private void EndUpgradeOf(LockClaimPart held, long acquireRequestId, in ApplyContext context)
+    {
+        if (acquireRequestId != 0 && held.Resource.Queue.First?.Value.Claim is { IsUpgrade: true } upgrade
+            && ReferenceEquals(upgrade.Session, held.Claim.Session) && upgrade.UpgradedRequestId == acquireRequestId)
+        {
+            EndWait(upgrade, OperationResult.Rejected(ErrorCode.LockNotHeld), context);
+        }
+    }
+
+    /// <summary>
+    /// Downgrades a lock to shared after one of its reentrant acquisitions was released or downgraded, unless another
+    /// acquisition by the session still needs exclusive access.
+    /// </summary>
+    private void ShareUnlessNeeded(LockClaimPart held, in ApplyContext context)
+    {
+        if (context.Level < FeatureLevels.HoldsApart || held.Resource.Kind != HoldingKind.Lock)
+            return;
+        // Only the first acquisition of an upgradeable lock has the right to upgrade. When it is released, the
+        // remaining reentrant acquisitions hold an ordinary read lock.
+        bool hasLostRight = held is { Mode: LockMode.Upgradeable, IsOwnOver: true };
+        if (hasLostRight)
+            held.Resource.Upgradeable = null;
+        if (hasLostRight || (held.Mode == LockMode.Exclusive && !held.IsNeededExclusive))
+            MakeShared(held, context);
+    }
+
+    /// <summary>Makes a lock shared, or upgradeable if that was its mode before an upgrade.</summary>
+    private void MakeShared(LockClaimPart held, in ApplyContext context)
+    {
+        bool isUpgradeable = held.Claim.WasUpgradeable && !held.IsOwnOver;
+        held.Mode = isUpgradeable ? LockMode.Upgradeable : LockMode.Shared;
+        if (isUpgradeable)
+            held.Resource.Upgradeable = held;
+        held.Claim.IsCacheable = false;
+        ApplyMinimumHold(held, context);
+        Touch(held.Resource);
+    }
+
+    /// <summary>Cancels a waiting acquire request, or reports that it was already granted (safety rule 16).</summary>
+    /// <remarks>
+    /// The outcome is stored as the result of the acquire request. A retried cancellation therefore gets the same
+    /// result, and a session can cancel even if its request table is full.
+    /// </remarks>
+    public OperationResult Cancel(Session session, CancelWait cancel, in ApplyContext context)
+    {
+        bool byRequest = cancel.TargetCase == CancelWait.TargetOneofCase.RequestId;
+        LockClaim? claim = byRequest
+            ? session.FindClaimByRequest(cancel.RequestId)
+            : session.FindClaimByEntry(cancel.EntryIndex);
+        // Treat the acquire request as gone if its acquisition has been released, even if later reentrant acquisitions
+        // still hold the lock.
+        if (claim is null || claim.Parts.TrueForAll(part => part.IsOwnOver))
+            return byRequest ? CancelWithoutClaim(session, cancel, context) : NotWaiting;
+        if (!claim.IsHolding)
+        {
+            EndWait(claim, OperationResult.Cancelled(), context);
+            return OperationResult.Cancelled();
+        }
+        if (!cancel.ReleaseIfGranted)
+            return GrantedThen(claim, context);
+        OperationResult givenBack = OperationResult.Cancelled(claim.Token);
+        if (context.Level >= FeatureLevels.HoldsApart)
+            givenBack = givenBack with { Holds = ReleaseCanceled(claim, context) };
+        // The canceled request is an upgrade that was already granted. Undo only the upgrade, so that the caller still
+        // holds its read lock.
+        else if (claim.IsUpgrade)
+            MakeShared(claim.Parts[0], context);
+        else
+            EndHolding(claim, HoldingEnd.Released, context);
+        session.Requests.Complete(claim.RequestId, givenBack);
+        return givenBack;
+    }
+
+    /// <summary>
+    /// Returns the result that the request had when it was granted. The current state may differ, because one of the
+    /// request's resources may have been revoked since.
+    /// </summary>
+    private static OperationResult GrantedThen(LockClaim claim, in ApplyContext context) =>
+        context.Level >= FeatureLevels.HoldsApart && claim.Session!.Requests.TryGet(claim.RequestId, out StoredRequest stored)
+        && stored.Result.Outcome == Outcome.Granted
+            ? stored.Result with { IsCacheable = claim.IsCacheable }
+            : Granted(claim);
+
+    /// <summary>
+    /// Releases the resources that a canceled acquire request was granted. The session's other reentrant acquisitions
+    /// of those resources are kept.
+    /// </summary>
+    /// <returns>The number of acquisitions that remain on the first resource.</returns>
+    private int ReleaseCanceled(LockClaim claim, in ApplyContext context)
+    {
+        if (claim.IsUpgrade)
+        {
+            claim.Parts[0].IsOwnShared = true;
+            ShareUnlessNeeded(claim.Parts[0], context);
+            return 0;
+        }
+        LockClaimPart first = claim.Parts[0];
+        foreach (LockClaimPart part in claim.Parts.Where(part => !part.IsOwnOver).ToArray())
+        {
+            part.IsOwnOver = true;
+            jobs.TakeBack(part.Resource, claim.Token, context);
+            if (IsLeftByAll(part, context))
+            {
+                EndPart(part, HoldingEnd.Released, context, isFreeAtOnce: true);
+                continue;
+            }
+            EndUpgradeOf(part, claim.RequestId, context);
+            ShareUnlessNeeded(part, context);
+        }
+        return first.Holds;
+    }
+
+    /// <summary>Ends grants by force and records each one in <paramref name="audit"/>.</summary>
+    public OperationResult ForceRelease(ForceRelease force, string caller, ForcedReleaseLog audit, in ApplyContext context)
+    {
+        List<LockClaimPart> held = HeldBy(force.Kind, force.Name, force.Token);
+        foreach (LockClaimPart part in held)
+        {
+            audit.Add(RecordOf(force, part.Claim, caller, context));
+            ReportHoldingEnded(part, HoldingEndReason.Forced, context);
+            EndPart(part, HoldingEnd.Forced, context, isFreeAtOnce: true, caller);
+        }
+        if (held.Count > 0)
+            return OperationResult.Done();
+        if (context.Level < FeatureLevels.LeastHolds || force.Token != 0 || Find(force.Kind, force.Name)?.Delay is not { } delay)
+            return OperationResult.Rejected(ErrorCode.LockNotFound);
+        audit.Add(RecordOf(force, null, caller, context));
+        EndDelay(delay);
+        return OperationResult.Done();
+    }
+
+    /// <summary>Creates the audit record for a forced release.</summary>
+    /// <param name="claim">The released grant, or <see langword="null"/> if only a lock delay was ended.</param>
+    private static ForcedReleaseRecord RecordOf(ForceRelease force, LockClaim? claim, string caller, in ApplyContext context) => new()
+    {
+        EntryIndex = context.Index,
+        AtUs = context.LogTimeUs,
+        UnixMs = context.UnixMs,
+        Kind = force.Kind,
+        Name = force.Name,
+        SessionId = claim?.Session?.Id ?? 0,
+        SessionMetadata = context.Level >= FeatureLevels.TimesOfDay ? claim?.Session?.Metadata ?? "" : "",
+        Token = claim?.Token ?? 0,
+        Label = claim?.Label ?? "",
+        Caller = caller,
+        Reason = force.Reason,
+    };
+
+    public OperationResult RequestRelease(RequestRelease request, in ApplyContext context)
+    {
+        List<LockClaimPart> held = HeldBy(request.Kind, request.Name, request.Token);
+        foreach (LockClaimPart part in held)
+            RequestFromHolder(part, request.Reason, context);
+        return held.Count == 0 ? OperationResult.Rejected(ErrorCode.LockNotFound) : OperationResult.Done();
+    }
+
+    private void RequestFromHolder(LockClaimPart held, string reason, in ApplyContext context)
+    {
+        held.ReleaseRequest = new PendingReleaseRequest(reason, context.LogTimeUs);
+        size.Count(held.Claim);
+        NoteNotice(held.Claim, context);
+        context.Effects.ReleasesRequested.Add(new ReleaseRequested(
+            held.Resource.Kind, held.Resource.Name, held.Claim.Session?.Id ?? 0, held.Claim.Token, reason));
+    }
+
+    private static long AcquireOf(ReleaseLock release, in ApplyContext context) =>
+        context.Level >= FeatureLevels.HoldsApart ? release.AcquireRequestId : 0;
+
+    private LockClaimPart? FindReleased(Session session, ReleaseLock release, in ApplyContext context, out bool isAmbiguous)
+    {
+        isAmbiguous = false;
+        return release.Kind == HoldingKind.Semaphore
+            ? FindPermits(session, release, AcquireOf(release, context), out isAmbiguous)
+            : FindHeld(session, release.Kind, release.Name, release.Token);
+    }
+
+    private static OperationResult NotWaiting => OperationResult.Rejected(ErrorCode.NotWaiting);
+
+    /// <summary>Finds a session's grant on a resource that a session can hold only once.</summary>
+    private LockClaimPart? FindHeld(Session session, HoldingKind kind, string name, long token) =>
+        Find(kind, name) is { } resource && session.FirstHoldingOf(resource) is { } held && held.Claim.IsKnownBy(token) ? held : null;
+
+    /// <summary>
+    /// Finds the semaphore grant of the specified acquire request. If that grant is not found, returns the session's
+    /// oldest grant that matches the release request.
+    /// </summary>
+    /// <remarks>
+    /// Matching grants with the same permit count are interchangeable. The fencing token alone does not identify a
+    /// grant, because grants from the same log entry share a token.
+    /// </remarks>
+    private LockClaimPart? FindPermits(Session session, ReleaseLock release, long acquireRequestId, out bool isAmbiguous)
+    {
+        isAmbiguous = false;
+        if (Find(HoldingKind.Semaphore, release.Name) is not { } resource)
+            return null;
+        LockClaimPart? found = null;
+        foreach (LockClaimPart part in session.HoldingsOf(resource))
+        {
+            if ((release.Token != 0 && release.Token != part.Claim.Token) || (release.Permits != 0 && release.Permits != part.Permits))
+                continue;
+            if (acquireRequestId != 0 && acquireRequestId == part.Claim.RequestId)
+            {
+                isAmbiguous = false;
+                return part;
+            }
+            isAmbiguous |= found is not null && found.Permits != part.Permits;
+            if (found is null || part.Claim.Id < found.Claim.Id)
+                found = part;
+        }
+        return isAmbiguous ? null : found;
+    }
+
+    private List<LockClaimPart> HeldBy(HoldingKind kind, string name, long token)
+    {
+        var held = new List<LockClaimPart>();
+        for (LinkedListNode<LockClaimPart>? node = Find(kind, name)?.Holders.First; node is not null; node = node.Next)
+        {
+            if (token == 0 || token == node.Value.Claim.Token)
+                held.Add(node.Value);
+        }
+        return held;
+    }
+
+    private OperationResult CancelWithoutClaim(Session session, CancelWait cancel, in ApplyContext context)
+    {
+        RequestResultTable requests = session.Requests;
+        if (session.FindReentry(cancel.RequestId) is { } entered)
+            return CancelReentry(session, entered, cancel, context);
+        if (cancel.RequestId < requests.AnsweredBelow)
+            return NotWaiting;
+        if (requests.TryGet(cancel.RequestId, out StoredRequest stored))
+        {
+            return stored.Fingerprint.Kind != Command.OperationOneofCase.AcquireLock
+                ? OperationResult.Rejected(ErrorCode.RequestMismatch)
+                : stored.Result.Outcome == Outcome.Cancelled ? stored.Result : NotWaiting;
+        }
+        // The cancellation arrived before the acquire request that it cancels. Store a canceled result, so that the
+        // request is not executed when it arrives. Otherwise, the caller would hold a lock that it believes is
+        // canceled, and would never release it (safety rule 16).
+        if (!HasRoom(requests, context))
+            return OperationResult.Rejected(ErrorCode.TooManyOpenRequests);
+        requests.Add(new StoredRequest(cancel.RequestId, RequestFingerprint.AnyAcquire, OperationResult.Cancelled(), WaitIndex: 0));
+        return OperationResult.Cancelled();
+    }
+
+    private OperationResult CancelReentry(Session session, LockClaimPart entered, CancelWait cancel, in ApplyContext context)
+    {
+        if (!cancel.ReleaseIfGranted)
+            return Entered(entered, cancel.RequestId);
+        entered.EndHold(cancel.RequestId, prefersNameless: false);
+        bool isEnd = IsLeftByAll(entered, context);
+        OperationResult givenBack = OperationResult.Cancelled(entered.Claim.Token) with { Holds = entered.Holds };
+        session.Requests.Complete(cancel.RequestId, givenBack);
+        if (isEnd)
+        {
+            EndPart(entered, HoldingEnd.Released, context);
+            return givenBack;
+        }
+        EndUpgradeOf(entered, cancel.RequestId, context);
+        ShareUnlessNeeded(entered, context);
+        return givenBack;
+    }
+}

@@ -1,0 +1,27 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>Changes the limit of a semaphore that is in use.</summary>
+/// <remarks>
+/// Holders keep their permits, even if the total exceeds the new limit for a while. A waiter that needs more permits
+/// than the new limit fails, because it would block the queue forever.
+/// </remarks>
+internal sealed partial class LockTable
+{
+    public OperationResult SetLimit(SetSemaphoreLimit change, in ApplyContext context)
+    {
+        if (Find(HoldingKind.Semaphore, change.Name) is not { IsIdle: false } semaphore)
+            return OperationResult.Rejected(ErrorCode.LockNotFound);
+        semaphore.Limit = change.Limit;
+        LinkedListNode<LockClaimPart>? next = semaphore.Queue.First;
+        while (next is { Value: { } part })
+        {
+            next = next.Next;
+            if (part.Permits > change.Limit)
+                EndWait(part.Claim, OperationResult.Rejected(ErrorCode.LimitMismatch), context);
+        }
+        Touch(semaphore);
+        return OperationResult.Done();
+    }
+}

@@ -1,0 +1,75 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>
+/// The part of the table that restores it from a snapshot. The resources are restored first, and then the granted and
+/// waiting requests.
+/// </summary>
+internal sealed partial class LockTable
+{
+    /// <summary>Returns all claims in log order.</summary>
+    public List<LockClaim> Claims()
+    {
+        var claims = new List<LockClaim>();
+        foreach (BlockSortedMap<string, LockResource, OrdinalOrder> resources in _byKind)
+        {
+            foreach (LockResource resource in resources.All())
+            {
+                AddFirstParts(resource.Holders, claims);
+                AddFirstParts(resource.Queue, claims);
+            }
+        }
+        claims.Sort((x, y) => x.Id.CompareTo(y.Id));
+        return claims;
+    }
+
+    public void Restore(LockResource resource, long delayUntilUs)
+    {
+        Remember(resource);
+        // The original entry index of the delay is not needed. It only orders delays that have the same deadline, and
+        // their order does not matter.
+        if (delayUntilUs != 0)
+            Delay(resource, delayUntilUs, entryIndex: 0);
+    }
+
+    /// <summary>
+    /// Copies the history of ended grants from a backup that is being restored. The grants that were still held in the
+    /// backup are recorded as ended.
+    /// </summary>
+    public void TakeEnded(LockTable saved, long unixMs, long logTimeUs)
+    {
+        Ended.Take(saved.Ended);
+        foreach (LockClaimPart part in saved.Claims().Where(claim => claim.IsHolding).SelectMany(claim => claim.Parts))
+            Ended.Add(part, HoldingEnd.Restored, endedBy: "", unixMs, logTimeUs);
+    }
+
+    public void RestoreWait(LockClaim claim, long nowUs) => Enqueue(claim, nowUs);
+
+    /// <summary>
+    /// Restores a granted claim. Claims must be restored in token order, and in log order within one token.
+    /// </summary>
+    public void RestoreHolding(LockClaim claim)
+    {
+        if (claim.Lease is not null)
+            Remember(claim);
+        Hold(claim);
+        _electionsChanged.Clear();
+    }
+
+    /// <summary>
+    /// Returns whether the first waiter of a resource could be granted now. This is a consistency check, because a
+    /// valid state never has such a waiter between log entries.
+    /// </summary>
+    public bool HasGrantableWaiter(LockResource resource) =>
+        resource.Queue.First is { } first && CanBeGranted(first.Value.Claim);
+
+    private static void AddFirstParts(LinkedList<LockClaimPart> parts, List<LockClaim> claims)
+    {
+        for (LinkedListNode<LockClaimPart>? node = parts.First; node is not null; node = node.Next)
+        {
+            if (ReferenceEquals(node.Value.Claim.Parts[0], node.Value))
+                claims.Add(node.Value.Claim);
+        }
+    }
+}

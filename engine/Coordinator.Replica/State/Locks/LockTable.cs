@@ -1,0 +1,213 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>All grants and waiting requests of the group's locks, semaphores, elections and leases.</summary>
+/// <remarks>
+/// <para>The holders of a resource are always compatible with each other. Only live sessions can hold or wait for a
+/// resource. Queues are in log order, except that a lock upgrade goes first. A multi-resource request gets all of its
+/// resources in one log entry. If a log entry grants a resource exclusively, the entry makes no other grant of that
+/// resource.</para>
+/// <para>Waiters are granted resources only once per log entry, after the entry's expirations and its command have both
+/// been applied (safety rules 10 and 17). Granting between those steps would let one entry grant, release and regrant a
+/// lock. Two exclusive grants would then have the same fencing token (safety rule 18).</para>
+/// </remarks>
+internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due, QuotaUsageTracker quotas, StateSizeEstimator size, JobTable jobs)
+{
+    /// <summary>
+    /// The maximum number of resources that can be blocked by a lock delay or a minimum hold time. At this limit,
+    /// acquire requests with a minimum hold time are rejected.
+    /// </summary>
+    public const int MaxDelayedResources = 100_000;
+
+    private static readonly LockResourceComparer ByKindAndName = new();
+
+    /// <summary>The history of ended grants.</summary>
+    public PastGrantHistory Ended { get; } = new();
+
+    public LockActivityHistory Activity { get; } = new();
+
+    private readonly BlockSortedMap<string, LockResource, OrdinalOrder>[] _byKind = [new(), new(), new(), new()];
+    private readonly SortedSet<LockResource> _touched = new(ByKindAndName);
+    private readonly SortedSet<LockResource> _electionsChanged = new(ByKindAndName);
+
+    /// <summary>The number of granted requests. A request for several resources counts once.</summary>
+    public int HeldCount { get; private set; }
+
+    /// <summary>The number of waiting requests.</summary>
+    public int WaitingCount { get; private set; }
+
+    /// <summary>
+    /// The number of resources that are blocked by a lock delay or a minimum hold time. Most of them have no holder.
+    /// </summary>
+    public int DelayedCount { get; private set; }
+
+    public BlockSortedMap<string, LockResource, OrdinalOrder> Of(HoldingKind kind) => _byKind[(int)kind];
+
+    public LockResource? Find(HoldingKind kind, string name) => Of(kind).TryGet(name, out LockResource? resource) ? resource : null;
+
+    /// <summary>
+    /// Removes a waiting request from its queues and completes it with <paramref name="result"/>, without granting it.
+    /// </summary>
+    public void EndWait(LockClaim claim, OperationResult result, in ApplyContext context)
+    {
+        Activity.Record(claim, isGranted: false, context);
+        Dequeue(claim);
+        ReportWaitEnded(claim, result, context);
+    }
+
+    /// <summary>
+    /// Handles an item whose deadline has passed, such as a bounded wait, a maximum hold time, a lease or a lock delay.
+    /// </summary>
+    public void EndDue(ExpiringItem item, in ApplyContext context)
+    {
+        if (item is LockDelay delay)
+            EndDelay(delay);
+        else if (item is GracePeriodDeadline)
+            EndHoldBack();
+        else if (item is MultiLockReservation reservation)
+            Yield(reservation, context);
+        else if (item is LockClaim { IsHolding: false } wait)
+            EndWait(wait, NotGranted, context);
+        else
+            EndOverdueHolding((LockClaim)item, context);
+    }
+
+    /// <summary>Ends all waits and grants of a session. Other waiters are served at the end of the entry.</summary>
+    public void EndAllOf(Session session, SessionEndReason reason, in ApplyContext context)
+    {
+        while (session.Waits.First is { } wait)
+            EndWait(wait.Value, OperationResult.Rejected(ErrorCode.SessionNotFound), context);
+        foreach (LockClaim holding in session.HoldingsInOrder())
+        {
+            if (reason == SessionEndReason.Expired)
+                ApplyLockDelay(holding, context);
+            EndHolding(holding, HowEnded(reason), context);
+        }
+    }
+
+    private static HoldingEnd HowEnded(SessionEndReason reason) => reason switch
+    {
+        SessionEndReason.Expired => HoldingEnd.SessionExpired,
+        SessionEndReason.Revoked => HoldingEnd.Revoked,
+        _ => HoldingEnd.SessionClosed,
+    };
+
+    private OperationResult Grant(LockClaim claim, in ApplyContext context)
+    {
+        Activity.Record(claim, isGranted: true, context);
+        if (claim.IsUpgrade)
+            ReplaceUpgraded(claim, context);
+        claim.Token = context.Index;
+        claim.IsCacheable &= claim.Parts[0].Resource.Queue.Count == 0;
+        claim.SinceUs = context.LogTimeUs;
+        claim.GrantedUnixMs = context.UnixMs;
+        claim.DueUs = claim.Lease is { } lease ? ApplyContext.After(context.LogTimeUs, lease.TtlUs)
+            : EndOf(claim);
+        foreach (LockClaimPart part in claim.Parts)
+        {
+            LockResource resource = part.Resource;
+            bool isAfterLast = context.Index > resource.LastToken
+                || (part.Mode != LockMode.Exclusive && context.Index == resource.LastToken);
+            if (!isAfterLast || !resource.HasRoomFor(part))
+            {
+                throw new InvalidOperationException(
+                    $"Entry {context.Index} must not grant {resource.Kind} '{resource.Name}' after token {resource.LastToken} (rule 18).");
+            }
+            part.Floor = resource.Holders.First is { } first ? first.Value.Claim.Token : claim.Token;
+        }
+        Hold(claim);
+        return Granted(claim);
+    }
+
+    private void Hold(LockClaim claim)
+    {
+        HeldCount++;
+        size.Count(claim);
+        foreach (LockClaimPart part in claim.Parts)
+        {
+            LockResource resource = part.Resource;
+            AddHolder(part);
+            resource.PermitsHeld += part.Permits;
+            resource.LastToken = claim.Token;
+            quotas.Count(part, waits: false, 1);
+            if (part.Mode == LockMode.Upgradeable)
+                resource.Upgradeable = part;
+            NoteElection(resource);
+        }
+        if (claim.Session is { } session)
+        {
+            session.Holdings.AddLast(claim.InSession);
+            session.ResourceCount += claim.Parts.Count;
+        }
+        if (claim.Lease is not null || claim.DueUs != long.MaxValue)
+            due.Add(claim);
+    }
+
+    // Inserts the holder in order of fencing token and then of request index, which is the order that loading a
+    // snapshot produces. Appending is not sufficient, because one log entry can grant a later request before an earlier
+    // one.
+    private static void AddHolder(LockClaimPart part)
+    {
+        LinkedListNode<LockClaimPart>? previous = part.Resource.Holders.Last;
+        while (previous is { Value.Claim: var other } && other.Token == part.Claim.Token && other.Id > part.Claim.Id)
+            previous = previous.Previous;
+        if (previous is null)
+            part.Resource.Holders.AddFirst(part.Place);
+        else
+            part.Resource.Holders.AddAfter(previous, part.Place);
+    }
+
+    private void Remember(LockResource resource)
+    {
+        Of(resource.Kind).Add(resource.Name, resource);
+        size.Count(resource, 1);
+    }
+
+    private void Touch(LockResource resource) => _touched.Add(resource);
+
+    private void NoteElection(LockResource resource)
+    {
+        if (resource.Kind == HoldingKind.Election)
+            _electionsChanged.Add(resource);
+    }
+
+    private static OperationResult Granted(LockClaim claim)
+    {
+        long[]? alsoFloors = claim.Parts.Count > 1 ? new long[claim.Parts.Count - 1] : null;
+        for (int i = 1; i < claim.Parts.Count; i++)
+            alsoFloors![i - 1] = claim.Parts[i].Floor;
+        return new OperationResult(
+            ErrorCode.Ok, Outcome.Granted, claim.Token, claim.Parts[0].Floor, AlsoFloors: alsoFloors, IsCacheable: claim.IsCacheable);
+    }
+
+    private static void ReportWaitEnded(LockClaim claim, OperationResult result, in ApplyContext context)
+    {
+        Session session = claim.Session!;
+        session.Requests.Complete(claim.RequestId, result);
+        context.Effects.WaitsEnded.Add(new WaitEnded(claim.Id, session.Id, claim.RequestId, result.ToCommandResult()));
+    }
+
+    private static void ReportHoldingEnded(LockClaimPart part, HoldingEndReason reason, in ApplyContext context)
+    {
+        NoteNotice(part.Claim, context);
+        context.Effects.HoldingsEnded.Add(new HoldingEnded(
+            part.Resource.Kind,
+            part.Resource.Name,
+            part.Claim.Id,
+            part.Claim.Session?.Id ?? 0,
+            part.Claim.RequestId,
+            part.Claim.Token,
+            reason));
+    }
+
+    private static void NoteNotice(LockClaim claim, in ApplyContext context)
+    {
+        if (claim.Session is { } session)
+            session.NoticeIndex = context.Index;
+    }
+
+    public static ElectionChanged Describe(LockResource election) => election.Holders.First?.Value.Claim is { } leader
+        ? new ElectionChanged(election.Name, leader.Session!.Id, leader.Token, leader.Value)
+        : new ElectionChanged(election.Name, 0, 0, "");
+}

@@ -1,0 +1,74 @@
+using Coordinator.Contracts;
+using Google.Protobuf;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>The snapshot section that contains the keys in ordinal order.</summary>
+internal static class ConfigSnapshotSection
+{
+    public static void Write(string key, ConfigRecord record, int level, SnapshotWriter writer)
+    {
+        writer.Text(key);
+        WriteRecord(record, level, writer);
+    }
+
+    public static void Read(CoordinationState state, SnapshotReader reader)
+    {
+        int count = reader.Count("the number of keys", int.MaxValue);
+        string? previousKey = null;
+        for (int i = 0; i < count; i++)
+        {
+            previousKey = StateSnapshot.ReadName(reader, "a key", previousKey);
+            ConfigRecord record = ReadRecord(state, reader);
+            if (record.SessionId != 0)
+                RequireSession(state, previousKey, record.SessionId, reader);
+            state.Config.Restore(previousKey, record);
+        }
+    }
+
+    public static void WriteRecord(ConfigRecord record, int level, SnapshotWriter writer)
+    {
+        writer.Bytes(record.ValueSpan);
+        writer.Text(record.ContentType);
+        writer.Int64(record.Version);
+        writer.Int64(record.CreateRevision);
+        writer.Int64(record.ModifyRevision);
+        writer.Int64(record.SessionId);
+        if (level >= FeatureLevels.TimesOfDay)
+            writer.Int64(record.ModifyUnixMs);
+        if (level < FeatureLevels.Quotas)
+            return;
+        writer.Flag(record.Writer is not null);
+        if (record.Writer is { } owner)
+            writer.Text(owner);
+    }
+
+    public static ConfigRecord ReadRecord(CoordinationState state, SnapshotReader reader)
+    {
+        ConfigStore store = state.Config;
+        // Copy the value, so that it does not keep the whole snapshot buffer alive.
+        ByteString value = ByteString.CopyFrom(reader.Bytes("a value", Limits.ValueBytesMax));
+        string contentType = store.InternContentType(StateSnapshot.ReadLabel(reader, "a content type"));
+        long version = reader.Int64("a version", 1, store.Revision);
+        long created = reader.Int64("a create revision", 1, store.Revision);
+        long modified = reader.Int64("a modify revision", created, store.Revision);
+        long sessionId = reader.Int64("a key's session", 0, long.MaxValue);
+        long modifyUnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "a key's modification time");
+        // Each write of a key increments its version and creates a new revision. The version therefore cannot have
+        // grown by more than the revision has.
+        if (version == 1 ? modified != created : version - 1 > modified - created)
+            reader.Fail($"a key cannot have version {version} with create revision {created} and modify revision {modified}.");
+        string? owner = state.FeatureLevel >= FeatureLevels.Quotas && reader.Flag("whether a key has a writer")
+            ? state.Access.PrincipalOf(StateSnapshot.ReadLabel(reader, "a key's writer"), [], isOperator: false).Name
+            : null;
+        return ConfigRecord.Of(value, contentType, version, created, modified, sessionId, owner, modifyUnixMs);
+    }
+
+    private static void RequireSession(CoordinationState state, string key, long sessionId, SnapshotReader reader)
+    {
+        reader.Require(state.HasSession(sessionId), $"key '{key}' is bound to session {sessionId}, which does not exist.");
+        reader.Require(
+            state.Config.KeysOf(sessionId).Count < state.Settings.KeysPerSession,
+            $"session {sessionId} exceeds the limit on bound keys.");
+    }
+}

@@ -1,0 +1,289 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>
+/// Reads and writes the snapshot section for scheduled jobs. The section starts with the jobs, ordered by name,
+/// including their runs and registered sessions. It then lists the job registrations that were removed because a
+/// session lost permission. The section follows the access control section, and is present only if the feature level
+/// supports jobs.
+/// </summary>
+internal static class JobSnapshotSection
+{
+    public static void Write(CoordinationState state, SnapshotWriter writer)
+    {
+        if (state.FeatureLevel < FeatureLevels.Jobs)
+            return;
+        writer.Int32(state.Jobs.ByName.Count);
+        foreach (Job job in state.Jobs.ByName.All())
+        {
+            Write(job, writer);
+            if (state.FeatureLevel >= FeatureLevels.JobReruns)
+                WriteMissedRuns(job, writer);
+        }
+        List<(long Session, SessionJob Job)> lost = [];
+        foreach (Session session in state.Sessions.ById.All())
+            lost.AddRange((session.Jobs?.All ?? []).Where(job => job.Job is null).Select(job => (session.Id, job)));
+        writer.Int32(lost.Count);
+        foreach ((long session, SessionJob job) in lost)
+        {
+            writer.Int64(session);
+            writer.Text(job.Name);
+            writer.Int64(job.SinceIndex);
+        }
+    }
+
+    public static void Read(CoordinationState state, SnapshotReader reader)
+    {
+        if (state.FeatureLevel < FeatureLevels.Jobs)
+            return;
+        int count = reader.Count("the number of jobs", JobTable.MaxJobs);
+        string? previousName = null;
+        for (int i = 0; i < count; i++)
+        {
+            previousName = StateSnapshot.ReadName(reader, "a job's name", previousName);
+            Job job = ReadJob(state, reader, previousName);
+            ReadFollowers(state, reader, job);
+            if (state.FeatureLevel >= FeatureLevels.JobReruns)
+                ReadMissedRuns(state, reader, job);
+            state.Jobs.Restore(job);
+        }
+        ReadLost(state, reader);
+    }
+
+    private static void Write(Job job, SnapshotWriter writer)
+    {
+        writer.Text(job.Name);
+        writer.Int64(job.Id);
+        writer.Flag(job.Owner is not null);
+        if (job.Owner is { } owner)
+            writer.Text(owner);
+        writer.Text(job.Schedule);
+        writer.Int64(job.Version);
+        writer.Int64(job.ScheduleSinceMs);
+        writer.Int64(job.DueAfterMs);
+        writer.Int64(job.SkippedToMs);
+        writer.Int64(job.NextDueMs);
+        writer.Flag(job.IsPaused);
+        writer.Flag(job.IsOnce);
+        writer.Int64(job.LastSuccessUs);
+        writer.Int64(job.LastUsedUs);
+        writer.Int64(job.ChangedIndex);
+        writer.Int64(job.DueUs);
+        writer.Int32(job.Started.Ranges.Count);
+        foreach (TimeRange started in job.Started.Ranges)
+        {
+            writer.Int64(started.FromMs);
+            writer.Int64(started.ToMs);
+        }
+        writer.Int32(job.Replaced.Count);
+        foreach (ulong replaced in job.Replaced)
+            writer.Int64((long)replaced);
+        writer.Flag(job.Run is not null);
+        if (job.Run is { } run)
+            Write(run, writer);
+        writer.Flag(job.Waiting is not null);
+        if (job.Waiting is { } waiting)
+        {
+            Write(waiting.Due, writer);
+            writer.Int64(waiting.NotBeforeUs);
+        }
+        writer.Int32(job.Past.Count);
+        foreach (PastRun past in job.Past)
+        {
+            Write(past.Run, writer);
+            writer.Int64(past.EndedUs);
+            writer.Int64(past.EndedMs);
+            writer.Byte((byte)past.Outcome);
+            writer.Text(past.Message);
+        }
+        writer.Int32(job.Followers.Count);
+        foreach (JobRegistration follower in job.Followers.Values)
+        {
+            writer.Int64(follower.Session.Id);
+            writer.Int64((long)follower.Schedule);
+            writer.Int64(follower.SinceIndex);
+        }
+    }
+
+    private static void WriteMissedRuns(Job job, SnapshotWriter writer)
+    {
+        writer.Int64(job.UnknownUntilMs);
+        if (job.Waiting is { } waiting)
+            writer.Flag(waiting.IsUnknown);
+        writer.Int32(job.Requested.Count);
+        foreach (WaitingRun requested in job.Requested)
+        {
+            Write(requested.Due, writer);
+            writer.Int64(requested.NotBeforeUs);
+            writer.Flag(requested.IsUnknown);
+        }
+        writer.Int32(job.Earlier.Count);
+        foreach (ReplacedSchedule earlier in job.Earlier)
+        {
+            writer.Text(earlier.Text);
+            writer.Int64(earlier.SinceMs);
+            writer.Int64(earlier.UntilMs);
+        }
+    }
+
+    private static void Write(DueRun due, SnapshotWriter writer)
+    {
+        writer.Int64(due.DueMs);
+        writer.Int32(due.Attempt);
+        writer.Byte((byte)due.Kind);
+        writer.Int32(due.Failures);
+        writer.Int32(due.Losses);
+    }
+
+    private static void Write(CurrentRun run, SnapshotWriter writer)
+    {
+        Write(run.Due, writer);
+        writer.Int64(run.Token);
+        writer.Text(run.Instance);
+        writer.Int64(run.StartedUs);
+        writer.Int64(run.StartedMs);
+        writer.Flag(run.IsAgainIfLost);
+    }
+
+    private static Job ReadJob(CoordinationState state, SnapshotReader reader, string name)
+    {
+        var job = new Job(reader.Int64("a job's log index", 1, state.AppliedIndex), name)
+        {
+            Owner = reader.Flag("whether a job has an owner") ? StateSnapshot.ReadLabel(reader, "a job's owner") : null,
+            Schedule = StateSnapshot.ReadLabel(reader, "a schedule"),
+            Version = reader.Int64("a schedule's version", 1, state.AppliedIndex),
+            ScheduleSinceMs = ReadTime(reader, "the time at which a schedule was set"),
+            DueAfterMs = ReadTime(reader, "the time after which a job is due"),
+            SkippedToMs = ReadTime(reader, "the time up to which a job skips missed runs"),
+            NextDueMs = ReadTime(reader, "a job's next due time"),
+            IsPaused = reader.Flag("whether a job is paused"),
+            IsOnce = reader.Flag("whether a job is run by one-time commands"),
+            LastSuccessUs = reader.Int64("a job's last success", -1, state.LogTimeUs),
+            LastUsedUs = reader.Int64("the time at which a job was last used", 0, state.LogTimeUs),
+            ChangedIndex = reader.Int64("a job's last change", 1, state.AppliedIndex),
+            DueUs = reader.Int64("the time until which a replaced schedule is rejected", state.LogTimeUs, long.MaxValue),
+        };
+        int started = reader.Count("a job's number of started time ranges", StartedRunRanges.MaxRanges);
+        for (long i = 0, fromMs = 1; i < started; i++)
+        {
+            var range = new TimeRange(reader.Int64("the start of a started time range", fromMs, AccessRules.UnixMsMax),
+                ReadTime(reader, "the end of a started time range"));
+            reader.Require(range.FromMs <= range.ToMs, $"job '{name}' has the invalid time range {range.FromMs} to {range.ToMs}.");
+            job.Started.Add(range);
+            fromMs = range.ToMs + 1;
+        }
+        int replaced = reader.Count("a number of replaced schedules", JobTable.RetainedSchedules);
+        for (int i = 0; i < replaced; i++)
+            job.Replaced.Add((ulong)reader.Int64("a replaced schedule"));
+        reader.Require(!job.Replaced.Contains(job.ScheduleHash), $"the current schedule of job '{name}' is also listed as replaced.");
+        job.Run = reader.Flag("whether a job is running") ? ReadRun(state, reader) : null;
+        if (job.Run is { } run && !IsHeld(state, name, run.Token))
+            reader.Fail($"job '{name}' is running with token {run.Token}, but its lock is not held with that token.");
+        if (reader.Flag("whether a job has a waiting run"))
+            job.Waiting = ReadWaiting(state, reader);
+        int past = reader.Count("a number of past runs", JobTable.RetainedRuns);
+        for (int i = 0; i < past; i++)
+            job.Past.Add(ReadPast(state, reader));
+        return job;
+    }
+
+    private static void ReadMissedRuns(CoordinationState state, SnapshotReader reader, Job job)
+    {
+        const string IsUnknown = "whether a waiting run might have started";
+        job.UnknownUntilMs = ReadTime(reader, "the time up to which a job's runs are unknown");
+        if (job.Waiting is { } waiting)
+            job.Waiting = waiting with { IsUnknown = reader.Flag(IsUnknown) };
+        int requested = reader.Count("a job's number of requested runs", ManualRunQueue.MaxRequested);
+        for (int i = 0; i < requested; i++)
+            job.Requested.Add(ReadWaiting(state, reader) with { IsUnknown = reader.Flag(IsUnknown) });
+        int earlier = reader.Count("a number of earlier schedules", JobTable.RetainedSchedules);
+        for (int i = 0; i < earlier; i++)
+        {
+            job.Earlier.Add(new ReplacedSchedule(
+                StateSnapshot.ReadLabel(reader, "an earlier schedule"),
+                ReadTime(reader, "the time at which an earlier schedule was set"),
+                ReadTime(reader, "the time at which a schedule was replaced")));
+        }
+    }
+
+    private static WaitingRun ReadWaiting(CoordinationState state, SnapshotReader reader) =>
+        new(ReadDue(state, reader), reader.Int64("a waiting run's earliest start", 0, long.MaxValue));
+
+    private static RunKind ReadKind(CoordinationState state, SnapshotReader reader)
+    {
+        var kind = (RunKind)reader.Byte("a run's kind");
+        reader.Require(kind <= (state.FeatureLevel >= FeatureLevels.JobReruns ? RunKind.Rerun : RunKind.Manual), $"a run has the unknown kind {(int)kind}.");
+        return kind;
+    }
+
+    private static bool IsHeld(CoordinationState state, string name, long token) =>
+        state.Holdings.Find(HoldingKind.Lock, name)?.Holders.Any(part => part.Claim.Token == token) == true;
+
+    private static DueRun ReadDue(CoordinationState state, SnapshotReader reader) => new(
+        ReadTime(reader, "a run's due time"),
+        reader.Count("a run's attempt", int.MaxValue),
+        ReadKind(state, reader),
+        reader.Count("a run's failure count", int.MaxValue),
+        reader.Count("a run's loss count", int.MaxValue));
+
+    private static CurrentRun ReadRun(CoordinationState state, SnapshotReader reader) => new(
+        ReadDue(state, reader),
+        reader.Int64("a run's token", 1, state.AppliedIndex),
+        StateSnapshot.ReadLabel(reader, "a run's instance"),
+        reader.Int64("a run's start in log time", 0, state.LogTimeUs),
+        ReadTime(reader, "a run's start in Unix time"),
+        reader.Flag("whether a lost run is restarted"));
+
+    private static PastRun ReadPast(CoordinationState state, SnapshotReader reader)
+    {
+        var past = new PastRun(
+            ReadRun(state, reader),
+            reader.Int64("a run's end in log time", 0, state.LogTimeUs),
+            ReadTime(reader, "a run's end in Unix time"),
+            (RunOutcome)reader.Byte("a run's outcome"),
+            StateSnapshot.ReadLabel(reader, "a run's message"));
+        reader.Require(Enum.IsDefined(past.Outcome), $"a run has the unknown outcome {(int)past.Outcome}.");
+        return past;
+    }
+
+    private static void ReadFollowers(CoordinationState state, SnapshotReader reader, Job job)
+    {
+        int count = reader.Count("a job's number of followers", state.Sessions.Count);
+        long previousId = 0;
+        for (int i = 0; i < count; i++)
+        {
+            long id = reader.Int64("a job's follower", previousId + 1, state.AppliedIndex);
+            if (state.Sessions.Find(id) is not { } session)
+            {
+                reader.Fail($"job '{job.Name}' is followed by session {id}, which does not exist.");
+                return;
+            }
+            reader.Require(session.Jobs is null || session.Jobs.Count < JobTable.MaxFollowed, $"session {id} exceeds the limit on followed jobs.");
+            job.Followers.Add(id, new JobRegistration(
+                session, (ulong)reader.Int64("a follower's schedule"), reader.Int64("the index at which a follower registered a job", 1, state.AppliedIndex)));
+            previousId = id;
+        }
+    }
+
+    private static void ReadLost(CoordinationState state, SnapshotReader reader)
+    {
+        int count = reader.Count("the number of jobs that sessions have lost", int.MaxValue);
+        (long Id, string Name) previous = default;
+        for (int i = 0; i < count; i++)
+        {
+            long id = reader.Int64("a session that has lost a job", Math.Max(1, previous.Id), state.AppliedIndex);
+            string name = StateSnapshot.ReadName(reader, "a lost job's name", id == previous.Id ? previous.Name : null);
+            long sinceIndex = reader.Int64("the index at which a job was lost", 1, state.AppliedIndex);
+            if (state.Sessions.Find(id) is not { } session || session.Jobs?.Contains(name) == true || session.Jobs?.Count >= JobTable.MaxFollowed)
+            {
+                reader.Fail($"the record that session {id} lost job '{name}' is inconsistent.");
+                return;
+            }
+            (session.Jobs ??= new()).Set(new SessionJob(name, Job: null, sinceIndex));
+            previous = (id, name);
+        }
+    }
+
+    private static long ReadTime(SnapshotReader reader, string field) => reader.Int64(field, 0, AccessRules.UnixMsMax);
+}

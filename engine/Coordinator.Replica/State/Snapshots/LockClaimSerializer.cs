@@ -1,0 +1,213 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>
+/// Reads and writes one granted or waiting acquire request (a claim) in a snapshot, including its session or lease, its
+/// times and its resources.
+/// </summary>
+internal static class LockClaimSerializer
+{
+    /// <summary>
+    /// Returns the maximum number of permits that a valid snapshot can show as held for a resource. This can exceed the
+    /// semaphore's limit, because lowering a limit revokes no permits.
+    /// </summary>
+    public static int MaxPermitsHeld(CoordinationState state, LockResource resource) =>
+        resource.Kind == HoldingKind.Semaphore && state.FeatureLevel >= FeatureLevels.LimitChanges
+            ? Limits.PermitsMax
+            : resource.Limit;
+
+    public static void Write(LockClaim claim, int level, SnapshotWriter writer)
+    {
+        writer.Int64(claim.Id);
+        writer.Int64(claim.Session?.Id ?? 0);
+        if (claim.Lease is { } lease)
+            WriteLease(lease, level, writer);
+        writer.Int64(claim.RequestId);
+        writer.Text(claim.Label);
+        writer.Text(claim.TraceId);
+        writer.Text(claim.Value);
+        writer.Int64(claim.SinceUs);
+        writer.Int64(claim.DueUs);
+        writer.Int64(claim.MaxHoldUs);
+        writer.Int64(claim.LockDelayUs);
+        writer.Flag(claim.IsUpgrade);
+        writer.Flag(claim.IsConcurrent);
+        if (level >= FeatureLevels.KeptLocks)
+            writer.Flag(claim.IsCacheable);
+        if (level >= FeatureLevels.UpgradeableLocks)
+            writer.Flag(claim.WasUpgradeable);
+        if (level >= FeatureLevels.HoldsApart)
+            writer.Int64(claim.UpgradedRequestId);
+        if (level >= FeatureLevels.LeastHolds)
+            writer.Int64(claim.AtLeastUs);
+        if (level >= FeatureLevels.TimesOfDay)
+            writer.Int64(claim.GrantedUnixMs);
+        writer.Int64(claim.Token);
+        writer.Int64(claim.UpgradedFrom);
+        writer.Int32(claim.Parts.Count);
+        foreach (LockClaimPart part in claim.Parts)
+            Write(part, level, writer);
+    }
+
+    public static LockClaim Read(CoordinationState state, SnapshotReader reader)
+    {
+        long id = reader.Int64("a claim's log index", 1, state.AppliedIndex);
+        long sessionId = reader.Int64("a claim's session", 0, state.AppliedIndex);
+        Session? session = state.Sessions.Find(sessionId);
+        if (sessionId != 0 && session is null)
+            reader.Fail($"the claim of entry {id} belongs to session {sessionId}, which does not exist.");
+        var claim = new LockClaim(id, session)
+        {
+            Lease = session is null ? ReadLease(state, reader) : null,
+            RequestId = reader.Int64("a claim's request ID", 0, session is null ? 0 : long.MaxValue),
+            Label = StateSnapshot.ReadLabel(reader, "a claim's label"),
+            TraceId = StateSnapshot.ReadLabel(reader, "a claim's trace ID"),
+            Value = StateSnapshot.ReadLabel(reader, "a claim's value"),
+            SinceUs = reader.Int64("a claim's start time", 0, state.LogTimeUs),
+            DueUs = reader.Int64("a claim's deadline", state.LogTimeUs, long.MaxValue),
+            MaxHoldUs = reader.Int64("a maximum hold time", 0, Limits.HoldMax.Ticks / TimeSpan.TicksPerMicrosecond),
+            LockDelayUs = reader.Int64("a lock delay", 0, Limits.LockDelayMax.Ticks / TimeSpan.TicksPerMicrosecond),
+            IsUpgrade = reader.Flag("whether a claim is an upgrade"),
+            IsConcurrent = reader.Flag("whether a claim is concurrent"),
+            IsCacheable = state.FeatureLevel >= FeatureLevels.KeptLocks && reader.Flag("whether a claim is cached"),
+            WasUpgradeable = state.FeatureLevel >= FeatureLevels.UpgradeableLocks && reader.Flag("whether a claim was upgradeable"),
+            UpgradedRequestId = state.FeatureLevel >= FeatureLevels.HoldsApart ? reader.Int64("an upgraded request", 0, long.MaxValue) : 0,
+            AtLeastUs = state.FeatureLevel >= FeatureLevels.LeastHolds
+                ? reader.Int64("a minimum hold time", 0, Limits.HoldMax.Ticks / TimeSpan.TicksPerMicrosecond)
+                : 0,
+            GrantedUnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "a claim's grant time"),
+        };
+        claim.Token = reader.Int64("a token", 0, state.AppliedIndex);
+        if (!claim.IsHolding && claim.GrantedUnixMs != 0)
+            reader.Fail($"the claim of entry {id} is waiting but has a grant time.");
+        if (claim.IsHolding && claim.Token < id)
+            reader.Fail($"the claim of entry {id} was granted by the earlier entry {claim.Token}.");
+        claim.UpgradedFrom = reader.Int64("the token before an upgrade", 0, claim.IsUpgrade ? claim.Token : 0);
+        reader.Require(
+            !claim.WasUpgradeable || (claim.IsUpgrade && claim.IsHolding),
+            $"the claim of entry {id} is marked as formerly upgradeable but is not a granted upgrade.");
+        ReadParts(state, reader, claim);
+        return claim;
+    }
+
+    private static void WriteLease(LeaseTerms lease, int level, SnapshotWriter writer)
+    {
+        writer.Int64(lease.TtlUs);
+        writer.Flag(lease.Nonce is not null);
+        if (lease.Nonce is { } nonce)
+            writer.UInt128(nonce);
+        if (level >= FeatureLevels.AccessRights)
+            AccessSnapshotSection.Write(lease.Owner, level, writer);
+    }
+
+    private static LeaseTerms ReadLease(CoordinationState state, SnapshotReader reader)
+    {
+        long ttlUs = reader.Int64("a lease's TTL", CommandRules.TtlMinUs, CommandRules.TtlMaxUs);
+        UInt128? nonce = reader.Flag("whether a lease has a nonce") ? reader.UInt128("a nonce") : null;
+        if (nonce is { } known && state.Holdings.KnowsLeaseNonce(known))
+            reader.Fail("two leases have the same nonce.");
+        return new LeaseTerms(
+            ttlUs, nonce,
+            state.FeatureLevel >= FeatureLevels.AccessRights
+                ? AccessSnapshotSection.ReadPrincipal(state, reader)
+                : state.Access.PrincipalOf("", [], isOperator: false));
+    }
+
+    private static void Write(LockClaimPart part, int level, SnapshotWriter writer)
+    {
+        writer.Byte((byte)part.Resource.Kind);
+        writer.Text(part.Resource.Name);
+        writer.Byte((byte)part.Mode);
+        writer.Int32(part.Permits);
+        writer.Int64(part.Floor);
+        if (level >= FeatureLevels.HoldsApart)
+        {
+            writer.Flag(part.IsOwnOver);
+            writer.Flag(part.IsOwnShared);
+        }
+        writer.Int32(part.Reentries?.Count ?? 0);
+        foreach (Reentry reentry in part.Reentries ?? [])
+        {
+            writer.Int64(reentry.RequestId);
+            if (level >= FeatureLevels.HoldsApart)
+                writer.Flag(reentry.IsShared);
+            if (level >= FeatureLevels.HoldTimesApart)
+                writer.Int64(reentry.EndsUs);
+        }
+        writer.Flag(part.ReleaseRequest is not null);
+        if (part.ReleaseRequest is not { } asked)
+            return;
+        writer.Text(asked.Reason);
+        writer.Int64(asked.SinceUs);
+    }
+
+    private static void ReadParts(CoordinationState state, SnapshotReader reader, LockClaim claim)
+    {
+        int count = reader.Count("a claim's number of resources", Limits.ResourcesPerRequestMax);
+        for (int i = 0; i < count; i++)
+        {
+            LockClaimPart part = ReadPart(state, reader, claim);
+            foreach (LockClaimPart other in claim.Parts)
+                reader.Require(!ReferenceEquals(other.Resource, part.Resource), "a claim lists a resource twice.");
+            claim.Parts.Add(part);
+        }
+        reader.Require(count > 0, $"the claim of entry {claim.Id} has no resources.");
+        bool isAlone = claim.IsUpgrade || claim.Lease is not null || claim.Parts[0].Resource.Kind is HoldingKind.Election;
+        reader.Require(!isAlone || count == 1, $"the claim of entry {claim.Id} has several resources, but an upgrade, lease or election can have only one.");
+        reader.Require(
+            (claim.Lease is null) == (claim.Parts[0].Resource.Kind != HoldingKind.Lease),
+            $"the claim of entry {claim.Id} has lease terms that do not match its resource kind.");
+    }
+
+    private static LockClaimPart ReadPart(CoordinationState state, SnapshotReader reader, LockClaim claim)
+    {
+        var kind = (HoldingKind)reader.Byte("a resource's kind");
+        reader.Require(Enum.IsDefined(kind), $"{(int)kind} is not a valid resource kind.");
+        string name = reader.Text("a resource's name");
+        var mode = (LockMode)reader.Byte("a mode");
+        bool isOfKind = kind switch
+        {
+            HoldingKind.Semaphore => mode == LockMode.Permits,
+            HoldingKind.Lock => mode is LockMode.Exclusive or LockMode.Shared
+                || (mode == LockMode.Upgradeable && state.FeatureLevel >= FeatureLevels.UpgradeableLocks),
+            _ => mode == LockMode.Exclusive,
+        };
+        reader.Require(isOfKind, $"mode {(int)mode} is not valid for the resource kind {kind}.");
+        if (state.Holdings.Find(kind, name) is not { } resource)
+        {
+            reader.Fail($"the claim of entry {claim.Id} refers to {kind} '{name}', which does not exist.");
+            return null!;
+        }
+        int permits = reader.Count("permits", claim.IsHolding ? MaxPermitsHeld(state, resource) : resource.Limit);
+        reader.Require((permits > 0) == (mode == LockMode.Permits), $"the permit count {permits} is not valid for {kind} '{name}'.");
+        var part = new LockClaimPart(claim, resource, mode, permits)
+        {
+            Floor = reader.Int64("a token floor", claim.IsHolding ? 1 : 0, claim.Token),
+        };
+        ReadReentries(state, reader, part);
+        if (reader.Flag("whether a release was requested"))
+        {
+            part.ReleaseRequest = new PendingReleaseRequest(
+                StateSnapshot.ReadLabel(reader, "the reason for a release request"), reader.Int64("the time of a release request", 0, state.LogTimeUs));
+        }
+        return part;
+    }
+
+    private static void ReadReentries(CoordinationState state, SnapshotReader reader, LockClaimPart part)
+    {
+        bool canReenter = part.Claim.IsHolding && part.Resource.Kind == HoldingKind.Lock;
+        bool isApart = state.FeatureLevel >= FeatureLevels.HoldsApart;
+        part.IsOwnOver = isApart && reader.Flag("whether an acquire's own hold has ended");
+        part.IsOwnShared = isApart && reader.Flag("whether an acquire's own hold is shared");
+        int count = reader.Count("a number of reentrant holds", canReenter ? state.Settings.ReentriesPerHolding - (part.IsOwnOver ? 0 : 1) : 0);
+        for (int i = 0; i < count; i++)
+        {
+            long requestId = reader.Int64("a reentrant hold's request ID", 0, long.MaxValue);
+            bool isShared = isApart && reader.Flag("whether a reentrant hold is shared");
+            long endsUs = state.FeatureLevel >= FeatureLevels.HoldTimesApart ? reader.Int64("a reentrant hold's deadline", 0, long.MaxValue) : 0;
+            (part.Reentries ??= []).Add(new Reentry(requestId, isShared, endsUs));
+        }
+        reader.Require(part.Holds > 0, $"the claim of entry {part.Claim.Id} has no holds on {part.Resource.Kind} '{part.Resource.Name}'.");
+    }
+}

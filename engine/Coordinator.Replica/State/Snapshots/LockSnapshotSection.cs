@@ -1,0 +1,111 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>
+/// Reads and writes the third snapshot section. It contains the resources, ordered by kind and name, and then the
+/// granted and waiting acquire requests (claims) in log order. The queues and holder lists are rebuilt from the claims.
+/// </summary>
+internal static class LockSnapshotSection
+{
+    public static readonly HoldingKind[] Kinds = Enum.GetValues<HoldingKind>();
+
+    public static void Write(CoordinationState state, SnapshotWriter writer)
+    {
+        foreach (HoldingKind kind in Kinds)
+        {
+            writer.Int32(state.Holdings.Of(kind).Count);
+            foreach (LockResource resource in state.Holdings.Of(kind).All())
+            {
+                writer.Text(resource.Name);
+                // Write no permit limit for a resource without holders or waiters, because the next acquire request can
+                // set any limit.
+                writer.Int32(resource.IsIdle ? 0 : resource.Limit);
+                writer.Int64(resource.Delay?.DueUs ?? 0);
+            }
+        }
+        List<LockClaim> claims = state.Holdings.Claims();
+        writer.Int32(claims.Count);
+        foreach (LockClaim claim in claims)
+            LockClaimSerializer.Write(claim, state.FeatureLevel, writer);
+    }
+
+    public static void Read(CoordinationState state, SnapshotReader reader)
+    {
+        foreach (HoldingKind kind in Kinds)
+            ReadResources(state, reader, kind);
+        var held = new List<LockClaim>();
+        int count = reader.Count("the number of claims", int.MaxValue);
+        long previous = 0;
+        for (int i = 0; i < count; i++)
+        {
+            LockClaim claim = LockClaimSerializer.Read(state, reader);
+            if (claim.Id <= previous)
+                reader.Fail($"the claim of entry {claim.Id} is out of order.");
+            previous = claim.Id;
+            if (claim.IsHolding)
+                held.Add(claim);
+            else
+                RestoreWait(state, reader, claim);
+        }
+        held.Sort((x, y) => x.Token != y.Token ? x.Token.CompareTo(y.Token) : x.Id.CompareTo(y.Id));
+        foreach (LockClaim claim in held)
+            RestoreHolding(state, reader, claim);
+        SnapshotConsistencyCheck.Check(state, reader);
+    }
+
+    private static void ReadResources(CoordinationState state, SnapshotReader reader, HoldingKind kind)
+    {
+        int count = reader.Count("the number of resources", int.MaxValue);
+        string? previousName = null;
+        for (int i = 0; i < count; i++)
+        {
+            previousName = StateSnapshot.ReadName(reader, "a resource's name", previousName);
+            var resource = new LockResource(kind, previousName)
+            {
+                Limit = reader.Count("a semaphore's limit", kind == HoldingKind.Semaphore ? Limits.PermitsMax : 0),
+            };
+            long delayUntilUs = reader.Int64("the end of a lock delay", 0, long.MaxValue);
+            if (delayUntilUs != 0 && delayUntilUs < state.LogTimeUs)
+                reader.Fail($"the lock delay of {kind} '{previousName}' ends in the past.");
+            state.Holdings.Restore(resource, delayUntilUs);
+        }
+    }
+
+    private static void RestoreWait(CoordinationState state, SnapshotReader reader, LockClaim claim)
+    {
+        if (claim.Session is null)
+            reader.Fail($"the lease of entry {claim.Id} is waiting, but leases cannot wait.");
+        foreach (LockClaimPart part in claim.Parts)
+        {
+            if (claim.IsUpgrade && part.Resource.Queue.First is { Value.Claim.IsUpgrade: true })
+                reader.Fail($"two holders of '{part.Resource.Name}' are waiting for an upgrade.");
+            if (part.Resource.Queue.Count >= state.Settings.WaitersPerResource)
+                reader.Fail($"'{part.Resource.Name}' has too many waiters.");
+        }
+        state.Holdings.RestoreWait(claim, state.LogTimeUs);
+    }
+
+    private static void RestoreHolding(CoordinationState state, SnapshotReader reader, LockClaim claim)
+    {
+        if (state.Holdings.HeldBackUntilUs != 0)
+            reader.Fail($"the claim of entry {claim.Id} was granted during the grace period.");
+        foreach (LockClaimPart part in claim.Parts)
+        {
+            LockResource resource = part.Resource;
+            bool fits = part.Mode switch
+            {
+                LockMode.Exclusive => resource.Holders.Count == 0,
+                LockMode.Shared => resource.Holders.First?.Value is not { Mode: LockMode.Exclusive },
+                LockMode.Upgradeable =>
+                    resource.Holders.First?.Value is not { Mode: LockMode.Exclusive } && resource.Upgradeable is null,
+                _ => resource.PermitsHeld <= LockClaimSerializer.MaxPermitsHeld(state, resource) - part.Permits,
+            };
+            if (!fits)
+                reader.Fail($"{resource.Kind} '{resource.Name}' has incompatible holders.");
+            if (part.Mode != LockMode.Permits && claim.Session?.FirstHoldingOf(resource) is not null)
+                reader.Fail($"session {claim.Session.Id} holds '{resource.Name}' twice.");
+        }
+        state.Holdings.RestoreHolding(claim);
+    }
+}

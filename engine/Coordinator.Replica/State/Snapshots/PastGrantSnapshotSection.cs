@@ -1,0 +1,85 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>
+/// Reads and writes the snapshot section with the history of ended grants. Grants that lasted at least a second come
+/// first. The section follows the jobs, and is present only if the feature level records this history.
+/// </summary>
+internal static class PastGrantSnapshotSection
+{
+    public static void Write(CoordinationState state, SnapshotWriter writer, Action<ILargeStateSection> writeList)
+    {
+        if (state.FeatureLevel < FeatureLevels.TimesOfDay)
+            return;
+        PastGrantHistory ended = state.Holdings.Ended;
+        writer.Int64(ended.NextNumber);
+        foreach (PastGrantBuffer list in (PastGrantBuffer[])[ended.Long, ended.Short])
+        {
+            writer.Int32(list.Count);
+            writeList(list);
+        }
+    }
+
+    public static void Read(CoordinationState state, SnapshotReader reader)
+    {
+        if (state.FeatureLevel < FeatureLevels.TimesOfDay)
+            return;
+        PastGrantHistory ended = state.Holdings.Ended;
+        ended.NextNumber = reader.Int64("the number of the next ended grant", 1, long.MaxValue - 1);
+        foreach (PastGrantBuffer list in (PastGrantBuffer[])[ended.Long, ended.Short])
+        {
+            int count = reader.Count("the number of ended grants", PastGrantHistory.RetainedLongGrants + PastGrantBuffer.BlockSize);
+            long previous = 0;
+            for (int i = 0; i < count; i++)
+            {
+                PastGrant holding = ReadHolding(state, reader, previous, ended.NextNumber);
+                previous = holding.Number;
+                list.Add(holding);
+            }
+            reader.Require(list.Count == count, "the number of ended grants exceeds the retention limit.");
+        }
+    }
+
+    public static void Write(in PastGrant holding, SnapshotWriter writer)
+    {
+        writer.Int64(holding.Number);
+        writer.Byte((byte)holding.Kind);
+        writer.Byte((byte)holding.End);
+        writer.Flag(holding.IsShared);
+        writer.Int32(holding.Permits);
+        writer.Text(holding.Name);
+        writer.Int64(holding.SessionId);
+        writer.Text(holding.SessionMetadata);
+        writer.Text(holding.Label);
+        writer.Int64(holding.Token);
+        writer.Int64(holding.FromUnixMs);
+        writer.Int64(holding.ToUnixMs);
+        writer.Text(holding.EndedBy);
+    }
+
+    private static PastGrant ReadHolding(CoordinationState state, SnapshotReader reader, long previous, long next)
+    {
+        long number = reader.Int64("an ended grant's number", previous + 1, next - 1);
+        var kind = (HoldingKind)reader.Byte("an ended grant's kind");
+        var end = (HoldingEnd)reader.Byte("an ended grant's end reason");
+        if (!Enum.IsDefined(kind) || !Enum.IsDefined(end))
+            reader.Fail($"ended grant {number} has an invalid kind or end reason.");
+        return new PastGrant
+        {
+            Number = number,
+            Kind = kind,
+            End = end,
+            IsShared = reader.Flag("whether an ended grant was shared"),
+            Permits = reader.Int32("an ended grant's permit count"),
+            Name = StateSnapshot.ReadName(reader, "an ended grant's name", previous: null),
+            SessionId = reader.Int64("an ended grant's session", 0, long.MaxValue),
+            SessionMetadata = StateSnapshot.ReadLabel(reader, "an ended grant's session metadata"),
+            Label = StateSnapshot.ReadLabel(reader, "an ended grant's label"),
+            Token = reader.Int64("an ended grant's token", 0, long.MaxValue),
+            FromUnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "an ended grant's start time"),
+            ToUnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "an ended grant's end time"),
+            EndedBy = StateSnapshot.ReadLabel(reader, "the caller that ended a grant"),
+        };
+    }
+}

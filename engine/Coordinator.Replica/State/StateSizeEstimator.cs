@@ -1,0 +1,80 @@
+using System.Text;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>
+/// Estimates the snapshot size, in bytes, of the sessions, stored request results, grants, waiting requests and jobs.
+/// The estimate is not part of the replicated state. Removing an object subtracts exactly the size that was added for
+/// that object.
+/// </summary>
+internal sealed class StateSizeEstimator
+{
+    private const int SessionBytes = 80;
+    private const int RequestBytes = 100;
+    private const int ClaimBytes = 110;
+    private const int PartBytes = 50;
+    private const int ResourceBytes = 16;
+    private const int ReentryBytes = 17;
+    private const int JobBytes = 110;
+    private const int RunBytes = 50;
+    private const int PastRunBytes = 71;
+    private const int FollowerBytes = 24;
+    private const int RequestedRunBytes = 30;
+    private const int ReplacedScheduleBytes = 20;
+
+    public long Bytes { get; private set; }
+
+    public void Count(Session session) => Count(session, SessionBytes + Of(session.Metadata) + Of(session.Owner));
+
+    /// <summary>
+    /// Adds the size of a granted or waiting acquire request to the estimate, or updates that size after a change.
+    /// </summary>
+    public void Count(LockClaim claim)
+    {
+        int bytes = ClaimBytes + Of(claim.Label) + Of(claim.TraceId) + Of(claim.Value) + (claim.Lease is { } lease ? Of(lease.Owner) : 0);
+        foreach (LockClaimPart part in claim.Parts)
+        {
+            bytes += PartBytes + Of(part.Resource.Name) + (ReentryBytes * (part.Reentries?.Count ?? 0)) + Of(part.ReleaseRequest?.Reason ?? "");
+        }
+        Count(claim, bytes);
+    }
+
+    /// <summary>Adds the size of a job to the estimate, or updates that size after a change.</summary>
+    public void Count(Job job)
+    {
+        int bytes = JobBytes + Of(job.Name) + Of(job.Schedule) + Of(job.Owner ?? "")
+            + (sizeof(ulong) * (job.Replaced.Count + (2 * job.Started.Ranges.Count))) + (FollowerBytes * job.Followers.Count)
+            + (job.Run is { } run ? RunBytes + Of(run.Instance) : 0) + (RequestedRunBytes * job.Requested.Count);
+        foreach (ReplacedSchedule earlier in job.Earlier)
+            bytes += ReplacedScheduleBytes + Of(earlier.Text);
+        foreach (PastRun past in job.Past)
+            bytes += PastRunBytes + Of(past.Run.Instance) + Of(past.Message);
+        Count(job, bytes);
+    }
+
+    /// <summary>Updates the size estimate when a resource is added or removed.</summary>
+    /// <param name="times">1 if the resource is added, or -1 if it is removed.</param>
+    public void Count(LockResource resource, int times) => Bytes += times * (ResourceBytes + Of(resource.Name));
+
+    public void Forget(ExpiringItem ended) => Count(ended, 0);
+
+    /// <summary>Updates the size estimate when request results are stored or removed.</summary>
+    /// <param name="added">The number of added results, which is negative for removals.</param>
+    public void CountRequests(int added) => Bytes += (long)added * RequestBytes;
+
+    private void Count(ExpiringItem item, int bytes)
+    {
+        Bytes += bytes - item.CountedBytes;
+        item.CountedBytes = bytes;
+    }
+
+    private static int Of(Principal owner)
+    {
+        int bytes = Of(owner.Name);
+        foreach (string group in owner.Groups)
+            bytes += sizeof(int) + Of(group);
+        return bytes;
+    }
+
+    private static int Of(string text) => Encoding.UTF8.GetByteCount(text);
+}

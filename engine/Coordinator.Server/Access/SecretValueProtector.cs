@@ -1,0 +1,229 @@
+using Coordinator.Client.Rollouts;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Peers;
+using Coordinator.Server.Instances;
+using Coordinator.Silo.Http;
+using Google.Protobuf;
+using Google.Protobuf.Collections;
+
+namespace Coordinator.Server.Access;
+
+/// <summary>
+/// Encrypts secret configuration values before they are written to the Raft log, and decrypts them for authorized
+/// readers.
+/// </summary>
+/// <remarks>
+/// Once any silo has an encryption key, secret values never appear as plaintext in the log, databases, snapshots or
+/// links between silos. A server never returns ciphertext in place of a value.
+/// </remarks>
+/// <param name="keys">
+/// Returns this silo's encryption keys. The first key encrypts, and all keys can decrypt. If no silo has a key, values
+/// are stored as plaintext.
+/// </param>
+/// <param name="prefixes">The prefixes of secret configuration keys.</param>
+/// <param name="others">Returns the ids of the encryption keys that other silos use.</param>
+internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, IReadOnlyList<string> prefixes, Func<IReadOnlyList<SiloSecretKey>> others)
+{
+    private IReadOnlyList<SecretKey> Keys => keys();
+
+    private OfflineSecrets? Offline { get; init; }
+
+    public static SecretValueProtector Of(HttpInterfaceOptions options, IReadOnlyList<GroupGateway> gateways)
+    {
+        // Cache the encryption keys, and rebuild the cache when the keys in the options change while the silo runs.
+        KeysOf known = new(options.SecretKeys);
+        return new(
+            () => (known.IsMadeOf(options.SecretKeys) ? known : known = new KeysOf(options.SecretKeys)).Keys, options.SecretPrefixes,
+            () => gateways[0].SecretKeys())
+        {
+            Offline = options.Offline,
+        };
+    }
+
+    /// <summary>
+    /// Returns the secret prefixes if the command can put a secret value into the history, and otherwise null. The
+    /// group records them, so that it discards old secret values after a day.
+    /// </summary>
+    public PrefixList? PrefixesFor(Command command)
+    {
+        bool affectsSecrets = command.CompactConfig is { RetentionUs: > 0 }
+            || Overlaps(command.PutConfig?.Key ?? command.DeleteConfig?.Key ?? command.RollBackConfig?.Prefix)
+            || (command.Transaction is { } all && all.Then.Concat(all.Else).Any(one => Overlaps(one.Put?.Key ?? one.Delete?.Key ?? one.DeletePrefix?.Prefix)));
+        return affectsSecrets && Offline is null ? Describe() : null;
+    }
+
+    /// <summary>Returns the secret prefixes and the ID of the encryption key that this or another silo uses.</summary>
+    public PrefixList Describe() => new() { Prefixes = { prefixes }, KeyId = Keys is [var own, ..] ? own.Id : others() is [var other, ..] ? other.Key : 0 };
+
+    private bool Overlaps(string? name)
+    {
+        for (int i = 0; name is not null && i < prefixes.Count; i++)
+        {
+            if (name.StartsWith(prefixes[i], StringComparison.Ordinal) || prefixes[i].StartsWith(name, StringComparison.Ordinal))
+                return true;
+        }
+        return false;
+    }
+
+    public bool IsSecret(string key) => Keys.Count > 0 && IsBelowPrefix(key);
+
+    /// <summary>
+    /// Returns whether the configuration entry is secret. If this silo has no encryption key, an entry is secret if
+    /// another silo has encrypted it.
+    /// </summary>
+    public bool IsSecret(ConfigEntry entry) => Keys.Count > 0 ? IsSecret(entry.Key) : IsEncrypted(entry);
+
+    /// <summary>
+    /// Returns the command with its secret values encrypted. The original is not modified, because it may be sent
+    /// again.
+    /// </summary>
+    public Command Protect(Command command)
+    {
+        if (Keys.Count == 0 || command.OperationCase is not (Command.OperationOneofCase.PutConfig or Command.OperationOneofCase.Transaction)
+            || !PutsOf(command).Any(MustEncrypt))
+        {
+            return command;
+        }
+
+        Command protectedOne = command.Clone();
+        foreach (PutConfig put in PutsOf(protectedOne).Where(MustEncrypt))
+        {
+            put.Value = UnsafeByteOperations.UnsafeWrap(
+                Keys[0].Encrypt(put.Key, command.SessionId, command.RequestId, put.Value.Span));
+        }
+        return protectedOne;
+    }
+
+    /// <summary>
+    /// Validates a command that involves secret values. Encrypted values cannot be compared, because each write
+    /// produces different ciphertext.
+    /// </summary>
+    public (ErrorCode Code, string Message)? Check(Command command)
+    {
+        if (command.Transaction?.Compares.FirstOrDefault(
+            compare => compare.TargetCase == Compare.TargetOneofCase.Value && IsSecret(compare.Key)) is { } compared)
+        {
+            return (ErrorCode.InvalidRequest, $"The value of {compared.Key} is secret and cannot be compared. Compare its version instead.");
+        }
+        if (Keys.Count == 0 && Offline is { } offline && (offline.IsKeyInUse || offline.CopiesCiphertext))
+            return offline.CheckWithoutKey(PutsOf(command).Where(one => MustEncrypt(one) || RecordMightHaveSecrets(one)));
+        if (Keys.Count == 0 && PutsOf(command).FirstOrDefault(MustEncrypt) is { } bare)
+            return CheckWithoutKey(bare);
+        if (PutsOf(command).FirstOrDefault(put => MustEncrypt(put) && put.Value.Length > Limits.ValueBytesMax - SecretKey.Overhead) is { } put)
+        {
+            return (ErrorCode.ValueTooLarge,
+                $"The value is {put.Value.Length} bytes long, but the maximum for a secret value is {Limits.ValueBytesMax - SecretKey.Overhead} bytes.");
+        }
+        return null;
+    }
+
+    public CommandAnswer Reveal(CommandAnswer response)
+    {
+        if (response.Result?.Operations.Any(operation => IsEncrypted(operation.Entry)) != true)
+            return response;
+        CommandAnswer revealed = response.Clone();
+        return RevealAll(revealed.Result.Operations.Select(operation => operation.Entry)) is { } unreadable
+            ? new CommandAnswer { Result = new CommandResult { Error = ErrorCode.OutcomeUnknown }, Message = $"The command was applied. {unreadable.Message}" }
+            : revealed;
+    }
+
+    /// <summary>Decrypts the values in a query response.</summary>
+    /// <param name="showsSecrets">
+    /// False to leave the values of secret keys encrypted because no caller will see them.
+    /// </param>
+    public QueryAnswer Reveal(QueryAnswer response, bool showsSecrets = true)
+    {
+        bool IsShown(ConfigEntry entry) => showsSecrets || !IsSecret(entry);
+        if (!response.Entries.Any(entry => IsShown(entry) && IsEncrypted(entry)))
+            return response;
+        QueryAnswer revealed = response.Clone();
+        return RevealAll(revealed.Entries.Where(IsShown)) is { } unreadable
+            ? new QueryAnswer { Position = response.Position, Error = unreadable.Code, Message = unreadable.Message }
+            : revealed;
+    }
+
+    public WatchPage Reveal(WatchPage page)
+    {
+        if (!page.Events.Any(one => IsEncrypted(one.Entry) || IsEncrypted(one.Previous)))
+            return page;
+        WatchPage revealed = page.Clone();
+        return RevealAll(revealed.Events.SelectMany(one => new[] { one.Entry, one.Previous })) is { } unreadable
+            ? new WatchPage { Position = page.Position, Error = unreadable.Code, Message = unreadable.Message }
+            : revealed;
+    }
+
+    public static IEnumerable<PutConfig> PutsOf(Command command) => command.OperationCase switch
+    {
+        Command.OperationOneofCase.PutConfig => [command.PutConfig],
+        Command.OperationOneofCase.Transaction => PutsOf(command.Transaction.Then).Concat(PutsOf(command.Transaction.Else)),
+        _ => [],
+    };
+
+    private static IEnumerable<PutConfig> PutsOf(RepeatedField<ConfigOperation> operations) =>
+        operations.Where(operation => operation.OperationCase == ConfigOperation.OperationOneofCase.Put).Select(operation => operation.Put);
+
+    // Plaintext that looks encrypted must be encrypted too. Otherwise, a read would mistake it for a corrupt secret.
+    private bool MustEncrypt(PutConfig put) =>
+        HasPrefix(put.Key) || (IsBelowPrefix(put.Key) && RecordMightHaveSecrets(put)) || SecretKey.IsEncrypted(put.Value.Span);
+
+    /// <summary>
+    /// Returns whether a put writes rollout data that might contain a secret. Other records stay plaintext, so that a
+    /// rollout can be dropped without the key. The reason for an automatic drop can quote any setting.
+    /// </summary>
+    private bool RecordMightHaveSecrets(PutConfig put) => ReleaseNames.IsRelease(put.Key) && !EmptyRolloutMarker.IsMarker(put.Key)
+        && (StoredRollout.IsDraftKey(put.Key) || StoredRollout.Read(put.Key, put.Value.Span) is not { } record
+            || record.Reason?.StartsWith("by ", StringComparison.Ordinal) == false
+            || record.Changes.Any(change => (change.Before ?? change.After) is not null && (change.LacksPreviousValue || HasPrefix(change.Key))));
+
+    private bool HasPrefix(string key) => prefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
+
+    // A settings rollout can contain secret values, so it counts as secret whenever any silo has an encryption key.
+    private bool IsBelowPrefix(string key) => HasPrefix(key) || (ReleaseNames.IsRelease(key) && (Keys.Count > 0 || others().Count > 0));
+
+    /// <summary>
+    /// Validates a write of a secret value on a silo that has no encryption key. If another silo has a key, the result
+    /// is <c>StorageUnavailable</c>, which makes the .NET client try another silo.
+    /// </summary>
+    private (ErrorCode Code, string Message)? CheckWithoutKey(PutConfig put) => others() is [var other, ..]
+        ? (ErrorCode.StorageUnavailable,
+            $"This server has no encryption key and would store the secret value of {put.Key} as plaintext. "
+            + $"Configure it with the key file of server {other.Silo}.")
+        : SecretKey.IsEncrypted(put.Value.Span)
+            ? (ErrorCode.InvalidRequest, $"The value of {put.Key} cannot be stored because it begins with the bytes that mark an encrypted value.")
+            : null;
+
+    private static bool IsEncrypted(ConfigEntry? entry) => entry is not null && SecretKey.IsEncrypted(entry.Value.Span);
+
+    /// <summary>Decrypts the entries in place.</summary>
+    /// <returns>Null on success, otherwise an error that names the unreadable value.</returns>
+    private (ErrorCode Code, string Message)? RevealAll(IEnumerable<ConfigEntry?> entries)
+    {
+        if (entries.FirstOrDefault(entry => !TryReveal(entry)) is not { } unreadable)
+            return null;
+        if (Keys.Count == 0 && Offline is not null)
+            return Offline.CheckRead(unreadable.Key);
+        uint id = SecretKey.IdOf(unreadable.Value.Span);
+        bool isKnownElsewhere = Keys.All(key => key.Id != id) && others().Any(other => other.Key == id);
+        return (isKnownElsewhere ? ErrorCode.StorageUnavailable : ErrorCode.Internal,
+            $"The secret value of {unreadable.Key} cannot be decrypted. This server lacks the key that encrypted it, or the value was altered.");
+    }
+
+    private bool TryReveal(ConfigEntry? entry)
+    {
+        if (!IsEncrypted(entry))
+            return true;
+        uint id = SecretKey.IdOf(entry!.Value.Span);
+        if (Keys.FirstOrDefault(key => key.Id == id)?.Decrypt(entry.Key, entry.Value.Span) is not { } value)
+            return false;
+        entry.Value = UnsafeByteOperations.UnsafeWrap(value);
+        return true;
+    }
+
+    private sealed class KeysOf(IReadOnlyList<ReadOnlyMemory<byte>> given)
+    {
+        public IReadOnlyList<SecretKey> Keys { get; } = [.. given.Select(key => new SecretKey(key.Span))];
+
+        public bool IsMadeOf(IReadOnlyList<ReadOnlyMemory<byte>> others) => ReferenceEquals(given, others);
+    }
+}

@@ -1,0 +1,363 @@
+using System.Runtime.CompilerServices;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Grains.Backup;
+using Coordinator.Server.Http;
+using Coordinator.Server.Rollouts;
+using Coordinator.Server.Telemetry;
+using Coordinator.Silo.Http;
+
+namespace Coordinator.Server.Access;
+
+/// <summary>
+/// Validates client requests and forwards them to their Raft group. Requests of all protocols pass through this class.
+/// </summary>
+/// <remarks>
+/// A request reaches a group only if it passes the shared validation rules, belongs to that group and carries its
+/// caller's identity. Every failure becomes a response with an error code, except cancellation by a caller that has
+/// disconnected.
+/// </remarks>
+/// <param name="gateways">One gateway per group, ordered by group number.</param>
+/// <param name="options">
+/// The interface options. They are required, so that no client can bypass the encryption of secret values or the
+/// validation of configuration changes.
+/// </param>
+/// <param name="quota">The request rate limit, or null for no limit.</param>
+/// <param name="watches">The limit on open watches, or null for no limit.</param>
+internal sealed class ValidatingGateway(
+    IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, ILogger logger, AccessRejections? rejections = null, RequestRateLimiter? quota = null,
+    WatchQuota? watches = null)
+{
+    private readonly SecretValueProtector _secrets = SecretValueProtector.Of(options, gateways);
+
+    /// <summary>The number of Raft groups.</summary>
+    public int Groups => gateways.Count;
+
+    public IReadOnlyList<GroupGateway> Gateways => gateways;
+
+    /// <summary>
+    /// Returns whether the configuration key is secret. The value of a secret key is returned only to a caller that
+    /// requests that exact key.
+    /// </summary>
+    public bool IsSecret(string key) => _secrets.IsSecret(key);
+
+    /// <inheritdoc cref="IsSecret(string)"/>
+    public bool IsSecret(ConfigEntry entry) => _secrets.IsSecret(entry);
+
+    /// <summary>Returns whether a key is under a secret prefix, even if no encryption key is configured.</summary>
+    public bool HasSecretPrefix(string key) => options.SecretPrefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
+
+    /// <summary>Returns the number of watches that the identity has open on this silo.</summary>
+    public int WatchesOf(string identity) => watches?.OpenOf(identity) ?? 0;
+
+    /// <summary>Validates, routes and executes a request.</summary>
+    /// <param name="requestedGroup">
+    /// The Raft group that the request specifies, or null to derive the group from the resource names or keys in the
+    /// request.
+    /// </param>
+    /// <param name="isCounted">
+    /// False if this call is part of a request that was already charged to the caller's quota.
+    /// </param>
+    public Task<CommandAnswer> ExecuteAsync(
+        int? requestedGroup, Command command, Caller caller, CancellationToken abandoned, bool isCounted = true)
+    {
+        // Overwrite the caller name and identity that the client sent, because a client must not choose its own
+        // identity.
+        command.Caller = AccessRules.RecordedName(caller.Identity);
+        command.Identity = caller.Identity;
+        // Describe the client only in commands that the audit log can record, to keep frequent log entries small.
+        command.Client = command is { SessionId: 0, CreateSession: null, AcquireLease: null, RenewLease: null, ReleaseLease: null } ? caller.Client : "";
+        command.AuditAction = command.RollBackConfig is null ? RolloutRecordSanitizer.StepOf(command) : AuditAction.Rollback;
+        command.SecretPrefixes = _secrets.PrefixesFor(command);
+        return RequestMetrics.MeasureAsync(
+            RequestMetrics.Begin(), command.OperationCase,
+            ExecuteCheckedAsync(requestedGroup, command, caller, isCounted, abandoned), response => response.Result.Error);
+    }
+
+    /// <inheritdoc cref="ExecuteAsync"/>
+    /// <param name="showsSecrets">False if the values of secret keys will not be shown to any caller.</param>
+    public Task<QueryAnswer> QueryAsync(
+        int? requestedGroup, Query query, Caller caller, CancellationToken abandoned, bool showsSecrets = true, bool isCounted = true)
+    {
+        query.Identity = caller.Identity;
+        return RequestMetrics.MeasureAsync(
+            RequestMetrics.Begin(), query.QueryCase,
+            QueryCheckedAsync(requestedGroup, query, caller, showsSecrets, isCounted, abandoned), response => response.Error);
+    }
+
+    private Task<CommandAnswer> ExecuteCheckedAsync(
+        int? requestedGroup, Command command, Caller caller, bool isCounted, CancellationToken abandoned) =>
+        RequestAsync(
+            (caller.WriteRejection ?? CommandRules.CheckFromClient(command) ?? _secrets.Check(command)
+                ?? (isCounted ? quota?.Take(caller, command.OperationCase) : null)) is { } rejection
+                ? new GroupRoute(0, rejection)
+                : GroupRules.Route(command, requestedGroup, Groups),
+            async group =>
+            {
+                Command proposed = RolloutRecordSanitizer.AreIn(command)
+                    ? await new RolloutRecordSanitizer(this, caller, abandoned).CorrectAsync(command, group.Group)
+                    : command;
+                proposed = _secrets.Protect(proposed);
+                CommandAnswer response = options.CheckedPrefixes.Count > 0 || command.Validate || command.ValidationBasis is not null
+                    ? await SettingsWriteValidator.ExecuteAsync(this, group, options.CheckedPrefixes, command, proposed, caller, abandoned)
+                    : await group.ExecuteAsync(proposed, abandoned);
+                rejections?.Note(caller, command.OperationCase, response.Result.Error);
+                if (response.Result.Quota is { } quota)
+                    RequestMetrics.RejectedByQuota(QuotaJson.NameOf(quota.Kind));
+                if (response.Result.Error == ErrorCode.PermissionDenied)
+                    return new CommandAnswer(response) { Message = PermissionDeniedMessage.Of(caller, command) };
+                return _secrets.Reveal(response);
+            },
+            (code, message) => new CommandAnswer { Result = new CommandResult { Error = code }, Message = message },
+            e =>
+            {
+                logger.CommandFailed(e, command.OperationCase);
+                // The command may have been proposed to the Raft log before the failure, so its outcome is unknown
+                // (safety rule 15).
+                return (ErrorCode.OutcomeUnknown,
+                    "An internal server error occurred while processing the command. The command may or may not have been applied.");
+            },
+            abandoned);
+
+    private Task<QueryAnswer> QueryCheckedAsync(
+        int? requestedGroup, Query query, Caller caller, bool showsSecrets, bool isCounted, CancellationToken abandoned) => RequestAsync(
+        (QueryRules.Check(query) ?? (isCounted ? quota?.Take(caller) : null)) is { } rejection
+            ? new GroupRoute(0, rejection)
+            : GroupRules.Route(query, requestedGroup, Groups),
+        async group =>
+        {
+            QueryAnswer response = await group.QueryAsync(query, abandoned);
+            // Do not record a denied request to list settings rollouts. Such denials are expected. An application
+            // routinely lists the rollouts under the parent prefixes of its settings, even without permission to read
+            // them.
+            if (query.ListConfig is not { } list || !ReleaseNames.IsRelease(list.Prefix))
+                rejections?.Note(caller, query.QueryCase, response.Error);
+            if (response.Error == ErrorCode.PermissionDenied)
+                return new QueryAnswer(response) { Message = PermissionDeniedMessage.Of(caller, query) };
+            return _secrets.Reveal(response, showsSecrets);
+        },
+        (code, message) => new QueryAnswer { Error = code, Message = message },
+        e =>
+        {
+            logger.QueryFailed(e, query.QueryCase);
+            return (ErrorCode.Internal, "An internal server error occurred while processing the query.");
+        },
+        abandoned);
+
+    public Task<KeepAliveAnswer> KeepAliveAsync(int group, long sessionId, Caller caller, CancellationToken abandoned) => RequestAsync(
+        new GroupRoute(
+            group, sessionId > 0 && GroupRules.Check(group, Groups) is null ? caller.WriteRejection : (ErrorCode.InvalidRequest, "")),
+        async gateway =>
+        {
+            KeepAliveAnswer response = await gateway.KeepAliveAsync(
+                new SessionKeepAlive { SessionId = sessionId, Identity = caller.Identity }, abandoned);
+            // Hide the existence of a session from every caller except its owner.
+            if (response.Error == ErrorCode.PermissionDenied)
+                response.Error = ErrorCode.SessionNotFound;
+            return response;
+        },
+        (code, _) => new KeepAliveAnswer { SessionId = sessionId, Error = code },
+        e =>
+        {
+            logger.KeepAliveFailed(e, sessionId);
+            return (ErrorCode.OutcomeUnknown, "");
+        },
+        abandoned);
+
+    /// <summary>
+    /// Starts a watch and streams its events in batches. A batch that carries an error is the last one.
+    /// </summary>
+    /// <inheritdoc cref="ExecuteAsync"/>
+    public IAsyncEnumerable<WatchPage> WatchAsync(int? requestedGroup, Watch watch, Caller caller, CancellationToken abandoned) =>
+        WatchAsync(requestedGroup, watch, caller, isNew: true, abandoned);
+
+    /// <summary>
+    /// Continues an established watch and streams its further batches of events. The watch is not charged to the
+    /// caller's quotas again, and it stays open while the group has no leader.
+    /// </summary>
+    /// <param name="next">
+    /// The watch request, with the position at which to continue. This method does not modify it.
+    /// </param>
+    public async IAsyncEnumerable<WatchPage> ResumeWatchAsync(int group, Watch next, Caller caller, [EnumeratorCancellation] CancellationToken abandoned)
+    {
+        bool isUnserved;
+        do
+        {
+            isUnserved = false;
+            bool isFirst = true;
+            await foreach (WatchPage page in WatchAsync(group, next.Clone(), caller, isNew: false, abandoned))
+            {
+                // Retry if the first batch reports `NoQuorum`, because an established watch must stay open while the
+                // group has no leader. The group gateway treats the resumed watch as a new watch, and fails it if no
+                // leader is found within the request timeout.
+                isUnserved = isFirst && page.Error == ErrorCode.NoQuorum;
+                isFirst = false;
+                if (!isUnserved)
+                    yield return page;
+            }
+        }
+        while (isUnserved);
+    }
+
+    private async IAsyncEnumerable<WatchPage> WatchAsync(
+        int? requestedGroup, Watch watch, Caller caller, bool isNew, [EnumeratorCancellation] CancellationToken abandoned)
+    {
+        watch.Identity = caller.Identity;
+        GroupRoute route = (WatchRules.Check(watch) ?? (isNew ? quota?.Take(caller) : null)) is { } rejection
+            ? new GroupRoute(0, rejection)
+            : GroupRules.Route(watch, requestedGroup, Groups);
+        IAsyncEnumerator<WatchPage>? pages = null;
+        bool isCounted = false;
+        try
+        {
+            if (isNew && route.Refusal is null && watches is not null && WatchQuota.IsCounted(watch))
+            {
+                if (await AskForPageAsync(EnterAsync) is { } rejected)
+                {
+                    yield return rejected;
+                    yield break;
+                }
+                isCounted = true;
+            }
+            while (await NextPageAsync() is { } page)
+            {
+                rejections?.Note(caller, watch.WatchCase, page.Error);
+                yield return page.Error == ErrorCode.PermissionDenied
+                    ? new WatchPage(page) { Message = PermissionDeniedMessage.Of(caller, watch) }
+                    : page;
+                if (page.Error != ErrorCode.Ok)
+                    yield break;
+            }
+        }
+        finally
+        {
+            if (isCounted)
+                watches!.Leave(caller.Identity, watch);
+            if (pages is not null)
+                await pages.DisposeAsync();
+        }
+
+        async Task<WatchPage?> EnterAsync(GroupGateway group)
+        {
+            if (await watches!.EnterAsync(group, caller.Identity, watch, abandoned) is not { } exceeded)
+                return null;
+            RequestMetrics.RejectedByQuota(QuotaJson.NameOf(exceeded.Kind));
+            return new WatchPage { Error = ErrorCode.QuotaExceeded, Message = QuotaRules.Describe(exceeded), Quota = exceeded };
+        }
+
+        Task<WatchPage?> NextPageAsync() => AskForPageAsync(async group =>
+        {
+            pages ??= group.WatchAsync(watch, abandoned).GetAsyncEnumerator(abandoned);
+            return !await pages.MoveNextAsync() ? null : _secrets.Reveal(pages.Current);
+        });
+
+        Task<WatchPage?> AskForPageAsync(Func<GroupGateway, Task<WatchPage?>> ask) => RequestAsync(
+            route,
+            ask,
+            (code, message) => new WatchPage { Error = code, Message = message },
+            e =>
+            {
+                logger.WatchFailed(e, watch.WatchCase);
+                return (ErrorCode.Internal, "An internal server error occurred while processing the watch.");
+            },
+            abandoned);
+    }
+
+    public Task<SavedGroup> SaveAsync(int group, Caller caller, CancellationToken abandoned) => RequestAsync(
+        new GroupRoute(group, caller.WriteRejection ?? GroupRules.Check(group, Groups)),
+        async gateway => await gateway.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned) is { } rejection
+            ? new SavedGroup(RecordRejection(caller, "Snapshot", rejection.Error), MessageOf(caller, rejection), null)
+            : await gateway.SaveAsync(group, abandoned),
+        (code, message) => new SavedGroup(code, message, null),
+        e =>
+        {
+            logger.SaveFailed(e, group);
+            return (ErrorCode.Internal, "An internal server error occurred while taking the snapshot.");
+        },
+        abandoned);
+
+    /// <summary>
+    /// Handles a cluster administration request. Any caller that has passed the authentication step can list the peers,
+    /// even without a quorum. Changes require the administer permission.
+    /// </summary>
+    /// <param name="isCounted">
+    /// False if this call is part of a request that was already charged to the caller's quota.
+    /// </param>
+    public Task<ClusterAnswer> AdministerAsync(ClusterRequest request, Caller caller, CancellationToken abandoned, bool isCounted = true) => RequestAsync(
+        new GroupRoute(
+            request.Group,
+            ClusterRules.Check(request) ?? GroupRules.Check(request.Group, Groups)
+                ?? (request is { Describe: null, FindInstances: null } ? caller.WriteRejection : null)
+                ?? (isCounted ? quota?.Take(caller, request.RequestCase) : null)),
+        async group => request.ReportInstance is not null || request.FindInstances is not null
+            ? await RequestInstancesAsync(group, request, caller, abandoned)
+            : request.RequestCase != ClusterRequest.RequestOneofCase.Describe
+                && await group.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned) is { } rejection
+                    ? new ClusterAnswer
+                    {
+                        Error = RecordRejection(caller, request.RequestCase.ToString(), rejection.Error),
+                        Message = MessageOf(caller, rejection),
+                    }
+                    : await group.AdministerAsync(request, abandoned),
+        (code, message) => new ClusterAnswer { Error = code, Message = message },
+        e =>
+        {
+            logger.AdministrationFailed(e, request.RequestCase);
+            return (ErrorCode.OutcomeUnknown,
+                "An internal server error occurred while processing the request. The request may or may not have been applied, and it is safe to retry.");
+        },
+        abandoned);
+
+    /// <summary>
+    /// Handles a request to report or list the application instances that use the settings under a key prefix. The
+    /// caller needs permission to read those settings. If the response shows that instances cannot run with the new
+    /// values of a settings rollout, this silo cancels that rollout.
+    /// </summary>
+    private async Task<ClusterAnswer> RequestInstancesAsync(GroupGateway group, ClusterRequest request, Caller caller, CancellationToken abandoned)
+    {
+        ClusterAnswer response = await new InstanceReportHandler(this, group, caller, rejections, abandoned).ExecuteAsync(request);
+        if (response.Instances is { Failed.Count: > 0 } reports)
+        {
+            FailedRelease[] failed = [.. reports.Failed];
+            reports.Failed.Clear();
+            await FailedRolloutCanceler.DropAsync(this, failed, logger, abandoned);
+        }
+        return response;
+    }
+
+    /// <summary>Returns the message for a failed authorization.</summary>
+    /// <param name="rejection">The result of a check for the administer permission.</param>
+    private static string MessageOf(Caller caller, QueryAnswer rejection) =>
+        rejection.Error == ErrorCode.PermissionDenied ? PermissionDeniedMessage.OfAdministration(caller) : rejection.Message;
+
+    private ErrorCode RecordRejection(Caller caller, string what, ErrorCode code)
+    {
+        rejections?.Note(caller, what, code);
+        return code;
+    }
+
+    /// <summary>Runs a request against its group and converts rejections and exceptions to error responses.</summary>
+    /// <param name="reject">Creates an error response.</param>
+    /// <param name="explain">Logs an exception and returns the error to report to the client.</param>
+    private async Task<TResponse> RequestAsync<TResponse>(
+        GroupRoute route, Func<GroupGateway, Task<TResponse>> ask, Func<ErrorCode, string, TResponse> reject,
+        Func<Exception, (ErrorCode Code, string Message)> explain, CancellationToken abandoned)
+    {
+        if (route.Refusal is { } rejection)
+            return reject(rejection.Code, rejection.Message);
+        try
+        {
+            return await ask(gateways[route.Group]);
+        }
+        // A step that precedes the request has failed, such as the validation of a setting.
+        catch (Client.CoordinatorException e)
+        {
+            return reject(e.Code, e.Message);
+        }
+        catch (Exception e) when (!(e is OperationCanceledException && abandoned.IsCancellationRequested))
+        {
+            (ErrorCode code, string message) = explain(e);
+            return reject(code, message);
+        }
+    }
+}

@@ -1,0 +1,64 @@
+using Coordinator.Client.Connection;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Peers.Threads;
+using Coordinator.Server.Access;
+using Coordinator.Server.Wire;
+using Coordinator.Silo.Http;
+
+namespace Coordinator.Server.Instances;
+
+/// <summary>
+/// An in-memory connection between the application's client and the silo in the same process. A dedicated thread serves
+/// it, so the primary instance keeps its own locks while the application blocks the thread pool.
+/// </summary>
+internal static class InProcessConnection
+{
+    /// <summary>Opens a connection.</summary>
+    /// <param name="gateways">One gateway per Raft group, ordered by group number.</param>
+    /// <param name="options">
+    /// Provides the encryption keys and the key prefixes whose changes must be validated. The limits in these options
+    /// are ignored, because they apply only to remote clients.
+    /// </param>
+    /// <param name="stopping">
+    /// A token that is canceled when the silo stops. The cancellation notifies the client.
+    /// </param>
+    /// <returns>The client's end of the connection.</returns>
+    public static IMessageChannel Open(
+        IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, CancellationToken stopping)
+    {
+        MemoryChannel channel = new();
+        // The connection logs its own failure, and ends when either side closes it.
+        _ = SingleThreadContext.RunAsync("Coordinator own client", () => ServeAsync(channel, gateways, options, clusterId, log, stopping));
+        return channel.OtherEnd;
+    }
+
+    /// <summary>Serves a client that has the permissions of the application itself.</summary>
+    public static async Task ServeAsync(
+        IMessageChannel channel, IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, CancellationToken stopping)
+    {
+        ValidatingGateway gateway = new(gateways, options, log);
+        string id = Guid.NewGuid().ToString();
+        Welcome welcome = new()
+        {
+            ClusterId = clusterId.ToString(),
+            Groups = gateway.Groups,
+            SiloId = id,
+            ProtocolVersion = Limits.ProtocolVersion,
+        };
+        WireSettings settings = new(gateway, welcome, new HttpInterfaceOptions(), SingleThreadTimeProvider.Instance, log);
+        try
+        {
+            using WireConnection connection = new(channel, settings, id, Caller.Application);
+            await connection.RunAsync(stopping);
+        }
+        catch (Exception e)
+        {
+            log.WireFailed(e, id);
+        }
+        finally
+        {
+            channel.Abort();
+        }
+    }
+}

@@ -1,0 +1,257 @@
+using System.Diagnostics;
+using System.Net;
+using Coordinator.InApplication;
+using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
+using Coordinator.Replica.Failover;
+using Coordinator.Server.Access;
+using Coordinator.Server.Hosts;
+using Coordinator.Server.Instances.Streams;
+using Coordinator.Server.Orleans;
+using Coordinator.Silo.Http;
+using Npgsql;
+
+namespace Coordinator.Server.Instances;
+
+/// <summary>The host that currently serves the application.</summary>
+/// <param name="Bootstrapped">Completes with the cluster id when it is known.</param>
+/// <param name="Address">The address for other instances, or null if they communicate through the database.</param>
+/// <param name="Ending">Canceled before the host stops.</param>
+internal sealed record RunningHost(SiloHost Host, Task<Guid> Bootstrapped, IPAddress? Address, CancellationToken Ending)
+{
+    /// <summary>The route to the primary instance, or null if the instances communicate through the database.</summary>
+    public PrimaryRoute? Route { get; } = (Host as OrleansHost)?.Services.GetService<PrimaryRoute>();
+
+    public bool IsReady => Bootstrapped.IsCompletedSuccessfully && (Host.IsReady || Route is { IsOverridden: true });
+
+    /// <summary>The reason why the database recently rejected a connection of the peer, or null.</summary>
+    public string? RecentRejection => Host.DatabaseHealth?.RecentRejection;
+}
+
+/// <summary>
+/// Runs an application instance's silo in the cluster's current connection mode. The instances either connect directly
+/// with Orleans or exchange messages through the database. When one instance changes the mode, all instances switch to
+/// it.
+/// </summary>
+/// <param name="isResettable">
+/// Whether to accept a database that was emptied or recreated, as developers and tests often do.
+/// </param>
+/// <param name="serve">Makes a host available to the application until the host fails or must stop.</param>
+/// <param name="report">Receives the failures that a host survives.</param>
+internal sealed class InstanceSiloRunner(
+    InstanceOptions options, HttpInterfaceOptions interfaces, InstanceDatabase database, bool isResettable, ILoggerFactory loggers,
+    Func<RunningHost, CancellationTokenSource, Task> serve, Action<InstanceFailure> report, CancellationToken stopping)
+{
+    /// <summary>
+    /// The first port to try when looking for a free silo port. It differs from the default Orleans port, because the
+    /// application might start its own Orleans silo on that port later.
+    /// </summary>
+    private const int FirstPort = 17_400;
+
+    private readonly CommittedPositionCache _committedPositionCache = new();
+    private readonly ILogger _log = loggers.CreateLogger(InstanceLog.Category);
+    private readonly ConnectionMode _mode = new(options, loggers.CreateLogger(InstanceLog.Category));
+    private readonly Lazy<string?> _folder = new(
+        () => InstanceFolder.Choose(options, database.ConnectionString, loggers.CreateLogger(InstanceLog.Category)), LazyThreadSafetyMode.PublicationOnly);
+    private ClusterLossGuard? _guard;
+    private TimeSpan _admittedAt;
+    private volatile RunningHost? _running;
+
+    /// <summary>The session TTL of the application's client. A short TTL speeds up failure detection.</summary>
+    public TimeSpan SessionTtl { get; init; } = TimeSpan.MaxValue;
+
+    private TimeSpan HeartbeatTimeout => FailoverTimeouts.OfInstance(SessionTtl);
+
+    /// <summary>
+    /// Runs the silo until the instances switch to the other connection mode, or until the database loses the cluster.
+    /// </summary>
+    /// <exception cref="Exception">The silo could not start or failed.</exception>
+    public async Task RunAsync()
+    {
+        string? shared = _folder.Value;
+        using DataFolder? folder = shared is null ? null : DataFolder.OpenAdditional(shared).Folder;
+        ServerOptions silo = ServerOptionsFor(folder, shared);
+        ClusterLossGuard guard = _guard ??= new ClusterLossGuard(database, silo.DurabilityMarker, isResettable, _log);
+        await using NpgsqlDataSource tables = database.OpenTables();
+        await using SiloTlsKeys keys = await AdmitAsync(guard, tables);
+        database.Tables = tables;
+        using CancellationTokenSource lost = new(), ended = new();
+        async Task WatchAsync()
+        {
+            await guard.WaitForLossAsync(keys, () => _running is { IsReady: true }, ended.Token);
+            await lost.CancelAsync();
+        }
+
+        // The watch also covers the shutdown, which would otherwise wait for a database that was just emptied.
+        Task watching = WatchAsync();
+        try
+        {
+            await guard.RepairAsync(tables, stopping);
+            await RunHostsAsync(keys, tables, silo, lost.Token);
+        }
+        catch (Exception) when (!stopping.IsCancellationRequested)
+        {
+            // After a loss, the failure is only a symptom. The next call recovers or reports the cause.
+            if (!lost.IsCancellationRequested && !await guard.IsLostAsync(keys, stopping))
+                throw;
+        }
+        finally
+        {
+            await ended.CancelAsync();
+            await watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            database.Tables = null;
+        }
+    }
+
+    private async Task<SiloTlsKeys> AdmitAsync(ClusterLossGuard guard, NpgsqlDataSource tables)
+    {
+        try
+        {
+            await guard.AdmitAsync(tables, stopping);
+            _admittedAt = Stopwatch.GetElapsedTime(0);
+            return await SiloTlsKeys.OpenAsync(tables, TimeProvider.System, stopping);
+        }
+        catch (Exception e) when (database.Explain(e) is var explained && explained != e)
+        {
+            throw explained;
+        }
+    }
+
+    private async Task RunHostsAsync(SiloTlsKeys keys, NpgsqlDataSource tables, ServerOptions silo, CancellationToken lost)
+    {
+        using QuietLoggerFactory quiet = new(loggers, isResettable);
+        Task direct = Task.CompletedTask;
+        try
+        {
+            if (!await _mode.IsThroughDatabaseAsync(tables, _guard!.IsNewCluster, stopping))
+            {
+                direct = await RunDirectlyAsync(keys, tables, silo, quiet, lost);
+                if (!await _mode.IsThroughDatabaseAsync(tables, isNewCluster: false, stopping))
+                    return;
+            }
+            direct = ReleaseAfterAsync(direct, keys, tables);
+            using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(stopping, lost);
+            await using DatabaseTransportHost host = new(
+                database, silo, HeartbeatTimeout, cancellationToken => _guard!.IsLostAsync(keys, cancellationToken), report, quiet);
+            await ServeAsync(host, host.Bootstrapped, address: null, ending);
+        }
+        finally
+        {
+            await direct;
+        }
+    }
+
+    /// <summary>Closes the connection that only the Orleans silo needs, after that silo has stopped.</summary>
+    private static async Task ReleaseAfterAsync(Task siloStopped, SiloTlsKeys keys, NpgsqlDataSource tables)
+    {
+        await siloStopped;
+        await keys.StopRenewingAsync();
+        tables.Clear();
+    }
+
+    private async Task ServeAsync(SiloHost host, Task<Guid> bootstrapped, IPAddress? address, CancellationTokenSource ending)
+    {
+        RunningHost running = _running = new RunningHost(host, _guard!.AcceptAsync(bootstrapped, ending.Token), address, ending.Token);
+        Task tools = ToolConnectionAcceptor.AcceptAsync(database, running, interfaces, _log);
+        await using SecretPrefixRecorder secrets = new(() => running.IsReady ? host.Groups : null, interfaces, _log);
+        try
+        {
+            await serve(running, ending);
+        }
+        finally
+        {
+            _running = null;
+            await ending.CancelAsync();
+            await tools;
+            await ((Task)running.Bootstrapped).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Runs the silo with direct connections between instances.</summary>
+    /// <returns>
+    /// A task that represents the shutdown of the host. If the cluster has switched to communication through the
+    /// database, the shutdown is still in progress when this method returns. The caller can start the new host without
+    /// waiting for the shutdown.
+    /// </returns>
+    private async Task<Task> RunDirectlyAsync(SiloTlsKeys keys, NpgsqlDataSource tables, ServerOptions silo, ILoggerFactory quiet, CancellationToken lost)
+    {
+        IPAddress address = options.Address ?? await InstanceAddress.TowardsAsync(database.ConnectionString, stopping);
+        DirectModeMonitor monitor = new(tables, keys, address, () => _running is { IsReady: true }, report, _log);
+        OrleansHostOptions orleans = new()
+        {
+            Address = address,
+            SiloPort = ChoosePort(),
+            DataSource = database.DataSource,
+            Tables = tables,
+            Configure = builder =>
+            {
+                ExceptionSafeLogger log = new(_log);
+                InstanceHeartbeat.AddTo(builder, HeartbeatTimeout, _admittedAt, tables, monitor.ReportSwitch, database.Invitations, log);
+                LowFootprintOrleans.Configure(builder);
+                StreamServer.AddTo(builder, keys, interfaces, log);
+            },
+            RenewsStorage = true,
+            HeartbeatTimeout = HeartbeatTimeout,
+            DatabaseLost = lost,
+            Secure = keys.Use,
+            FirstPort = FirstPort,
+            HasGateway = false,
+            ListensEverywhere = options.Address is not null,
+        };
+        using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(stopping, lost);
+        Task following = monitor.RunAsync(ending);
+        OrleansHost? host = null;
+        try
+        {
+            host = await OrleansHost.StartAsync(
+                database.ConnectionString, silo, orleans, url: null, restore: null, _ => { }, quiet, ending.Token);
+            await ServeAsync(host, host.Bootstrapped, address, ending);
+        }
+        catch (Exception) when (monitor.Switched.IsCompleted && !stopping.IsCancellationRequested)
+        {
+            return host?.DisposeAsync().AsTask() ?? Task.CompletedTask;
+        }
+        catch when (host is not null)
+        {
+            await host.DisposeAsync();
+            throw;
+        }
+        finally
+        {
+            await ending.CancelAsync();
+            await following;
+        }
+        await host.DisposeAsync();
+        return Task.CompletedTask;
+    }
+
+    private ServerOptions ServerOptionsFor(DataFolder? folder, string? shared) => new()
+    {
+        DataFolder = folder?.Path,
+        DurabilityMarker = new()
+        {
+            Folder = InstanceFolder.MarkersIn(shared),
+            TrustStorage = options.TrustStorage,
+            AcceptsReset = isResettable,
+            Memory = _committedPositionCache,
+        },
+        // Use a single Raft peer. All peers would share one database, so more peers would multiply the writes without
+        // tolerating any additional failure.
+        Peers = 1,
+        IsCompact = true,
+        AllowFsyncOff = options.AllowFsyncOff,
+        // Pass the encryption keys to the silo, so that the silo announces its key ID to the other instances. An
+        // instance that has no key then rejects writes of secret values instead of storing the values as plaintext.
+        Interfaces = interfaces,
+    };
+
+    private int ChoosePort()
+    {
+        if (options.Port == 0 || ListenAddress.IsFree(new IPEndPoint(IPAddress.Any, options.Port)))
+            return options.Port;
+        if (!options.IsPortFromConfiguration)
+            throw new InvalidOperationException($"Port {options.Port} is already in use on this machine. Each instance on a machine needs its own port.");
+        InstanceLog.SettingIgnored(_log, $"Coordinator:Port is {options.Port}, but that port is in use. This instance selects a free port.");
+        return 0;
+    }
+}

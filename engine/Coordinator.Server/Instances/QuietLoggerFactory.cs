@@ -1,0 +1,67 @@
+using System.Collections.Frozen;
+using Coordinator.Grains.Storage;
+using Coordinator.Replica.Storage;
+
+namespace Coordinator.Server.Instances;
+
+/// <summary>
+/// Wraps the application's logger factory and suppresses the silo's informational messages, which would add hundreds of
+/// lines at each start.
+/// </summary>
+/// <remarks>
+/// Orleans warnings are logged at debug level. These warnings concern calls to an instance that has just exited, or
+/// runtime settings that the application controls. If a problem affects locks or settings, the silo or the client logs
+/// that problem separately.
+/// </remarks>
+/// <param name="application">The application's logger factory.</param>
+/// <param name="isResettable">
+/// Whether the application runs in a development or test environment. Database resets are expected there, so the
+/// warnings about them are omitted.
+/// </param>
+internal sealed class QuietLoggerFactory(ILoggerFactory application, bool isResettable) : ILoggerFactory
+{
+    /// <summary>The event ids with which a peer reports missing rows or a takeover, among other failures.</summary>
+    private static readonly FrozenSet<int> PeerFailureEventIds = FrozenSet.Create(2004, 2006, 3001, 3104);
+
+    private static readonly string[] TakeoverTexts = ["has taken over", nameof(ActivationResult.Superseded), nameof(WriteOutcome.Fenced)];
+
+    /// <summary>
+    /// The event ids of log messages that are repeated on every retry during a database outage. They are lowered to
+    /// debug level, because the instance logs each outage once.
+    /// </summary>
+    private static readonly FrozenSet<int> OutageEventIds = FrozenSet.Create(2005, 2008, 2009, 2011, 3003, 3118);
+
+    public ILogger CreateLogger(string categoryName) => new Quiet(
+        new ExceptionSafeLogger(application.CreateLogger(categoryName)), isResettable,
+        // Treat Polly's messages as Orleans messages, because only Orleans uses Polly within the silo. The silo's own
+        // host would report a canceled start as if the application had failed to start.
+        isOfOrleans: categoryName is "Polly" or "Microsoft.Extensions.Hosting.Internal.Host" || categoryName.StartsWith("Orleans.", StringComparison.Ordinal));
+
+    public void AddProvider(ILoggerProvider provider) => application.AddProvider(provider);
+
+    /// <summary>Does nothing, because the application owns the wrapped factory.</summary>
+    public void Dispose()
+    {
+    }
+
+    private sealed class Quiet(ILogger log, bool isResettable, bool isOfOrleans) : ILogger
+    {
+        public IDisposable? BeginScope<TState>(TState state) where TState : notnull => log.BeginScope(state);
+
+        public bool IsEnabled(LogLevel logLevel) => logLevel > LogLevel.Information && log.IsEnabled(LevelOf(logLevel));
+
+        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        {
+            bool isExpected = PeerFailureEventIds.Contains(eventId.Id) && IsExpected(formatter(state, exception));
+            LogLevel level = isExpected || OutageEventIds.Contains(eventId.Id) ? LogLevel.Debug : LevelOf(logLevel);
+            if (IsEnabled(logLevel))
+                log.Log(level, eventId, state, exception, formatter);
+        }
+
+        // Instances share their database, so the advice to stop the other server does not apply after a takeover.
+        private bool IsExpected(string peerFailure) => Array.Exists(TakeoverTexts, text => peerFailure.Contains(text, StringComparison.Ordinal))
+            || (isResettable && peerFailure.Contains("missing", StringComparison.OrdinalIgnoreCase));
+
+        private LogLevel LevelOf(LogLevel logLevel) => isOfOrleans ? LogLevel.Debug : logLevel;
+    }
+}

@@ -1,0 +1,97 @@
+using System.Net;
+using Coordinator.Grains;
+using Coordinator.Grains.Orleans;
+using Coordinator.Peers.Startup;
+using Coordinator.Replica.Failover;
+using Orleans;
+using Orleans.Runtime;
+using SiloStatus = Orleans.Runtime.SiloStatus;
+
+namespace Coordinator.Server.Orleans;
+
+/// <summary>
+/// Delays a starting silo until it reaches one active silo, or until the <see cref="FailureDetector"/> has marked all
+/// of them as dead. A silo that reaches no other silo could take peers that the cluster then cannot reach.
+/// </summary>
+internal sealed class SiloJoinGate(
+    IMembershipTable table, MembershipHeartbeats signs, SiloProbeResults probes, ILocalSiloDetails own, PreviousSiloFile previous, OrleansGroupOptions options,
+    ILoggerFactory loggers)
+    : ILifecycleParticipant<ISiloLifecycle>
+{
+    private static readonly TimeSpan MinRetryDelay = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMilliseconds(250);
+
+    private bool _hasWarned;
+
+    public void Participate(ISiloLifecycle lifecycle)
+    {
+        lifecycle.Subscribe(nameof(IMembershipTable), FailureDetector.Stage - 1, starting => table.InitializeMembershipTableAsync(true, starting));
+        lifecycle.Subscribe(nameof(SiloJoinGate), FailureDetector.Stage + 1, WaitAsync);
+    }
+
+    private async Task WaitAsync(CancellationToken cancellationToken)
+    {
+        SiloAddress? before = previous.Find(own.SiloAddress);
+        for (int attempt = 0; !await CanJoinAsync(before, cancellationToken); attempt++)
+            await Task.Delay(Contracts.ExponentialBackoff.GetDelay(MinRetryDelay, MaxRetryDelay, attempt), cancellationToken);
+        // Overwrite the record only now, so that the next start still has the proof if this process dies first.
+        previous.Replace(own.SiloAddress);
+    }
+
+    private async Task<bool> CanJoinAsync(SiloAddress? before, CancellationToken cancellationToken)
+    {
+        MembershipTableData listed = await table.ReadAllAsync(cancellationToken);
+        SiloAddress[] active = [.. listed.Members.Select(member => member.Item1)
+            .Where(member => member.Status == SiloStatus.Active && !member.SiloAddress.Equals(own.SiloAddress))
+            .Select(member => member.SiloAddress)];
+        SiloAddress[] exited = [.. active.Where(silo => silo.Equals(before) || signs.HasEnded(silo) == true)];
+        foreach (SiloAddress silo in exited)
+            probes.Report(silo, MemberContact.Exited, PortState.Closed);
+        if (exited.Length > 0)
+            return false;
+
+        PortState[] ports = await Task.WhenAll(active.Select(silo => ProbeAsync(silo, cancellationToken)));
+        bool reachesAny = ports.Contains(PortState.Open), canJoin = reachesAny || active.Length == 0;
+        foreach ((SiloAddress silo, PortState port) in active.Zip(ports))
+        {
+            StartupException? problem = FindProblem(silo, port, reachesAny);
+            canJoin &= problem is null;
+            // A stale row, such as one in a copy of another cluster's database, must not fail the start.
+            if (!signs.Lives(silo))
+                continue;
+            if (problem is not null)
+                throw problem;
+            if (!reachesAny && !options.IsCompact && !_hasWarned)
+            {
+                _hasWarned = true;
+                OrleansLog.JoinWaits(loggers.CreateLogger("Coordinator"), silo.Endpoint.ToString());
+            }
+        }
+        return canJoin;
+    }
+
+    private async Task<PortState> ProbeAsync(SiloAddress silo, CancellationToken cancellationToken)
+    {
+        // A probe of this silo's own endpoint would reach this silo instead of the listed one.
+        PortState port = silo.Endpoint.Equals(own.SiloAddress.Endpoint) ? PortState.Closed : await SiloPortProbe.ProbeAsync(silo.Endpoint, cancellationToken);
+        probes.Report(silo, port == PortState.Open ? MemberContact.Unknown : MemberContact.Unresponsive, port);
+        return port;
+    }
+
+    /// <summary>Returns the configuration error that exists if the listed silo is alive, or null.</summary>
+    private StartupException? FindProblem(SiloAddress silo, PortState port, bool reachesAny)
+    {
+        bool isLoopback = IPAddress.IsLoopback(silo.Endpoint.Address);
+        if (silo.Endpoint.Equals(own.SiloAddress.Endpoint) || (port == PortState.Closed && isLoopback && !reachesAny && signs.IsElsewhere(silo)))
+            return NotReached(silo, own.SiloAddress);
+        return IPAddress.IsLoopback(own.SiloAddress.Endpoint.Address) && !isLoopback && signs.IsElsewhere(silo) ? NotReached(own.SiloAddress, silo) : null;
+    }
+
+    private static StartupException NotReached(SiloAddress silo, SiloAddress by) => new(
+        ExitCode.AddressUnavailable,
+        $"Servers {silo.Endpoint} and {by.Endpoint} belong to the same cluster, but the second cannot reach the first"
+        + (IPAddress.IsLoopback(silo.Endpoint.Address)
+            ? ". A loopback address is reachable only from its own machine. Start the first server with an address that the "
+                + "other servers can reach: --listen http://ADDRESS:PORT, or Coordinator:Orleans:Endpoint."
+            : ", because both have the same address. Start each server with its own address (Coordinator:Orleans:Endpoint)."));
+}
