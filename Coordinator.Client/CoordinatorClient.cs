@@ -22,7 +22,7 @@ namespace Coordinator.Client;
 /// </example>
 public class CoordinatorClient : IAsyncDisposable, IDisposable
 {
-    private readonly ClientGroups? _groups;
+    private readonly ClientGroupRouter? _groups;
 
     /// <summary>
     /// Initializes a new instance of the <see cref="CoordinatorClient"/> class with one endpoint and the default
@@ -46,7 +46,7 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     public CoordinatorClient(CoordinatorClientOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
-        _groups = new ClientGroups(options.Validated());
+        _groups = new ClientGroupRouter(options.Validated());
         Locks = new CoordinatorLocks(_groups);
         ReaderWriterLocks = new CoordinatorReaderWriterLocks(_groups);
         Semaphores = new CoordinatorSemaphores(_groups);
@@ -126,7 +126,7 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     /// groups, use <see cref="SessionIdOf"/>.
     /// </value>
     /// <remarks>After a session is lost, the next request that needs a session opens a new one.</remarks>
-    public virtual long? SessionId => _groups?.SessionIdOf(Scope.OnlyGroup);
+    public virtual long? SessionId => _groups?.SessionIdOf(RoutingScope.OnlyGroup);
 
     /// <summary>
     /// Gets the ID of the session that the client uses for new requests to the specified resource or key.
@@ -140,8 +140,8 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     /// <exception cref="ArgumentException"><paramref name="name"/> is not a valid name.</exception>
     public virtual long? SessionIdOf(string name)
     {
-        Acquires.CheckName(name);
-        return _groups?.SessionIdOf(Scope.Of(name));
+        AcquireExecutor.CheckName(name);
+        return _groups?.SessionIdOf(RoutingScope.Of(name));
     }
 
     /// <summary>
@@ -166,10 +166,10 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     public virtual void Dispose()
     {
         GC.SuppressFinalize(this);
-        Blocking.Dispose(this);
+        SynchronousDisposal.Dispose(this);
     }
 
-    [AsyncMethodBuilder(typeof(CallerTask))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
     private async Task EndAsync()
     {
         if (_groups is not null)

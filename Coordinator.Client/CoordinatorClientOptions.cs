@@ -242,7 +242,7 @@ public sealed class CoordinatorClientOptions
     {
         if (CertificateAuthority is not null && CertificateFingerprint is not null)
             throw new ArgumentException($"{nameof(CertificateAuthority)} and {nameof(CertificateFingerprint)} cannot both be set.");
-        if (CertificateFingerprint is { } fingerprint && SiloTrust.ParseFingerprint(fingerprint) is null)
+        if (CertificateFingerprint is { } fingerprint && ServerCertificateValidator.ParseFingerprint(fingerprint) is null)
         {
             throw new ArgumentException(
                 $"{nameof(CertificateFingerprint)} \"{fingerprint}\" is not a valid SHA-256 fingerprint. It must have 64 hexadecimal digits.");

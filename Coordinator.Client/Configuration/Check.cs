@@ -12,7 +12,7 @@ public sealed class Check
 {
     private Check(Compare compare)
     {
-        Keys.CheckKey(compare.Key);
+        ConfigArguments.CheckKey(compare.Key);
         Compare = compare;
     }
 

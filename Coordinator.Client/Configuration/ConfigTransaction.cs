@@ -83,7 +83,7 @@ public class ConfigTransaction
     /// <exception cref="CoordinatorOutcomeUnknownException">
     /// The transaction may or may not have been executed.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<TransactionResult> ExecuteAsync(CancellationToken cancellationToken = default)
     {
         Transaction transaction = _transaction.Clone();
@@ -92,7 +92,7 @@ public class ConfigTransaction
 
     /// <summary>Executes the transaction and returns the server's whole response.</summary>
     /// <param name="basis">The basis of the caller's own validation, or null to leave validation to the server.</param>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     internal async Task<CommandAnswer> SendAsync(ValidationBasis? basis, CancellationToken cancellationToken) =>
         await SendAsync(_transaction.Clone(), basis, cancellationToken).ConfigureAwait(false);
 
@@ -106,7 +106,7 @@ public class ConfigTransaction
         return _configuration.WriteAsync(command, ScopeOf(transaction), cancellationToken);
     }
 
-    private static Scope ScopeOf(Transaction transaction)
+    private static RoutingScope ScopeOf(Transaction transaction)
     {
         List<string> keys = [.. transaction.Compares.Select(compare => compare.Key)];
         List<string> prefixes = [];
@@ -117,6 +117,6 @@ public class ConfigTransaction
             else
                 keys.Add(step.Put?.Key ?? step.Delete?.Key ?? step.Get.Key);
         }
-        return Scope.Of(keys, prefixes);
+        return RoutingScope.Of(keys, prefixes);
     }
 }

@@ -16,14 +16,14 @@ public partial class CoordinatorConfiguration
     /// <returns>The entry, or <see langword="null"/> if the key does not exist at the requested revision.</returns>
     /// <exception cref="ArgumentException"><paramref name="key"/> is not a valid key.</exception>
     /// <exception cref="RevisionCompactedException">The requested revision has been compacted.</exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<ConfigEntry?> GetAsync(
         string key, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
-        Keys.CheckKey(key);
+        ConfigArguments.CheckKey(key);
         Query query = Read(options);
         query.GetConfig = new GetConfig { Key = key, Revision = options?.Revision ?? 0 };
-        QueryAnswer response = await ReadAsync(query, Scope.Of(key), cancellationToken).ConfigureAwait(false);
+        QueryAnswer response = await ReadAsync(query, RoutingScope.Of(key), cancellationToken).ConfigureAwait(false);
         return response.Error == ErrorCode.KeyNotFound || response.Entries.Count == 0
             ? null
             : ConfigEntry.Of(response.Entries[0], response.Position);
@@ -44,9 +44,9 @@ public partial class CoordinatorConfiguration
     public virtual IAsyncEnumerable<ConfigEntry> ListAsync(
         string prefix = "", ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
-        Keys.CheckPrefix(prefix);
-        Keys.CheckRevision(options?.Revision);
-        Keys.CheckPageSize(options?.PageSize);
+        ConfigArguments.CheckPrefix(prefix);
+        ConfigArguments.CheckRevision(options?.Revision);
+        ConfigArguments.CheckPageSize(options?.PageSize);
         return new CallerEnumerable<ConfigEntry>(EntriesAsync(prefix, options, cancellationToken));
     }
 
@@ -55,11 +55,11 @@ public partial class CoordinatorConfiguration
     /// <param name="options">The read options, or <see langword="null"/> to use the defaults.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The number of matching keys.</returns>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<long> CountAsync(
         string prefix = "", ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
-        Keys.CheckPrefix(prefix);
+        ConfigArguments.CheckPrefix(prefix);
         Query query = Read(options);
         query.ListConfig = new ListConfig
         {
@@ -70,7 +70,7 @@ public partial class CoordinatorConfiguration
             History = options?.Revision is not null,
             AfterKey = After(options),
         };
-        return (await ReadAsync(query, Scope.OfPrefix(prefix), cancellationToken).ConfigureAwait(false)).Count;
+        return (await ReadAsync(query, RoutingScope.OfPrefix(prefix), cancellationToken).ConfigureAwait(false)).Count;
     }
 
     /// <summary>Finds the revision that was current at a given time, according to the servers' clocks.</summary>
@@ -83,14 +83,14 @@ public partial class CoordinatorConfiguration
     /// <returns>The revision.</returns>
     /// <exception cref="RevisionCompactedException">The revision of that time has been compacted.</exception>
     /// <exception cref="CoordinatorException">The time is ambiguous because the clocks were set back.</exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<long> FindRevisionAsync(DateTimeOffset at, string prefix = "", CancellationToken cancellationToken = default)
     {
-        Keys.CheckPrefix(prefix);
+        ConfigArguments.CheckPrefix(prefix);
         Query query = Read(options: null);
         query.FindRevision = new FindRevision { UnixMs = Math.Max(1, at.ToUnixTimeMilliseconds()), Prefix = prefix };
         // The caller can pass a complete key as the prefix, so the group is selected in the same way as for a key.
-        Scope scope = prefix.Length == 0 ? Scope.OfPrefix(prefix) : Scope.Of(prefix);
+        RoutingScope scope = prefix.Length == 0 ? RoutingScope.OfPrefix(prefix) : RoutingScope.Of(prefix);
         return (await ReadAsync(query, scope, cancellationToken).ConfigureAwait(false)).Revision;
     }
 
@@ -105,13 +105,13 @@ public partial class CoordinatorConfiguration
     /// <exception cref="RevisionCompactedException">
     /// The revision was compacted, or a different cluster responded, before all pages were read.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<ConfigSnapshot> SnapshotAsync(
         string prefix = "", ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
-        Keys.CheckPrefix(prefix);
-        Keys.CheckRevision(options?.Revision);
-        Keys.CheckPageSize(options?.PageSize);
+        ConfigArguments.CheckPrefix(prefix);
+        ConfigArguments.CheckRevision(options?.Revision);
+        ConfigArguments.CheckPageSize(options?.PageSize);
         List<ConfigEntry> entries = [];
         LogPosition position = default;
         long revision = 0;
@@ -139,7 +139,7 @@ public partial class CoordinatorConfiguration
         }
     }
 
-    private async IAsyncEnumerable<Completion.Read> PagesAsync(
+    private async IAsyncEnumerable<CallResult.Read> PagesAsync(
         string prefix, ReadOptions? options, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         ListConfig list = new()
@@ -156,7 +156,7 @@ public partial class CoordinatorConfiguration
         {
             Query query = Read(options);
             query.ListConfig = list.Clone();
-            Completion.Read read = await RequestAsync(query, Scope.OfPrefix(prefix), cancellationToken).ConfigureAwait(false);
+            CallResult.Read read = await RequestAsync(query, RoutingScope.OfPrefix(prefix), cancellationToken).ConfigureAwait(false);
             yield return read;
             page = read.Response;
             if (list.Revision == 0)
@@ -171,41 +171,41 @@ public partial class CoordinatorConfiguration
     /// Reads a key in the same way as <see cref="GetAsync"/>, but is exempt from the client's limit on concurrent
     /// requests.
     /// </summary>
-    [AsyncMethodBuilder(typeof(CallerTask))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
     internal async Task ProbeAsync(string key, ReadOptions options, CancellationToken cancellationToken)
     {
         Query query = Read(options);
         query.GetConfig = new GetConfig { Key = key };
-        await ReadAsync(query, Scope.Of(key), cancellationToken, isProbe: true).ConfigureAwait(false);
+        await ReadAsync(query, RoutingScope.Of(key), cancellationToken, isProbe: true).ConfigureAwait(false);
     }
 
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
-    internal async Task<QueryAnswer> QueryAsync(Query query, Scope scope, CancellationToken cancellationToken) =>
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    internal async Task<QueryAnswer> QueryAsync(Query query, RoutingScope scope, CancellationToken cancellationToken) =>
         await ReadAsync(query, scope, cancellationToken).ConfigureAwait(false);
 
-    private async Task<QueryAnswer> ReadAsync(Query query, Scope scope, CancellationToken cancellationToken, bool isProbe = false) =>
+    private async Task<QueryAnswer> ReadAsync(Query query, RoutingScope scope, CancellationToken cancellationToken, bool isProbe = false) =>
         (await RequestAsync(query, scope, cancellationToken, isProbe).ConfigureAwait(false)).Response;
 
-    private async Task<Completion.Read> RequestAsync(Query query, Scope scope, CancellationToken cancellationToken, bool isProbe = false)
+    private async Task<CallResult.Read> RequestAsync(Query query, RoutingScope scope, CancellationToken cancellationToken, bool isProbe = false)
     {
-        var read = (Completion.Read)
+        var read = (CallResult.Read)
             await _groups.RunAsync(new QueryOperation(query) { IsProbe = isProbe }, scope, cancellationToken).ConfigureAwait(false);
         QueryAnswer response = read.Response;
         return response.Error is ErrorCode.Ok or ErrorCode.KeyNotFound
             ? read
-            : throw Rejection.Of(response.Error, ErrorText.WithOldestTime(response), response.CompactedRevision);
+            : throw ErrorMapper.Of(response.Error, ErrorText.WithOldestTime(response), response.CompactedRevision);
     }
 
     private static string After(ReadOptions? options)
     {
         string after = options?.After ?? "";
-        Keys.CheckPrefix(after);
+        ConfigArguments.CheckPrefix(after);
         return after;
     }
 
     private static Query Read(ReadOptions? options)
     {
-        Keys.CheckRevision(options?.Revision);
+        ConfigArguments.CheckRevision(options?.Revision);
         return new Query { Serializable = options?.Consistency == ReadConsistency.Serializable };
     }
 }

@@ -31,8 +31,8 @@ public partial class CoordinatorConfiguration
     public virtual IAsyncEnumerable<ConfigUpdate> WatchAsync(
         string key, WatchOptions? options = null, CancellationToken cancellationToken = default)
     {
-        Keys.CheckKey(key);
-        return Updates(new WatchConfig { Key = key }, Scope.Of(key), Checked(options), cancellationToken);
+        ConfigArguments.CheckKey(key);
+        return Updates(new WatchConfig { Key = key }, RoutingScope.Of(key), Checked(options), cancellationToken);
     }
 
     /// <summary>Watches all keys that start with a prefix for changes.</summary>
@@ -43,17 +43,17 @@ public partial class CoordinatorConfiguration
     public virtual IAsyncEnumerable<ConfigUpdate> WatchPrefixAsync(
         string prefix, WatchOptions? options = null, CancellationToken cancellationToken = default)
     {
-        Keys.CheckPrefix(prefix);
+        ConfigArguments.CheckPrefix(prefix);
         WatchConfig watch = new() { Key = prefix, IsPrefix = true };
-        return Updates(watch, Scope.OfPrefix(prefix), Checked(options), cancellationToken);
+        return Updates(watch, RoutingScope.OfPrefix(prefix), Checked(options), cancellationToken);
     }
 
     private CallerEnumerable<ConfigUpdate> Updates(
-        WatchConfig watch, Scope scope, WatchOptions options, CancellationToken cancellationToken) =>
+        WatchConfig watch, RoutingScope scope, WatchOptions options, CancellationToken cancellationToken) =>
         new(UpdatesAsync(watch, scope, options, cancellationToken));
 
     private async IAsyncEnumerable<ConfigUpdate> UpdatesAsync(
-        WatchConfig watch, Scope scope, WatchOptions options, [EnumeratorCancellation] CancellationToken cancellationToken)
+        WatchConfig watch, RoutingScope scope, WatchOptions options, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         watch.FromRevision = options.FromRevision ?? 0;
         watch.WithPrevious = options.WithPrevious;
@@ -64,7 +64,7 @@ public partial class CoordinatorConfiguration
 
     private static WatchOptions Checked(WatchOptions? options)
     {
-        Keys.CheckRevision(options?.FromRevision);
+        ConfigArguments.CheckRevision(options?.FromRevision);
         return options ?? new WatchOptions();
     }
 }

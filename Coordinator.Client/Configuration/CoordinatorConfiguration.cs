@@ -24,9 +24,9 @@ namespace Coordinator.Client;
 /// </remarks>
 public partial class CoordinatorConfiguration
 {
-    private readonly ClientGroups _groups;
+    private readonly ClientGroupRouter _groups;
 
-    internal CoordinatorConfiguration(ClientGroups groups) => _groups = groups;
+    internal CoordinatorConfiguration(ClientGroupRouter groups) => _groups = groups;
 
     /// <summary>Initializes a new instance of the <see cref="CoordinatorConfiguration"/> class for mocking.</summary>
     protected CoordinatorConfiguration() => _groups = null!;
@@ -47,19 +47,19 @@ public partial class CoordinatorConfiguration
     /// </exception>
     public virtual Task<ConfigRevision> PutAsync(
         string key, string value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
-        PutAsync(key, Keys.Utf8(value), WithContentType(options, Keys.PlainText), cancellationToken);
+        PutAsync(key, ConfigArguments.Utf8(value), WithContentType(options, ConfigArguments.PlainText), cancellationToken);
 
     /// <summary>Writes a copy of the specified bytes to a key.</summary>
     /// <inheritdoc cref="PutAsync(string,string,PutOptions,CancellationToken)"/>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<ConfigRevision> PutAsync(
         string key, ReadOnlyMemory<byte> value, PutOptions? options = null,
         CancellationToken cancellationToken = default)
     {
-        PutConfig put = Keys.MakePut(key, value.Span, options?.ContentType ?? "");
+        PutConfig put = ConfigArguments.CreatePut(key, value.Span, options?.ContentType ?? "");
         options?.Apply(put);
         CommandAnswer response =
-            await WriteAsync(new Command { PutConfig = put }, Scope.Of(key), cancellationToken).ConfigureAwait(false);
+            await WriteAsync(new Command { PutConfig = put }, RoutingScope.Of(key), cancellationToken).ConfigureAwait(false);
         return new ConfigRevision(response.Result.Revision, response.Result.Version, response.Position?.Group ?? 0) { Check = ReleaseCheck.Of(response) };
     }
 
@@ -117,15 +117,15 @@ public partial class CoordinatorConfiguration
     /// <exception cref="ConditionFailedException">
     /// The key does not meet the conditions in <paramref name="options"/>.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<bool> DeleteAsync(
         string key, DeleteOptions? options = null, CancellationToken cancellationToken = default)
     {
-        Keys.CheckKey(key);
+        ConfigArguments.CheckKey(key);
         DeleteConfig delete = new() { Key = key };
         options?.Apply(delete);
         CommandAnswer response =
-            await WriteAsync(new Command { DeleteConfig = delete }, Scope.Of(key), cancellationToken).ConfigureAwait(false);
+            await WriteAsync(new Command { DeleteConfig = delete }, RoutingScope.Of(key), cancellationToken).ConfigureAwait(false);
         return response.Result.Error == ErrorCode.Ok;
     }
 
@@ -147,16 +147,16 @@ public partial class CoordinatorConfiguration
     /// A token that cancels the wait for the response. The history might still be compacted.
     /// </param>
     /// <returns>A task that completes when the history has been compacted.</returns>
-    [AsyncMethodBuilder(typeof(CallerTask))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
     public virtual async Task CompactAsync(
         long revision, int? group = null, CancellationToken cancellationToken = default)
     {
-        Keys.CheckRevision(revision);
-        Keys.CheckGroup(group);
+        ConfigArguments.CheckRevision(revision);
+        ConfigArguments.CheckGroup(group);
         Command command = new() { CompactConfig = new CompactConfig { Revision = revision } };
         try
         {
-            await WriteAsync(command, Scope.OfGroup(group), cancellationToken).ConfigureAwait(false);
+            await WriteAsync(command, RoutingScope.OfGroup(group), cancellationToken).ConfigureAwait(false);
         }
         catch (RevisionCompactedException)
         {
@@ -178,25 +178,25 @@ public partial class CoordinatorConfiguration
     /// </param>
     /// <returns>The revision of the group after the rollback.</returns>
     /// <exception cref="RevisionCompactedException">The revision has been compacted.</exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<long> RollBackAsync(
         string prefix, long revision, CancellationToken cancellationToken = default)
     {
-        Keys.CheckPrefix(prefix);
-        Keys.CheckRevision(revision);
+        ConfigArguments.CheckPrefix(prefix);
+        ConfigArguments.CheckRevision(revision);
         Command command = new() { RollBackConfig = new RollBackConfig { Prefix = prefix, Revision = revision } };
         CommandAnswer response =
-            await WriteAsync(command, Scope.OfPrefix(prefix), cancellationToken).ConfigureAwait(false);
+            await WriteAsync(command, RoutingScope.OfPrefix(prefix), cancellationToken).ConfigureAwait(false);
         return response.Result.Revision;
     }
 
-    internal async Task<CommandAnswer> WriteAsync(Command command, Scope scope, CancellationToken cancellationToken)
+    internal async Task<CommandAnswer> WriteAsync(Command command, RoutingScope scope, CancellationToken cancellationToken)
     {
-        Completion completion =
+        CallResult completion =
             await _groups.RunAsync(new WriteOperation(command), scope, cancellationToken).ConfigureAwait(false);
-        CommandAnswer response = ((Completion.Responded)completion).Response;
+        CommandAnswer response = ((CallResult.Responded)completion).Response;
         ErrorCode error = response.Result?.Error ?? ErrorCode.Internal;
-        return error is ErrorCode.Ok or ErrorCode.KeyNotFound ? response : throw Rejection.Of(error, response.Message, quota: response.Result?.Quota);
+        return error is ErrorCode.Ok or ErrorCode.KeyNotFound ? response : throw ErrorMapper.Of(error, response.Message, quota: response.Result?.Quota);
     }
 
     private static PutOptions WithContentType(PutOptions? options, string contentType) =>

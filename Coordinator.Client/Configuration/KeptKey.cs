@@ -21,7 +21,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
     private readonly string _value;
     private readonly CancellationTokenSource _ended = new();
     private long _revision;
-    private volatile bool _isGivenUp;
+    private volatile bool _isAbandoned;
 
     /// <summary>Initializes the instance and starts maintaining the key.</summary>
     /// <param name="session">
@@ -51,12 +51,12 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
     public ValueTask DisposeAsync() => new(EndAsync());
 
     /// <inheritdoc cref="CoordinatorClient.Dispose"/>
-    public void Dispose() => Blocking.Dispose(this);
+    public void Dispose() => SynchronousDisposal.Dispose(this);
 
-    [AsyncMethodBuilder(typeof(CallerTask))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
     private async Task EndAsync()
     {
-        if (_isGivenUp)
+        if (_isAbandoned)
             return;
         await _ended.CancelAsync().ConfigureAwait(false);
         await Kept.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -71,7 +71,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
         {
             // The client was disposed. That ended its session, which also deletes the key.
         }
-        _isGivenUp = true;
+        _isAbandoned = true;
     }
 
     /// <summary>Deletes the key if it is still at the revision that this instance last wrote.</summary>
@@ -127,7 +127,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
             {
                 return;
             }
-            catch (Exception e) when (e is TimeoutException || (e is CoordinatorException rejected && !ErrorRules.IsPermanent(rejected.Code)))
+            catch (Exception e) when (e is TimeoutException || (e is CoordinatorException rejected && !ErrorClassifier.IsPermanent(rejected.Code)))
             {
                 await Task.Delay(backoff.NextDelay(), _time, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }

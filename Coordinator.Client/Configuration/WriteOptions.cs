@@ -51,7 +51,7 @@ public sealed record PutOptions
     {
         if (MustNotExist && (ExpectedVersion is > 0 || ExpectedRevision is > 0))
             throw new ArgumentException("MustNotExist cannot be combined with a positive ExpectedVersion or ExpectedRevision.");
-        Expectation.Check(ExpectedVersion, ExpectedRevision);
+        WritePrecondition.Check(ExpectedVersion, ExpectedRevision);
         put.BindSession = BindToSession;
         if ((MustNotExist ? 0 : ExpectedVersion) is { } version)
             put.ExpectedVersion = version;
@@ -77,7 +77,7 @@ public sealed record DeleteOptions
 
     internal void Apply(DeleteConfig delete)
     {
-        Expectation.Check(ExpectedVersion, ExpectedRevision);
+        WritePrecondition.Check(ExpectedVersion, ExpectedRevision);
         if (ExpectedVersion is { } version)
             delete.ExpectedVersion = version;
         if (ExpectedRevision is { } revision)
@@ -85,7 +85,7 @@ public sealed record DeleteOptions
     }
 }
 
-internal static class Expectation
+internal static class WritePrecondition
 {
     public static void Check(long? version, long? revision)
     {

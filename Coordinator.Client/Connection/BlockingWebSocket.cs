@@ -14,7 +14,7 @@ namespace Coordinator.Client.Connection;
 /// <param name="pending">The bytes that were already read after the end of the handshake.</param>
 /// <param name="pingInterval">The ping interval for <see cref="ConnectionLiveness"/>.</param>
 /// <param name="pingTimeout">The ping timeout for <see cref="ConnectionLiveness"/>.</param>
-/// <param name="wake">Wakes the sending thread so that it calls <see cref="Tend"/>.</param>
+/// <param name="wake">Wakes the sending thread so that it calls <see cref="CheckLiveness"/>.</param>
 internal sealed class BlockingWebSocket(
     Stream stream, ReadOnlySpan<byte> pending, TimeSpan pingInterval, TimeSpan pingTimeout, Action wake, Action abort)
     : IMessageSocket
@@ -29,7 +29,7 @@ internal sealed class BlockingWebSocket(
     /// </summary>
     private static readonly TimeSpan SlowWrite = TimeSpan.FromMilliseconds(50);
 
-    private readonly ConnectionLiveness _life = new(pingInterval, pingTimeout, Now);
+    private readonly ConnectionLiveness _liveness = new(pingInterval, pingTimeout, Now);
     private readonly byte[] _buffer = Buffered(pending);
     private int _from;
     private int _to = pending.Length;
@@ -47,7 +47,7 @@ internal sealed class BlockingWebSocket(
         Pong = 10,
     }
 
-    public TimeSpan Silence => Now - TimeSpan.FromTicks(Volatile.Read(ref _movedTicks));
+    public TimeSpan IdleTime => Now - TimeSpan.FromTicks(Volatile.Read(ref _movedTicks));
 
     private static TimeSpan Now => Stopwatch.GetElapsedTime(0);
 
@@ -90,11 +90,11 @@ internal sealed class BlockingWebSocket(
     public void Send(Memory<byte> message)
     {
         TimeSpan begun = Now;
-        _life.Sent(begun);
+        _liveness.Sent(begun);
         Send(OpCode.Binary, message.Span);
         if (Now - begun <= SlowWrite)
             return;
-        _life.Took(Now);
+        _liveness.RecordWriteProgress(Now);
         Moved();
     }
 
@@ -105,11 +105,11 @@ internal sealed class BlockingWebSocket(
         SendControl(OpCode.Close, code);
     }
 
-    public TimeSpan Tend()
+    public TimeSpan CheckLiveness()
     {
         if (Interlocked.Exchange(ref _pong, null) is { } asked)
             SendControl(OpCode.Pong, asked);
-        (LivenessAction sign, TimeSpan wait) = _life.Check(Now);
+        (LivenessAction sign, TimeSpan wait) = _liveness.Check(Now);
         if (sign == LivenessAction.Dead)
             throw new WebSocketException("The server did not respond to a ping.");
         if (sign != LivenessAction.None)
@@ -177,7 +177,7 @@ internal sealed class BlockingWebSocket(
             int read = stream.Read(isLarge ? bytes : _buffer);
             if (read == 0)
                 throw new WebSocketException("The server closed the connection without a close handshake.");
-            _life.Heard(Now);
+            _liveness.RecordReceive(Now);
             if (_isInMessage)
                 Moved();
             if (isLarge)

@@ -3,7 +3,8 @@ using System.Runtime.CompilerServices;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Wraps the sequence that a public method returns, so that each item is awaited through a <see cref="CallerTask{T}"/>.
+/// Wraps the sequence that a public method returns, so that each item is awaited through a
+/// <see cref="CallerTaskBuilder{T}"/>.
 /// </summary>
 internal sealed class CallerEnumerable<T>(IAsyncEnumerable<T> items) : IAsyncEnumerable<T>
 {
@@ -18,10 +19,10 @@ internal sealed class CallerEnumerable<T>(IAsyncEnumerable<T> items) : IAsyncEnu
 
         public ValueTask DisposeAsync() => new(EndAsync());
 
-        [AsyncMethodBuilder(typeof(CallerTask<>))]
+        [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
         private async Task<bool> NextAsync() => await items.MoveNextAsync().ConfigureAwait(false);
 
-        [AsyncMethodBuilder(typeof(CallerTask))]
+        [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
         private async Task EndAsync() => await items.DisposeAsync().ConfigureAwait(false);
     }
 }

@@ -13,22 +13,22 @@ internal sealed class ChannelSocket : IMessageSocket
     private readonly IMessageChannel _channel;
     private readonly Action _stalled;
     private readonly CancellationToken _aborted;
-    private long _heardAt = Stopwatch.GetTimestamp();
+    private long _lastReceivedAt = Stopwatch.GetTimestamp();
 
     /// <param name="stalled">Called repeatedly while a send is blocked.</param>
     public ChannelSocket(IMessageChannel channel, Action stalled, CancellationToken aborted)
     {
         (_channel, _stalled, _aborted) = (channel, stalled, aborted);
         if (channel is WebSocketChannel fragmented)
-            fragmented.Progressed = Hear;
+            fragmented.Progressed = RecordReceive;
     }
 
-    public TimeSpan Silence => Stopwatch.GetElapsedTime(Volatile.Read(ref _heardAt));
+    public TimeSpan IdleTime => Stopwatch.GetElapsedTime(Volatile.Read(ref _lastReceivedAt));
 
     public int Receive(byte[] message, out string end)
     {
-        ChannelRead read = _channel.ReceiveAsync(message, _aborted).AsTask().GetAwaiter().GetResult();
-        Hear();
+        ChannelReadResult read = _channel.ReceiveAsync(message, _aborted).AsTask().GetAwaiter().GetResult();
+        RecordReceive();
         end = !read.IsClosed ? read.Reason
             : read.Reason.Length > 0 ? $"The server closed the connection: {read.Reason}"
             : "The server closed the connection.";
@@ -37,7 +37,7 @@ internal sealed class ChannelSocket : IMessageSocket
 
     public void Send(Memory<byte> message) => Finish(_channel.SendAsync(message[IMessageSocket.HeaderRoom..], _aborted).AsTask());
 
-    public TimeSpan Tend() => Timeout.InfiniteTimeSpan;
+    public TimeSpan CheckLiveness() => Timeout.InfiniteTimeSpan;
 
     public void SendClose() => Finish(_channel.CloseAsync(WebSocketCloseStatus.NormalClosure, _aborted).AsTask());
 
@@ -45,7 +45,7 @@ internal sealed class ChannelSocket : IMessageSocket
 
     public void Dispose() => _channel.Dispose();
 
-    private void Hear() => Volatile.Write(ref _heardAt, Stopwatch.GetTimestamp());
+    private void RecordReceive() => Volatile.Write(ref _lastReceivedAt, Stopwatch.GetTimestamp());
 
     private void Finish(Task sending)
     {

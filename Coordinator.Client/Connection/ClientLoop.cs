@@ -22,10 +22,10 @@ internal sealed class ClientLoop
 {
     private static readonly TimeSpan MaxTimer = TimeSpan.FromDays(1);
 
-    private readonly ClientGroups _groups;
+    private readonly ClientGroupRouter _groups;
     private readonly CoordinatorClientOptions _options;
     private readonly ILogger _log;
-    private readonly MachineOptions _machineOptions;
+    private readonly ClientMachineOptions _clientMachineOptions;
     private readonly ClientClock _clock;
     private readonly LoopInbox _inbox;
     private readonly ClientMachine _machine;
@@ -34,7 +34,7 @@ internal sealed class ClientLoop
     // Wakes the loop when a custom TimeProvider is used. Null with the system clock.
     private readonly ITimer? _timer;
     private readonly HashSet<PendingCall> _calls = [];
-    private readonly HashSet<LossMonitor> _monitors = [];
+    private readonly HashSet<LostTokenMonitor> _monitors = [];
     private readonly Dictionary<Session, LivenessFile> _livenessFiles = [];
 
     // The stream consumers to wake at the end of the current loop iteration, because they might have received items.
@@ -42,7 +42,7 @@ internal sealed class ClientLoop
 
     // The monitors of sessions, locks and leases that were lost in the current loop iteration. Their LostToken is
     // canceled before the loop sends another frame or completes another call.
-    private readonly List<LossMonitor> _justLost = [];
+    private readonly List<LostTokenMonitor> _justLost = [];
     private readonly TaskCompletionSource _ended = new();
     private readonly TaskCompletionSource _releasesCommitted = new();
     private volatile SocketLink? _link;
@@ -56,7 +56,7 @@ internal sealed class ClientLoop
     private long _sessionId;
     private volatile bool _isStopped;
 
-    public ClientLoop(ClientGroups groups, int group, ClientClock clock)
+    public ClientLoop(ClientGroupRouter groups, int group, ClientClock clock)
     {
         CoordinatorClientOptions options = groups.Options;
         _groups = groups;
@@ -64,7 +64,7 @@ internal sealed class ClientLoop
         _log = options.LoggerFactory?.CreateLogger(ClientLog.Category) ?? NullLogger.Instance;
         _clock = clock;
         _inbox = new LoopInbox(options.Platform);
-        _machineOptions = new MachineOptions
+        _clientMachineOptions = new ClientMachineOptions
         {
             Endpoints = [.. options.Endpoints],
             IsWithinProcess = options.IsWithinProcess,
@@ -82,7 +82,7 @@ internal sealed class ClientLoop
             LocalServer = options.LocalServer,
             NextNonce = () => RandomNumberGenerator.GetBytes(16),
         };
-        _machine = new ClientMachine(_machineOptions, clock.Now());
+        _machine = new ClientMachine(_clientMachineOptions, clock.Now());
         if (!clock.IsSystem)
             _timer = clock.Time.CreateTimer(_ => Wake(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
@@ -123,7 +123,7 @@ internal sealed class ClientLoop
     /// <summary>Queues an input for the loop. After the client has stopped, calls complete immediately.</summary>
     public void Post(in LoopInput input)
     {
-        if (DeferredPosts.TryAdd(this, input) || _inbox.Post(input))
+        if (DeferredLoopInputs.TryAdd(this, input) || _inbox.Post(input))
             return;
         if (input.Kind == LoopInputKind.Submit)
             FailCall(input.Call!, null);
@@ -169,7 +169,7 @@ internal sealed class ClientLoop
     private void Run()
     {
         if (_options.Platform is null)
-            ReleasesAtExit.Add(this);
+            ProcessExitReleaseWaiter.Add(this);
         while (!_isStopped)
         {
             TakeTurn(null, []);
@@ -180,7 +180,7 @@ internal sealed class ClientLoop
                 _inbox.Wait(Shorter(idle, UntilTick()));
         }
         Close();
-        ReleasesAtExit.Remove(this);
+        ProcessExitReleaseWaiter.Remove(this);
         _releasesCommitted.TrySetResult();
         _ended.SetResult();
         _options.Platform?.Ended(this);
@@ -194,7 +194,7 @@ internal sealed class ClientLoop
     /// <returns>Whether the loop thread must wake to write frames or to schedule an earlier tick.</returns>
     private bool TakeTurn(SocketLink? link, IReadOnlyList<ServerFrame> frames)
     {
-        List<(PendingCall Call, Completion Completion)> ended = [];
+        List<(PendingCall Call, CallResult Completion)> ended = [];
         StreamCall[] toWake;
         bool isLoopNeeded;
         lock (_turn)
@@ -205,7 +205,7 @@ internal sealed class ClientLoop
             try
             {
                 if (_link is { } current)
-                    _machine.Heard(current.Number, current.Silence, _clock.Now());
+                    _machine.RecordIdleTime(current.Number, current.IdleTime, _clock.Now());
                 foreach (LoopInput input in _inbox.Take())
                 {
                     // The call was forwarded to another group's loop after this input was posted, so forward the input
@@ -240,13 +240,13 @@ internal sealed class ClientLoop
         }
         // Complete the calls after leaving the lock. Their continuations are library code rather than user code, but
         // they can still be slow.
-        bool holds = DeferredPosts.Begin();
-        foreach ((PendingCall call, Completion completion) in ended)
+        bool holds = DeferredLoopInputs.Begin();
+        foreach ((PendingCall call, CallResult completion) in ended)
             call.End(completion);
         foreach (StreamCall consumer in toWake)
             consumer.Wake();
         if (holds)
-            DeferredPosts.End();
+            DeferredLoopInputs.End();
         return isLoopNeeded;
     }
 
@@ -309,12 +309,12 @@ internal sealed class ClientLoop
                 break;
             case LoopInputKind.StopWaiting when input.Items == _finishings:
                 foreach (PendingCall release in _calls.Where(call => call.IsFinishing).ToArray())
-                    _machine.GiveUp(release.Operation, input.Reason, now);
+                    _machine.Abandon(release.Operation, input.Reason, now);
                 _isStopped |= _machine.IsStopping;
                 break;
             case LoopInputKind.TimeOut:
                 foreach (PendingCall call in _calls.ToArray())
-                    _machine.GiveUp(call.Operation, input.Reason, now);
+                    _machine.Abandon(call.Operation, input.Reason, now);
                 _isStopped |= _machine.IsStopping;
                 break;
         }
@@ -330,7 +330,7 @@ internal sealed class ClientLoop
             _machine.Reject(call.Operation, code, reason, now);
     }
 
-    private void Execute(List<(PendingCall Call, Completion Completion)> ended)
+    private void Execute(List<(PendingCall Call, CallResult Completion)> ended)
     {
         if (_groups.Count == 0 && _machine.Groups > 0)
             _groups.Learn(_machine.Groups);
@@ -354,7 +354,7 @@ internal sealed class ClientLoop
                     _toWake.Add(consumer);
                     break;
                 case ClientEffect.SessionExtended extended:
-                    ((LossMonitor)extended.Session.Monitor!).Extend(extended.Lifetime);
+                    ((LostTokenMonitor)extended.Session.Monitor!).Extend(extended.Lifetime);
                     Log(_ => ClientMetrics.KeptAlive(extended.Lifetime.Start, _clock));
                     break;
                 case ClientEffect.SessionOpened opened:
@@ -367,17 +367,17 @@ internal sealed class ClientLoop
                     _livenessFiles.Remove(lost.Session);
                     break;
                 case ClientEffect.HoldingLost lost:
-                    if (lost.Holding.Monitor is LossMonitor held)
+                    if (lost.Holding.Monitor is LostTokenMonitor held)
                         Lose(held);
                     break;
                 case ClientEffect.HoldingExtended extended:
-                    ((LossMonitor?)extended.Holding.Monitor)?.Extend(extended.Lifetime);
+                    ((LostTokenMonitor?)extended.Holding.Monitor)?.Extend(extended.Lifetime);
                     break;
                 case ClientEffect.ReleaseRequested requested:
-                    ((LossMonitor?)requested.Holding.Monitor)?.RequestRelease(requested.Reason);
+                    ((LostTokenMonitor?)requested.Holding.Monitor)?.RequestRelease(requested.Reason);
                     break;
                 case ClientEffect.LeaseExtended extended:
-                    ((LossMonitor)extended.Lease.Monitor!).Extend(extended.Lifetime);
+                    ((LostTokenMonitor)extended.Lease.Monitor!).Extend(extended.Lifetime);
                     break;
                 case ClientEffect.LeaseLost lost:
                     EndLease(lost.Lease);
@@ -396,11 +396,11 @@ internal sealed class ClientLoop
                     (_next?.Number == disconnect.Link ? _next : _link)?.Leave();
                     break;
                 case ClientEffect.RevocationChanged change:
-                    _groups.ShareRevocation(_machineOptions.Group, change);
+                    _groups.ShareRevocation(_clientMachineOptions.Group, change);
                     break;
                 case ClientEffect.Logged logged:
                     Log(_ => ClientMetrics.Count(logged.Event));
-                    Log(log => ClientLog.Write(log, _machineOptions.Group, logged.Event, _options.IsWithinProcess));
+                    Log(log => ClientLog.Write(log, _clientMachineOptions.Group, logged.Event, _options.IsWithinProcess));
                     break;
                 case ClientEffect.Stopped:
                     _isStopped = true;
@@ -412,12 +412,12 @@ internal sealed class ClientLoop
 
     private SocketLink Open(int number, string endpoint)
     {
-        SocketLink opening = new(number, endpoint, _options, _machineOptions.MaxSilence, this);
+        SocketLink opening = new(number, endpoint, _options, _clientMachineOptions.ResponseTimeout, this);
         opening.Start();
         return opening;
     }
 
-    private void Lose(LossMonitor monitor)
+    private void Lose(LostTokenMonitor monitor)
     {
         monitor.Lose();
         _justLost.Add(monitor);
@@ -429,35 +429,35 @@ internal sealed class ClientLoop
     /// </summary>
     private void AwaitLostTokens()
     {
-        foreach (LossMonitor monitor in _justLost)
+        foreach (LostTokenMonitor monitor in _justLost)
             monitor.AwaitToken();
         _justLost.Clear();
     }
 
-    private void Complete(PendingCall call, Completion completion, List<(PendingCall Call, Completion Completion)> ended)
+    private void Complete(PendingCall call, CallResult completion, List<(PendingCall Call, CallResult Completion)> ended)
     {
         _calls.Remove(call);
-        if (completion is Completion.Elsewhere { Scope: var scope })
+        if (completion is CallResult.Elsewhere { Scope: var scope })
         {
             PassOn(call, scope, ended);
             return;
         }
-        if (completion is Completion.Acquired { Holding: var holding })
+        if (completion is CallResult.Acquired { Holding: var holding })
             MonitorHolding(holding);
-        else if (completion is Completion.Leased { Lease: var lease })
-            _monitors.Add((LossMonitor)(lease.Monitor = MakeMonitor(lease, lease.Lifetime)));
-        else if (call.Operation is ReleaseLeaseOperation { Lease.Monitor: LossMonitor released })
+        else if (completion is CallResult.Leased { Lease: var lease })
+            _monitors.Add((LostTokenMonitor)(lease.Monitor = CreateMonitor(lease, lease.Lifetime)));
+        else if (call.Operation is ReleaseLeaseOperation { Lease.Monitor: LostTokenMonitor released })
             _monitors.Remove(released);
         ended.Add((call, completion));
     }
 
     /// <summary>Forwards a call to the loop of its group, preserving the submission order.</summary>
-    private void PassOn(PendingCall call, Scope scope, List<(PendingCall Call, Completion Completion)> ended)
+    private void PassOn(PendingCall call, RoutingScope scope, List<(PendingCall Call, CallResult Completion)> ended)
     {
         if (scope.In(_groups.Count) is not { } group)
         {
             (ErrorCode code, string message) = scope.Rejection(_groups.Count);
-            ended.Add((call, new Completion.Rejected(code, message)));
+            ended.Add((call, new CallResult.Rejected(code, message)));
             return;
         }
         ClientLoop? loop;
@@ -469,12 +469,12 @@ internal sealed class ClientLoop
         // in starting the thread.
         catch (CoordinatorException e)
         {
-            ended.Add((call, new Completion.Rejected(e.Code, e.Message)));
+            ended.Add((call, new CallResult.Rejected(e.Code, e.Message)));
             return;
         }
         if (loop is null)
         {
-            ended.Add((call, new Completion.Stopped()));
+            ended.Add((call, new CallResult.Stopped()));
             return;
         }
         loop.Post(new LoopInput(LoopInputKind.Submit, call));
@@ -485,7 +485,7 @@ internal sealed class ClientLoop
 
     private void OpenMonitor(Session session, SessionLifetime lifetime)
     {
-        LossMonitor monitor = MakeMonitor(session, lifetime);
+        LostTokenMonitor monitor = CreateMonitor(session, lifetime);
         session.Monitor = monitor;
         _monitors.Add(monitor);
         Volatile.Write(ref _sessionId, session.Id);
@@ -498,38 +498,38 @@ internal sealed class ClientLoop
     private void CreateLivenessFile(Session session)
     {
         if (_options is { ExpiresSessionsOnExit: true, IsSingleSession: false, Platform: null } && Guid.TryParse(_machine.ClusterId, out Guid cluster)
-            && LivenessFolder.Shared?.TryCreate(SessionFileName.Of(cluster, _machineOptions.Group, session.Nonce)) is { } file)
+            && LivenessFolder.Shared?.TryCreate(SessionFileName.Of(cluster, _clientMachineOptions.Group, session.Nonce)) is { } file)
         {
             _livenessFiles.Add(session, file);
         }
     }
 
     /// <summary>
-    /// Attaches a <see cref="LossMonitor"/> to an acquired lock. A lock that was upgraded from shared to exclusive
+    /// Attaches a <see cref="LostTokenMonitor"/> to an acquired lock. A lock that was upgraded from shared to exclusive
     /// keeps its existing monitor, because the lock's handle references that monitor.
     /// </summary>
-    private void MonitorHolding(Holding holding)
+    private void MonitorHolding(HeldGrant holding)
     {
-        if (holding.Monitor is LossMonitor known)
+        if (holding.Monitor is LostTokenMonitor known)
             known.Extend(holding.Lifetime);
         else
-            holding.Monitor = MakeMonitor(holding, holding.Lifetime, (LossMonitor)holding.Session.Monitor!);
+            holding.Monitor = CreateMonitor(holding, holding.Lifetime, (LostTokenMonitor)holding.Session.Monitor!);
     }
 
-    private LossMonitor MakeMonitor(object subject, SessionLifetime? lifetime, LossMonitor? session = null) => new(
-        subject, lifetime, session, _machineOptions.WallCheckInterval, _clock,
+    private LostTokenMonitor CreateMonitor(object subject, SessionLifetime? lifetime, LostTokenMonitor? session = null) => new(
+        subject, lifetime, session, _clientMachineOptions.WallCheckInterval, _clock,
         (monitor, isLost) => Post(new LoopInput(isLost ? LoopInputKind.DeadlinePassed : LoopInputKind.InDoubt, Monitor: monitor)));
 
     private void EndLease(Lease lease)
     {
-        LossMonitor monitor = (LossMonitor)lease.Monitor!;
+        LostTokenMonitor monitor = (LostTokenMonitor)lease.Monitor!;
         Lose(monitor);
         _monitors.Remove(monitor);
     }
 
     private void CloseMonitor(Session session)
     {
-        LossMonitor monitor = (LossMonitor)session.Monitor!;
+        LostTokenMonitor monitor = (LostTokenMonitor)session.Monitor!;
         Lose(monitor);
         _monitors.Remove(monitor);
         Interlocked.CompareExchange(ref _sessionId, 0, session.Id);
@@ -569,7 +569,7 @@ internal sealed class ClientLoop
 
     private void Fail(Exception fault)
     {
-        foreach (LossMonitor monitor in _monitors)
+        foreach (LostTokenMonitor monitor in _monitors)
             monitor.Lose();
         Volatile.Write(ref _sessionId, 0);
         foreach (PendingCall call in _calls)
@@ -587,7 +587,7 @@ internal sealed class ClientLoop
     {
         if (fault is null || call.Operation is ReleaseOperation or ReleaseLeaseOperation)
         {
-            call.End(new Completion.Stopped());
+            call.End(new CallResult.Stopped());
         }
         else
         {
@@ -606,7 +606,7 @@ internal sealed class ClientLoop
                 file.Dispose();
         }
         // Allow a short time for the close handshake, but do not wait for a server that has stopped reading.
-        _link?.Close(_machineOptions.MaxSilence);
+        _link?.Close(_clientMachineOptions.ResponseTimeout);
         _next?.Leave();
         foreach (LoopInput input in _inbox.Close())
         {

@@ -13,15 +13,15 @@ internal sealed class ConnectionAttemptState
     /// </summary>
     private static readonly TimeSpan TokenTimeout = TimeSpan.FromSeconds(5);
 
-    private readonly OngoingWork<string?> _token = new(TokenTimeout);
-    private readonly ConcurrentDictionary<string, HostAddresses> _hosts = new();
+    private readonly ResumableConnectStep<string?> _token = new(TokenTimeout);
+    private readonly ConcurrentDictionary<string, HostAddressResolver> _hosts = new();
     private readonly CancellationTokenSource _ended = new();
 
     /// <inheritdoc cref="AccessToken.Of"/>
     public string? TokenOf(CoordinatorClientOptions options, CancellationToken aborted) =>
-        _token.Get(() => AskForToken(options), aborted);
+        _token.Get(() => RequestToken(options), aborted);
 
-    public HostAddresses AddressesOf(string host) => _hosts.GetOrAdd(host, static name => new HostAddresses(name));
+    public HostAddressResolver AddressesOf(string host) => _hosts.GetOrAdd(host, static name => new HostAddressResolver(name));
 
     /// <summary>
     /// Cancels pending requests for an access token when the client stops, without waiting for the token provider to
@@ -29,7 +29,7 @@ internal sealed class ConnectionAttemptState
     /// </summary>
     public void End() => _ = _ended.CancelAsync();
 
-    private string? AskForToken(CoordinatorClientOptions options)
+    private string? RequestToken(CoordinatorClientOptions options)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(_ended.Token);
         timeout.CancelAfter(TokenTimeout);

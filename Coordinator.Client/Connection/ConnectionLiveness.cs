@@ -22,7 +22,8 @@ internal enum LivenessAction
 /// While a request is outstanding, the client pings early to find out why the server has not responded. If the request
 /// is only waiting for a lock, the server responds to the ping immediately. If the server's machine is unresponsive,
 /// the ping times out. On a slow link, the pong arrives after all data in flight. All times are relative to an
-/// arbitrary origin. The <see cref="Heard"/> method can be called from a different thread than the other members.
+/// arbitrary origin. The <see cref="RecordReceive"/> method can be called from a different thread than the other
+/// members.
 /// </remarks>
 /// <param name="interval">
 /// How long a connection without outstanding requests can be idle before the client pings the server. Zero disables
@@ -51,28 +52,28 @@ internal sealed class ConnectionLiveness(TimeSpan interval, TimeSpan timeout, Ti
     private static readonly TimeSpan MaxLate = TimeSpan.FromMilliseconds(250);
 
     private readonly bool _isAsked = timeout != Timeout.InfiniteTimeSpan;
-    private long _heardTicks = start.Ticks;
+    private long _lastReceivedTicks = start.Ticks;
     private TimeSpan _reportedAt = start;
-    private TimeSpan _tookAt = TimeSpan.MinValue;
-    private TimeSpan _owesSince = TimeSpan.MinValue;
+    private TimeSpan _writeProgressAt = TimeSpan.MinValue;
+    private TimeSpan _responseDueSince = TimeSpan.MinValue;
     private TimeSpan? _askedAt;
     private TimeSpan _timeout;
-    private TimeSpan _lookDue = TimeSpan.MaxValue;
+    private TimeSpan _checkDue = TimeSpan.MaxValue;
 
-    private TimeSpan HeardAt => TimeSpan.FromTicks(Volatile.Read(ref _heardTicks));
+    private TimeSpan LastReceivedAt => TimeSpan.FromTicks(Volatile.Read(ref _lastReceivedTicks));
 
-    private bool Owes => _owesSince >= HeardAt;
+    private bool IsResponseDue => _responseDueSince >= LastReceivedAt;
 
-    public void Heard(TimeSpan now) => Volatile.Write(ref _heardTicks, now.Ticks);
+    public void RecordReceive(TimeSpan now) => Volatile.Write(ref _lastReceivedTicks, now.Ticks);
 
     /// <summary>Records that a blocked write completed because the server read data.</summary>
-    public void Took(TimeSpan now) => _tookAt = now;
+    public void RecordWriteProgress(TimeSpan now) => _writeProgressAt = now;
 
     /// <summary>Records that a request was sent, so that a response from the server is now expected.</summary>
     public void Sent(TimeSpan now)
     {
-        if (!Owes)
-            _owesSince = now;
+        if (!IsResponseDue)
+            _responseDueSince = now;
     }
 
     /// <summary>Evaluates the state of the connection.</summary>
@@ -81,28 +82,28 @@ internal sealed class ConnectionLiveness(TimeSpan interval, TimeSpan timeout, Ti
     {
         if (interval <= TimeSpan.Zero)
             return (LivenessAction.None, Timeout.InfiniteTimeSpan);
-        bool stoodStill = _lookDue != TimeSpan.MaxValue && now - _lookDue > MaxLate;
-        (LivenessAction sign, TimeSpan wait) = _isAsked ? Ask(now, stoodStill) : Report(now);
-        _lookDue = now + wait;
+        bool stoodStill = _checkDue != TimeSpan.MaxValue && now - _checkDue > MaxLate;
+        (LivenessAction sign, TimeSpan wait) = _isAsked ? Ping(now, stoodStill) : Report(now);
+        _checkDue = now + wait;
         return (sign, wait);
     }
 
-    private (LivenessAction Sign, TimeSpan Wait) Ask(TimeSpan now, bool stoodStill)
+    private (LivenessAction Sign, TimeSpan Wait) Ping(TimeSpan now, bool stoodStill)
     {
-        if (_askedAt is { } askedAt && HeardAt < askedAt)
+        if (_askedAt is { } askedAt && LastReceivedAt < askedAt)
         {
             if (stoodStill)
                 _askedAt = askedAt = now;
-            TimeSpan left = Later(askedAt, _tookAt) + _timeout - now;
+            TimeSpan left = Later(askedAt, _writeProgressAt) + _timeout - now;
             return left > TimeSpan.Zero ? (LivenessAction.None, left) : (LivenessAction.Dead, TimeSpan.Zero);
         }
         _askedAt = null;
-        bool owes = Owes;
-        TimeSpan untilAsked = (owes ? Earlier(_owesSince + TypicalResponse, HeardAt + interval) : HeardAt + interval) - now;
+        bool owes = IsResponseDue;
+        TimeSpan untilAsked = (owes ? Earlier(_responseDueSince + TypicalResponse, LastReceivedAt + interval) : LastReceivedAt + interval) - now;
         if (untilAsked > TimeSpan.Zero)
             return (LivenessAction.None, untilAsked);
         _askedAt = now;
-        bool isSlow = _tookAt > now - timeout;
+        bool isSlow = _writeProgressAt > now - timeout;
         _timeout = owes && !isSlow ? Earlier(timeout, MaxResponse) : timeout;
         return (LivenessAction.Ask, _timeout);
     }

@@ -18,7 +18,7 @@ internal sealed class DeadlineThreads(Action<Thread> start)
 {
     private static bool _isRehearsed;
     private readonly object _gate = new();
-    private readonly HashSet<LossMonitor> _watched = [];
+    private readonly HashSet<LostTokenMonitor> _watched = [];
     private readonly Queue<CancellationTokenSource> _cancelled = new();
 
     // One thread monitors the deadlines, and the other takes over when the first runs callbacks.
@@ -30,7 +30,7 @@ internal sealed class DeadlineThreads(Action<Thread> start)
     // Whether a thread is waiting for the next deadline, and the time at which that thread wakes. These fields prevent
     // unnecessary wake-ups, because every wake-up scans all loss monitors.
     private bool _isWatched;
-    private long _looksAt;
+    private long _nextCheckAt;
 
     public static DeadlineThreads OfProcess { get; } = new(static thread => thread.UnsafeStart());
 
@@ -38,19 +38,19 @@ internal sealed class DeadlineThreads(Action<Thread> start)
     /// Starts monitoring the deadline of a session, lock or lease. This method is called again whenever the deadline is
     /// extended. Each call also tries again to start any monitoring thread that previously failed to start.
     /// </summary>
-    public void Watch(LossMonitor monitor)
+    public void Watch(LostTokenMonitor monitor)
     {
         lock (_gate)
         {
             _watched.Add(monitor);
             while (_idle < IdleThreads && TryStart())
                 continue;
-            if (After(monitor.CheckDueIn()) < _looksAt)
+            if (After(monitor.CheckDueIn()) < _nextCheckAt)
                 Monitor.PulseAll(_gate);
         }
     }
 
-    public void Forget(LossMonitor monitor)
+    public void Forget(LostTokenMonitor monitor)
     {
         lock (_gate)
             _watched.Remove(monitor);
@@ -102,12 +102,12 @@ internal sealed class DeadlineThreads(Action<Thread> start)
     {
         if (!Interlocked.Exchange(ref _isRehearsed, true))
             Rehearse();
-        List<LossMonitor> due = [];
+        List<LostTokenMonitor> due = [];
         while (TakeWork(due, out CancellationTokenSource? cancelled))
         {
             if (cancelled is not null)
                 RunCallbacks(cancelled);
-            foreach (LossMonitor monitor in due)
+            foreach (LostTokenMonitor monitor in due)
                 monitor.Check();
             due.Clear();
         }
@@ -115,7 +115,7 @@ internal sealed class DeadlineThreads(Action<Thread> start)
 
     /// <summary>Waits for a token to cancel or for deadlines that are due.</summary>
     /// <returns><see langword="false"/> if this thread should exit because enough other threads are idle.</returns>
-    private bool TakeWork(List<LossMonitor> due, out CancellationTokenSource? cancelled)
+    private bool TakeWork(List<LostTokenMonitor> due, out CancellationTokenSource? cancelled)
     {
         lock (_gate)
         {
@@ -143,7 +143,7 @@ internal sealed class DeadlineThreads(Action<Thread> start)
                 TimeSpan wait = FindDue(due);
                 if (due.Count > 0)
                     return true;
-                _looksAt = wait == Timeout.InfiniteTimeSpan ? long.MaxValue : After(wait);
+                _nextCheckAt = wait == Timeout.InfiniteTimeSpan ? long.MaxValue : After(wait);
                 _isWatched = true;
                 Monitor.Wait(_gate, wait);
                 _isWatched = false;
@@ -162,8 +162,8 @@ internal sealed class DeadlineThreads(Action<Thread> start)
     private static void Rehearse()
     {
         ClientClock clock = new(TimeProvider.System);
-        using LossMonitor session = new(clock, null, null, TimeSpan.FromSeconds(1), clock, (_, _) => { });
-        using LossMonitor holding = new(clock, null, session, TimeSpan.FromSeconds(1), clock, (_, _) => { });
+        using LostTokenMonitor session = new(clock, null, null, TimeSpan.FromSeconds(1), clock, (_, _) => { });
+        using LostTokenMonitor holding = new(clock, null, session, TimeSpan.FromSeconds(1), clock, (_, _) => { });
         holding.CheckedLostToken();
         session.Extend(new SessionLifetime(clock.Now(), TimeSpan.Zero, TimeSpan.Zero));
         // This check finds the dummy session expired, so the deadline threads run their token cancellation code once in
@@ -173,10 +173,10 @@ internal sealed class DeadlineThreads(Action<Thread> start)
 
     /// <summary>Adds each monitor whose deadline must be checked now to <paramref name="due"/>.</summary>
     /// <returns>The time until the next of the other monitors must be checked.</returns>
-    private TimeSpan FindDue(List<LossMonitor> due)
+    private TimeSpan FindDue(List<LostTokenMonitor> due)
     {
         TimeSpan wait = Timeout.InfiniteTimeSpan;
-        foreach (LossMonitor monitor in _watched)
+        foreach (LostTokenMonitor monitor in _watched)
         {
             TimeSpan dueIn = monitor.CheckDueIn();
             if (dueIn <= TimeSpan.Zero)

@@ -14,7 +14,7 @@ internal interface IMessageChannel : IDisposable
     ValueTask SendAsync(ReadOnlyMemory<byte> message, CancellationToken cancellationToken);
 
     /// <summary>Waits for the next message and copies it into <paramref name="buffer"/>.</summary>
-    ValueTask<ChannelRead> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken);
+    ValueTask<ChannelReadResult> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken);
 
     /// <summary>Notifies the other end that no more messages follow.</summary>
     /// <param name="status">The reason, which only a WebSocket transmits.</param>
@@ -30,17 +30,17 @@ internal interface IMessageChannel : IDisposable
 /// <param name="Length">The length of the message, or -1 if there is none.</param>
 /// <param name="Error">The error code if the message is invalid.</param>
 /// <param name="Reason">Why the message is invalid, or the reason that the other end gave for closing.</param>
-internal readonly record struct ChannelRead(int Length, ErrorCode Error = ErrorCode.Ok, string Reason = "")
+internal readonly record struct ChannelReadResult(int Length, ErrorCode Error = ErrorCode.Ok, string Reason = "")
 {
-    public static ChannelRead Closed => new(-1);
+    public static ChannelReadResult Closed => new(-1);
 
     public bool IsInvalid => Error != ErrorCode.Ok;
 
     public bool IsClosed => Length < 0 && !IsInvalid;
 
-    public static ChannelRead TooLarge(int limit) => new(-1, ErrorCode.RequestTooLarge, $"A message exceeds the limit of {limit} bytes.");
+    public static ChannelReadResult TooLarge(int limit) => new(-1, ErrorCode.RequestTooLarge, $"A message exceeds the limit of {limit} bytes.");
 
     /// <summary>Copies a message into the receiver's buffer if it fits.</summary>
-    public static ChannelRead Copy(ReadOnlySpan<byte> message, Memory<byte> buffer) =>
-        message.TryCopyTo(buffer.Span) ? new ChannelRead(message.Length) : TooLarge(buffer.Length);
+    public static ChannelReadResult Copy(ReadOnlySpan<byte> message, Memory<byte> buffer) =>
+        message.TryCopyTo(buffer.Span) ? new ChannelReadResult(message.Length) : TooLarge(buffer.Length);
 }

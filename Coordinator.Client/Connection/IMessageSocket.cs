@@ -1,8 +1,8 @@
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// A WebSocket with blocking calls. One thread receives, and another thread sends and calls <see cref="Tend"/>. Any
-/// thread can call <see cref="Abort"/>, after which the calls of both threads throw.
+/// A WebSocket with blocking calls. One thread receives, and another thread sends and calls
+/// <see cref="CheckLiveness"/>. Any thread can call <see cref="Abort"/>, after which the calls of both threads throw.
 /// </summary>
 internal interface IMessageSocket : IDisposable
 {
@@ -14,7 +14,7 @@ internal interface IMessageSocket : IDisposable
     /// if it is not measured. Pongs do not count, because a stalled server might still respond to pings. Any thread can
     /// read this property.
     /// </summary>
-    TimeSpan Silence { get; }
+    TimeSpan IdleTime { get; }
 
     /// <summary>Waits for a binary message and copies as much of it as fits into <paramref name="message"/>.</summary>
     /// <returns>
@@ -30,7 +30,7 @@ internal interface IMessageSocket : IDisposable
 
     /// <summary>Sends keep-alive frames and detects a dead connection.</summary>
     /// <returns>The maximum time until this method must be called again.</returns>
-    TimeSpan Tend();
+    TimeSpan CheckLiveness();
 
     /// <summary>Notifies the server that no more messages will be sent.</summary>
     void SendClose();

@@ -24,16 +24,18 @@ internal enum LoopInputKind
     /// </summary>
     InDoubt,
 
-    /// <summary>A handle was garbage-collected without being released. See <see cref="ForgottenHandle"/>.</summary>
+    /// <summary>
+    /// A handle was garbage-collected without being released. See <see cref="LeakedHandleFinalizer"/>.
+    /// </summary>
     Forgotten,
     Shutdown,
 
-    /// <summary>The process is exiting. See <see cref="ReleasesAtExit"/>.</summary>
+    /// <summary>The process is exiting. See <see cref="ProcessExitReleaseWaiter"/>.</summary>
     Exit,
 
     /// <summary>
     /// In another session, the client has started or finished revoking a write that its caller stopped waiting for. See
-    /// <see cref="ClientGroups.ShareRevocation"/>.
+    /// <see cref="ClientGroupRouter.ShareRevocation"/>.
     /// </summary>
     Revocation,
 
@@ -51,5 +53,5 @@ internal enum LoopInputKind
 
 /// <summary>An event for the client loop. The kind determines which fields are used.</summary>
 internal readonly record struct LoopInput(
-    LoopInputKind Kind, PendingCall? Call = null, SocketLink? Link = null, string Reason = "", LossMonitor? Monitor = null,
+    LoopInputKind Kind, PendingCall? Call = null, SocketLink? Link = null, string Reason = "", LostTokenMonitor? Monitor = null,
     int Items = 0, long Bytes = 0, ErrorCode Code = ErrorCode.Ok, ClientEffect.RevocationChanged? Revocation = null, bool IsPermanent = false);

@@ -4,15 +4,15 @@ namespace Coordinator.Client.Connection;
 
 /// <summary>
 /// A call that is waiting for its request to complete. Continuations run inline on the client's own thread, so only
-/// code inside the client library may await the call. See <see cref="CallerTask{T}"/>.
+/// code inside the client library may await the call. See <see cref="CallerTaskBuilder{T}"/>.
 /// </summary>
-internal class PendingCall(Operation operation)
+internal class PendingCall(ClientOperation operation)
 {
-    private readonly TaskCompletionSource<Completion> _end = new();
+    private readonly TaskCompletionSource<CallResult> _end = new();
     private ClientLoop? _passedOnTo;
     private bool _isCancelled;
 
-    public Operation Operation { get; } = operation;
+    public ClientOperation Operation { get; } = operation;
 
     /// <summary>
     /// The loop of the group that the call was forwarded to, or <see langword="null"/> if it was not forwarded.
@@ -36,9 +36,9 @@ internal class PendingCall(Operation operation)
         set => Volatile.Write(ref _isCancelled, value);
     }
 
-    public Task<Completion> Task => _end.Task;
+    public Task<CallResult> Task => _end.Task;
 
-    public virtual void End(Completion completion) => _end.TrySetResult(completion);
+    public virtual void End(CallResult completion) => _end.TrySetResult(completion);
 
     public virtual void Fail(Exception fault) => _end.TrySetException(fault);
 }

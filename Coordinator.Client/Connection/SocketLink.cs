@@ -14,7 +14,7 @@ internal sealed class SocketLink
 {
     private readonly Uri _uri;
     private readonly ClientLoop _loop;
-    private readonly SocketDialer _dialer;
+    private readonly SocketConnector _dialer;
     private readonly IClientPlatform? _platform;
     private readonly Action<Thread> _start;
     private readonly Thread _reader;
@@ -35,14 +35,14 @@ internal sealed class SocketLink
         _loop = loop;
         _platform = options.Platform;
         _start = options.StartThread ?? (static thread => thread.UnsafeStart());
-        _dialer = new SocketDialer(options, loop.Dials, maxSilence, stalled: loop.TakeTurn, wake: loop.Wake);
+        _dialer = new SocketConnector(options, loop.Dials, maxSilence, stalled: loop.TakeTurn, wake: loop.Wake);
         _reader = new Thread(Run) { IsBackground = true, Name = "Coordinator client, reading" };
     }
 
     public int Number { get; }
 
-    /// <inheritdoc cref="IMessageSocket.Silence"/>
-    public TimeSpan Silence => _socket?.Silence ?? TimeSpan.MaxValue;
+    /// <inheritdoc cref="IMessageSocket.IdleTime"/>
+    public TimeSpan IdleTime => _socket?.IdleTime ?? TimeSpan.MaxValue;
 
     public void Start()
     {
@@ -81,7 +81,7 @@ internal sealed class SocketLink
         {
             // Sending a large payload can take a long time, so keep-alives are also sent between the payload's
             // messages.
-            TimeSpan idle = socket.Tend();
+            TimeSpan idle = socket.CheckLiveness();
             int bytes;
             lock (_gate)
                 bytes = _outgoing.WriteMessage(_message.AsSpan(IMessageSocket.HeaderRoom));

@@ -35,7 +35,7 @@ internal sealed class SocketStream(Socket socket, TimeSpan maxStall, Action stal
     public void LimitStalls()
     {
         socket.SendTimeout = (int)Math.Ceiling(maxStall.TotalMilliseconds);
-        UnsentBytes.Limit(socket);
+        SendBufferLimit.Limit(socket);
     }
 
     public override int Read(Span<byte> buffer) => socket.Receive(buffer, SocketFlags.None);

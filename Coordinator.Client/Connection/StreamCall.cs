@@ -6,7 +6,7 @@ namespace Coordinator.Client.Connection;
 
 /// <summary>
 /// The consumer side of a stream, such as a watch. The consumer notifies the client loop each time the consumer starts
-/// to wait for items. The loop wakes the consumer only after that notification (see <see cref="DeferredPosts"/>).
+/// to wait for items. The loop wakes the consumer only after that notification (see <see cref="DeferredLoopInputs"/>).
 /// Invariant: when the consumer learns that the stream has ended, this call's task already contains the reason.
 /// </summary>
 internal sealed class StreamCall(StreamOperation stream) : PendingCall(stream)
@@ -46,7 +46,7 @@ internal sealed class StreamCall(StreamOperation stream) : PendingCall(stream)
             _woken.SetResult();
     }
 
-    public override void End(Completion completion)
+    public override void End(CallResult completion)
     {
         base.End(completion);
         EndItems();

@@ -12,21 +12,21 @@ internal sealed class WebSocketChannel(WebSocket socket) : IMessageChannel
     public ValueTask SendAsync(ReadOnlyMemory<byte> message, CancellationToken cancellationToken) =>
         socket.SendAsync(message, WebSocketMessageType.Binary, endOfMessage: true, cancellationToken);
 
-    public async ValueTask<ChannelRead> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken)
+    public async ValueTask<ChannelReadResult> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken)
     {
         for (int length = 0; length < buffer.Length;)
         {
             ValueWebSocketReceiveResult part = await socket.ReceiveAsync(buffer[length..], cancellationToken).ConfigureAwait(false);
             Progressed?.Invoke();
             if (part.MessageType == WebSocketMessageType.Close)
-                return ChannelRead.Closed with { Reason = $"{socket.CloseStatus} {socket.CloseStatusDescription}".TrimEnd() };
+                return ChannelReadResult.Closed with { Reason = $"{socket.CloseStatus} {socket.CloseStatusDescription}".TrimEnd() };
             if (part.MessageType != WebSocketMessageType.Binary)
-                return new ChannelRead(-1, ErrorCode.InvalidRequest, "Received a text message, but messages must be binary.");
+                return new ChannelReadResult(-1, ErrorCode.InvalidRequest, "Received a text message, but messages must be binary.");
             length += part.Count;
             if (part.EndOfMessage)
-                return new ChannelRead(length);
+                return new ChannelReadResult(length);
         }
-        return ChannelRead.TooLarge(buffer.Length);
+        return ChannelReadResult.TooLarge(buffer.Length);
     }
 
     public ValueTask CloseAsync(WebSocketCloseStatus status, CancellationToken cancellationToken) =>

@@ -13,7 +13,7 @@ namespace Coordinator.Client;
 /// </remarks>
 public class CoordinatorElections : CoordinatorHoldings
 {
-    internal CoordinatorElections(ClientGroups groups) : base(groups, HoldingKind.Election)
+    internal CoordinatorElections(ClientGroupRouter groups) : base(groups, HoldingKind.Election)
     {
     }
 
@@ -38,12 +38,12 @@ public class CoordinatorElections : CoordinatorHoldings
     /// <exception cref="LockNotAcquiredException">The wait timed out before the caller became the leader.</exception>
     /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
     /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<LeadershipHandle> CampaignAsync(
         string name, string value, AcquireOptions? options = null, CancellationToken cancellationToken = default)
     {
         options ??= new AcquireOptions();
-        Holding holding = await AcquireAsync(
+        HeldGrant holding = await AcquireAsync(
             Request(name, value, options), options.WaitOr(Timeout.InfiniteTimeSpan), cancellationToken)
             .ConfigureAwait(false);
         return new LeadershipHandle(Groups.Of(name), holding);
@@ -65,7 +65,7 @@ public class CoordinatorElections : CoordinatorHoldings
     /// </returns>
     /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
     /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<LeadershipHandle?> TryCampaignAsync(
         string name, string value, AcquireOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -80,10 +80,10 @@ public class CoordinatorElections : CoordinatorHoldings
     /// <param name="name">The name of the election.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The leader, or <see langword="null"/> if the election has no leader.</returns>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<Leader?> GetLeaderAsync(string name, CancellationToken cancellationToken = default)
     {
-        Acquires.CheckName(name);
+        AcquireExecutor.CheckName(name);
         HoldingDescription? election = await ReadDescriptionAsync(name, cancellationToken).ConfigureAwait(false);
         return election?.Holders is [var leader, ..]
             ? new Leader { SessionId = leader.SessionId, FencingToken = leader.FencingToken, Value = leader.Value }
@@ -104,9 +104,9 @@ public class CoordinatorElections : CoordinatorHoldings
     private async IAsyncEnumerable<Leader?> LeadersAsync(
         string name, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        Acquires.CheckName(name);
+        AcquireExecutor.CheckName(name);
         await foreach (StreamItem item in
-            Groups.StreamAsync(new ElectionStream(name), Scope.Of(name), cancellationToken).ConfigureAwait(false))
+            Groups.StreamAsync(new ElectionStream(name), RoutingScope.Of(name), cancellationToken).ConfigureAwait(false))
         {
             ElectionState state = ((StreamItem.Election)item).State;
             yield return state.Token == 0

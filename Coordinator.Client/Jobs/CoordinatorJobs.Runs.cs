@@ -16,13 +16,13 @@ public partial class CoordinatorJobs
     /// <summary>
     /// Creates an object that uses the client's next set of sessions, for jobs beyond <see cref="MaxJobsPerSession"/>.
     /// </summary>
-    internal CoordinatorJobs InNextSession() => new(_groups.Beside);
+    internal CoordinatorJobs InNextSession() => new(_groups.Secondary);
 
     /// <summary>
     /// Returns the number of the Raft group that stores a job. If the client does not know the group count yet, the
     /// method waits for the count. Each group has one stream that reports changes to the group's jobs.
     /// </summary>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     internal async Task<int> GroupOfAsync(string name, CancellationToken cancellationToken) =>
         GroupOfName.Of(name, await _groups.CountAsync(cancellationToken).ConfigureAwait(false));
 
@@ -31,25 +31,25 @@ public partial class CoordinatorJobs
     /// client's session to changes of the job, even if a newer schedule has replaced the given schedule.
     /// </summary>
     /// <returns>The ID of the session.</returns>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     internal async Task<long> FollowAsync(PutJob put, CancellationToken cancellationToken)
     {
-        Completion completion = await _groups
-            .RunAsync(new WriteOperation(new Command { PutJob = put }), Scope.Of(put.Name), cancellationToken).ConfigureAwait(false);
-        (CommandAnswer response, long session) = (Completion.Responded)completion;
+        CallResult completion = await _groups
+            .RunAsync(new WriteOperation(new Command { PutJob = put }), RoutingScope.Of(put.Name), cancellationToken).ConfigureAwait(false);
+        (CommandAnswer response, long session) = (CallResult.Responded)completion;
         return response.Result.Error switch
         {
             ErrorCode.Ok or ErrorCode.ScheduleReplaced => session,
             // The request passed the client's validation. If a server still reports it as invalid, that server runs an
             // older version that does not support jobs.
-            ErrorCode.InvalidRequest => throw Rejection.Of(ErrorCode.MemberNotUpgraded, ""),
-            _ => throw Rejection.Of(response.Result.Error, response.Message, quota: response.Result.Quota),
+            ErrorCode.InvalidRequest => throw ErrorMapper.Of(ErrorCode.MemberNotUpgraded, ""),
+            _ => throw ErrorMapper.Of(response.Result.Error, response.Message, quota: response.Result.Quota),
         };
     }
 
     /// <summary>Ends the registration that <see cref="FollowAsync"/> created, if it still exists.</summary>
     /// <returns><see langword="false"/> if the cluster's feature level does not support the request.</returns>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     internal async Task<bool> TryUnregisterAsync(string name, CancellationToken cancellationToken)
     {
         try
@@ -72,21 +72,21 @@ public partial class CoordinatorJobs
     /// <exception cref="CoordinatorException">
     /// The code is <see cref="ErrorCode.ScheduleReplaced"/> if a newer schedule is in effect.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     internal async Task<long> PutOnceAsync(PutJob put, CancellationToken cancellationToken)
     {
         put.Once = true;
         CommandResult result = await _groups.ExecuteAsync(
-            new WriteOperation(new Command { PutJob = put }), Scope.Of(put.Name), cancellationToken, ErrorCode.InvalidRequest).ConfigureAwait(false);
-        return result.Error == ErrorCode.Ok ? result.Token : throw Rejection.Of(ErrorCode.MemberNotUpgraded, "");
+            new WriteOperation(new Command { PutJob = put }), RoutingScope.Of(put.Name), cancellationToken, ErrorCode.InvalidRequest).ConfigureAwait(false);
+        return result.Error == ErrorCode.Ok ? result.Token : throw ErrorMapper.Of(ErrorCode.MemberNotUpgraded, "");
     }
 
     /// <summary>Reads a job like <see cref="GetAsync"/>, but returns the wire representation.</summary>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     internal async Task<JobInfo?> ReadAsync(string name, CancellationToken cancellationToken)
     {
         Query query = new() { ListJobs = new ListJobs { Name = name, Runs = MaxPastRuns } };
-        QueryAnswer response = await _groups.ReadAsync(query, Scope.Of(name), cancellationToken, ErrorCode.JobNotFound).ConfigureAwait(false);
+        QueryAnswer response = await _groups.ReadAsync(query, RoutingScope.Of(name), cancellationToken, ErrorCode.JobNotFound).ConfigureAwait(false);
         return response.Jobs.FirstOrDefault();
     }
 
@@ -107,7 +107,7 @@ public partial class CoordinatorJobs
     /// <param name="partition">The value of <see cref="JobRun.Partition"/>.</param>
     /// <returns>The run, or <see langword="null"/> if the job's lock is held.</returns>
     /// <exception cref="CoordinatorException">The run cannot be started. The code gives the reason.</exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     internal async Task<JobRun?> TryStartAsync(
         string name, StartRun run, DateTimeOffset scheduledFor, int attempt, string? partition = null, TimeSpan lockDelay = default)
     {
@@ -119,7 +119,7 @@ public partial class CoordinatorJobs
             Label = Instance,
             TraceId = AcquireOptions.CurrentTraceId,
         };
-        Holding? holding = await _groups.TryAcquireAsync(request, TimeSpan.Zero, CancellationToken.None).ConfigureAwait(false);
+        HeldGrant? holding = await _groups.TryAcquireAsync(request, TimeSpan.Zero, CancellationToken.None).ConfigureAwait(false);
         return holding is null ? null : new JobRun(_groups.Of(name), holding, scheduledFor, attempt, partition);
     }
 
@@ -127,7 +127,7 @@ public partial class CoordinatorJobs
         int group, long sessionId, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         await foreach (StreamItem item in
-            _groups.StreamAsync(new JobStream(sessionId), Scope.OfGroup(group), cancellationToken).ConfigureAwait(false))
+            _groups.StreamAsync(new JobStream(sessionId), RoutingScope.OfGroup(group), cancellationToken).ConfigureAwait(false))
         {
             yield return (StreamItem.Jobs)item;
         }

@@ -15,9 +15,9 @@ public partial class CoordinatorJobs
 {
     private const int MaxPastRuns = 20;
 
-    private readonly ClientGroups _groups;
+    private readonly ClientGroupRouter _groups;
 
-    internal CoordinatorJobs(ClientGroups groups) => _groups = groups;
+    internal CoordinatorJobs(ClientGroupRouter groups) => _groups = groups;
 
     /// <summary>Initializes a new instance of the <see cref="CoordinatorJobs"/> class for mocking.</summary>
     protected CoordinatorJobs() => _groups = null!;
@@ -39,10 +39,10 @@ public partial class CoordinatorJobs
     /// <param name="name">The name of the job.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The job, or <see langword="null"/> if it does not exist.</returns>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<JobDescription?> GetAsync(string name, CancellationToken cancellationToken = default)
     {
-        Acquires.CheckName(name);
+        AcquireExecutor.CheckName(name);
         return await ReadAsync(name, cancellationToken).ConfigureAwait(false) is { } info ? JobDescription.Of(info) : null;
     }
 
@@ -101,29 +101,29 @@ public partial class CoordinatorJobs
     /// <see cref="ErrorCode.TooManyWaiters"/> if 20 requested runs are waiting, and
     /// <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster is below feature level 11.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<bool> RerunAsync(string name, DateTimeOffset scheduledFor, CancellationToken cancellationToken = default)
     {
-        Acquires.CheckName(name);
+        AcquireExecutor.CheckName(name);
         ArgumentOutOfRangeException.ThrowIfLessThan(scheduledFor, DateTimeOffset.UnixEpoch.AddMilliseconds(1));
         Command command = new() { ChangeJob = new ChangeJob { Name = name, Change = JobChange.Rerun, DueUnixMs = scheduledFor.ToUnixTimeMilliseconds() } };
-        Completion completion = await _groups.RunAsync(new WriteOperation(command), Scope.Of(name), cancellationToken).ConfigureAwait(false);
-        (CommandAnswer response, _) = (Completion.Responded)completion;
+        CallResult completion = await _groups.RunAsync(new WriteOperation(command), RoutingScope.Of(name), cancellationToken).ConfigureAwait(false);
+        (CommandAnswer response, _) = (CallResult.Responded)completion;
         ErrorCode code = response.Result.Error;
         string failed = $"Cannot rerun job '{name}' for {scheduledFor:yyyy-MM-dd HH:mm:ss zzz}";
         return code switch
         {
             ErrorCode.Ok => true,
             ErrorCode.JobNotFound => false,
-            ErrorCode.RunNotDue => throw Rejection.Of(code, $"{failed}: that time is in the future."),
-            ErrorCode.RunAlreadyStarted => throw Rejection.Of(code, $"{failed}: that run is in progress. Wait until it has ended."),
-            ErrorCode.TooManyWaiters => throw Rejection.Of(code, $"{failed}: too many requested runs are waiting. Wait until one has started."),
+            ErrorCode.RunNotDue => throw ErrorMapper.Of(code, $"{failed}: that time is in the future."),
+            ErrorCode.RunAlreadyStarted => throw ErrorMapper.Of(code, $"{failed}: that run is in progress. Wait until it has ended."),
+            ErrorCode.TooManyWaiters => throw ErrorMapper.Of(code, $"{failed}: too many requested runs are waiting. Wait until one has started."),
             // The request passed the client's validation, so only an older server can consider it invalid.
-            ErrorCode.InvalidRequest or ErrorCode.MemberNotUpgraded => throw Rejection.Of(
+            ErrorCode.InvalidRequest or ErrorCode.MemberNotUpgraded => throw ErrorMapper.Of(
                 ErrorCode.MemberNotUpgraded,
                 $"{failed}: reruns require feature level 11. Upgrade all servers, or all instances that host Coordinator. "
                     + "Then run \"coordctl confirm-upgrade\" or call Cluster.ConfirmUpgradeAsync(11)."),
-            _ => throw Rejection.Of(code, response.Message),
+            _ => throw ErrorMapper.Of(code, response.Message),
         };
     }
 
@@ -142,13 +142,13 @@ public partial class CoordinatorJobs
     public virtual Task<bool> RemoveAsync(string name, CancellationToken cancellationToken = default) =>
         ChangeAsync(name, JobChange.Remove, cancellationToken);
 
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     private async Task<bool> ChangeAsync(string name, JobChange change, CancellationToken cancellationToken)
     {
-        Acquires.CheckName(name);
+        AcquireExecutor.CheckName(name);
         Command command = new() { ChangeJob = new ChangeJob { Name = name, Change = change, KeepRetry = change == JobChange.RunNow } };
         CommandResult result = await _groups
-            .ExecuteAsync(new WriteOperation(command), Scope.Of(name), cancellationToken, ErrorCode.JobNotFound).ConfigureAwait(false);
+            .ExecuteAsync(new WriteOperation(command), RoutingScope.Of(name), cancellationToken, ErrorCode.JobNotFound).ConfigureAwait(false);
         return result.Error == ErrorCode.Ok;
     }
 
@@ -159,9 +159,9 @@ public partial class CoordinatorJobs
             throw new ArgumentException(problem, nameof(prefix));
         prefix ??= "";
         int groups = await _groups.CountAsync(cancellationToken).ConfigureAwait(false);
-        IEnumerable<int> those = Scope.OfPrefix(prefix).In(groups) is { } one ? [one] : Enumerable.Range(0, groups);
+        IEnumerable<int> those = RoutingScope.OfPrefix(prefix).In(groups) is { } one ? [one] : Enumerable.Range(0, groups);
         IAsyncEnumerable<JobDescription>[] listings = [.. those.Select(group => ListInAsync(group, prefix, abandoned, cancellationToken))];
-        await foreach (JobDescription job in Merging.InOrderAsync(listings, listed => listed.Name, cancellationToken).ConfigureAwait(false))
+        await foreach (JobDescription job in OrderedMerge.InOrderAsync(listings, listed => listed.Name, cancellationToken).ConfigureAwait(false))
             yield return job;
     }
 
@@ -173,7 +173,7 @@ public partial class CoordinatorJobs
         do
         {
             Query query = new() { ListJobs = list.Clone() };
-            page = await _groups.ReadAsync(query, Scope.OfGroup(group), cancellationToken).ConfigureAwait(false);
+            page = await _groups.ReadAsync(query, RoutingScope.OfGroup(group), cancellationToken).ConfigureAwait(false);
             foreach (JobInfo info in page.Jobs)
             {
                 list.AfterName = info.Name;

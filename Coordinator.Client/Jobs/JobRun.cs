@@ -14,7 +14,7 @@ namespace Coordinator.Client;
 /// </remarks>
 public class JobRun : HoldingHandle
 {
-    internal JobRun(ClientRuntime runtime, Holding holding, DateTimeOffset scheduledFor, int attempt, string? partition = null) : base(runtime, holding)
+    internal JobRun(GroupClient runtime, HeldGrant holding, DateTimeOffset scheduledFor, int attempt, string? partition = null) : base(runtime, holding)
     {
         ScheduledFor = scheduledFor;
         Attempt = attempt;
@@ -59,7 +59,7 @@ public class JobRun : HoldingHandle
     /// Waits without a timeout until the cluster has received the result from <see cref="EndAsync"/> or the run is
     /// considered lost.
     /// </summary>
-    [AsyncMethodBuilder(typeof(CallerTask))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
     internal async Task WaitUntilReportedAsync(CancellationToken cancellationToken) =>
         await Runtime.ReleasedAsync(Holding, cancellationToken).ConfigureAwait(false);
 }

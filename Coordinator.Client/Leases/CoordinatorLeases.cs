@@ -16,7 +16,7 @@ namespace Coordinator.Client;
 /// </remarks>
 public class CoordinatorLeases : CoordinatorHoldings
 {
-    internal CoordinatorLeases(ClientGroups groups) : base(groups, HoldingKind.Lease)
+    internal CoordinatorLeases(ClientGroupRouter groups) : base(groups, HoldingKind.Lease)
     {
     }
 
@@ -45,7 +45,7 @@ public class CoordinatorLeases : CoordinatorHoldings
     /// <exception cref="LockNotAcquiredException">Another owner holds the lease.</exception>
     /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
     /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<LeaseHandle> AcquireAsync(
         string name, string owner, TimeSpan ttl, bool renews = true, TimeSpan lockDelay = default,
         CancellationToken cancellationToken = default) =>
@@ -74,7 +74,7 @@ public class CoordinatorLeases : CoordinatorHoldings
     /// </returns>
     /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
     /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<LeaseHandle?> TryAcquireAsync(
         string name, string owner, TimeSpan ttl, bool renews = true, TimeSpan lockDelay = default,
         CancellationToken cancellationToken = default) =>
@@ -88,12 +88,12 @@ public class CoordinatorLeases : CoordinatorHoldings
     /// <exception cref="CoordinatorException">
     /// The request was rejected. The code is <see cref="ErrorCode.LeaseNotFound"/> if the lease has ended.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<TimeSpan> RenewAsync(string name, long leaseId, CancellationToken cancellationToken = default)
     {
         CheckLease(name, leaseId);
         CommandResult result = await Groups.ExecuteAsync(
-            new RenewLeaseOperation(name, leaseId, null), Scope.Of(name), cancellationToken).ConfigureAwait(false);
+            new RenewLeaseOperation(name, leaseId, null), RoutingScope.Of(name), cancellationToken).ConfigureAwait(false);
         return TimeSpan.FromMicroseconds(result.TtlUs);
     }
 
@@ -104,12 +104,12 @@ public class CoordinatorLeases : CoordinatorHoldings
     /// <returns>
     /// <see langword="true"/> if the lease was released, or <see langword="false"/> if it had already ended.
     /// </returns>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<bool> ReleaseAsync(string name, long leaseId, CancellationToken cancellationToken = default)
     {
         CheckLease(name, leaseId);
         CommandResult result = await Groups.ExecuteAsync(
-            new ReleaseLeaseOperation(name, leaseId, null), Scope.Of(name), cancellationToken, ErrorCode.LeaseNotFound)
+            new ReleaseLeaseOperation(name, leaseId, null), RoutingScope.Of(name), cancellationToken, ErrorCode.LeaseNotFound)
             .ConfigureAwait(false);
         return result.Error == ErrorCode.Ok;
     }
@@ -117,7 +117,7 @@ public class CoordinatorLeases : CoordinatorHoldings
     private async Task<LeaseHandle?> TakeAsync(
         string name, string owner, TimeSpan ttl, bool renews, TimeSpan lockDelay, CancellationToken cancellationToken)
     {
-        Acquires.CheckName(name);
+        AcquireExecutor.CheckName(name);
         ArgumentNullException.ThrowIfNull(owner);
         while (true)
         {
@@ -132,20 +132,20 @@ public class CoordinatorLeases : CoordinatorHoldings
             };
             if (CommandRules.Check(new Command { AcquireLease = acquire }) is { } wrong)
                 throw new ArgumentException(wrong.Message, wrong.Code == ErrorCode.InvalidTtl ? nameof(ttl) : null);
-            Completion completion = await Groups
-                .RunAsync(new AcquireLeaseOperation(acquire, renews), Scope.Of(name), cancellationToken).ConfigureAwait(false);
-            if (completion is not Completion.Leased leased)
+            CallResult completion = await Groups
+                .RunAsync(new AcquireLeaseOperation(acquire, renews), RoutingScope.Of(name), cancellationToken).ConfigureAwait(false);
+            if (completion is not CallResult.Leased leased)
                 return null;
             // The process might have been paused since the lease was granted. Never return a lease that is already
             // lost.
-            if (!((LossMonitor)leased.Lease.Monitor!).IsKnownLost())
+            if (!((LostTokenMonitor)leased.Lease.Monitor!).IsKnownLost())
                 return new LeaseHandle(Groups.Of(name), leased.Lease);
         }
     }
 
     private static void CheckLease(string name, long leaseId)
     {
-        Acquires.CheckName(name);
+        AcquireExecutor.CheckName(name);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(leaseId);
     }
 }

@@ -12,21 +12,21 @@ namespace Coordinator.Client;
 /// <remarks>The lease ends when it is released, or when its time to live has elapsed since the last renewal.</remarks>
 public class LeaseHandle : IAsyncDisposable, IDisposable
 {
-    private readonly ClientRuntime _runtime;
+    private readonly GroupClient _runtime;
     private readonly Lease _lease;
-    private readonly LossMonitor _monitor;
-    private readonly ForgottenHandle? _forgotten;
+    private readonly LostTokenMonitor _monitor;
+    private readonly LeakedHandleFinalizer? _forgotten;
     private readonly Lazy<Task> _release;
     private readonly long _heldSince = ClientMetrics.Now();
 
-    internal LeaseHandle(ClientRuntime runtime, Lease lease)
+    internal LeaseHandle(GroupClient runtime, Lease lease)
     {
         _runtime = runtime;
         _lease = lease;
-        _monitor = (LossMonitor)lease.Monitor!;
+        _monitor = (LostTokenMonitor)lease.Monitor!;
         // Release the lease when its handle is garbage-collected only if the client renews it automatically. Other
         // leases are allowed to outlive their handle.
-        _forgotten = lease.IsRenewed ? new ForgottenHandle(runtime.Loop, _monitor) : null;
+        _forgotten = lease.IsRenewed ? new LeakedHandleFinalizer(runtime.Loop, _monitor) : null;
         _release = new Lazy<Task>(BeginRelease);
     }
 
@@ -74,9 +74,9 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
 
     /// <inheritdoc cref="HoldingHandle.RunAsync"/>
     public virtual Task RunAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken = default) =>
-        WorkWhileHeld.RunAsync(Name, work, () => IsHeld, LostToken, cancellationToken);
+        GuardedWorkRunner.RunAsync(Name, work, () => IsHeld, LostToken, cancellationToken);
 
-    /// <inheritdoc cref="ClientRuntime.Platform"/>
+    /// <inheritdoc cref="GroupClient.Platform"/>
     internal IClientPlatform? Platform => _runtime?.Platform;
 
     /// <summary>
@@ -88,7 +88,7 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
     /// <exception cref="CoordinatorException">
     /// The request was rejected. The code is <see cref="ErrorCode.LeaseNotFound"/> if the lease has ended.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTask))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
     public virtual async Task RenewAsync(CancellationToken cancellationToken = default) => await _runtime
         .ExecuteAsync(new RenewLeaseOperation(_lease.Name, _lease.Id, _lease), cancellationToken).ConfigureAwait(false);
 
@@ -102,7 +102,7 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
     /// <returns>
     /// A task that completes when the cluster has confirmed the release or the request has timed out.
     /// </returns>
-    [AsyncMethodBuilder(typeof(CallerTask))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
     public virtual async Task ReleaseAsync(CancellationToken cancellationToken = default) =>
         await _release.Value.WaitAsync(cancellationToken).ConfigureAwait(false);
 
@@ -118,7 +118,7 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
     public virtual void Dispose()
     {
         GC.SuppressFinalize(this);
-        Blocking.Dispose(this);
+        SynchronousDisposal.Dispose(this);
     }
 
     private Task BeginRelease()

@@ -18,13 +18,13 @@ internal sealed class LivenessFile : IDisposable
     /// <summary>Creates and locks a file, or returns null if that fails. Child processes do not inherit it.</summary>
     public static LivenessFile? TryCreate(string path)
     {
-        int descriptor = LinuxFiles.Open(
-            path, LinuxFiles.ReadWrite | LinuxFiles.CreateNew | LinuxFiles.CloseOnExec, UnixFileMode.UserRead | UnixFileMode.UserWrite);
+        int descriptor = LinuxFileInterop.Open(
+            path, LinuxFileInterop.ReadWrite | LinuxFileInterop.CreateNew | LinuxFileInterop.CloseOnExec, UnixFileMode.UserRead | UnixFileMode.UserWrite);
         if (descriptor < 0)
             return null;
         LivenessFile file = new(path, descriptor);
-        if (LinuxFiles.Lock(descriptor, LinuxFiles.TryLockExclusive) == 0 && LinuxFiles.StatusOf(descriptor)?.Identity is { } identity
-            && LinuxFiles.Write(descriptor, identity, identity.Length) == identity.Length)
+        if (LinuxFileInterop.Lock(descriptor, LinuxFileInterop.TryLockExclusive) == 0 && LinuxFileInterop.StatusOf(descriptor)?.Identity is { } identity
+            && LinuxFileInterop.Write(descriptor, identity, identity.Length) == identity.Length)
         {
             return file;
         }
@@ -35,38 +35,38 @@ internal sealed class LivenessFile : IDisposable
     /// <summary>Returns whether the file proves that the process that created it has exited.</summary>
     public static bool ProvesExit(string path)
     {
-        int descriptor = LinuxFiles.Open(path, LinuxFiles.NonBlocking | LinuxFiles.CloseOnExec, UnixFileMode.None);
+        int descriptor = LinuxFileInterop.Open(path, LinuxFileInterop.NonBlocking | LinuxFileInterop.CloseOnExec, UnixFileMode.None);
         if (descriptor < 0)
             return false;
         // The first read avoids locking a new file before its creator does. Only the read under the lock is proof,
         // because a living creator can empty and unlock the file in between.
-        bool hasExited = LinuxFiles.StatusOf(descriptor) is { } status && status.IsPrivate(LinuxFiles.RegularFile)
+        bool hasExited = LinuxFileInterop.StatusOf(descriptor) is { } status && status.IsPrivate(LinuxFileInterop.RegularFile)
             && Contains(descriptor, status.Identity)
-            && LinuxFiles.Lock(descriptor, LinuxFiles.TryLockShared) == 0
+            && LinuxFileInterop.Lock(descriptor, LinuxFileInterop.TryLockShared) == 0
             && Contains(descriptor, status.Identity);
-        _ = LinuxFiles.Close(descriptor);
+        _ = LinuxFileInterop.Close(descriptor);
         return hasExited;
     }
 
     /// <summary>Removes the file without signaling an exit. A file that cannot be emptied stays locked.</summary>
     public void Dispose()
     {
-        if (_descriptor < 0 || LinuxFiles.Truncate(_descriptor, 0) != 0)
+        if (_descriptor < 0 || LinuxFileInterop.Truncate(_descriptor, 0) != 0)
             return;
-        _ = LinuxFiles.Delete(_path);
+        _ = LinuxFileInterop.Delete(_path);
         Close();
     }
 
     /// <summary>Closes the file as the kernel does when the process exits. Tests call it to simulate an exit.</summary>
     internal void Close()
     {
-        _ = LinuxFiles.Close(_descriptor);
+        _ = LinuxFileInterop.Close(_descriptor);
         _descriptor = -1;
     }
 
     private static bool Contains(int descriptor, byte[] identity)
     {
         byte[] content = new byte[identity.Length];
-        return LinuxFiles.Read(descriptor, content, content.Length, 0) == content.Length && content.AsSpan().SequenceEqual(identity);
+        return LinuxFileInterop.Read(descriptor, content, content.Length, 0) == content.Length && content.AsSpan().SequenceEqual(identity);
     }
 }

@@ -13,16 +13,16 @@ internal sealed class LivenessFolder(string path)
     private int _isCleaned;
 
     /// <summary>The directory that the processes of a machine or pod share, or null on other platforms.</summary>
-    public static LivenessFolder? Shared { get; } = LinuxFiles.IsSupported ? new($"/dev/shm/coordinator-{LinuxFiles.GetUser()}") : null;
+    public static LivenessFolder? Shared { get; } = LinuxFileInterop.IsSupported ? new($"/dev/shm/coordinator-{LinuxFileInterop.GetUser()}") : null;
 
     public string Path => path;
 
-    private bool IsUsable => LinuxFiles.StatusOf(path) is { } status && status.IsPrivate(LinuxFiles.Directory) && LinuxFiles.IsInMemory(path);
+    private bool IsUsable => LinuxFileInterop.StatusOf(path) is { } status && status.IsPrivate(LinuxFileInterop.Directory) && LinuxFileInterop.IsInMemory(path);
 
     /// <summary>Creates the directory if it is missing, and returns whether it can be used.</summary>
     public bool TryPrepare()
     {
-        _ = LinuxFiles.CreateDirectory(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        _ = LinuxFileInterop.CreateDirectory(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         return IsUsable;
     }
 
@@ -45,7 +45,7 @@ internal sealed class LivenessFolder(string path)
         Find($"{prefix}*", file => LivenessFile.ProvesExit(file.FullName));
 
     /// <summary>Deletes a file if possible. Deleting a file is always safe, because it only removes a proof.</summary>
-    public void Delete(string name) => _ = LinuxFiles.Delete(PathOf(name));
+    public void Delete(string name) => _ = LinuxFileInterop.Delete(PathOf(name));
 
     private void DeleteStale()
     {

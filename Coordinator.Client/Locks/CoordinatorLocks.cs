@@ -12,7 +12,7 @@ namespace Coordinator.Client;
 /// </remarks>
 public class CoordinatorLocks : CoordinatorHoldings
 {
-    internal CoordinatorLocks(ClientGroups groups) : base(groups, HoldingKind.Lock)
+    internal CoordinatorLocks(ClientGroupRouter groups) : base(groups, HoldingKind.Lock)
     {
     }
 
@@ -82,12 +82,12 @@ public class CoordinatorLocks : CoordinatorHoldings
     /// </param>
     /// <returns>A handle that releases all of the locks when it is disposed.</returns>
     /// <inheritdoc cref="AcquireAsync"/>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<LockHandle> AcquireAllAsync(
         IReadOnlyList<string> names, AcquireOptions? options = null, CancellationToken cancellationToken = default)
     {
         options ??= new AcquireOptions();
-        Holding holding = await AcquireAsync(
+        HeldGrant holding = await AcquireAsync(
             Request(names, options), options.WaitOr(Timeout.InfiniteTimeSpan), cancellationToken).ConfigureAwait(false);
         return new LockHandle(Groups.Of(holding.Name), holding);
     }
@@ -109,12 +109,12 @@ public class CoordinatorLocks : CoordinatorHoldings
     /// <exception cref="ArgumentException">A name or an option is invalid.</exception>
     /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
     /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<LockHandle?> TryAcquireAllAsync(
         IReadOnlyList<string> names, AcquireOptions? options = null, CancellationToken cancellationToken = default)
     {
         options ??= new AcquireOptions();
-        Holding? holding = await Groups.TryAcquireAsync(
+        HeldGrant? holding = await Groups.TryAcquireAsync(
             Request(names, options), options.WaitOr(TimeSpan.Zero), cancellationToken).ConfigureAwait(false);
         return holding is null ? null : new LockHandle(Groups.Of(holding.Name), holding);
     }

@@ -15,7 +15,7 @@ namespace Coordinator.Client;
 /// </remarks>
 public class CoordinatorReaderWriterLocks : CoordinatorHoldings
 {
-    internal CoordinatorReaderWriterLocks(ClientGroups groups) : base(groups, HoldingKind.Lock)
+    internal CoordinatorReaderWriterLocks(ClientGroupRouter groups) : base(groups, HoldingKind.Lock)
     {
     }
 
@@ -70,7 +70,7 @@ public class CoordinatorReaderWriterLocks : CoordinatorHoldings
     /// yet confirmed to run at the feature level that upgradeable locks require.
     /// </exception>
     /// <inheritdoc cref="CoordinatorLocks.AcquireAsync"/>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<ReaderWriterLockHandle> AcquireUpgradeableReadLockAsync(
         string name, AcquireOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -85,7 +85,7 @@ public class CoordinatorReaderWriterLocks : CoordinatorHoldings
     /// <see cref="AcquireUpgradeableReadLockAsync"/>.
     /// </summary>
     /// <inheritdoc cref="CoordinatorLocks.TryAcquireAsync"/>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<ReaderWriterLockHandle?> TryAcquireUpgradeableReadLockAsync(
         string name, AcquireOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -100,24 +100,24 @@ public class CoordinatorReaderWriterLocks : CoordinatorHoldings
         AcquireRequest request = options.ToRequest(HoldingKind.Lock, name) with { IsShared = true, IsUpgradeable = true };
         // Use the main session if deadlocks must be rejected. Deadlock detection works per session, so it would miss a
         // cycle that involves a lock held in the client's second session.
-        ClientGroups groups = options.RejectDeadlock ?? Groups.Options.RejectDeadlocks ? Groups : Groups.Beside;
+        ClientGroupRouter groups = options.RejectDeadlock ?? Groups.Options.RejectDeadlocks ? Groups : Groups.Secondary;
         return await groups.TryAcquireAsync(request, wait, cancellationToken).ConfigureAwait(false) is { } holding
             ? new ReaderWriterLockHandle(groups.Of(name), holding)
             : null;
     }
 
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     private async Task<ReaderWriterLockHandle> AcquireAsync(
         string name, bool isShared, AcquireOptions? options, CancellationToken cancellationToken)
     {
         options ??= new AcquireOptions();
-        Holding holding = await AcquireAsync(
+        HeldGrant holding = await AcquireAsync(
             options.ToRequest(HoldingKind.Lock, name) with { IsShared = isShared },
             options.WaitOr(Timeout.InfiniteTimeSpan), cancellationToken).ConfigureAwait(false);
         return new ReaderWriterLockHandle(Groups.Of(name), holding);
     }
 
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     private async Task<ReaderWriterLockHandle?> TryAcquireAsync(
         string name, bool isShared, AcquireOptions? options, CancellationToken cancellationToken)
     {

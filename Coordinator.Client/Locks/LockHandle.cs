@@ -6,7 +6,7 @@ namespace Coordinator.Client;
 /// <summary>Represents one exclusive lock, or several exclusive locks that were acquired together.</summary>
 public class LockHandle : HoldingHandle
 {
-    internal LockHandle(ClientRuntime runtime, Holding holding) : base(runtime, holding)
+    internal LockHandle(GroupClient runtime, HeldGrant holding) : base(runtime, holding)
     {
     }
 

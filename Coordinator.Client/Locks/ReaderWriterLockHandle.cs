@@ -11,7 +11,7 @@ namespace Coordinator.Client;
 /// </remarks>
 public class ReaderWriterLockHandle : HoldingHandle
 {
-    internal ReaderWriterLockHandle(ClientRuntime runtime, Holding holding) : base(runtime, holding)
+    internal ReaderWriterLockHandle(GroupClient runtime, HeldGrant holding) : base(runtime, holding)
     {
     }
 
@@ -42,7 +42,7 @@ public class ReaderWriterLockHandle : HoldingHandle
     /// <see cref="ErrorCode.SessionNotFound"/> if the lock is lost, and <see cref="ErrorCode.LockAlreadyHeld"/> if the
     /// lock is already a write lock.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTask))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
     public virtual async Task UpgradeAsync(TimeSpan wait, CancellationToken cancellationToken = default)
     {
         if (!await UpgradeHoldingAsync(wait, cancellationToken).ConfigureAwait(false))
@@ -59,7 +59,7 @@ public class ReaderWriterLockHandle : HoldingHandle
     /// <exception cref="CoordinatorException">
     /// The upgrade was rejected. See <see cref="UpgradeAsync"/> for the error codes.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<bool> TryUpgradeAsync(
         TimeSpan wait = default, CancellationToken cancellationToken = default) =>
         await UpgradeHoldingAsync(wait, cancellationToken).ConfigureAwait(false);
@@ -81,21 +81,21 @@ public class ReaderWriterLockHandle : HoldingHandle
     /// <exception cref="CoordinatorOutcomeUnknownException">
     /// The cluster did not confirm the downgrade in time.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTask))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
     public virtual async Task DowngradeAsync(CancellationToken cancellationToken = default)
     {
         ThrowIfReleased();
         Command command = new() { DowngradeLock = Holding.ToDowngradeLock() };
-        await Runtime.ExecuteAsync(new HoldingOperation(Holding, command), cancellationToken).ConfigureAwait(false);
+        await Runtime.ExecuteAsync(new HolderOperation(Holding, command), cancellationToken).ConfigureAwait(false);
     }
 
     private async Task<bool> UpgradeHoldingAsync(TimeSpan wait, CancellationToken cancellationToken)
     {
-        Acquires.CheckWait(wait);
+        AcquireExecutor.CheckWait(wait);
         ThrowIfReleased();
-        Completion completion =
+        CallResult completion =
             await Runtime.RunAsync(new AcquireOperation(Holding, wait), cancellationToken).ConfigureAwait(false);
-        return completion is Completion.Acquired;
+        return completion is CallResult.Acquired;
     }
 
     // The client can cache a lock after its handle is released and give it to another caller. A released handle must
@@ -103,6 +103,6 @@ public class ReaderWriterLockHandle : HoldingHandle
     private void ThrowIfReleased()
     {
         if (HasReleaseStarted)
-            throw Rejection.Of(ErrorCode.LockNotHeld, $"The handle of lock '{Name}' has been released. Acquire the lock again.");
+            throw ErrorMapper.Of(ErrorCode.LockNotHeld, $"The handle of lock '{Name}' has been released. Acquire the lock again.");
     }
 }

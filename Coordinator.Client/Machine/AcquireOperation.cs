@@ -15,7 +15,7 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     }
 
     /// <summary>Creates a request that upgrades a shared lock to an exclusive lock.</summary>
-    public AcquireOperation(Holding upgrades, TimeSpan wait) : this(upgrades.Request, wait) => Upgrades = upgrades;
+    public AcquireOperation(HeldGrant upgrades, TimeSpan wait) : this(upgrades.Request, wait) => Upgrades = upgrades;
 
     public AcquireRequest Request { get; } = request;
 
@@ -23,7 +23,7 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     /// The read lock that this request upgrades, or <see langword="null"/> if the request is not an upgrade. An upgrade
     /// runs in the session that holds the read lock.
     /// </summary>
-    public Holding? Upgrades { get; }
+    public HeldGrant? Upgrades { get; }
 
     public bool HasLostReadLock => Upgrades is { Node: null } or { Session.IsAlive: false };
 
@@ -63,10 +63,10 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     /// The client-side queues of the requested resources. The list is empty for a semaphore, which a session can hold
     /// many times.
     /// </summary>
-    public IReadOnlyList<LocalQueue> Queues { get; set; } = [];
+    public IReadOnlyList<LocalWaitQueue> Queues { get; set; } = [];
 
     /// <summary>
-    /// The linked list nodes of this request in <see cref="LocalQueues"/>. The list is empty unless the request is
+    /// The linked list nodes of this request in <see cref="LocalWaitQueues"/>. The list is empty unless the request is
     /// waiting in the client.
     /// </summary>
     public List<LinkedListNode<AcquireOperation>> Places { get; } = [];
@@ -128,12 +128,12 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     /// <summary>
     /// The lock that the session already held when this request was sent. The request might reenter that lock.
     /// </summary>
-    public Holding? Joins { get; set; }
+    public HeldGrant? Joins { get; set; }
 
     public CancelOperation? Cancel { get; set; }
 
     /// <summary>
-    /// Whether this waiting request has been removed from its session's <see cref="RequestWindow"/>. The cluster then
+    /// Whether this waiting request has been removed from its session's <see cref="RequestIdWindow"/>. The cluster then
     /// remembers the request only while it is queued or granted, and does not store any other result for it.
     /// </summary>
     public bool IsDetached => Slot is { IsClosed: true };
@@ -153,7 +153,7 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     /// A lock that was granted but is not returned to the caller until the client knows how much of its maximum hold
     /// time remains.
     /// </summary>
-    public Holding? Unmeasured { get; set; }
+    public HeldGrant? Unmeasured { get; set; }
 
     public override bool ExpectsPromptResponse => IsTry;
 
@@ -161,9 +161,9 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     {
         get
         {
-            TimeSpan due = !IsInLocalQueue ? base.NextDue : IsTrying ? GiveUpAt : WaitEnd;
+            TimeSpan due = !IsInLocalQueue ? base.NextDue : IsTrying ? Deadline : WaitEnd;
             if (Caller is not null)
-                due = MachineClock.Earlier(due, MachineClock.Earlier(IsLongAt, YieldAt));
+                due = ClientMachineClock.Earlier(due, ClientMachineClock.Earlier(IsLongAt, YieldAt));
             return !IsInLocalQueue && Caller is not null && Cancel is null && CancelAt < due ? CancelAt : due;
         }
     }
@@ -173,9 +173,9 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     /// <paramref name="isWanted"/>. Returns <see langword="null"/> if there is none or if the request is for several
     /// locks.
     /// </summary>
-    public Holding? FindHeld(Predicate<Holding> isWanted) => Queues is [var queue] ? queue.Holdings.Find(isWanted) : null;
+    public HeldGrant? FindHeld(Predicate<HeldGrant> isWanted) => Queues is [var queue] ? queue.Holdings.Find(isWanted) : null;
 
-    public override Command MakeCommand(TimeSpan now)
+    public override Command CreateCommand(TimeSpan now)
     {
         TimeSpan remaining = WaitEnd - now;
         // If the wait time has already elapsed, the request is still sent as a single attempt without waiting.

@@ -54,7 +54,7 @@ internal sealed record AcquireRequest
     /// <summary>
     /// Whether the session can cache the lock after its handle is released, until another session requests it.
     /// </summary>
-    public bool IsKept { get; init; }
+    public bool IsCacheable { get; init; }
 
     /// <summary>
     /// Whether to reject the request if waiting would deadlock, for example because this client already holds the lock.
@@ -107,7 +107,7 @@ internal sealed record AcquireRequest
     /// Returns whether <paramref name="other"/> can reuse the cached lock that this request acquired. The labels of
     /// both requests must match, because other clients continue to see this request's label.
     /// </summary>
-    public bool CanServe(AcquireRequest other) => other.IsKept && other.Label == Label;
+    public bool CanServe(AcquireRequest other) => other.IsCacheable && other.Label == Label;
 
     public AcquireLock ToAcquireLock(long waitMicroseconds, bool isUpgrade)
     {
@@ -129,7 +129,7 @@ internal sealed record AcquireRequest
             // reentrant.
             Reentrant = !isUpgrade && (IsReentrant || (IsShared && !IsUpgradeable)),
             Concurrent = IsConcurrent,
-            Kept = IsKept,
+            Kept = IsCacheable,
         };
         acquire.OwnEnd = acquire.Reentrant;
         if (AtLeast != TimeSpan.Zero)

@@ -42,15 +42,15 @@ internal abstract record ClientEffect
     public sealed record SessionLost(Session Session, string Reason) : ClientEffect;
 
     /// <summary>Reports that a lock or other grant was lost although its session is still alive.</summary>
-    public sealed record HoldingLost(Holding Holding, string Reason) : ClientEffect;
+    public sealed record HoldingLost(HeldGrant Holding, string Reason) : ClientEffect;
 
     /// <summary>
     /// Reports the new deadline of a lock after the client has queried how much of its maximum hold time remains.
     /// </summary>
-    public sealed record HoldingExtended(Holding Holding, SessionLifetime Lifetime) : ClientEffect;
+    public sealed record HoldingExtended(HeldGrant Holding, SessionLifetime Lifetime) : ClientEffect;
 
     /// <summary>Reports that another client has requested the release of a lock. The lock is still held.</summary>
-    public sealed record ReleaseRequested(Holding Holding, string Reason) : ClientEffect;
+    public sealed record ReleaseRequested(HeldGrant Holding, string Reason) : ClientEffect;
 
     public sealed record LeaseExtended(Lease Lease, SessionLifetime Lifetime) : ClientEffect;
 
@@ -62,7 +62,7 @@ internal abstract record ClientEffect
     /// </summary>
     public sealed record Arrived(object Caller, StreamItem Item) : ClientEffect;
 
-    public sealed record Completed(object Caller, Completion Completion) : ClientEffect;
+    public sealed record Completed(object Caller, CallResult Completion) : ClientEffect;
 
     /// <summary>
     /// Reports that the client has started or finished revoking an abandoned write, so that the write cannot be applied

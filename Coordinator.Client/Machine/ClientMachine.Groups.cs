@@ -9,20 +9,20 @@ namespace Coordinator.Client.Machine;
 /// </summary>
 internal sealed partial class ClientMachine
 {
-    /// <inheritdoc cref="KnownCluster.Groups"/>
+    /// <inheritdoc cref="ReportedClusterInfo.Groups"/>
     public int Groups => _cluster.Groups;
 
-    /// <inheritdoc cref="KnownCluster.Id"/>
+    /// <inheritdoc cref="ReportedClusterInfo.Id"/>
     public string ClusterId => _cluster.Id;
 
     private void OnGroupsLearned()
     {
-        _greetings.OnWelcome();
-        foreach (Operation operation in NeverSent())
+        _groupCountWaiters.OnWelcome();
+        foreach (ClientOperation operation in NeverSent())
         {
             if (operation.Scope is not { } scope || !IsElsewhere(scope))
                 continue;
-            _callers.Complete(operation, new Completion.Elsewhere(scope));
+            _callers.Complete(operation, new CallResult.Elsewhere(scope));
             if (operation is AcquireOperation acquire)
                 _holdings.Withdraw(acquire);
             else
@@ -34,13 +34,13 @@ internal sealed partial class ClientMachine
     /// Returns all operations in submission order. This method is called when the server's first <c>Welcome</c> frame
     /// arrives. At that point, none of the operations has been sent.
     /// </summary>
-    private Operation[] NeverSent() =>
+    private ClientOperation[] NeverSent() =>
     [
-        .. _open.All.Concat(_open.Unsent).Concat(_holdings.WaitingHere).Distinct()
+        .. _open.All.Concat(_open.Unsent).Concat(_holdings.WaitingLocally).Distinct()
             .OrderBy(operation => operation.Id),
     ];
 
-    private bool IsElsewhere(Scope scope) => Groups > 0 && scope.In(Groups) != _options.Group;
+    private bool IsElsewhere(RoutingScope scope) => Groups > 0 && scope.In(Groups) != _options.Group;
 
     private void ForgetFormer(string former)
     {

@@ -6,14 +6,14 @@ internal sealed partial class ClientMachine
     private static readonly TimeSpan StartCheckInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Postpones the timeout of a call while the server is starting.</summary>
-    private void AwaitLocalStart(Operation operation)
+    private void AwaitLocalStart(ClientOperation operation)
     {
         if (operation.Caller is null || IsStopping || _options.LocalServer is not { IsStarting: true })
             return;
         TimeSpan next = _clock.Monotonic + StartCheckInterval;
-        operation.GiveUpAt = MachineClock.Later(operation.GiveUpAt, next);
+        operation.Deadline = ClientMachineClock.Later(operation.Deadline, next);
         if (operation is AcquireOperation acquire)
-            acquire.CancelAt = MachineClock.Later(acquire.CancelAt, next);
+            acquire.CancelAt = ClientMachineClock.Later(acquire.CancelAt, next);
         _open.Arm(operation);
     }
 
@@ -24,7 +24,7 @@ internal sealed partial class ClientMachine
     private void OnDatabaseReset()
     {
         const string Reason = "The database was reset.";
-        foreach (Operation operation in _open.InOrder())
+        foreach (ClientOperation operation in _open.InOrder())
         {
             if (operation is WriteOperation { Caller: not null } write)
                 _open.SendInNextSession(write);

@@ -9,7 +9,7 @@ internal sealed partial class ClientMachine
     // on it. Older servers accept only 1,024 open requests per connection, including waiting requests.
     private const int MinCrowdingWaits = 900;
 
-    private void OnTransientRejection(Operation operation, ErrorCode code, string message, string leaderHint)
+    private void OnTransientRejection(ClientOperation operation, ErrorCode code, string message, string leaderHint)
     {
         // No caller is waiting for this acquire request, and it is being canceled. It is resent only if the cancel
         // request finds no record of it in the cluster.
@@ -30,7 +30,7 @@ internal sealed partial class ClientMachine
     private void OnRejection(ErrorCode code, string message, string leaderHint)
     {
         if (code is not (ErrorCode.Overloaded or ErrorCode.TooManyOpenRequests))
-            _quorum.AskBy(_clock.Monotonic);
+            _quorum.CheckBy(_clock.Monotonic);
         if (_link.OnRejection(code, message, leaderHint) is { } reason)
             DropLink(reason);
     }
@@ -90,9 +90,9 @@ internal sealed partial class ClientMachine
     private void OnFailure(long correlationId, Failure failure)
     {
         if (_sessions.Current is { Phase: SessionPhase.Opening, IsCreateOnWire: true } opening
-            && opening.CorrelationId == correlationId && !ErrorRules.IsTransient(failure.Code))
+            && opening.CorrelationId == correlationId && !ErrorClassifier.IsTransient(failure.Code))
         {
-            _link.Unexpect();
+            _link.CancelExpectedResponse();
             FailOpening(opening, failure.Code, failure.Message);
         }
         else if (_open.FindSent(correlationId) is { } operation)
@@ -108,9 +108,9 @@ internal sealed partial class ClientMachine
         }
     }
 
-    private void OnFailedOperation(Operation operation, Failure failure)
+    private void OnFailedOperation(ClientOperation operation, Failure failure)
     {
-        if (ErrorRules.IsTransient(failure.Code)
+        if (ErrorClassifier.IsTransient(failure.Code)
             || operation is not (QueryOperation or WriteOperation or AcquireOperation or LeaseOperation
                 or StreamOperation or ClusterOperation))
         {
@@ -122,7 +122,7 @@ internal sealed partial class ClientMachine
             _holdings.ObserveLater(session, failure.Code, failure.Message);
             return;
         }
-        _callers.Complete(operation, new Completion.Rejected(failure.Code, failure.Message));
+        _callers.Complete(operation, new CallResult.Rejected(failure.Code, failure.Message));
         if (operation is QueryOperation query)
             _holdings.OnRejected(query);
         if (operation is WriteOperation { Sends: > 1 })
@@ -144,13 +144,13 @@ internal sealed partial class ClientMachine
     /// </summary>
     private void RejectTooLarge(Failure failure)
     {
-        foreach (Operation operation in _open.InOrder())
+        foreach (ClientOperation operation in _open.InOrder())
         {
             if (operation is not WriteOperation { IsOnWire: true } || operation.Frame!.CalculateSize() <= Limits.RequestBytesMax)
                 continue;
             _callers.Complete(operation, operation.Sends > 1
-                ? new Completion.OutcomeUnknown("The write is too large for this server. Another server may have applied an earlier attempt.")
-                : new Completion.Rejected(failure.Code, failure.Message));
+                ? new CallResult.OutcomeUnknown("The write is too large for this server. Another server may have applied an earlier attempt.")
+                : new CallResult.Rejected(failure.Code, failure.Message));
             if (operation.Sends > 1)
                 _open.CloseInDoubt(operation);
             else

@@ -9,13 +9,13 @@ internal sealed partial class ClientMachine
     /// Starts <paramref name="operation"/>. When the operation completes, the resulting effect contains
     /// <paramref name="caller"/>, so that the loop can find the waiting call.
     /// </summary>
-    public void Submit(Operation operation, object caller, ClientInstant now)
+    public void Submit(ClientOperation operation, object caller, ClientInstant now)
     {
         Advance(now);
         operation.Id = _open.NewId();
         bool hasRoom = _callers.Add(operation, caller);
         if (IsStopping)
-            _callers.Complete(operation, new Completion.Stopped());
+            _callers.Complete(operation, new CallResult.Stopped());
         else if (!hasRoom)
             _callers.RejectOverLimit(operation);
         else
@@ -27,12 +27,12 @@ internal sealed partial class ClientMachine
     /// Cancels a call. The caller's task completes immediately. If the request was already sent, the client withdraws
     /// it in the background.
     /// </summary>
-    public void Cancel(Operation operation, ClientInstant now)
+    public void Cancel(ClientOperation operation, ClientInstant now)
     {
         Advance(now);
         if (operation.Caller is not null)
         {
-            _callers.Complete(operation, new Completion.Cancelled());
+            _callers.Complete(operation, new CallResult.Cancelled());
             Withdraw(operation);
         }
         Work();
@@ -42,12 +42,12 @@ internal sealed partial class ClientMachine
     /// Fails an unsent operation that the cluster would reject. Stream and release operations are exempt and continue
     /// to retry.
     /// </summary>
-    public void Reject(Operation operation, ErrorCode code, string message, ClientInstant now)
+    public void Reject(ClientOperation operation, ErrorCode code, string message, ClientInstant now)
     {
         Advance(now);
         if (operation is { Caller: not null, Sends: 0 } and not (StreamOperation or ReleaseOperation or ReleaseLeaseOperation))
         {
-            _callers.Complete(operation, new Completion.Rejected(code, message));
+            _callers.Complete(operation, new CallResult.Rejected(code, message));
             Withdraw(operation);
         }
         Work();
@@ -57,7 +57,7 @@ internal sealed partial class ClientMachine
     /// Ends a caller's wait as if it had timed out. A request that was already sent is withdrawn, except for a release,
     /// which continues in the background.
     /// </summary>
-    public void GiveUp(Operation operation, string reason, ClientInstant now)
+    public void Abandon(ClientOperation operation, string reason, ClientInstant now)
     {
         Advance(now);
         // The caller might now be waiting on another release operation for the same handle. That can be a release that
@@ -65,21 +65,21 @@ internal sealed partial class ClientMachine
         if (operation is ReleaseOperation { Caller: null } passed)
             operation = passed.Holding.Releasing.Find(release => release.Caller is not null) ?? operation;
         if (operation.Caller is not null)
-            GiveUp(operation, reason);
+            Abandon(operation, reason);
         Work();
     }
 
-    private void Begin(Operation operation)
+    private void Begin(ClientOperation operation)
     {
-        if (operation.GiveUpAt == TimeSpan.MaxValue && operation is not ReleaseOperation { IsPatient: true })
-            operation.GiveUpAt = _clock.Monotonic + _options.RequestTimeout;
+        if (operation.Deadline == TimeSpan.MaxValue && operation is not ReleaseOperation { WaitsWithoutTimeout: true })
+            operation.Deadline = _clock.Monotonic + _options.RequestTimeout;
         switch (operation)
         {
             case { Scope: { } scope } when IsElsewhere(scope):
-                _callers.Complete(operation, new Completion.Elsewhere(scope));
+                _callers.Complete(operation, new CallResult.Elsewhere(scope));
                 break;
-            case GreetOperation greet:
-                _greetings.Begin(greet);
+            case GroupCountOperation greet:
+                _groupCountWaiters.Begin(greet);
                 break;
             case QueryOperation query:
                 _open.Add(query);
@@ -94,7 +94,7 @@ internal sealed partial class ClientMachine
             case ReleaseOperation release:
                 _holdings.BeginRelease(release);
                 break;
-            case HoldingOperation holding:
+            case HolderOperation holding:
                 _holdings.BeginOperation(holding);
                 break;
             case LeaseOperation lease:
@@ -105,20 +105,20 @@ internal sealed partial class ClientMachine
                 break;
             // A watch waits for the cluster without a timeout.
             case StreamOperation stream:
-                stream.GiveUpAt = TimeSpan.MaxValue;
+                stream.Deadline = TimeSpan.MaxValue;
                 _open.Add(stream);
                 break;
         }
     }
 
-    private void OnDue(Operation operation)
+    private void OnDue(ClientOperation operation)
     {
         AwaitLocalStart(operation);
         if (operation.Caller is not null && operation is AcquireOperation acquire && _holdings.OnAcquireDue(acquire))
             return;
-        if (operation.Caller is not null && _clock.Monotonic >= operation.GiveUpAt)
-            GiveUp(operation, $"{DescribeTimeout(operation)} {_link.Problem}".TrimEnd());
-        if (_open.Contains(operation) && _open.LookAt(operation))
+        if (operation.Caller is not null && _clock.Monotonic >= operation.Deadline)
+            Abandon(operation, $"{DescribeTimeout(operation)} {_link.Problem}".TrimEnd());
+        if (_open.Contains(operation) && _open.ResendIfDue(operation))
         {
             // The server responds to other requests but not to this one. It might have lost contact with the quorum, so
             // reconnect and try another server.
@@ -127,30 +127,30 @@ internal sealed partial class ClientMachine
         }
     }
 
-    private string DescribeTimeout(Operation operation) => operation is AcquireOperation acquire && _clock.Monotonic >= acquire.WaitEnd
+    private string DescribeTimeout(ClientOperation operation) => operation is AcquireOperation acquire && _clock.Monotonic >= acquire.WaitEnd
         ? $"\"{acquire.Request.Names[0]}\" was not acquired because the cluster did not respond before the wait timed out."
         : $"The cluster did not respond within {DurationFormat.Of(_options.RequestTimeout)}.";
 
-    private void GiveUp(Operation operation, string problem)
+    private void Abandon(ClientOperation operation, string problem)
     {
         _callers.Complete(operation, operation switch
         {
-            WriteOperation { Sends: > 0 } => new Completion.OutcomeUnknown(
+            WriteOperation { Sends: > 0 } => new CallResult.OutcomeUnknown(
                 $"{problem} The write was sent and may or may not have been applied."),
-            ClusterOperation { Sends: > 0, IsChange: true } => new Completion.OutcomeUnknown(
+            ClusterOperation { Sends: > 0, IsChange: true } => new CallResult.OutcomeUnknown(
                 $"{problem} The change was sent and may or may not have been applied. It is safe to retry."),
-            HoldingOperation { IsDowngrade: true } => new Completion.OutcomeUnknown(
+            HolderOperation { IsDowngrade: true } => new CallResult.OutcomeUnknown(
                 $"{problem} The lock is now treated as shared, and the client completes the downgrade in the background."),
-            HoldingOperation { Sends: > 0 } or RenewLeaseOperation { Sends: > 0 } or ReleaseLeaseOperation { Lease: null, Sends: > 0 } =>
-                new Completion.OutcomeUnknown($"{problem} The request was sent and may or may not have been applied."),
-            ReleaseOperation or ReleaseLeaseOperation { Lease: not null } => new Completion.Released(),
-            _ => new Completion.TimedOut(problem, _link.Rejection, _link.IsReady),
+            HolderOperation { Sends: > 0 } or RenewLeaseOperation { Sends: > 0 } or ReleaseLeaseOperation { Lease: null, Sends: > 0 } =>
+                new CallResult.OutcomeUnknown($"{problem} The request was sent and may or may not have been applied."),
+            ReleaseOperation or ReleaseLeaseOperation { Lease: not null } => new CallResult.Released(),
+            _ => new CallResult.TimedOut(problem, _link.Rejection, _link.IsReady),
         });
         Withdraw(operation);
     }
 
     /// <summary>Withdraws an operation whose caller has stopped waiting.</summary>
-    private void Withdraw(Operation operation)
+    private void Withdraw(ClientOperation operation)
     {
         switch (operation)
         {
@@ -161,21 +161,21 @@ internal sealed partial class ClientMachine
             case ReleaseOperation:
             case ReleaseLeaseOperation:
             // A downgrade also continues, because the handle is already treated as a read lock.
-            case HoldingOperation { IsDowngrade: true }:
+            case HolderOperation { IsDowngrade: true }:
             // A lease request that was sent stays open. If the lease was granted, the client releases it as soon as the
             // response arrives.
             case AcquireLeaseOperation { Sends: > 0 }:
                 _open.Arm(operation);
                 break;
-            case GreetOperation greet:
-                _greetings.Withdraw(greet);
+            case GroupCountOperation greet:
+                _groupCountWaiters.Withdraw(greet);
                 break;
             case StreamOperation stream:
                 _streams.Withdraw(stream);
                 break;
             default:
                 _open.Withdraw(operation);
-                _holdings.GiveUpHandOver(operation);
+                _holdings.AbandonHandover(operation);
                 break;
         }
     }

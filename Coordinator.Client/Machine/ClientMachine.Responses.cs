@@ -9,7 +9,7 @@ internal sealed partial class ClientMachine
     public void Received(int number, ServerFrame frame, ClientInstant now)
     {
         Advance(now);
-        if (!IsForeign(frame) && _link.Hear(number))
+        if (!IsForeign(frame) && _link.RecordFrame(number))
             OnFrame(frame);
         Work();
     }
@@ -19,7 +19,7 @@ internal sealed partial class ClientMachine
     /// network, even a partial frame shows that the server is alive. This method does not advance the state machine's
     /// clock.
     /// </summary>
-    public void Heard(int number, TimeSpan silence, ClientInstant now) => _link.HearPart(number, now.Monotonic - silence);
+    public void RecordIdleTime(int number, TimeSpan silence, ClientInstant now) => _link.RecordPartialFrame(number, now.Monotonic - silence);
 
     private void OnFrame(ServerFrame frame)
     {
@@ -64,7 +64,7 @@ internal sealed partial class ClientMachine
             OnCreateResponse(opening, response, result);
             return;
         }
-        Operation? operation = _open.FindSent(correlationId);
+        ClientOperation? operation = _open.FindSent(correlationId);
         if (operation is LeaseOperation lease)
         {
             OnLeaseResponse(lease, response, result);
@@ -78,9 +78,9 @@ internal sealed partial class ClientMachine
             OnOrdered(release, response);
             return;
         }
-        if (!ErrorRules.IsTransient(result.Error) || result.Error == ErrorCode.TooManyOpenRequests)
+        if (!ErrorClassifier.IsTransient(result.Error) || result.Error == ErrorCode.TooManyOpenRequests)
             command.Session!.Window.OnCompleted(command.Slot!);
-        if (ErrorRules.IsTransient(result.Error))
+        if (ErrorClassifier.IsTransient(result.Error))
         {
             OnTransientRejection(command, result.Error, response.Message, response.LeaderHint);
             if (result.Error == ErrorCode.TooManyOpenRequests)
@@ -89,14 +89,14 @@ internal sealed partial class ClientMachine
         }
         _link.OnSuccess();
         OnServed(response.LeaderHint);
-        _quorum.OnHeard();
-        _cluster.Saw(response.Position);
+        _quorum.OnQuorumConfirmed();
+        _cluster.Observe(response.Position);
         if (result.Error == ErrorCode.Ok)
             ConfirmReleases(command, response);
         if (result.Outcome == Outcome.Granted && _holdings.IsInDoubt(command))
             _open.RetryLater(command);
         else if (result.Error == ErrorCode.SessionNotFound)
-            OnSessionGone(command);
+            OnSessionEndedResponse(command);
         else
             OnFinalResponse(command, response, result);
     }
@@ -106,7 +106,7 @@ internal sealed partial class ClientMachine
         Session session = command.Session!;
         switch (command)
         {
-            case AcquireOperation or CancelOperation or ReleaseOperation or HoldingOperation or MarkOperation:
+            case AcquireOperation or CancelOperation or ReleaseOperation or HolderOperation or AdvanceLogTimeOperation:
                 _holdings.OnResponse(command, response, result);
                 break;
             // Any other error code means that the server rejected the revocation before it reached the log, so send it
@@ -119,25 +119,25 @@ internal sealed partial class ClientMachine
                 break;
             case WriteOperation { Sends: > 1 } when result.Error == ErrorCode.RequestIdStale:
                 _callers.Complete(command,
-                    new Completion.OutcomeUnknown("The cluster no longer stores the result of the write. The write may or may not have been applied."));
+                    new CallResult.OutcomeUnknown("The cluster no longer stores the result of the write. The write may or may not have been applied."));
                 _open.Close(command);
                 break;
             // The application instances did not approve this resent settings change. The server requests their
             // approval before it passes a change to the Raft group, so this rejection does not show whether the group
             // applied an earlier attempt.
             case WriteOperation { Sends: > 1 } when result.Error is ErrorCode.ReleaseNotChecked or ErrorCode.ReleaseRefused:
-                _callers.Complete(command, new Completion.OutcomeUnknown(
+                _callers.Complete(command, new CallResult.OutcomeUnknown(
                     "The instances that use these settings did not approve the resent change. An earlier attempt may have been applied."));
                 _open.CloseInDoubt(command);
                 break;
             // A server can reject a resent write without consulting the log, while an earlier attempt is still in
             // transit and could be applied.
             case WriteOperation { Sends: > 1 } when result.Error != ErrorCode.Ok:
-                _callers.Complete(command, new Completion.Responded(response, session.Id));
+                _callers.Complete(command, new CallResult.Responded(response, session.Id));
                 _open.CloseInDoubt(command);
                 break;
             default:
-                _callers.Complete(command, new Completion.Responded(response, session.Id));
+                _callers.Complete(command, new CallResult.Responded(response, session.Id));
                 _open.Close(command);
                 break;
         }
@@ -149,7 +149,7 @@ internal sealed partial class ClientMachine
     /// once was certainly not executed, so it is sent again in the next session. For a write that was sent several
     /// times, an earlier attempt might have been executed.
     /// </summary>
-    private void OnSessionGone(CommandOperation command)
+    private void OnSessionEndedResponse(CommandOperation command)
     {
         Session session = command.Session!;
         if (command is WriteOperation { Sends: 1, Caller: not null })
@@ -163,7 +163,7 @@ internal sealed partial class ClientMachine
     private void OnLeaseResponse(LeaseOperation operation, CommandAnswer response, CommandResult result)
     {
         _open.OffWire(operation);
-        if (ErrorRules.IsTransient(result.Error))
+        if (ErrorClassifier.IsTransient(result.Error))
         {
             _open.RetryLater(operation);
             OnRejection(result.Error, response.Message, response.LeaderHint);
@@ -171,18 +171,18 @@ internal sealed partial class ClientMachine
         }
         _link.OnSuccess();
         OnServed(response.LeaderHint);
-        _quorum.OnHeard();
-        _cluster.Saw(response.Position);
+        _quorum.OnQuorumConfirmed();
+        _cluster.Observe(response.Position);
         _leases.OnResponse(operation, response, result);
     }
 
     private void OnKeepAliveResponse(long correlationId, KeepAliveAnswer response)
     {
-        if (_keepAlives.TakeAsked(correlationId) is not var (session, sent))
+        if (_keepAliveSender.TakePending(correlationId) is not var (session, sent))
             return;
         if (response.Error == ErrorCode.SessionNotFound)
         {
-            _quorum.OnHeard();
+            _quorum.OnQuorumConfirmed();
             Lose(session, "The cluster ended the session.");
         }
         else if (response.Error != ErrorCode.Ok)
@@ -193,8 +193,8 @@ internal sealed partial class ClientMachine
         else
         {
             _link.OnSuccess();
-            _quorum.OnHeard();
-            _keepAlives.Extend(session, sent, response.TtlUs);
+            _quorum.OnQuorumConfirmed();
+            _keepAliveSender.Extend(session, sent, response.TtlUs);
         }
     }
 
@@ -203,7 +203,7 @@ internal sealed partial class ClientMachine
         if (_open.FindSent(correlationId) is not QueryOperation query)
             return;
         _open.OffWire(query);
-        if (ErrorRules.IsTransient(response.Error))
+        if (ErrorClassifier.IsTransient(response.Error))
         {
             if (_quorum.IsQuorumCheck(query))
                 _quorum.OnRejected(response.Error);
@@ -230,16 +230,16 @@ internal sealed partial class ClientMachine
         if (query.Query.Serializable)
             _quorum.OnLocalRead();
         else
-            _quorum.OnHeard();
-        _cluster.Saw(response.Position);
+            _quorum.OnQuorumConfirmed();
+        _cluster.Observe(response.Position);
         if (query.Measures is { Holding: { Node: not null, Unmeasured: not null } unmeasured } && _holdings.IsInDoubt(unmeasured.Session))
         {
             _open.RetryLater(query);
             return;
         }
         _callers.Complete(query, IsRolledBack(query.Query, response)
-            ? new Completion.Rejected(ErrorCode.RolledBack, ErrorText.Of(ErrorCode.RolledBack))
-            : new Completion.Read(response, _cluster.Id));
+            ? new CallResult.Rejected(ErrorCode.RolledBack, ErrorText.Of(ErrorCode.RolledBack))
+            : new CallResult.Read(response, _cluster.Id));
         _open.Close(query);
         _holdings.OnResponse(query, response);
     }
@@ -252,13 +252,13 @@ internal sealed partial class ClientMachine
         if (_open.FindSent(correlationId) is not ClusterOperation cluster)
             return;
         _open.OffWire(cluster);
-        if (ErrorRules.IsTransient(response.Error))
+        if (ErrorClassifier.IsTransient(response.Error))
         {
             OnTransientRejection(cluster, response.Error, response.Message, "");
             return;
         }
         _link.OnSuccess();
-        _callers.Complete(cluster, new Completion.Administered(response));
+        _callers.Complete(cluster, new CallResult.Administered(response));
         _open.Close(cluster);
     }
 }

@@ -1,5 +1,5 @@
 using Coordinator.Contracts;
-using static Coordinator.Client.Machine.MachineClock;
+using static Coordinator.Client.Machine.ClientMachineClock;
 
 namespace Coordinator.Client.Machine;
 
@@ -25,22 +25,22 @@ internal sealed partial class ClientMachine
         session.IsCreateOnWire = true;
         _link.Expect();
         ClientFrame frame = _open.NewFrame(session.CorrelationId);
-        frame.Command = session.MakeCreate(_options.ClientName);
+        frame.Command = session.BuildCreateCommand(_options.ClientName);
         _link.Send(frame);
     }
 
     private void OnCreateResponse(Session session, CommandAnswer response, CommandResult result)
     {
         session.IsCreateOnWire = false;
-        _link.Unexpect();
-        if (ErrorRules.IsTransient(result.Error))
+        _link.CancelExpectedResponse();
+        if (ErrorClassifier.IsTransient(result.Error))
         {
             session.CreateRetryAt = _clock.Monotonic + _backoff.Pause(++session.CreateFailures);
             OnRejection(result.Error, response.Message, response.LeaderHint);
             return;
         }
         _link.OnSuccess();
-        _quorum.OnHeard();
+        _quorum.OnQuorumConfirmed();
         if (result.Error != ErrorCode.Ok || result.SessionId <= 0)
         {
             FailOpening(session, result.Error == ErrorCode.Ok ? ErrorCode.Internal : result.Error, response.Message, result.Quota);
@@ -55,14 +55,14 @@ internal sealed partial class ClientMachine
         _effects.Add(new ClientEffect.SessionOpened(session, session.Lifetime));
         _effects.Log(new ClientEvent.SessionOpened(session.Id, session.Ttl));
         if (session.Lifetime.IsOver(_clock.Now))
-            GiveUp(session, "The session's deadline passed before its creation was confirmed.");
+            Abandon(session, "The session's deadline passed before its creation was confirmed.");
     }
 
     private void FailOpening(Session session, ErrorCode code, string message, ExceededQuota? quota = null)
     {
         _sessions.End(session);
         _effects.Log(new ClientEvent.SessionRejected(code, message));
-        Completion.Rejected rejected = new(code, $"The client could not open a session: {message}", quota);
+        CallResult.Rejected rejected = new(code, $"The client could not open a session: {message}", quota);
         if (!_sessions.ReturnToFormer())
         {
             RejectUnsent(rejected);
@@ -75,16 +75,16 @@ internal sealed partial class ClientMachine
     private void RejectWithoutSession()
     {
         if (_sessions.IsOnlyOneLost)
-            RejectUnsent(new Completion.Rejected(ErrorCode.SessionNotFound, Session.LossText));
+            RejectUnsent(new CallResult.Rejected(ErrorCode.SessionNotFound, Session.LossText));
     }
 
-    private void RejectUnsent(Completion.Rejected rejected)
+    private void RejectUnsent(CallResult.Rejected rejected)
     {
         while (_open.FirstUnsent is { } first)
             RejectUnsent(first, rejected);
     }
 
-    private void RejectUnsent(CommandOperation operation, Completion.Rejected rejected)
+    private void RejectUnsent(CommandOperation operation, CallResult.Rejected rejected)
     {
         _callers.Complete(operation, rejected);
         _open.Close(operation);
@@ -99,7 +99,7 @@ internal sealed partial class ClientMachine
             _open.Dequeue(operation);
             if (operation is OpenSessionOperation)
             {
-                _callers.Complete(operation, new Completion.Opened(session));
+                _callers.Complete(operation, new CallResult.Opened(session));
                 _open.Close(operation);
                 continue;
             }
@@ -146,7 +146,7 @@ internal sealed partial class ClientMachine
             }
             TimeSpan dueIn = Earlier(session.Lifetime!.LossDueIn(_clock.Now), _options.WallCheckInterval);
             if (_link.IsReady)
-                dueIn = Earlier(dueIn, KeepAlives.DueIn(session, _clock.Now));
+                dueIn = Earlier(dueIn, KeepAliveSender.DueIn(session, _clock.Now));
             next = Earlier(next, _clock.Monotonic + dueIn);
         }
         return next;

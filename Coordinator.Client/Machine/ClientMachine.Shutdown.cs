@@ -33,9 +33,9 @@ internal sealed partial class ClientMachine
     {
         foreach (Session session in _sessions.ToArray())
             StopSession(session);
-        foreach (Operation operation in _open.InOrder())
+        foreach (ClientOperation operation in _open.InOrder())
         {
-            _callers.Complete(operation, new Completion.Stopped());
+            _callers.Complete(operation, new CallResult.Stopped());
             // Keep the operations that are still needed even though the session is being closed, such as releasing a
             // lease or reporting a job's result.
             if (operation is not (EndSessionOperation or RevokeOperation or ReleaseOperation or ReleaseLeaseOperation or AcquireLeaseOperation { Sends: > 0 }))
@@ -43,10 +43,10 @@ internal sealed partial class ClientMachine
         }
         while (_open.FirstUnsent is { } unsent)
         {
-            _callers.Complete(unsent, new Completion.Stopped());
+            _callers.Complete(unsent, new CallResult.Stopped());
             _open.Close(unsent);
         }
-        _greetings.Stop();
+        _groupCountWaiters.Stop();
         _holdings.Stop();
         _streams.Stop();
         _leases.Stop();
@@ -60,7 +60,7 @@ internal sealed partial class ClientMachine
         bool isToExpire = session.Holdings.Any(holding => holding.IsLeftToExpire);
         if (isToExpire)
         {
-            foreach (Holding other in session.Holdings.Where(holding => !holding.IsLeftToExpire).ToArray())
+            foreach (HeldGrant other in session.Holdings.Where(holding => !holding.IsLeftToExpire).ToArray())
                 _holdings.Lose(other, Reason, isOverInLog: false);
         }
         // Notify the application's lock holders before closing the session in the cluster. Otherwise, another client

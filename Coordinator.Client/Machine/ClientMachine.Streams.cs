@@ -36,7 +36,7 @@ internal sealed partial class ClientMachine
         _link.OnSuccess();
         stream.Failures = 0;
         stream.HasBegun = true;
-        _cluster.Saw(page.Position);
+        _cluster.Observe(page.Position);
         foreach (StreamItem item in stream.Take(page))
         {
             if (stream is SessionStream { Session: { } session } && item is StreamItem.Session reported)
@@ -53,7 +53,7 @@ internal sealed partial class ClientMachine
         // Retry if a resumed watch exceeds the quota. The same watch might still be counted on its old connection,
         // until the server detects within 15 s that the connection is lost.
         bool isCountedTwice = page.Error == ErrorCode.QuotaExceeded && stream.HasBegun && stream.Failures < MaxResumes;
-        if (ErrorRules.IsTransient(page.Error) || isCountedTwice)
+        if (ErrorClassifier.IsTransient(page.Error) || isCountedTwice)
         {
             OnTransientRejection(stream, page.Error, page.Message, "");
             return;
@@ -66,7 +66,7 @@ internal sealed partial class ClientMachine
             _holdings.ObserveLater(session, page.Error, page.Message);
             return;
         }
-        _callers.Complete(stream, new Completion.StreamEnded(page.Error, page.Message, page.CompactedRevision, page.Quota));
+        _callers.Complete(stream, new CallResult.StreamEnded(page.Error, page.Message, page.CompactedRevision, page.Quota));
         _open.Close(stream);
     }
 }

@@ -1,4 +1,4 @@
-using static Coordinator.Client.Machine.MachineClock;
+using static Coordinator.Client.Machine.ClientMachineClock;
 
 namespace Coordinator.Client.Machine;
 
@@ -15,40 +15,40 @@ namespace Coordinator.Client.Machine;
 /// </remarks>
 internal sealed partial class ClientMachine
 {
-    private readonly MachineOptions _options;
-    private readonly Backoff _backoff;
+    private readonly ClientMachineOptions _options;
+    private readonly ReconnectBackoff _backoff;
     private readonly EffectList _effects = new();
-    private readonly MachineClock _clock;
+    private readonly ClientMachineClock _clock;
     private readonly SessionList _sessions;
-    private readonly Link _link;
-    private readonly LeaderMove _move;
-    private readonly QuorumWatch _quorum;
-    private readonly KnownCluster _cluster;
-    private readonly Callers _callers;
-    private readonly OpenOperations _open;
-    private readonly Greetings _greetings;
-    private readonly KeepAlives _keepAlives;
+    private readonly ServerConnection _link;
+    private readonly LeaderConnectionSwitch _move;
+    private readonly QuorumLossDetector _quorum;
+    private readonly ReportedClusterInfo _cluster;
+    private readonly WaitingCallers _callers;
+    private readonly PendingOperations _open;
+    private readonly GroupCountWaiters _groupCountWaiters;
+    private readonly KeepAliveSender _keepAliveSender;
     private readonly StreamDelivery _streams;
-    private readonly Holdings _holdings;
-    private readonly Leases _leases;
+    private readonly GrantManager _holdings;
+    private readonly LeaseManager _leases;
 
-    public ClientMachine(MachineOptions options, ClientInstant now)
+    public ClientMachine(ClientMachineOptions options, ClientInstant now)
     {
         _options = options;
-        _backoff = new Backoff(options.Seed, options.MaxBackoff);
-        _clock = new MachineClock(options, now);
+        _backoff = new ReconnectBackoff(options.Seed, options.MaxBackoff);
+        _clock = new ClientMachineClock(options, now);
         _sessions = new SessionList(options);
-        _link = new Link(options, _clock, _effects, _backoff, _sessions);
-        _move = new LeaderMove(options, _clock, _effects, _backoff, _link);
-        _quorum = new QuorumWatch(options, _clock, _backoff, _link, _sessions);
-        _cluster = new KnownCluster(options.Groups);
-        _callers = new Callers(options, _effects);
-        _open = new OpenOperations(options, _clock, _effects, _backoff, _link, _quorum, _cluster);
-        _greetings = new Greetings(_cluster, _callers, _open);
-        _keepAlives = new KeepAlives(options, _clock, _effects, _link, _quorum, _sessions, _open);
+        _link = new ServerConnection(options, _clock, _effects, _backoff, _sessions);
+        _move = new LeaderConnectionSwitch(options, _clock, _effects, _backoff, _link);
+        _quorum = new QuorumLossDetector(options, _clock, _backoff, _link, _sessions);
+        _cluster = new ReportedClusterInfo(options.Groups);
+        _callers = new WaitingCallers(options, _effects);
+        _open = new PendingOperations(options, _clock, _effects, _backoff, _link, _quorum, _cluster);
+        _groupCountWaiters = new GroupCountWaiters(_cluster, _callers, _open);
+        _keepAliveSender = new KeepAliveSender(options, _clock, _effects, _link, _quorum, _sessions, _open);
         _streams = new StreamDelivery(options, _effects, _callers, _open);
-        _holdings = new Holdings(options, _clock, _effects, _link, _sessions, _callers, _open, _streams);
-        _leases = new Leases(options, _clock, _effects, _callers, _open);
+        _holdings = new GrantManager(options, _clock, _effects, _link, _sessions, _callers, _open, _streams);
+        _leases = new LeaseManager(options, _clock, _effects, _callers, _open);
     }
 
     /// <inheritdoc cref="EffectList.Take"/>
@@ -79,7 +79,7 @@ internal sealed partial class ClientMachine
     {
         TimeSpan next = Earlier(_open.NextDue, Earlier(NextLinkDue(), NextSessionDue()));
         next = Earlier(next, Earlier(_holdings.NextDue, _leases.NextDue));
-        return _clock.AskForTick(Earlier(next, _stopped ? TimeSpan.MaxValue : _stopBy));
+        return _clock.RequestTick(Earlier(next, _stopped ? TimeSpan.MaxValue : _stopBy));
     }
 
     /// <summary>Advances the clock and processes all expired deadlines before an input is handled.</summary>
@@ -117,10 +117,10 @@ internal sealed partial class ClientMachine
         ContinueMove();
         if (!_link.IsReady)
             return;
-        _keepAlives.SendDue();
+        _keepAliveSender.SendDue();
         _open.SendUnblocked();
         _leases.SendDueRenewals();
-        AskForQuorum();
+        CheckQuorum();
         OpenSessionIfNeeded();
         SendUnsent();
         EndDrainedSessions();

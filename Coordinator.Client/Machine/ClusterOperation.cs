@@ -6,7 +6,7 @@ namespace Coordinator.Client.Machine;
 /// An operation that describes or changes the peers of a Raft group. It needs no session. After a lost connection, the
 /// request is resent unchanged, because every such change is safe to retry.
 /// </summary>
-internal sealed class ClusterOperation(ClusterRequest request) : Operation
+internal sealed class ClusterOperation(ClusterRequest request) : ClientOperation
 {
     public ClusterRequest Request { get; } = request;
 

@@ -4,7 +4,7 @@ namespace Coordinator.Client.Machine;
 /// A lease that was granted to this client. Invariant: an ended lease never becomes valid again. The client measures
 /// the lease's lifetime from the moment it sent the last confirmed request, as it does for a session (safety rule 13).
 /// </summary>
-internal sealed class Lease(string name, long id, TimeSpan ttl, bool isRenewed) : ITimed
+internal sealed class Lease(string name, long id, TimeSpan ttl, bool isRenewed) : ITimerHeapItem
 {
     public string Name { get; } = name;
 
@@ -25,9 +25,9 @@ internal sealed class Lease(string name, long id, TimeSpan ttl, bool isRenewed) 
 
     public bool IsOver { get; set; }
 
-    TimeSpan ITimed.Due { get; set; }
+    TimeSpan ITimerHeapItem.Due { get; set; }
 
-    int ITimed.HeapIndex { get; set; } = -1;
+    int ITimerHeapItem.HeapIndex { get; set; } = -1;
 
     /// <summary>
     /// The automatic renewal request that is in progress, or <see langword="null"/> if there is none. It is retried
@@ -39,7 +39,7 @@ internal sealed class Lease(string name, long id, TimeSpan ttl, bool isRenewed) 
     public bool IsRenewalDue { get; set; }
 
     /// <summary>
-    /// The <c>LossMonitor</c> that watches this lease's deadline. It is typed as <c>object</c> because the state
+    /// The <c>LostTokenMonitor</c> that watches this lease's deadline. It is typed as <c>object</c> because the state
     /// machine never uses it.
     /// </summary>
     public object? Monitor { get; set; }

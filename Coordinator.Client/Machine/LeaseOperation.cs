@@ -7,11 +7,11 @@ namespace Coordinator.Client.Machine;
 /// requests, are safe to retry. An acquire request has a nonce, and a renewal or release identifies the lease (safety
 /// rule 15).
 /// </summary>
-internal abstract class LeaseOperation : Operation
+internal abstract class LeaseOperation : ClientOperation
 {
     public override bool IsOrdered => this is not RenewLeaseOperation;
 
-    public abstract Command MakeCommand();
+    public abstract Command CreateCommand();
 }
 
 internal sealed class AcquireLeaseOperation(AcquireLease acquire, bool isRenewed) : LeaseOperation
@@ -25,7 +25,7 @@ internal sealed class AcquireLeaseOperation(AcquireLease acquire, bool isRenewed
 
     public bool HasDelay => acquire.LockDelayUs > 0;
 
-    public override Command MakeCommand() => new() { AcquireLease = acquire };
+    public override Command CreateCommand() => new() { AcquireLease = acquire };
 }
 
 /// <summary>Renews <paramref name="lease"/>, or a lease that the caller identifies only by its name and ID.</summary>
@@ -35,7 +35,7 @@ internal sealed class RenewLeaseOperation(string name, long leaseId, Lease? leas
 
     public override bool BypassesRequestLimit => true;
 
-    public override Command MakeCommand() => new() { RenewLease = new RenewLease { Name = name, LeaseId = leaseId } };
+    public override Command CreateCommand() => new() { RenewLease = new RenewLease { Name = name, LeaseId = leaseId } };
 }
 
 /// <summary>Releases <paramref name="lease"/>, or a lease that the caller identifies only by its name and ID.</summary>
@@ -45,5 +45,5 @@ internal sealed class ReleaseLeaseOperation(string name, long leaseId, Lease? le
 
     public override bool BypassesRequestLimit => true;
 
-    public override Command MakeCommand() => new() { ReleaseLease = new ReleaseLease { Name = name, LeaseId = leaseId } };
+    public override Command CreateCommand() => new() { ReleaseLease = new ReleaseLease { Name = name, LeaseId = leaseId } };
 }

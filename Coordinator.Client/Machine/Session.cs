@@ -34,7 +34,7 @@ internal sealed class Session(byte[] nonce, long correlationId)
 
     public byte[] Nonce { get; } = nonce;
 
-    public RequestWindow Window { get; } = new();
+    public RequestIdWindow Window { get; } = new();
 
     /// <summary>The correlation ID of the request that creates the session.</summary>
     public long CorrelationId { get; } = correlationId;
@@ -58,7 +58,7 @@ internal sealed class Session(byte[] nonce, long correlationId)
 
     public TimeSpan KeepAliveSentAt { get; set; } = TimeSpan.MinValue;
 
-    public LinkedList<Holding> Holdings { get; } = new();
+    public LinkedList<HeldGrant> Holdings { get; } = new();
 
     /// <summary>
     /// Whether the session might own session-bound keys or job registrations. These keys and registrations must last as
@@ -91,7 +91,7 @@ internal sealed class Session(byte[] nonce, long correlationId)
     public (long Index, ILookup<ResourceKey, SessionHolding> Holdings)? Reported { get; set; }
 
     /// <summary>
-    /// The <c>LossMonitor</c> that watches this session's deadline. It is typed as <c>object</c> because the state
+    /// The <c>LostTokenMonitor</c> that watches this session's deadline. It is typed as <c>object</c> because the state
     /// machine never uses it.
     /// </summary>
     public object? Monitor { get; set; }
@@ -110,7 +110,7 @@ internal sealed class Session(byte[] nonce, long correlationId)
     /// </summary>
     public bool NeedsKeepAliveAfterJump => KeepAliveSentAt < Lifetime!.JumpSeenAt;
 
-    public Command MakeCreate(string metadata) => new()
+    public Command BuildCreateCommand(string metadata) => new()
     {
         CreateSession = new CreateSession
         {

@@ -79,7 +79,7 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
     /// The default reason. A different reason is returned if the deadline has passed on the wall clock but not on the
     /// monotonic clock.
     /// </param>
-    public string WhyOver(ClientInstant now, string usually) =>
+    public string GetEndReason(ClientInstant now, string usually) =>
         DescribeJump(now) is { } jump ? $"{jump} The cluster did not respond within {DurationFormat.Of(maxResponse)}." : usually;
 
     private bool SeesJump(ClientInstant now)

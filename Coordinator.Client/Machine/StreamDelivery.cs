@@ -6,7 +6,7 @@ namespace Coordinator.Client.Machine;
 /// Delivers stream items to their consumers. If a consumer falls behind, the client suspends the watch until the
 /// consumer catches up. A suspended watch uses no extra client memory or server resources.
 /// </summary>
-internal sealed class StreamDelivery(MachineOptions options, EffectList effects, Callers callers, OpenOperations open)
+internal sealed class StreamDelivery(ClientMachineOptions options, EffectList effects, WaitingCallers callers, PendingOperations open)
 {
     private readonly List<StreamOperation> _paused = [];
 
@@ -63,7 +63,7 @@ internal sealed class StreamDelivery(MachineOptions options, EffectList effects,
                 Unpause(stream);
             else
                 open.Close(stream);
-            callers.Complete(stream, new Completion.StreamEnded(
+            callers.Complete(stream, new CallResult.StreamEnded(
                 ErrorCode.Compacted,
                 "The address now belongs to a different cluster, which does not have the watch's revisions. Read the data again and restart the watch.", 0));
         }
@@ -73,7 +73,7 @@ internal sealed class StreamDelivery(MachineOptions options, EffectList effects,
     {
         foreach (StreamOperation paused in _paused.ToArray())
         {
-            callers.Complete(paused, new Completion.Stopped());
+            callers.Complete(paused, new CallResult.Stopped());
             Unpause(paused);
         }
     }

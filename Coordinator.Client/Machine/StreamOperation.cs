@@ -7,7 +7,7 @@ namespace Coordinator.Client.Machine;
 /// delivered item advances the stream's position, and every new connection resumes from that position, so no item is
 /// lost or duplicated.
 /// </summary>
-internal abstract class StreamOperation : Operation
+internal abstract class StreamOperation : ClientOperation
 {
     /// <summary>Always <see langword="false"/>, because a watch can be idle for days.</summary>
     public override bool ExpectsPromptResponse => false;

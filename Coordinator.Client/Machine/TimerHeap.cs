@@ -3,7 +3,7 @@ namespace Coordinator.Client.Machine;
 /// <summary>
 /// An item of a <see cref="TimerHeap{T}"/>. Only the heap sets <see cref="Due"/> and <see cref="HeapIndex"/>.
 /// </summary>
-internal interface ITimed
+internal interface ITimerHeapItem
 {
     long Id { get; }
 
@@ -15,9 +15,9 @@ internal interface ITimed
 
 /// <summary>
 /// A min-heap of items ordered by due time, with ties broken by ID so that the order is deterministic. Checking for a
-/// due item takes constant time. Invariant: <see cref="ITimed.HeapIndex"/> is the item's index, or -1.
+/// due item takes constant time. Invariant: <see cref="ITimerHeapItem.HeapIndex"/> is the item's index, or -1.
 /// </summary>
-internal sealed class TimerHeap<T> where T : class, ITimed
+internal sealed class TimerHeap<T> where T : class, ITimerHeapItem
 {
     private readonly List<T> _heap = [];
 

@@ -42,7 +42,7 @@ internal sealed class UnconfirmedReleases
     }
 
     /// <summary>Orders an operation that is about to be sent after the present releases.</summary>
-    public void Prepare(Operation operation)
+    public void Prepare(ClientOperation operation)
     {
         bool follows = _releases.Count > 0 && operation.IsOrdered
             && operation is QueryOperation or (CommandOperation and not ReleaseOperation { Mode: ReleaseMode.Repeated });

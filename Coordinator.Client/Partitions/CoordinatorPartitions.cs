@@ -20,20 +20,20 @@ public class CoordinatorPartitions
     /// <param name="prefix">The prefix of the service names.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The names in ordinal order.</returns>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<IReadOnlyList<string>> ListAsync(string prefix = "", CancellationToken cancellationToken = default)
     {
-        Keys.CheckPrefix(prefix);
-        ClientGroups groups = _client.Locks.Groups;
+        ConfigArguments.CheckPrefix(prefix);
+        ClientGroupRouter groups = _client.Locks.Groups;
         int count = await groups.CountAsync(cancellationToken).ConfigureAwait(false);
         List<string> keys = [];
-        foreach (int group in Scope.OfPrefix(prefix).In(count) is { } one ? [one] : Enumerable.Range(0, count))
+        foreach (int group in RoutingScope.OfPrefix(prefix).In(count) is { } one ? [one] : Enumerable.Range(0, count))
         {
             FindKeys find = new() { Prefix = prefix, Text = PartitionKeys.PlanSuffix, Limit = Limits.PageItemsMax };
             QueryAnswer page;
             do
             {
-                page = await groups.ReadAsync(new Query { FindKeys = find.Clone() }, Scope.OfGroup(group), cancellationToken).ConfigureAwait(false);
+                page = await groups.ReadAsync(new Query { FindKeys = find.Clone() }, RoutingScope.OfGroup(group), cancellationToken).ConfigureAwait(false);
                 keys.AddRange(page.Entries.Select(entry => entry.Key).Where(key => key.EndsWith(PartitionKeys.PlanSuffix, StringComparison.Ordinal)));
                 find.AfterKey = page.LastName;
             }
@@ -47,10 +47,10 @@ public class CoordinatorPartitions
     /// <param name="service">The name of the service.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The description, or <see langword="null"/> if the service does not exist.</returns>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<PartitionedServiceDescription?> DescribeAsync(string service, CancellationToken cancellationToken = default)
     {
-        Acquires.CheckName(service);
+        AcquireExecutor.CheckName(service);
         string prefix = PartitionKeys.PrefixOf(service);
         ConfigSnapshot keys = await _client.Configuration.SnapshotAsync(prefix, cancellationToken: cancellationToken).ConfigureAwait(false);
         if (keys.Entries.All(entry => PartitionKeys.IsShared(service, entry.Key)))

@@ -5,20 +5,21 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Partitions;
 
 /// <summary>
-/// Runs one instance's share of a partitioned service by performing the steps of a <see cref="MemberMachine"/>. The
-/// member joins after its partitions are first set, and runs only once. This class is thread-safe.
+/// Runs one instance's share of a partitioned service by performing the steps of a
+/// <see cref="PartitionMemberMachine"/>. The member joins after its partitions are first set, and runs only once. This
+/// class is thread-safe.
 /// </summary>
 internal sealed class PartitionMember
 {
     private readonly Lock _gate = new();
     private readonly string _id = Guid.NewGuid().ToString("N");
     private readonly CoordinatorClient _client;
-    private readonly ClientGroups _groups;
+    private readonly ClientGroupRouter _groups;
     private readonly string _service;
     private readonly TimeSpan _lockDelay;
     private readonly Func<PartitionHandle, CancellationToken, Task> _work;
     private readonly Action<PartitionEvent> _observer;
-    private readonly MemberMachine _machine;
+    private readonly PartitionMemberMachine _machine;
     private readonly Dictionary<string, Owned> _owned = [];
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ITimer? _timer;
@@ -34,11 +35,11 @@ internal sealed class PartitionMember
         CoordinatorClient client, string service, PartitionSettings settings, Func<PartitionHandle, CancellationToken, Task> work,
         Action<PartitionEvent> observer)
     {
-        Acquires.CheckName(service);
-        Acquires.CheckName(PartitionKeys.MembersOf(service) + _id);
+        AcquireExecutor.CheckName(service);
+        AcquireExecutor.CheckName(PartitionKeys.MembersOf(service) + _id);
         (_client, _groups, _service, _work, _observer) = (client, client.Locks.Groups, service, work, observer);
         _lockDelay = settings.LockDelay;
-        _machine = new MemberMachine(service, _id, _groups.Options.ClientName, settings);
+        _machine = new PartitionMemberMachine(service, _id, _groups.Options.ClientName, settings);
     }
 
     public PartitionStatus Status
@@ -217,7 +218,7 @@ internal sealed class PartitionMember
 
     private async Task AcquireAsync(string partition)
     {
-        Holding? holding = null;
+        HeldGrant? holding = null;
         bool hasFailed = false;
         try
         {
@@ -243,7 +244,7 @@ internal sealed class PartitionMember
         }
         Owned owned = new(new PartitionHandle(_groups.Of(holding.Name), holding, _service, partition));
         // Disposing the client must not free the lock while the work is still running.
-        owned.Handle.OutlastClient();
+        owned.Handle.KeepAfterClientDisposal();
         Input(now =>
         {
             _owned.Add(partition, owned);
@@ -272,7 +273,7 @@ internal sealed class PartitionMember
             if (handle.IsHeld && !stop.IsCancellationRequested)
                 await _work(handle, stop.Token).ConfigureAwait(false);
         }
-        catch (Exception e) when ((stop.IsCancellationRequested || !handle.IsHeld) && Endings.IsOrderly(e))
+        catch (Exception e) when ((stop.IsCancellationRequested || !handle.IsHeld) && StopExceptionClassifier.IsOrderly(e))
         {
             // The work stopped as requested.
         }

@@ -20,7 +20,7 @@ internal sealed class PartitionOwner(PartitionSettings settings)
     private readonly HashSet<Slot> _moving = [];
     private readonly SortedSet<(TimeSpan At, long Number)> _timers = [];
     private readonly Dictionary<long, Slot> _timed = [];
-    private readonly FailingPartitions _failing = new(settings.MaxRetryDelay);
+    private readonly FailingPartitionPolicy _failing = new(settings.MaxRetryDelay);
     private readonly Queue<string> _left = new();
     private readonly List<PartitionStep> _steps = [];
     private readonly Queue<Slot> _toCancel = new();
@@ -66,7 +66,7 @@ internal sealed class PartitionOwner(PartitionSettings settings)
         return isChanged;
     }
 
-    public void Observe(MemberRecord[] others) => _failing.Observe(others);
+    public void Observe(PartitionMemberRecord[] others) => _failing.Observe(others);
 
     /// <summary>Sets this member's share. Both sides of a move work in ordinal order, so handovers overlap.</summary>
     public void Assign(PartitionSet known, IReadOnlyList<string> share)

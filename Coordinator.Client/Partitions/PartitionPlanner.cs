@@ -15,7 +15,7 @@ internal static class PartitionPlanner
     /// <param name="rebalances">Whether to take partitions from live members for even counts or after failures.</param>
     /// <param name="removed">The partitions that keep their current entry and count toward no member's share.</param>
     public static Dictionary<ulong, string> Plan(
-        IReadOnlyList<MemberRecord> members, IReadOnlyDictionary<ulong, string> current, bool rebalances, IReadOnlyCollection<ulong>? removed = null)
+        IReadOnlyList<PartitionMemberRecord> members, IReadOnlyDictionary<ulong, string> current, bool rebalances, IReadOnlyCollection<ulong>? removed = null)
     {
         HashSet<ulong> suspects = [.. members.SelectMany(member => member.Failing.Concat(member.Unhealthy))];
         bool rotates = members is [{ ServiceIndex: >= 0 } oldest, ..] && oldest.Known.Ids.Count < SmallShare * members.Count;
@@ -60,9 +60,9 @@ internal static class PartitionPlanner
     }
 
     /// <summary>Orders the members so that each service of an application prefers a different instance.</summary>
-    private static MemberRecord[] Rotate(IReadOnlyList<MemberRecord> members)
+    private static PartitionMemberRecord[] Rotate(IReadOnlyList<PartitionMemberRecord> members)
     {
-        MemberRecord[] byName = [.. members.OrderBy(member => member.Name, StringComparer.Ordinal)];
+        PartitionMemberRecord[] byName = [.. members.OrderBy(member => member.Name, StringComparer.Ordinal)];
         int first = members[0].ServiceIndex % byName.Length;
         return [.. byName[first..], .. byName[..first]];
     }
@@ -75,9 +75,9 @@ internal static class PartitionPlanner
     private static bool MoveForward(Share[] shares) =>
         Enumerable.Reverse(shares).Any(from => shares.TakeWhile(to => to != from).Where(to => to.Ids.Count < from.Ids.Count).Any(from.TryMoveOne));
 
-    private sealed class Share(MemberRecord member, int members, HashSet<ulong> suspects)
+    private sealed class Share(PartitionMemberRecord member, int members, HashSet<ulong> suspects)
     {
-        public MemberRecord Member => member;
+        public PartitionMemberRecord Member => member;
 
         public PartitionSet Known => member.Known;
 

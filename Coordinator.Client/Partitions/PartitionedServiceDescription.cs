@@ -22,9 +22,10 @@ public sealed record PartitionedServiceDescription
     {
         int start = PartitionKeys.PrefixOf(service).Length;
         Dictionary<string, ConfigEntry> entries = keys.ToDictionary(key => key.Key);
-        MemberRecord[] members = [.. entries.Values.Where(key => key.Key.StartsWith(PartitionKeys.MembersOf(service), StringComparison.Ordinal))
+        PartitionMemberRecord[] members = [.. entries.Values.Where(key => key.Key.StartsWith(PartitionKeys.MembersOf(service), StringComparison.Ordinal))
             .OrderBy(key => key.CreateRevision)
-            .Select(key => PartitionRecords.DecodeMember(key, entries.GetValueOrDefault(key.Key + PartitionKeys.ChangesSuffix))).OfType<MemberRecord>()];
+            .Select(key => PartitionRecordCodec.DecodeMember(key, entries.GetValueOrDefault(key.Key + PartitionKeys.ChangesSuffix)))
+            .OfType<PartitionMemberRecord>()];
         HashSet<(string, ulong)> failing = [.. members.SelectMany(member => member.Unhealthy, (member, id) => (member.Id, id))];
         Dictionary<string, HolderDescription> held = locks.Where(one => one.Holders.Count > 0).ToDictionary(one => one.Name[start..], one => one.Holders[0]);
         return new PartitionedServiceDescription

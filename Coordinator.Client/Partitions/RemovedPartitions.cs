@@ -13,7 +13,7 @@ internal sealed class RemovedPartitions(TimeSpan period)
     public TimeSpan NextDue { get; private set; } = TimeSpan.MaxValue;
 
     /// <summary>Returns the IDs of the partitions that must not be assigned again yet.</summary>
-    public HashSet<ulong> Update(MemberRecord[] members, Dictionary<ulong, string> plan, TimeSpan now)
+    public HashSet<ulong> Update(PartitionMemberRecord[] members, Dictionary<ulong, string> plan, TimeSpan now)
     {
         Dictionary<string, PartitionSet> known = members.ToDictionary(member => member.Id, member => member.Known);
         _until = plan.Where(one => known.GetValueOrDefault(one.Value)?.Contains(one.Key) == false && members.Any(other => other.Known.Contains(one.Key)))

@@ -27,12 +27,12 @@ internal sealed class StoredPlan(string service)
     public bool TryApply(string key, ConfigEntry? entry)
     {
         if (key == _key)
-            (_whole, _revision) = (entry is null ? [] : PartitionRecords.DecodePlan(entry.Value), entry?.ModifyRevision ?? 0);
+            (_whole, _revision) = (entry is null ? [] : PartitionRecordCodec.DecodePlan(entry.Value), entry?.ModifyRevision ?? 0);
         else if (key == _changesKey)
             _changes = entry;
         else
             return false;
-        Dictionary<ulong, string> changes = _changes is null ? [] : PartitionRecords.DecodePlanChanges(_changes.Value, _revision);
+        Dictionary<ulong, string> changes = _changes is null ? [] : PartitionRecordCodec.DecodePlanChanges(_changes.Value, _revision);
         HasChanges = changes.Count > 0;
         Owners = _whole.Where(one => !changes.ContainsKey(one.Key)).Concat(changes.Where(one => one.Value != NoMember)).ToDictionary();
         return true;
@@ -44,8 +44,8 @@ internal sealed class StoredPlan(string service)
     {
         Dictionary<ulong, string> changes = _whole.Keys.Union(next.Keys).Where(id => _whole.GetValueOrDefault(id) != next.GetValueOrDefault(id))
             .ToDictionary(id => id, id => next.GetValueOrDefault(id, NoMember));
-        return allowsChanges && PartitionRecords.AreFew(changes.Count, _whole.Count)
-            ? new PartitionStep.WritePlan(_changesKey, PartitionRecords.EncodePlanChanges(changes, _revision), _changes?.ModifyRevision ?? 0)
-            : new PartitionStep.WritePlan(_key, PartitionRecords.Encode(next), _revision);
+        return allowsChanges && PartitionRecordCodec.AreFew(changes.Count, _whole.Count)
+            ? new PartitionStep.WritePlan(_changesKey, PartitionRecordCodec.EncodePlanChanges(changes, _revision), _changes?.ModifyRevision ?? 0)
+            : new PartitionStep.WritePlan(_key, PartitionRecordCodec.Encode(next), _revision);
     }
 }

@@ -42,7 +42,7 @@ internal sealed class DraftValidation(IRolloutStore store, TimeProvider time, Fu
         draft = draft with { Changes = [.. draft.Changes.Select(change => new RolloutChange(change.Key, 0, null, change.After))] };
         if (!CanSend(draft, known))
         {
-            throw Rejection.Of(ErrorCode.ReleaseNotChecked,
+            throw ErrorMapper.Of(ErrorCode.ReleaseNotChecked,
                 "The change is too large to send to the affected instances for validation. Nothing was rolled out. Split it into smaller changes.");
         }
         long began = time.GetTimestamp();

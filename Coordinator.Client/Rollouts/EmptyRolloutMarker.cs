@@ -37,7 +37,7 @@ internal static class EmptyRolloutMarker
         if (await FindPublishedAsync(store, prefix, cancellationToken).ConfigureAwait(false) is var (_, id, marker)
             && (await store.GetAsync(marker, cancellationToken).ConfigureAwait(false))?.GetString() == id)
         {
-            throw Rejection.Of(ErrorCode.ReleaseNotFound,
+            throw ErrorMapper.Of(ErrorCode.ReleaseNotFound,
                 $"Nothing was changed, because the latest rollout under \"{prefix}\" changed no settings. "
                 + $"To revert the rollout before it, specify its ID: coordctl config drop {prefix} --id {id}");
         }

@@ -160,7 +160,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
     /// <param name="common">
     /// A setting that both affect, or <see langword="null"/> if they only share the prefix.
     /// </param>
-    public static CoordinatorException InProgress(StoredRollout other, string? common) => Rejection.Of(ErrorCode.ReleaseInProgress,
+    public static CoordinatorException InProgress(StoredRollout other, string? common) => ErrorMapper.Of(ErrorCode.ReleaseInProgress,
         $"A rollout under \"{other.Prefix}\"{(common is null ? "" : $", which includes {common},")} by {other.By} "
         + $"is in progress for instances with the label \"{other.First}\". Publish or drop it first. "
         + $"To return those instances to the published settings, run coordctl config drop {other.Prefix}");
@@ -261,7 +261,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
                 return (dropped, rollout.State == RolloutState.Published ? [.. rollout.Keys.Except(reversal.Select(change => change.Key))] : []);
             }
         }
-        throw Rejection.Of(ErrorCode.ConditionFailed,
+        throw ErrorMapper.Of(ErrorCode.ConditionFailed,
             $"The rollout could not be dropped because other writers keep changing the settings under \"{prefix}\". Try again when they have stopped.");
     }
 
@@ -335,7 +335,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
     private static Step ToStep(string key, StoredRollout rollout) => Step.Put(key, rollout.ToBytes(), "application/json");
 
     private static CoordinatorException WasDropped(StoredRollout rollout) =>
-        Rejection.Of(ErrorCode.ReleaseRefused, $"Rollout {rollout.Id} of the settings under \"{rollout.Prefix}\" was dropped: {rollout.Reason}");
+        ErrorMapper.Of(ErrorCode.ReleaseRefused, $"Rollout {rollout.Id} of the settings under \"{rollout.Prefix}\" was dropped: {rollout.Reason}");
 
     /// <summary>Throws if the rollout would be too large to publish or to revert.</summary>
     private async Task CheckSizeAsync(string key, StoredRollout rollout, CancellationToken cancellationToken)
@@ -343,13 +343,13 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
         const string Advice = "Nothing was rolled out. Roll out a file with some of the changes first, and then the whole file.";
         if (rollout.Changes.Count > ReleaseRules.ChangesMax)
         {
-            throw Rejection.Of(ErrorCode.TooManyOperations,
+            throw ErrorMapper.Of(ErrorCode.TooManyOperations,
                 $"The rollout changes {rollout.Changes.Count} settings, but the maximum is {ReleaseRules.ChangesMax}. {Advice}");
         }
         int stored = rollout.ToBytes().Length;
         if (stored > DraftValidation.MaxStoredBytes || stored + rollout.Changes.Sum(change => change.RequestBytes()) > MaxRequestBytes)
         {
-            throw Rejection.Of(ErrorCode.RequestTooLarge,
+            throw ErrorMapper.Of(ErrorCode.RequestTooLarge,
                 $"The rollout is too large ({stored} bytes, including the name and the old and new value of each setting). {Advice}");
         }
         // Send a large transaction whose checks always fail. A cluster that could not publish the rollout rejects this
@@ -365,13 +365,14 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
     {
         int groups = await store.CountGroupsAsync(cancellationToken).ConfigureAwait(false);
         return ReleaseNames.FolderOf(prefix, groups)
-            ?? throw Rejection.Of(ErrorCode.SpansGroups, $"The prefix \"{prefix}\" spans several groups. Include the complete namespace and its trailing '/'.");
+            ?? throw ErrorMapper.Of(
+                ErrorCode.SpansGroups, $"The prefix \"{prefix}\" spans several groups. Include the complete namespace and its trailing '/'.");
     }
 
     private async Task<(StoredRollout Rollout, long Revision)> GetAsync(string prefix, string? id, CancellationToken cancellationToken) =>
         await FindAsync(prefix, cancellationToken).ConfigureAwait(false) is { } found && (id is null || found.Rollout.Id == id)
             ? found
-            : throw Rejection.Of(ErrorCode.ReleaseNotFound, id is null
+            : throw ErrorMapper.Of(ErrorCode.ReleaseNotFound, id is null
                 ? $"No rollout exists for the settings under \"{prefix}\"."
                 : $"Rollout {id} of the settings under \"{prefix}\" no longer exists. A later rollout has replaced it.");
 
@@ -383,8 +384,8 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
             .ConfigureAwait(false) is null)
         {
             throw await FindChangedAsync(rollout, cancellationToken).ConfigureAwait(false) is { Count: > 0 } changed
-                ? Rejection.Of(ErrorCode.ConditionFailed, $"Another writer changed {string.Join(", ", changed)} in the meantime. Nothing was rolled out.")
-                : Rejection.Of(ErrorCode.ReleaseInProgress, $"Another caller has just rolled out settings under \"{rollout.Prefix}\".");
+                ? ErrorMapper.Of(ErrorCode.ConditionFailed, $"Another writer changed {string.Join(", ", changed)} in the meantime. Nothing was rolled out.")
+                : ErrorMapper.Of(ErrorCode.ReleaseInProgress, $"Another caller has just rolled out settings under \"{rollout.Prefix}\".");
         }
         try
         {
@@ -468,7 +469,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
             return now.Rollout.State == RolloutState.Published ? now.Rollout : throw WasDropped(now.Rollout);
         }
         IReadOnlyList<string> changed = await FindChangedAsync(rollout, cancellationToken).ConfigureAwait(false);
-        throw Rejection.Of(ErrorCode.ConditionFailed, changed.Count == 0
+        throw ErrorMapper.Of(ErrorCode.ConditionFailed, changed.Count == 0
             ? $"Another caller has just rolled out settings under \"{rollout.Prefix}\"."
             : $"Another writer changed {string.Join(", ", changed)} after the rollout was created, and publishing would overwrite that change. "
                 + $"Drop the rollout and create a new one.");

@@ -167,7 +167,7 @@ internal sealed record RolloutChange(string Key, long Revision, StoredValue? Bef
     /// <exception cref="CoordinatorException">The key is bound to a session.</exception>
     public static RolloutChange Of(string key, ConfigEntry? present, StoredValue? after) => present?.SessionId is null
         ? new RolloutChange(key, present?.ModifyRevision ?? 0, present is null ? null : StoredValue.Of(present.ContentType, present.Value.Span), after)
-        : throw Rejection.Of(ErrorCode.InvalidRequest, $"{key} cannot be part of a rollout because it is bound to the session of the client that wrote it.");
+        : throw ErrorMapper.Of(ErrorCode.InvalidRequest, $"{key} cannot be part of a rollout because it is bound to the session of the client that wrote it.");
 
     /// <summary>Returns an upper bound of the size of the check and the step that publish this change.</summary>
     public int RequestBytes() => (2 * Encoding.UTF8.GetByteCount(Key)) + 32 + (After is null ? 0 : After.ToBytes().Length + After.Type.Length);

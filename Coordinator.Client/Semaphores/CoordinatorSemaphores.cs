@@ -15,7 +15,7 @@ namespace Coordinator.Client;
 /// </remarks>
 public class CoordinatorSemaphores : CoordinatorHoldings
 {
-    internal CoordinatorSemaphores(ClientGroups groups) : base(groups, HoldingKind.Semaphore)
+    internal CoordinatorSemaphores(ClientGroupRouter groups) : base(groups, HoldingKind.Semaphore)
     {
     }
 
@@ -45,13 +45,13 @@ public class CoordinatorSemaphores : CoordinatorHoldings
     /// The cluster rejected the request. The code is <see cref="ErrorCode.LimitMismatch"/> if the semaphore is in use
     /// with a different limit.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<SemaphoreHandle> AcquireAsync(
         string name, int limit, int permits = 1, AcquireOptions? options = null,
         CancellationToken cancellationToken = default)
     {
         options ??= new AcquireOptions();
-        Holding holding = await AcquireAsync(
+        HeldGrant holding = await AcquireAsync(
             Request(name, limit, permits, options), options.WaitOr(Timeout.InfiniteTimeSpan), cancellationToken)
             .ConfigureAwait(false);
         return new SemaphoreHandle(Groups.Of(name), holding);
@@ -79,7 +79,7 @@ public class CoordinatorSemaphores : CoordinatorHoldings
     /// The cluster rejected the request. The code is <see cref="ErrorCode.LimitMismatch"/> if the semaphore is in use
     /// with a different limit.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<SemaphoreHandle?> TryAcquireAsync(
         string name, int limit, int permits = 1, AcquireOptions? options = null,
         CancellationToken cancellationToken = default)
@@ -111,10 +111,10 @@ public class CoordinatorSemaphores : CoordinatorHoldings
     /// The cluster rejected the request. The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster's upgrade
     /// to the required feature level is not confirmed.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<bool> SetLimitAsync(string name, int limit, CancellationToken cancellationToken = default)
     {
-        Acquires.CheckName(name);
+        AcquireExecutor.CheckName(name);
         ArgumentOutOfRangeException.ThrowIfLessThan(limit, 1);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(limit, Limits.PermitsMax);
         SetSemaphoreLimit change = new() { Name = name, Limit = limit };

@@ -12,7 +12,7 @@ namespace Coordinator.Client;
 /// </remarks>
 public class SemaphoreHandle : HoldingHandle
 {
-    internal SemaphoreHandle(ClientRuntime runtime, Holding holding) : base(runtime, holding)
+    internal SemaphoreHandle(GroupClient runtime, HeldGrant holding) : base(runtime, holding)
     {
     }
 

@@ -12,16 +12,16 @@ namespace Coordinator.Client;
 /// </remarks>
 public class CoordinatorSession : IAsyncDisposable, IDisposable
 {
-    private readonly ClientGroups? _groups;
+    private readonly ClientGroupRouter? _groups;
     private readonly Session _session;
-    private readonly LossMonitor _monitor;
+    private readonly LostTokenMonitor _monitor;
 
-    internal CoordinatorSession(ClientGroups groups, int group, Session session)
+    internal CoordinatorSession(ClientGroupRouter groups, int group, Session session)
     {
         _groups = groups;
         Group = group;
         _session = session;
-        _monitor = (LossMonitor)session.Monitor!;
+        _monitor = (LostTokenMonitor)session.Monitor!;
         Locks = new CoordinatorLocks(groups);
         ReaderWriterLocks = new CoordinatorReaderWriterLocks(groups);
         Semaphores = new CoordinatorSemaphores(groups);
@@ -97,10 +97,10 @@ public class CoordinatorSession : IAsyncDisposable, IDisposable
     public virtual void Dispose()
     {
         GC.SuppressFinalize(this);
-        Blocking.Dispose(this);
+        SynchronousDisposal.Dispose(this);
     }
 
-    [AsyncMethodBuilder(typeof(CallerTask))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
     private async Task EndAsync()
     {
         if (_groups is not null)

@@ -12,9 +12,9 @@ namespace Coordinator.Client;
 /// </remarks>
 public class CoordinatorSessions
 {
-    private readonly ClientGroups _groups;
+    private readonly ClientGroupRouter _groups;
 
-    internal CoordinatorSessions(ClientGroups groups) => _groups = groups;
+    internal CoordinatorSessions(ClientGroupRouter groups) => _groups = groups;
 
     /// <summary>Initializes a new instance of the <see cref="CoordinatorSessions"/> class for mocking.</summary>
     protected CoordinatorSessions() => _groups = null!;
@@ -40,22 +40,22 @@ public class CoordinatorSessions
     /// <exception cref="ArgumentException">An argument is invalid.</exception>
     /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
     /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<CoordinatorSession> CreateAsync(
         TimeSpan? ttl = null, string? metadata = null, string? inNamespace = null,
         CancellationToken cancellationToken = default)
     {
         if (inNamespace is not null && NamespaceProblem(inNamespace) is { } problem)
             throw new ArgumentException(problem, nameof(inNamespace));
-        Scope scope = inNamespace is null ? Scope.OnlyGroup : Scope.Of(inNamespace);
-        ClientGroups groups = new(_groups.Options.ForSession(ttl, metadata), _groups.Count);
+        RoutingScope scope = inNamespace is null ? RoutingScope.OnlyGroup : RoutingScope.Of(inNamespace);
+        ClientGroupRouter groups = new(_groups.Options.ForSession(ttl, metadata), _groups.Count);
         try
         {
-            Completion completion =
+            CallResult completion =
                 await groups.RunAsync(new OpenSessionOperation(), scope, cancellationToken).ConfigureAwait(false);
             int group = scope.In(groups.Count)!.Value;
             groups.KeepTo(group);
-            return new CoordinatorSession(groups, group, ((Completion.Opened)completion).Session);
+            return new CoordinatorSession(groups, group, ((CallResult.Opened)completion).Session);
         }
         catch
         {
@@ -78,15 +78,15 @@ public class CoordinatorSessions
     /// </param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The description, or <see langword="null"/> if the session does not exist or has ended.</returns>
-    [AsyncMethodBuilder(typeof(CallerTask<>))]
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     public virtual async Task<SessionDescription?> DescribeAsync(
         long sessionId, int? group = null, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(sessionId);
-        Keys.CheckGroup(group);
+        ConfigArguments.CheckGroup(group);
         Query query = new() { GetSession = new GetSession { SessionId = sessionId } };
         QueryAnswer response = await _groups
-            .ReadAsync(query, Scope.OfGroup(group), cancellationToken, ErrorCode.SessionNotFound).ConfigureAwait(false);
+            .ReadAsync(query, RoutingScope.OfGroup(group), cancellationToken, ErrorCode.SessionNotFound).ConfigureAwait(false);
         return response.Sessions.Count == 0 ? null : SessionDescription.Of(response.Sessions[0], group ?? 0);
     }
 
@@ -109,7 +109,7 @@ public class CoordinatorSessions
         do
         {
             Query query = new() { ListSessions = new ListSessions { AfterSessionId = after, Limit = Limits.PageItemsMax } };
-            page = await _groups.ReadAsync(query, Scope.OfGroup(group), cancellationToken).ConfigureAwait(false);
+            page = await _groups.ReadAsync(query, RoutingScope.OfGroup(group), cancellationToken).ConfigureAwait(false);
             foreach (SessionInfo info in page.Sessions)
             {
                 after = info.SessionId;

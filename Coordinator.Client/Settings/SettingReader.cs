@@ -66,11 +66,11 @@ internal sealed class SettingReader(IConfigurationSection section)
     {
         if (OptionalText(key) is null)
             return null;
-        string path = SettingText.ResolvePath(section[key]!, out string? literalPath);
+        string path = SettingValueNormalizer.ResolvePath(section[key]!, out string? literalPath);
         if (literalPath is null)
             return path;
         _notes.Add(
-            $"{section.Path}:{key} now resolves to {path}, but the server keeps using \"{SettingText.Printable(literalPath)}\", "
+            $"{section.Path}:{key} now resolves to {path}, but the server keeps using \"{SettingValueNormalizer.Printable(literalPath)}\", "
             + $"which an earlier start created. To switch, stop the server and move it to the new path.");
         return literalPath;
     }
@@ -84,7 +84,8 @@ internal sealed class SettingReader(IConfigurationSection section)
         string clean = Text(key, defaultValue);
         if (section[key] is not { Length: > 0 } name || name == clean)
             return clean;
-        AddUnused($"{section.Path}:{key} is \"{SettingText.Printable(name)}\", and the surrounding quotes, spaces or line breaks are part of the name");
+        AddUnused(
+            $"{section.Path}:{key} is \"{SettingValueNormalizer.Printable(name)}\", and the surrounding quotes, spaces or line breaks are part of the name");
         return name;
     }
 
@@ -207,9 +208,9 @@ internal sealed class SettingReader(IConfigurationSection section)
     private string? Raw(string key)
     {
         _known.Add(key);
-        return section[key] is { } text ? SettingText.Clean(text) : null;
+        return section[key] is { } text ? SettingValueNormalizer.Clean(text) : null;
     }
 
     private static IReadOnlyList<string> ItemsOf(string? text) =>
-        [.. (text ?? "").Split([',', ';']).Select(SettingText.Clean).Where(item => item.Length > 0)];
+        [.. (text ?? "").Split([',', ';']).Select(SettingValueNormalizer.Clean).Where(item => item.Length > 0)];
 }

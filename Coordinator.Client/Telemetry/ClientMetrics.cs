@@ -45,7 +45,7 @@ internal static class ClientMetrics
     /// <param name="acquire">
     /// The task of the request, whose result is <see langword="null"/> if the wait timed out.
     /// </param>
-    public static Task<Holding?> MeasureWaitAsync(HoldingKind kind, long begunAt, Task<Holding?> acquire) =>
+    public static Task<HeldGrant?> MeasureWaitAsync(HoldingKind kind, long begunAt, Task<HeldGrant?> acquire) =>
         begunAt == 0 ? acquire : RecordWaitAsync(kind, begunAt, acquire);
 
     /// <summary>Records how long a lock or other resource was held.</summary>
@@ -77,12 +77,12 @@ internal static class ClientMetrics
             Losses.Add(1, new KeyValuePair<string, object?>("coordinator.lost", lost));
     }
 
-    private static async Task<Holding?> RecordWaitAsync(HoldingKind kind, long begunAt, Task<Holding?> acquire)
+    private static async Task<HeldGrant?> RecordWaitAsync(HoldingKind kind, long begunAt, Task<HeldGrant?> acquire)
     {
         string? error = null;
         try
         {
-            Holding? holding = await acquire.ConfigureAwait(false);
+            HeldGrant? holding = await acquire.ConfigureAwait(false);
             if (holding is null)
                 error = nameof(ErrorCode.LockNotAcquired);
             return holding;

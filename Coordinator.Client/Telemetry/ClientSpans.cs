@@ -18,7 +18,7 @@ internal static class ClientSpans
     /// context.
     /// </summary>
     /// <returns>The span, or <see langword="null"/> if there is no listener or the span is not sampled.</returns>
-    public static Activity? Begin(Operation operation)
+    public static Activity? Begin(ClientOperation operation)
     {
         Activity? span = Source.HasListeners() && !IsOwn(operation) ? Start(NameOf(operation)) : null;
         if (operation is AcquireOperation acquire)
@@ -29,18 +29,18 @@ internal static class ClientSpans
 
     /// <summary>Ends the span of an operation.</summary>
     /// <param name="completion">The result, or <see langword="null"/> if the client has failed.</param>
-    public static void End(Activity? span, Completion? completion)
+    public static void End(Activity? span, CallResult? completion)
     {
         if (span is null)
             return;
         // A rejection is a normal response. Only a request that the cluster could not complete sets the error status.
         (string? error, string? failure) = completion switch
         {
-            Completion.Responded { Response.Result: { Error: not ErrorCode.Ok } result } => (Enum.GetName(result.Error), null),
-            Completion.Read { Response.Error: not ErrorCode.Ok } read => (Enum.GetName(read.Response.Error), null),
-            Completion.Rejected rejected => (Enum.GetName(rejected.Code), null),
-            Completion.TimedOut timedOut => ("Timeout", timedOut.Message),
-            Completion.OutcomeUnknown unknown => (nameof(ErrorCode.OutcomeUnknown), unknown.Message),
+            CallResult.Responded { Response.Result: { Error: not ErrorCode.Ok } result } => (Enum.GetName(result.Error), null),
+            CallResult.Read { Response.Error: not ErrorCode.Ok } read => (Enum.GetName(read.Response.Error), null),
+            CallResult.Rejected rejected => (Enum.GetName(rejected.Code), null),
+            CallResult.TimedOut timedOut => ("Timeout", timedOut.Message),
+            CallResult.OutcomeUnknown unknown => (nameof(ErrorCode.OutcomeUnknown), unknown.Message),
             null => (nameof(ErrorCode.Internal), "The client has stopped."),
             _ => ((string?)null, (string?)null),
         };
@@ -55,7 +55,7 @@ internal static class ClientSpans
     }
 
     /// <summary>Returns whether the operation is a periodic background request, which is not traced.</summary>
-    private static bool IsOwn(Operation operation) =>
+    private static bool IsOwn(ClientOperation operation) =>
         operation is ClusterOperation { Request.RequestCase: ClusterRequest.RequestOneofCase.ReportInstance };
 
     private static Activity? Start(string name)
@@ -87,14 +87,14 @@ internal static class ClientSpans
     }
 
     /// <summary>Returns the operation name that the server also uses in its metrics and spans.</summary>
-    private static string NameOf(Operation operation) => operation switch
+    private static string NameOf(ClientOperation operation) => operation switch
     {
         AcquireOperation => nameof(Command.AcquireLock),
         AcquireLeaseOperation => nameof(Command.AcquireLease),
         RenewLeaseOperation => nameof(Command.RenewLease),
         ReleaseLeaseOperation => nameof(Command.ReleaseLease),
         WriteOperation write => Enum.GetName(write.Kind)!,
-        HoldingOperation holding => Enum.GetName(holding.Kind)!,
+        HolderOperation holding => Enum.GetName(holding.Kind)!,
         QueryOperation query => Enum.GetName(query.Query.QueryCase)!,
         ClusterOperation cluster => Enum.GetName(cluster.Request.RequestCase)!,
         _ => operation.GetType().Name.Replace("Operation", "", StringComparison.Ordinal),

@@ -52,7 +52,7 @@ internal static class JoinCommand
             if (Own.Any(own => name.StartsWith(own, StringComparison.OrdinalIgnoreCase)))
                 continue;
             if (value is not null && Paths.Contains(name, StringComparer.OrdinalIgnoreCase))
-                value = SettingText.ResolvePath(value, out _);
+                value = SettingValueNormalizer.ResolvePath(value, out _);
             command.AddRange(value is null ? [name] : hasValueApart ? [name, value] : [$"{name}={value}"]);
         }
         string line = string.Join(' ', command.Select(Quoted));

@@ -20,7 +20,7 @@ internal sealed class OtlpSettings
     {
         // The OpenTelemetry specification treats an empty variable as unset.
         _values = environment.Where(one => one.Key.StartsWith(Prefix, StringComparison.Ordinal))
-            .Select(one => KeyValuePair.Create(one.Key, (string?)SettingText.Clean(one.Value ?? ""))).Where(one => one.Value!.Length > 0)
+            .Select(one => KeyValuePair.Create(one.Key, (string?)SettingValueNormalizer.Clean(one.Value ?? ""))).Where(one => one.Value!.Length > 0)
             .ToDictionary();
         if (IsDisabled)
             return;

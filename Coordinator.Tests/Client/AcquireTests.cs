@@ -47,7 +47,7 @@ public sealed class AcquireTests
     {
         var (_, caller, frame) = _host.StartAcquire(FiveSeconds);
         _host.Respond(frame, new CommandResult { Outcome = Outcome.NotAcquired, Error = ErrorCode.LockNotAcquired });
-        Assert.IsType<Completion.NotAcquired>(_host.Completed[caller]);
+        Assert.IsType<CallResult.NotAcquired>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -57,7 +57,7 @@ public sealed class AcquireTests
         _host.Respond(frame, Outcome.Queued);
         Assert.Empty(_host.Completed);
         _host.Respond(frame, Outcome.Granted, 42);
-        Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -70,7 +70,7 @@ public sealed class AcquireTests
         Assert.False(_host.Completed.ContainsKey(caller));
         _host.Respond(cancel, Outcome.Cancelled);
         _host.Respond(TakeLastTry(), ErrorCode.LockNotAcquired);
-        Assert.IsType<Completion.NotAcquired>(_host.Completed[caller]);
+        Assert.IsType<CallResult.NotAcquired>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -78,7 +78,7 @@ public sealed class AcquireTests
     {
         var (caller, cancel) = TimeOut();
         _host.Respond(cancel, Outcome.Granted, 42);
-        Assert.Equal(42, Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding.Token);
+        Assert.Equal(42, Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding.Token);
     }
 
     [Fact]
@@ -95,7 +95,7 @@ public sealed class AcquireTests
         Assert.Equal(cancel, again);
         _host.Respond(again, Outcome.Cancelled);
         _host.Respond(TakeLastTry(), ErrorCode.LockNotAcquired);
-        Assert.IsType<Completion.NotAcquired>(_host.Completed[caller]);
+        Assert.IsType<CallResult.NotAcquired>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -103,7 +103,7 @@ public sealed class AcquireTests
     {
         var (operation, caller, _) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Cancel(operation);
-        Assert.IsType<Completion.Cancelled>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Cancelled>(_host.Completed[caller]);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
         Assert.True(cancel.Command.CancelWait.ReleaseIfGranted);
         _host.Respond(cancel, Outcome.Cancelled);
@@ -178,7 +178,7 @@ public sealed class AcquireTests
         AcquireOperation operation = new("a", FiveSeconds);
         object caller = _host.Submit(operation);
         _host.Cancel(operation);
-        Assert.IsType<Completion.Cancelled>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Cancelled>(_host.Completed[caller]);
         _host.Connect();
         Assert.Empty(_host.Sent);
         Assert.Equal(TimeSpan.MaxValue, _host.Machine.NextTick());
@@ -190,7 +190,7 @@ public sealed class AcquireTests
         var (operation, caller, frame) = _host.StartAcquire(FiveSeconds);
         _host.Respond(frame, Outcome.Granted, 42);
         _host.Cancel(operation);
-        Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[caller]);
         Assert.Empty(_host.Sent);
     }
 
@@ -204,7 +204,7 @@ public sealed class AcquireTests
         ClientFrame again = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.Equal((8, 1), (again.Command.SessionId, again.Command.RequestId));
         _host.Respond(again, Outcome.Granted, 50);
-        Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -213,7 +213,7 @@ public sealed class AcquireTests
         var (caller, _) = TimeOut();
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7 } });
         _host.PassTicking(_host.Options.MaxLastResponse - _host.Options.WaitGrace);
-        Assert.IsType<Completion.TimedOut>(_host.Completed[caller]);
+        Assert.IsType<CallResult.TimedOut>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -222,7 +222,7 @@ public sealed class AcquireTests
         var (caller, cancel) = TimeOut();
         _host.Respond(cancel, Outcome.Cancelled);
         _host.Respond(TakeLastTry(), Outcome.Granted, 42);
-        Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -242,7 +242,7 @@ public sealed class AcquireTests
         _host.PassTicking(TimeSpan.FromSeconds(9.5));
         _host.Machine.Disconnected(_host.Link, "untrusted certificate", _host.Now, isPermanent: true);
         _host.PassTicking(TimeSpan.FromSeconds(0.5));
-        Assert.Contains("untrusted", Assert.IsType<Completion.TimedOut>(_host.Completed[caller]).Message, StringComparison.Ordinal);
+        Assert.Contains("untrusted", Assert.IsType<CallResult.TimedOut>(_host.Completed[caller]).Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -254,7 +254,7 @@ public sealed class AcquireTests
         Assert.Single(_host.Lost);
         Assert.Empty(_host.Completed);
         _host.PassTicking(TimeSpan.FromSeconds(10));
-        Assert.IsType<Completion.TimedOut>(_host.Completed[caller]);
+        Assert.IsType<CallResult.TimedOut>(_host.Completed[caller]);
     }
 
     [Theory]
@@ -269,7 +269,7 @@ public sealed class AcquireTests
         _host.PassTicking(TimeSpan.FromSeconds(end) - TimeSpan.FromMilliseconds(1));
         Assert.Empty(_host.Completed);
         _host.PassTicking(TimeSpan.FromMilliseconds(1));
-        Assert.IsType<Completion.TimedOut>(_host.Completed[caller]);
+        Assert.IsType<CallResult.TimedOut>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -286,10 +286,10 @@ public sealed class AcquireTests
         object tried = _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
         _host.PassTicking(TimeSpan.FromSeconds(1));
 
-        Assert.Contains("refused", Assert.IsType<Completion.TimedOut>(_host.Completed[tried]).Message, StringComparison.Ordinal);
-        Assert.IsType<Completion.TimedOut>(_host.Completed[waiting]);
+        Assert.Contains("refused", Assert.IsType<CallResult.TimedOut>(_host.Completed[tried]).Message, StringComparison.Ordinal);
+        Assert.IsType<CallResult.TimedOut>(_host.Completed[waiting]);
         _host.PassTicking(TimeSpan.FromSeconds(1));
-        Assert.IsType<Completion.TimedOut>(_host.Completed[early]);
+        Assert.IsType<CallResult.TimedOut>(_host.Completed[early]);
     }
 
     [Fact]
@@ -300,7 +300,7 @@ public sealed class AcquireTests
         _host.PassTicking(TimeSpan.FromSeconds(2.9));
         Assert.Empty(_host.Completed);
         _host.PassTicking(TimeSpan.FromSeconds(0.1));
-        Assert.IsType<Completion.TimedOut>(_host.Completed[caller]);
+        Assert.IsType<CallResult.TimedOut>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -312,7 +312,7 @@ public sealed class AcquireTests
         ClientFrame again = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.Equal(2, again.Command.RequestId);
         _host.Respond(again, Outcome.Granted, 42);
-        Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -328,7 +328,7 @@ public sealed class AcquireTests
         _host.Connect();
         Assert.Equal(release, _host.TakeNext(frame => frame.Command is not null));
         _host.Respond(release, Outcome.Released);
-        Assert.IsType<Completion.Released>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Released>(_host.Completed[caller]);
     }
 
     [Theory]
@@ -340,7 +340,7 @@ public sealed class AcquireTests
         var (holding, _) = _host.AcquireNow();
         object caller = _host.Submit(new ReleaseOperation(holding));
         _host.Respond(_host.Take(), error);
-        Assert.IsType<Completion.Released>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Released>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -362,7 +362,7 @@ public sealed class AcquireTests
         _host.Submit(new ReleaseOperation(holding));
         _host.Take();
         object second = _host.Submit(new ReleaseOperation(holding));
-        Assert.IsType<Completion.Released>(_host.Completed[second]);
+        Assert.IsType<CallResult.Released>(_host.Completed[second]);
         Assert.Empty(_host.Sent);
     }
 
@@ -376,7 +376,7 @@ public sealed class AcquireTests
         _host.Submit(new ReleaseOperation(holding));
         _host.Take(Command.OperationOneofCase.ReleaseLock);
         _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 43);
-        Assert.IsType<Completion.Acquired>(_host.Completed[second]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[second]);
         Assert.False(_host.Completed.ContainsKey(third));
     }
 
@@ -390,7 +390,7 @@ public sealed class AcquireTests
         _host.Respond(_host.Take(), ErrorCode.LockAlreadyHeld);
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
         _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 43);
-        Assert.IsType<Completion.Acquired>(_host.Completed[next]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[next]);
     }
 
     [Fact]
@@ -398,12 +398,12 @@ public sealed class AcquireTests
     {
         _host.AcquireNow();
         object tried = _host.Submit(new AcquireOperation("orders/42", TimeSpan.Zero));
-        Assert.IsType<Completion.NotAcquired>(_host.Completed[tried]);
+        Assert.IsType<CallResult.NotAcquired>(_host.Completed[tried]);
         object waited = _host.Submit(new AcquireOperation("orders/42", TimeSpan.FromMilliseconds(100)));
         _host.PassTicking(TimeSpan.FromMilliseconds(99));
         Assert.False(_host.Completed.ContainsKey(waited));
         _host.PassTicking(TimeSpan.FromMilliseconds(1));
-        Assert.IsType<Completion.NotAcquired>(_host.Completed[waited]);
+        Assert.IsType<CallResult.NotAcquired>(_host.Completed[waited]);
         Assert.Empty(_host.Sent);
     }
 

@@ -12,11 +12,11 @@ public sealed class BlockingWebSocketTests
         byte[] part = [0x82, 126, 60_000 >> 8, 60_000 & 0xff, .. new byte[20_000]];
         using MemoryStream silo = new(part);
         using BlockingWebSocket socket = new(silo, [], TimeSpan.Zero, TimeSpan.Zero, () => { }, () => { });
-        SpinWait.SpinUntil(() => socket.Silence >= TimeSpan.FromMilliseconds(50));
+        SpinWait.SpinUntil(() => socket.IdleTime >= TimeSpan.FromMilliseconds(50));
 
         long before = Stopwatch.GetTimestamp();
         Assert.ThrowsAny<Exception>(() => socket.Receive(new byte[60_000], out _));
-        TimeSpan silence = socket.Silence;
+        TimeSpan silence = socket.IdleTime;
 
         Assert.True(silence <= Stopwatch.GetElapsedTime(before));
     }

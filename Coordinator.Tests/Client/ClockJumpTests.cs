@@ -90,7 +90,7 @@ public sealed class ClockJumpTests
         _host.Pass(TimeSpan.FromMilliseconds(100));
         Assert.Equal(frame, _host.Take());
         _host.Respond(frame, Outcome.Granted, 42);
-        Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[caller]);
     }
 
     [Theory]
@@ -102,7 +102,7 @@ public sealed class ClockJumpTests
         object caller = _host.Submit(acquire);
         _host.Connect();
         _host.Respond(_host.Take(), Outcome.Granted, 42);
-        Lease lease = Assert.IsType<Completion.Leased>(_host.Completed[caller]).Lease;
+        Lease lease = Assert.IsType<CallResult.Leased>(_host.Completed[caller]).Lease;
 
         _host.Pass(Instant, Hour);
         _host.Respond(_host.Take(Command.OperationOneofCase.RenewLease), Outcome.Done);
@@ -119,7 +119,7 @@ public sealed class ClockJumpTests
     [InlineData(false)]
     public void After_a_clock_jump_the_client_queries_the_cluster_for_the_remaining_maximum_hold_time(bool isHeld)
     {
-        Holding holding = HoldForTwoHours();
+        HeldGrant holding = HoldForTwoHours();
 
         _host.Pass(Instant, 3 * Hour);
         _host.RespondToKeepAlive(_host.Sent.Single(frame => frame.KeepAlive is not null));
@@ -140,7 +140,7 @@ public sealed class ClockJumpTests
     [Fact]
     public void A_clock_jump_detected_by_another_thread_triggers_exactly_one_check()
     {
-        Holding holding = HoldForTwoHours();
+        HeldGrant holding = HoldForTwoHours();
         TimeSpan look = _host.Options.WallCheckInterval;
         Assert.False(holding.Lifetime!.IsOver(new ClientInstant(_host.Now.Monotonic + look + Instant, _host.Now.Wall + Hour)));
 
@@ -151,12 +151,12 @@ public sealed class ClockJumpTests
         Assert.Equal(Command.OperationOneofCase.CancelWait, Assert.Single(_host.Sent).Command.OperationCase);
     }
 
-    private Holding HoldForTwoHours()
+    private HeldGrant HoldForTwoHours()
     {
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a"], MaxHold = 2 * Hour }, TimeSpan.Zero));
         _host.Connect();
         _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         _host.Respond(_host.Take(), Outcome.Granted, 42);
-        return Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
+        return Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding;
     }
 }

@@ -68,7 +68,7 @@ public sealed class CutOffSiloTests
         host.RespondToKeepAlive(host.Take());
         Assert.Equal(acquire, host.TakeNext(frame => frame.Command is not null));
         host.Respond(acquire, Outcome.Granted, 50);
-        Assert.IsType<Completion.Acquired>(host.Completed[waiting]);
+        Assert.IsType<CallResult.Acquired>(host.Completed[waiting]);
         host.PassTicking(TimeSpan.FromSeconds(3));
         Assert.Empty(host.Lost);
     }

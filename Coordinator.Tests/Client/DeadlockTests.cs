@@ -24,7 +24,7 @@ public sealed class DeadlockTests
         object first = Acquire(_a, "y", true);
         object second = Acquire(_b, "x", true);
         Assert.False(_a.Completed.ContainsKey(first));
-        Assert.Equal(ErrorCode.DeadlockDetected, Assert.IsType<Completion.Rejected>(_b.Completed[second]).Code);
+        Assert.Equal(ErrorCode.DeadlockDetected, Assert.IsType<CallResult.Rejected>(_b.Completed[second]).Code);
     }
 
     [Fact]
@@ -122,11 +122,11 @@ public sealed class DeadlockTests
         _a.Cancel(_last!);
 
         object rejected = Acquire(_a, "x", true);
-        Assert.Equal(ErrorCode.DeadlockDetected, Assert.IsType<Completion.Rejected>(_a.Completed[rejected]).Code);
+        Assert.Equal(ErrorCode.DeadlockDetected, Assert.IsType<CallResult.Rejected>(_a.Completed[rejected]).Code);
     }
 
     private void Hold(MachineHost host, string name, bool rejectsDeadlock = false) =>
-        Assert.IsType<Completion.Acquired>(host.Completed[Acquire(host, name, rejectsDeadlock)]);
+        Assert.IsType<CallResult.Acquired>(host.Completed[Acquire(host, name, rejectsDeadlock)]);
 
     private object Acquire(MachineHost host, string name, bool rejectsDeadlock = false, HoldingKind kind = HoldingKind.Lock, int limit = 0)
     {

@@ -91,7 +91,7 @@ public sealed class DrainedSessionTests
         Assert.Equal(8, again.Command.SessionId);
         _host.Respond(again, Outcome.Granted, 50);
 
-        Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[caller]);
         Assert.Empty(_host.Lost);
         Assert.Equal(8, Put().Command.SessionId);
     }
@@ -102,10 +102,10 @@ public sealed class DrainedSessionTests
         _host.AcquireNow("first");
         object caller = _host.Submit(new AcquireOperation("b", TimeSpan.Zero));
         _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
-        _host.Submit(MakePut());
+        _host.Submit(CreatePut());
         _host.Respond(_host.Take(Command.OperationOneofCase.CreateSession), ErrorCode.TooManySessions);
 
-        Assert.Equal(ErrorCode.TooManySessions, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.TooManySessions, Assert.IsType<CallResult.Rejected>(_host.Completed[caller]).Code);
         Assert.Equal(7, _host.Take(Command.OperationOneofCase.PutConfig).Command.SessionId);
         Assert.Equal(7, Acquire(new AcquireRequest { Names = ["c"] }));
     }
@@ -137,7 +137,7 @@ public sealed class DrainedSessionTests
     private void EndWait(object waiting, ClientFrame acquire)
     {
         _host.Respond(acquire, Outcome.Granted, 42);
-        Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[waiting]).Holding;
+        HeldGrant holding = Assert.IsType<CallResult.Acquired>(_host.Completed[waiting]).Holding;
         _host.Submit(new ReleaseOperation(holding));
         _host.Respond(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
     }
@@ -150,19 +150,19 @@ public sealed class DrainedSessionTests
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLock);
         long session = frame.Command.SessionId;
         _host.Respond(frame, Outcome.Granted, token: session);
-        Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[caller]);
         return session;
     }
 
     private ClientFrame Put(bool isBound = false, bool isTransacted = false)
     {
-        _host.Submit(MakePut(isBound, isTransacted));
+        _host.Submit(CreatePut(isBound, isTransacted));
         ClientFrame frame = _host.Take();
         _host.Respond(frame, Outcome.Done);
         return frame;
     }
 
-    private static WriteOperation MakePut(bool isBound = false, bool isTransacted = false)
+    private static WriteOperation CreatePut(bool isBound = false, bool isTransacted = false)
     {
         PutConfig put = new() { Key = "k", BindSession = isBound };
         return new WriteOperation(isTransacted

@@ -27,7 +27,7 @@ public sealed class DurabilityMarkerTests
 
         Read(out object caller, seen: 70, completedAt: 69);
 
-        Assert.Equal(ErrorCode.RolledBack, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.RolledBack, Assert.IsType<CallResult.Rejected>(_host.Completed[caller]).Code);
     }
 
     [Fact]

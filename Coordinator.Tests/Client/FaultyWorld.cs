@@ -87,7 +87,7 @@ internal sealed class FaultyClient
     {
         _world = world;
         _nonces = new Random(seed);
-        _machine = new ClientMachine(new MachineOptions
+        _machine = new ClientMachine(new ClientMachineOptions
         {
             Endpoints = ["http://one", "http://two"],
             SessionTtl = TimeSpan.FromSeconds(3),
@@ -101,30 +101,30 @@ internal sealed class FaultyClient
     /// The locks that the callers of this client believe they hold. They were granted and have not been released or
     /// reported as lost.
     /// </summary>
-    public HashSet<Holding> BelievedHoldings { get; } = [];
+    public HashSet<HeldGrant> BelievedHoldings { get; } = [];
 
     /// <summary>
     /// The locks in <see cref="BelievedHoldings"/> whose session deadline has not passed yet, which the client
     /// would therefore report as held.
     /// </summary>
-    public IEnumerable<Holding> Certain =>
+    public IEnumerable<HeldGrant> Certain =>
         BelievedHoldings.Where(holding => holding.Session.Lifetime!.Remaining(Clock) > TimeSpan.Zero);
 
-    public Dictionary<object, Completion> Completed { get; } = [];
+    public Dictionary<object, CallResult> Completed { get; } = [];
 
     public TimeSpan NextTick => _machine.NextTick();
 
-    public Action<object, Completion> OnCompleted { get; set; } = (_, _) => { };
+    public Action<object, CallResult> OnCompleted { get; set; } = (_, _) => { };
 
     private ClientInstant Clock => new(_world.Now, _world.Now + _wallAhead);
 
     public void Tick() => Do(() => _machine.Tick(Clock));
 
-    public void Submit(Operation operation, object caller) => Do(() => _machine.Submit(operation, caller, Clock));
+    public void Submit(ClientOperation operation, object caller) => Do(() => _machine.Submit(operation, caller, Clock));
 
-    public void Cancel(Operation operation) => Do(() => _machine.Cancel(operation, Clock));
+    public void Cancel(ClientOperation operation) => Do(() => _machine.Cancel(operation, Clock));
 
-    public void Release(Holding holding)
+    public void Release(HeldGrant holding)
     {
         if (BelievedHoldings.Remove(holding))
             Submit(new ReleaseOperation(holding), new object());
@@ -175,7 +175,7 @@ internal sealed class FaultyClient
                 break;
             case ClientEffect.Completed completed:
                 Completed.Add(completed.Caller, completed.Completion);
-                if (completed.Completion is Completion.Acquired acquired)
+                if (completed.Completion is CallResult.Acquired acquired)
                 {
                     Assert.DoesNotContain(acquired.Holding.Session, _lost);
                     BelievedHoldings.Add(acquired.Holding);

@@ -23,7 +23,7 @@ public sealed class FaultyWorldTests
         {
             client.OnCompleted = (_, completion) =>
             {
-                if (completion is not Completion.Acquired { Holding: var holding })
+                if (completion is not CallResult.Acquired { Holding: var holding })
                     return;
                 Assert.True(holding.Token > lastToken.GetValueOrDefault(holding.Name), "A fencing token did not increase.");
                 lastToken[holding.Name] = holding.Token;
@@ -66,8 +66,8 @@ public sealed class FaultyWorldTests
 
     private static void CheckExclusion(FaultyWorld world)
     {
-        List<Holding> believed = [.. world.Clients.SelectMany(client => client.Certain)];
-        foreach (Holding holding in believed)
+        List<HeldGrant> believed = [.. world.Clients.SelectMany(client => client.Certain)];
+        foreach (HeldGrant holding in believed)
         {
             Assert.Single(believed, other => other.Name == holding.Name);
             Assert.Contains((holding.Name, holding.Session.Id, holding.Token), world.Cluster.Held);

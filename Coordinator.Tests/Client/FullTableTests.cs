@@ -23,19 +23,19 @@ public sealed class FullTableTests
         object leads = cluster.Submit(leader, new AcquireOperation("leader", TimeSpan.Zero));
         MachineHost client = cluster.Add();
         object standby = cluster.Submit(client, new AcquireOperation("leader", Timeout.InfiniteTimeSpan));
-        Holding[] held = [.. Enumerable.Range(0, 900).Select(i => Acquire(cluster, client, $"a/{i}"))];
+        HeldGrant[] held = [.. Enumerable.Range(0, 900).Select(i => Acquire(cluster, client, $"a/{i}"))];
         cluster.Pass(Long);
 
         object[] released = [.. held.Select(holding => client.Submit(new ReleaseOperation(holding)))];
         cluster.Run();
         cluster.Pass(Long);
 
-        Assert.All(released, caller => Assert.IsType<Completion.Released>(client.Completed[caller]));
+        Assert.All(released, caller => Assert.IsType<CallResult.Released>(client.Completed[caller]));
         Assert.Equal(1, cluster.Group.State.HoldingCount);
         Assert.Equal(0, cluster.Rejections);
         Assert.False(client.Completed.ContainsKey(standby));
-        cluster.Submit(leader, new ReleaseOperation(Assert.IsType<Completion.Acquired>(leader.Completed[leads]).Holding));
-        Assert.IsType<Completion.Acquired>(client.Completed[standby]);
+        cluster.Submit(leader, new ReleaseOperation(Assert.IsType<CallResult.Acquired>(leader.Completed[leads]).Holding));
+        Assert.IsType<CallResult.Acquired>(client.Completed[standby]);
     }
 
     [Theory]
@@ -45,12 +45,12 @@ public sealed class FullTableTests
     {
         MachinesOnState cluster = new(level, new StateSettings { OpenRequestsPerSession = 4 });
         MachineHost client = cluster.Add();
-        Holding first = Acquire(cluster, client, "first");
-        Holding[] others = [.. Enumerable.Range(0, 6).Select(i => Acquire(cluster, client, $"a/{i}"))];
+        HeldGrant first = Acquire(cluster, client, "first");
+        HeldGrant[] others = [.. Enumerable.Range(0, 6).Select(i => Acquire(cluster, client, $"a/{i}"))];
         cluster.IsHeldBack = frame => frame.Command?.ReleaseLock is { Name: "first" };
 
         cluster.Submit(client, new ReleaseOperation(first));
-        foreach (Holding other in others)
+        foreach (HeldGrant other in others)
             cluster.Submit(client, new ReleaseOperation(other));
         cluster.LetGo();
         cluster.Pass(Long);
@@ -80,9 +80,9 @@ public sealed class FullTableTests
         Assert.Equal(2, cluster.Group.State.HoldingCount);
     }
 
-    private static Holding Acquire(MachinesOnState cluster, MachineHost client, string name)
+    private static HeldGrant Acquire(MachinesOnState cluster, MachineHost client, string name)
     {
         object caller = cluster.Submit(client, new AcquireOperation(name, TimeSpan.FromSeconds(5)));
-        return Assert.IsType<Completion.Acquired>(client.Completed[caller]).Holding;
+        return Assert.IsType<CallResult.Acquired>(client.Completed[caller]).Holding;
     }
 }

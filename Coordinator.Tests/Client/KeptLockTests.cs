@@ -6,7 +6,7 @@ namespace Coordinator.Tests.Client;
 /// <summary>Tests cached locks, which the client continues to hold after their handles are released.</summary>
 public sealed class KeptLockTests
 {
-    private static readonly AcquireRequest Request = new() { Names = ["a"], IsKept = true };
+    private static readonly AcquireRequest Request = new() { Names = ["a"], IsCacheable = true };
     private readonly MachineHost _host = new();
 
     public KeptLockTests() => _host.AcquireNow("first", 41);
@@ -14,13 +14,13 @@ public sealed class KeptLockTests
     [Fact]
     public void Reacquiring_a_cached_lock_sends_nothing_and_returns_the_same_token()
     {
-        Holding first = Acquire();
+        HeldGrant first = Acquire();
         Release(first);
         Assert.Empty(_host.Sent);
 
         object again = _host.Submit(new AcquireOperation(Request, TimeSpan.Zero));
 
-        Assert.Equal(42, Assert.IsType<Completion.Acquired>(_host.Completed[again]).Holding.Token);
+        Assert.Equal(42, Assert.IsType<CallResult.Acquired>(_host.Completed[again]).Holding.Token);
         Assert.Empty(_host.Sent);
     }
 
@@ -41,11 +41,11 @@ public sealed class KeptLockTests
     [Fact]
     public void The_next_caller_in_the_local_queue_gets_a_cached_lock_immediately()
     {
-        Holding first = Acquire();
+        HeldGrant first = Acquire();
         object next = _host.Submit(new AcquireOperation(Request, Timeout.InfiniteTimeSpan));
         Assert.False(_host.Completed.ContainsKey(next));
         Release(first);
-        Assert.IsType<Completion.Acquired>(_host.Completed[next]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[next]);
         Assert.Empty(_host.Sent);
     }
 
@@ -64,7 +64,7 @@ public sealed class KeptLockTests
     [Fact]
     public void A_lock_is_released_instead_of_cached_if_another_client_requested_it_during_use()
     {
-        Holding holding = Acquire();
+        HeldGrant holding = Acquire();
         Ask();
         Assert.Equal([(holding, "Another client requested the lock.")], _host.Asked);
         Assert.Empty(_host.Sent);
@@ -87,7 +87,7 @@ public sealed class KeptLockTests
     {
         var (_, caller, frame) = Start();
         _host.Respond(frame, Outcome.Granted, 42);
-        _host.Submit(new ReleaseOperation(Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding));
+        _host.Submit(new ReleaseOperation(Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding));
         _host.Take(Command.OperationOneofCase.ReleaseLock);
     }
 
@@ -115,7 +115,7 @@ public sealed class KeptLockTests
         ClientFrame again = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.Equal(7, again.Command.SessionId);
         _host.Respond(again, Outcome.Granted, 50);
-        Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -152,7 +152,7 @@ public sealed class KeptLockTests
             ? new ServerFrame { CorrelationId = _host.Observers[^1].CorrelationId, Failure = failure }
             : new ServerFrame { CorrelationId = _host.Observers[^1].CorrelationId, WatchPage = page });
         _host.Take(Command.OperationOneofCase.ReleaseLock);
-        Holding second = Acquire("b");
+        HeldGrant second = Acquire("b");
         _host.Submit(new ReleaseOperation(second));
         _host.Take(Command.OperationOneofCase.ReleaseLock);
 
@@ -167,8 +167,8 @@ public sealed class KeptLockTests
     [Fact]
     public void A_downgraded_lock_is_not_cached()
     {
-        Holding holding = Acquire();
-        _host.Submit(new HoldingOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }));
+        HeldGrant holding = Acquire();
+        _host.Submit(new HolderOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }));
         _host.Respond(_host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done, 42);
 
         _host.Submit(new ReleaseOperation(holding));
@@ -176,11 +176,11 @@ public sealed class KeptLockTests
         Assert.Equal(42, _host.Take(Command.OperationOneofCase.ReleaseLock).Command.ReleaseLock.Token);
     }
 
-    private Holding Acquire(string name = "a", long token = 42)
+    private HeldGrant Acquire(string name = "a", long token = 42)
     {
         var (_, caller, frame) = Start(name);
         _host.Respond(frame, new CommandResult { Outcome = Outcome.Granted, Token = token, Floor = token, Kept = true });
-        return Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
+        return Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding;
     }
 
     private (AcquireOperation Operation, object Caller, ClientFrame Frame) Start(string name = "a")
@@ -209,6 +209,6 @@ public sealed class KeptLockTests
         },
     });
 
-    private void Release(Holding holding) =>
-        Assert.IsType<Completion.Released>(_host.Completed[_host.Submit(new ReleaseOperation(holding))]);
+    private void Release(HeldGrant holding) =>
+        Assert.IsType<CallResult.Released>(_host.Completed[_host.Submit(new ReleaseOperation(holding))]);
 }

@@ -15,13 +15,13 @@ public sealed class KindsTests
     [Fact]
     public void Each_reader_of_a_client_reenters_the_shared_lock_of_the_session()
     {
-        Holding first = GrantNow(Read("a"), 42);
+        HeldGrant first = GrantNow(Read("a"), 42);
         AcquireOperation read = new(Read("a"), TimeSpan.Zero);
         object caller = _host.Submit(read);
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.True(frame.Command.AcquireLock is { Shared: true, Reentrant: true });
         _host.Respond(frame, Outcome.Granted, 42);
-        Holding second = Granted(caller);
+        HeldGrant second = Granted(caller);
 
         _host.Submit(new ReleaseOperation(first));
         _host.Submit(new ReleaseOperation(second));
@@ -33,8 +33,8 @@ public sealed class KindsTests
     [Fact]
     public void A_local_writer_waits_for_all_local_readers_and_later_readers_wait_for_the_writer()
     {
-        Holding first = GrantNow(Read("a"), 42);
-        Holding second = GrantJoin(42);
+        HeldGrant first = GrantNow(Read("a"), 42);
+        HeldGrant second = GrantJoin(42);
         _host.Submit(new AcquireOperation("a", FiveSeconds));
         _host.Submit(new AcquireOperation(Read("a"), FiveSeconds));
         Assert.Empty(_host.Sent);
@@ -57,15 +57,15 @@ public sealed class KindsTests
 
         _host.Cancel(write);
 
-        Assert.IsType<Completion.Cancelled>(_host.Completed[writer]);
+        Assert.IsType<CallResult.Cancelled>(_host.Completed[writer]);
         Assert.True(_host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Shared);
     }
 
     [Fact]
     public void Each_reader_of_a_client_has_its_own_MaxHold()
     {
-        Holding first = GrantNow(Read("a"), 42);
-        Holding limited = GrantNow(Read("a") with { MaxHold = TimeSpan.FromSeconds(2) }, 42);
+        HeldGrant first = GrantNow(Read("a"), 42);
+        HeldGrant limited = GrantNow(Read("a") with { MaxHold = TimeSpan.FromSeconds(2) }, 42);
 
         _host.Pass(TimeSpan.FromSeconds(2));
 
@@ -77,8 +77,8 @@ public sealed class KindsTests
     [Fact]
     public void An_upgrade_waits_for_the_other_local_readers_and_gets_a_new_token()
     {
-        Holding first = GrantNow(Read("a"), 42);
-        Holding second = GrantJoin(42);
+        HeldGrant first = GrantNow(Read("a"), 42);
+        HeldGrant second = GrantJoin(42);
         object caller = _host.Submit(new AcquireOperation(first, FiveSeconds));
         Assert.Empty(_host.Sent);
 
@@ -95,19 +95,19 @@ public sealed class KindsTests
     [Fact]
     public void A_second_concurrent_upgrade_is_rejected_locally_with_UpgradeInProgress()
     {
-        Holding first = GrantNow(Read("a"), 42);
-        Holding second = GrantJoin(42);
+        HeldGrant first = GrantNow(Read("a"), 42);
+        HeldGrant second = GrantJoin(42);
         _host.Submit(new AcquireOperation(first, FiveSeconds));
 
         object caller = _host.Submit(new AcquireOperation(second, FiveSeconds));
 
-        Assert.Equal(ErrorCode.UpgradeInProgress, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.UpgradeInProgress, Assert.IsType<CallResult.Rejected>(_host.Completed[caller]).Code);
     }
 
     [Fact]
     public void A_lock_upgrade_waits_until_the_cancellation_of_the_previous_upgrade_is_confirmed()
     {
-        Holding read = GrantNow(Read("a"), 42);
+        HeldGrant read = GrantNow(Read("a"), 42);
         AcquireOperation cancelled = new(read, FiveSeconds);
         _host.Submit(cancelled);
         ClientFrame sent = _host.Take();
@@ -128,7 +128,7 @@ public sealed class KindsTests
     [InlineData(ErrorCode.LockNotAcquired)]
     public void A_failed_upgrade_keeps_the_shared_lock(ErrorCode error)
     {
-        Holding read = GrantNow(Read("a"), 42);
+        HeldGrant read = GrantNow(Read("a"), 42);
         _host.Submit(new AcquireOperation(read, FiveSeconds));
         _host.Respond(_host.Take(), error);
 
@@ -139,7 +139,7 @@ public sealed class KindsTests
     [Fact]
     public void An_upgrade_canceled_after_it_was_granted_leaves_a_shared_lock_with_the_new_token()
     {
-        Holding read = GrantNow(Read("a"), 42);
+        HeldGrant read = GrantNow(Read("a"), 42);
         AcquireOperation upgrade = new(read, FiveSeconds);
         _host.Submit(upgrade);
         ClientFrame sent = _host.Take();
@@ -156,26 +156,26 @@ public sealed class KindsTests
     [Fact]
     public void An_upgrade_fails_when_its_session_ends_and_is_not_resent_in_a_new_session()
     {
-        Holding read = GrantNow(Read("a"), 42);
+        HeldGrant read = GrantNow(Read("a"), 42);
         object caller = _host.Submit(new AcquireOperation(read, Timeout.InfiniteTimeSpan));
         _host.Take();
 
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7, Reason = "expired" } });
 
-        Assert.Equal(ErrorCode.SessionNotFound, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.SessionNotFound, Assert.IsType<CallResult.Rejected>(_host.Completed[caller]).Code);
         Assert.Empty(_host.Sent);
     }
 
     [Fact]
     public void Releasing_a_read_lock_fails_its_locally_queued_upgrade_request()
     {
-        Holding first = GrantNow(Read("a"), 42);
+        HeldGrant first = GrantNow(Read("a"), 42);
         GrantJoin(42);
         object caller = _host.Submit(new AcquireOperation(first, FiveSeconds));
 
         Release(first);
 
-        Assert.Equal(ErrorCode.LockNotHeld, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.LockNotHeld, Assert.IsType<CallResult.Rejected>(_host.Completed[caller]).Code);
     }
 
     [Fact]
@@ -184,7 +184,7 @@ public sealed class KindsTests
         var (write, _) = _host.AcquireNow("a", 42);
         _host.Submit(new AcquireOperation(Read("a"), FiveSeconds));
         Assert.Empty(_host.Sent);
-        _host.Submit(new HoldingOperation(write, new Command { DowngradeLock = new DowngradeLock { Name = "a" } }));
+        _host.Submit(new HolderOperation(write, new Command { DowngradeLock = new DowngradeLock { Name = "a" } }));
         _host.Respond(_host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done, 42);
 
         Assert.True(_host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Shared);
@@ -195,7 +195,7 @@ public sealed class KindsTests
     {
         _host.AcquireNow("a", 42);
         object other = _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
-        Assert.IsType<Completion.NotAcquired>(_host.Completed[other]);
+        Assert.IsType<CallResult.NotAcquired>(_host.Completed[other]);
         AcquireRequest again = new() { Names = ["a"], IsReentrant = true };
 
         object caller = _host.Submit(new AcquireOperation(again, TimeSpan.Zero));
@@ -210,7 +210,7 @@ public sealed class KindsTests
     public void Permit_requests_are_sent_concurrently_and_a_release_carries_the_permit_count()
     {
         AcquireRequest two = new() { Kind = HoldingKind.Semaphore, Names = ["s"], Permits = 2, Limit = 5 };
-        Holding first = GrantNow(two, 42);
+        HeldGrant first = GrantNow(two, 42);
         _host.Submit(new AcquireOperation(two with { Permits = 1 }, FiveSeconds));
         _host.Submit(new AcquireOperation(two with { Permits = 3 }, FiveSeconds));
 
@@ -234,7 +234,7 @@ public sealed class KindsTests
         object behind = _host.Submit(new AcquireOperation("a", FiveSeconds));
         Assert.Empty(_host.Sent);
         _host.Respond(both, new CommandResult { Outcome = Outcome.Granted, Token = 50, Floor = 50, AlsoFloors = { 50 } });
-        Holding holding = Granted(caller);
+        HeldGrant holding = Granted(caller);
         object release = _host.Submit(new ReleaseOperation(holding));
         ClientFrame first = _host.Take(Command.OperationOneofCase.ReleaseLock);
         ClientFrame second = _host.Take(Command.OperationOneofCase.ReleaseLock);
@@ -242,7 +242,7 @@ public sealed class KindsTests
         _host.Respond(first, Outcome.Released);
         Assert.False(_host.Completed.ContainsKey(release));
         _host.Respond(second, Outcome.Released);
-        Assert.IsType<Completion.Released>(_host.Completed[release]);
+        Assert.IsType<CallResult.Released>(_host.Completed[release]);
         Assert.Equal("a", _host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
         Assert.False(_host.Completed.ContainsKey(behind));
     }
@@ -252,7 +252,7 @@ public sealed class KindsTests
     {
         _host.AcquireNow("b", 42);
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a", "b"] }, TimeSpan.Zero));
-        Assert.IsType<Completion.NotAcquired>(_host.Completed[caller]);
+        Assert.IsType<CallResult.NotAcquired>(_host.Completed[caller]);
 
         _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
         Assert.Equal("a", _host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
@@ -261,8 +261,8 @@ public sealed class KindsTests
     [Fact]
     public void Canceling_a_handover_ends_the_leadership()
     {
-        Holding leads = GrantNow(new AcquireRequest { Kind = HoldingKind.Election, Names = ["e"], Value = "me" }, 42);
-        HoldingOperation handOver = new(leads, new Command { HandOver = new HandOver { Name = "e", ToSessionId = 8 } });
+        HeldGrant leads = GrantNow(new AcquireRequest { Kind = HoldingKind.Election, Names = ["e"], Value = "me" }, 42);
+        HolderOperation handOver = new(leads, new Command { HandOver = new HandOver { Name = "e", ToSessionId = 8 } });
         _host.Submit(handOver);
         _host.Take(Command.OperationOneofCase.HandOver);
 
@@ -276,8 +276,8 @@ public sealed class KindsTests
     [Fact]
     public void A_leader_loses_leadership_when_the_cluster_reports_LockNotHeld()
     {
-        Holding leads = GrantNow(new AcquireRequest { Kind = HoldingKind.Election, Names = ["e"], Value = "me" }, 42);
-        _host.Submit(new HoldingOperation(leads, new Command { Proclaim = new Proclaim { Name = "e", Value = "again" } }));
+        HeldGrant leads = GrantNow(new AcquireRequest { Kind = HoldingKind.Election, Names = ["e"], Value = "me" }, 42);
+        _host.Submit(new HolderOperation(leads, new Command { Proclaim = new Proclaim { Name = "e", Value = "again" } }));
         _host.Respond(_host.Take(Command.OperationOneofCase.Proclaim), ErrorCode.LockNotHeld);
 
         Assert.Equal([leads], _host.LostHoldings);
@@ -293,7 +293,7 @@ public sealed class KindsTests
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.True(frame.Command.AcquireLock is { Shared: true, Upgrade: true, Upgradeable: true, Reentrant: false });
         _host.Respond(frame, Outcome.Granted, 42);
-        Holding held = Granted(caller);
+        HeldGrant held = Granted(caller);
         Assert.True(held.IsShared);
 
         _host.Submit(new AcquireOperation(held, FiveSeconds));
@@ -307,7 +307,7 @@ public sealed class KindsTests
     [Fact]
     public void An_upgrade_does_not_conflict_with_a_request_that_is_being_withdrawn()
     {
-        Holding read = GrantNow(Read("a"), 42);
+        HeldGrant read = GrantNow(Read("a"), 42);
         AcquireOperation withdrawn = new(Read("a"), FiveSeconds);
         _host.Submit(withdrawn);
         _host.Cancel(withdrawn);
@@ -316,15 +316,15 @@ public sealed class KindsTests
         _host.Respond(_host.TakeNext(frame => frame.Command is { CancelWait: not null }), Outcome.Cancelled);
         _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
 
-        Assert.IsType<Completion.Acquired>(_host.Completed[upgrade]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[upgrade]);
     }
 
     [Fact]
     public void An_upgradeable_reader_waits_only_for_earlier_readers_of_its_session()
     {
-        Holding read = GrantNow(Read("a"), 42);
+        HeldGrant read = GrantNow(Read("a"), 42);
         object tried = _host.Submit(new AcquireOperation(Upgradeable("a"), TimeSpan.Zero));
-        Assert.IsType<Completion.NotAcquired>(_host.Completed[tried]);
+        Assert.IsType<CallResult.NotAcquired>(_host.Completed[tried]);
         object caller = _host.Submit(new AcquireOperation(Upgradeable("a"), FiveSeconds));
         Assert.Empty(_host.Sent);
 
@@ -350,7 +350,7 @@ public sealed class KindsTests
         _host.Connect();
         _host.Respond(_host.TakeNext(frame => frame.Command?.AcquireLock is not null), ErrorCode.MemberNotUpgraded);
 
-        Assert.Equal(ErrorCode.MemberNotUpgraded, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.MemberNotUpgraded, Assert.IsType<CallResult.Rejected>(_host.Completed[caller]).Code);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
         Assert.Equal((request, true), (cancel.Command.CancelWait.RequestId, cancel.Command.CancelWait.ReleaseIfGranted));
         _host.Respond(cancel, Outcome.Cancelled, 43);
@@ -362,7 +362,7 @@ public sealed class KindsTests
 
     private static AcquireRequest Read(string name) => new() { Names = [name], IsShared = true };
 
-    private Holding GrantNow(AcquireRequest request, long token)
+    private HeldGrant GrantNow(AcquireRequest request, long token)
     {
         object caller = _host.Submit(new AcquireOperation(request, FiveSeconds));
         if (_host.Opened.Count == 0)
@@ -374,11 +374,11 @@ public sealed class KindsTests
         return Granted(caller);
     }
 
-    private Holding GrantJoin(long token) => GrantNow(Read("a"), token);
+    private HeldGrant GrantJoin(long token) => GrantNow(Read("a"), token);
 
-    private Holding Granted(object caller) => Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
+    private HeldGrant Granted(object caller) => Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding;
 
-    private void Release(Holding holding, long token = 42)
+    private void Release(HeldGrant holding, long token = 42)
     {
         _host.Submit(new ReleaseOperation(holding));
         ClientFrame frame = _host.Take(Command.OperationOneofCase.ReleaseLock);

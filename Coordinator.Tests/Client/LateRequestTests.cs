@@ -19,7 +19,7 @@ public sealed class LateRequestTests
     public void A_late_downgrade_request_does_not_downgrade_a_write_lock_that_was_acquired_later(int level)
     {
         (MachinesOnState cluster, MachineHost client) = StartWithStandby(level);
-        Holding first = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
+        HeldGrant first = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
         CancelDelayed(cluster, client, Downgrade(first));
 
         cluster.Submit(client, new ReleaseOperation(first));
@@ -36,14 +36,14 @@ public sealed class LateRequestTests
         (MachinesOnState cluster, MachineHost client) = StartWithStandby(level);
         AcquireRequest request = new() { Names = ["a"], IsReentrant = true };
         Acquire(cluster, client, request);
-        Holding inner = Acquire(cluster, client, request);
+        HeldGrant inner = Acquire(cluster, client, request);
         cluster.IsHeldBack = frame => frame.Command?.DowngradeLock is not null;
         cluster.Submit(client, Downgrade(inner));
 
         object released = cluster.Submit(client, new ReleaseOperation(inner));
         cluster.LetGo();
 
-        Assert.IsType<Completion.Released>(client.Completed[released]);
+        Assert.IsType<CallResult.Released>(client.Completed[released]);
         Assert.False(CanRead(cluster, "a"));
     }
 
@@ -52,14 +52,14 @@ public sealed class LateRequestTests
     public void A_late_downgrade_does_not_undo_a_later_upgrade(int level)
     {
         (MachinesOnState cluster, MachineHost client) = StartWithStandby(level);
-        Holding holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
+        HeldGrant holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
         CancelDelayed(cluster, client, Downgrade(holding));
         cluster.Submit(client, Downgrade(holding));
 
         object upgraded = cluster.Submit(client, new AcquireOperation(holding, TimeSpan.FromSeconds(5)));
         cluster.LetGo();
 
-        Assert.IsType<Completion.Acquired>(client.Completed[upgraded]);
+        Assert.IsType<CallResult.Acquired>(client.Completed[upgraded]);
         Assert.False(CanRead(cluster, "a"));
     }
 
@@ -67,8 +67,8 @@ public sealed class LateRequestTests
     public void A_canceled_downgrade_that_the_cluster_applies_leaves_a_shared_handle()
     {
         (MachinesOnState cluster, MachineHost client) = StartWithStandby(FeatureLevels.Known);
-        Holding holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
-        HoldingOperation downgrade = Downgrade(holding);
+        HeldGrant holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
+        HolderOperation downgrade = Downgrade(holding);
 
         client.Submit(downgrade);
         client.Cancel(downgrade);
@@ -86,7 +86,7 @@ public sealed class LateRequestTests
         CancelDelayed(cluster, client, Put("old"));
 
         object confirmed = cluster.Submit(client, Put("new"));
-        Assert.IsType<Completion.Responded>(client.Completed[confirmed]);
+        Assert.IsType<CallResult.Responded>(client.Completed[confirmed]);
         cluster.LetGo();
 
         Assert.Equal("new", ValueOf(cluster));
@@ -122,8 +122,8 @@ public sealed class LateRequestTests
         client.Machine.HostLost(client.Opened[0], client.Now);
 
         object confirmed = cluster.Submit(client, Put("new"));
-        Assert.IsType<Completion.OutcomeUnknown>(client.Completed[unknown]);
-        Assert.IsType<Completion.Responded>(client.Completed[confirmed]);
+        Assert.IsType<CallResult.OutcomeUnknown>(client.Completed[unknown]);
+        Assert.IsType<CallResult.Responded>(client.Completed[confirmed]);
         cluster.LetGo();
 
         Assert.Equal("new", ValueOf(cluster));
@@ -137,7 +137,7 @@ public sealed class LateRequestTests
         CancelDelayed(cluster, client, Put("late"));
 
         object read = cluster.Submit(client, new QueryOperation(new Query { GetConfig = new GetConfig { Key = "k" } }));
-        Assert.Equal("first", Assert.IsType<Completion.Read>(client.Completed[read]).Response.Entries[0].Value.ToStringUtf8());
+        Assert.Equal("first", Assert.IsType<CallResult.Read>(client.Completed[read]).Response.Entries[0].Value.ToStringUtf8());
         cluster.LetGo();
 
         Assert.Equal("first", ValueOf(cluster));
@@ -147,7 +147,7 @@ public sealed class LateRequestTests
     public void A_lock_release_waits_until_the_holders_abandoned_write_is_revoked()
     {
         (MachinesOnState cluster, MachineHost client) = StartWithStandby(FeatureLevels.Known);
-        Holding holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
+        HeldGrant holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
         cluster.IsHeldBack = frame => frame.Command is { PutConfig: not null } or { CancelWait: not null };
         WriteOperation write = Put("old");
         cluster.Submit(client, write);
@@ -157,7 +157,7 @@ public sealed class LateRequestTests
         Assert.False(CanRead(cluster, "a"));
         cluster.LetGo();
 
-        Assert.IsType<Completion.Released>(client.Completed[released]);
+        Assert.IsType<CallResult.Released>(client.Completed[released]);
         Assert.True(CanRead(cluster, "a"));
     }
 
@@ -166,7 +166,7 @@ public sealed class LateRequestTests
     {
         MachinesOnState cluster = new(FeatureLevels.Known);
         MachineHost client = cluster.Add();
-        Holding holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
+        HeldGrant holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
         RevokeOperation revocation = new(1);
         client.Machine.OnForeignRevocation(new ClientEffect.RevocationChanged(revocation, IsOpen: true), client.Now);
 
@@ -218,7 +218,7 @@ public sealed class LateRequestTests
     public void A_late_update_of_the_election_leader_value_does_not_overwrite_a_later_update()
     {
         (MachinesOnState cluster, MachineHost client) = StartWithStandby(FeatureLevels.Known);
-        Holding leader = Acquire(cluster, client, new AcquireRequest { Kind = HoldingKind.Election, Names = ["e"] });
+        HeldGrant leader = Acquire(cluster, client, new AcquireRequest { Kind = HoldingKind.Election, Names = ["e"] });
         CancelDelayed(cluster, client, Proclaim("old"));
 
         cluster.Submit(client, Proclaim("new"));
@@ -227,7 +227,7 @@ public sealed class LateRequestTests
         QueryAnswer election = cluster.Group.State.Query(new Query { GetLock = new GetLock { Kind = HoldingKind.Election, Name = "e" } });
         Assert.Equal("new", election.Locks[0].Holders[0].Value);
 
-        HoldingOperation Proclaim(string value) => new(leader, new Command { Proclaim = new Proclaim { Name = "e", Token = leader.Token, Value = value } });
+        HolderOperation Proclaim(string value) => new(leader, new Command { Proclaim = new Proclaim { Name = "e", Token = leader.Token, Value = value } });
     }
 
     [Theory]
@@ -251,7 +251,7 @@ public sealed class LateRequestTests
     {
         MachinesOnState cluster = new(level);
         MachineHost holder = cluster.Add(), first = cluster.Add(), second = cluster.Add();
-        Holding held = Acquire(cluster, holder, new AcquireRequest { Names = ["a"] });
+        HeldGrant held = Acquire(cluster, holder, new AcquireRequest { Names = ["a"] });
         object firstWait = cluster.Submit(first, new AcquireOperation("a", Timeout.InfiniteTimeSpan));
         object secondWait = cluster.Submit(second, new AcquireOperation("a", Timeout.InfiniteTimeSpan));
         for (int i = 0; i < 1100; i++)
@@ -260,7 +260,7 @@ public sealed class LateRequestTests
 
         cluster.Submit(holder, new ReleaseOperation(held));
 
-        Assert.IsType<Completion.Acquired>(first.Completed[firstWait]);
+        Assert.IsType<CallResult.Acquired>(first.Completed[firstWait]);
         Assert.False(second.Completed.ContainsKey(secondWait));
     }
 
@@ -269,7 +269,7 @@ public sealed class LateRequestTests
     {
         MachinesOnState cluster = new(FeatureLevels.Known);
         MachineHost holder = cluster.Add(), client = cluster.Add();
-        Holding held = Acquire(cluster, holder, new AcquireRequest { Names = ["a"] });
+        HeldGrant held = Acquire(cluster, holder, new AcquireRequest { Names = ["a"] });
         object wait = cluster.Submit(client, new AcquireOperation("a", Timeout.InfiniteTimeSpan));
         cluster.Submit(client, Put("1"));
         cluster.Submit(client, Put("2"));
@@ -279,7 +279,7 @@ public sealed class LateRequestTests
 
         Connect(cluster, client);
 
-        Assert.IsType<Completion.Acquired>(client.Completed[wait]);
+        Assert.IsType<CallResult.Acquired>(client.Completed[wait]);
         Assert.Equal(1, cluster.Group.State.HoldingCount);
     }
 
@@ -314,7 +314,7 @@ public sealed class LateRequestTests
     /// Sends the operation, cancels it and reconnects. The operation's frame is held back until the test lets it
     /// through.
     /// </summary>
-    private static void CancelDelayed(MachinesOnState cluster, MachineHost client, Operation operation)
+    private static void CancelDelayed(MachinesOnState cluster, MachineHost client, ClientOperation operation)
     {
         cluster.IsHeldBack = _ => true;
         cluster.Submit(client, operation);
@@ -338,23 +338,23 @@ public sealed class LateRequestTests
         cluster.Run();
     }
 
-    private static Holding Acquire(MachinesOnState cluster, MachineHost client, AcquireRequest request)
+    private static HeldGrant Acquire(MachinesOnState cluster, MachineHost client, AcquireRequest request)
     {
         object caller = cluster.Submit(client, new AcquireOperation(request, TimeSpan.FromSeconds(5)));
-        return Assert.IsType<Completion.Acquired>(client.Completed.GetValueOrDefault(caller)).Holding;
+        return Assert.IsType<CallResult.Acquired>(client.Completed.GetValueOrDefault(caller)).Holding;
     }
 
     private static bool CanRead(MachinesOnState cluster, string name)
     {
         MachineHost reader = cluster.Add();
         object caller = cluster.Submit(reader, new AcquireOperation(new AcquireRequest { Names = [name], IsShared = true }, TimeSpan.Zero));
-        return reader.Completed[caller] is Completion.Acquired;
+        return reader.Completed[caller] is CallResult.Acquired;
     }
 
     private static string ValueOf(MachinesOnState cluster) =>
         cluster.Group.State.Query(new Query { GetConfig = new GetConfig { Key = "k" } }).Entries[0].Value.ToStringUtf8();
 
-    private static HoldingOperation Downgrade(Holding holding) => new(holding, new Command { DowngradeLock = holding.ToDowngradeLock() });
+    private static HolderOperation Downgrade(HeldGrant holding) => new(holding, new Command { DowngradeLock = holding.ToDowngradeLock() });
 
     private static WriteOperation Put(string value, string key = "k") =>
         new(new Command { PutConfig = new PutConfig { Key = key, Value = Google.Protobuf.ByteString.CopyFromUtf8(value) } });

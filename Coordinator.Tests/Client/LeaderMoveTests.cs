@@ -15,7 +15,7 @@ public sealed class LeaderMoveTests
     [Fact]
     public void A_busy_client_moves_to_the_leader_server_with_its_session_and_pending_requests()
     {
-        (Holding holding, _) = _host.AcquireNow();
+        (HeldGrant holding, _) = _host.AcquireNow();
         PutUntilItConnects(_host);
         (int number, string endpoint) = Assert.Single(_host.ConnectsBeside);
         Assert.Equal(Leader, endpoint);
@@ -29,7 +29,7 @@ public sealed class LeaderMoveTests
         Assert.NotNull(_host.Take().KeepAlive);
         Assert.Equal(sent, _host.Take());
         _host.Respond(sent, Outcome.Done);
-        Assert.IsType<Completion.Responded>(_host.Completed[open]);
+        Assert.IsType<CallResult.Responded>(_host.Completed[open]);
         Assert.Empty(_host.Lost);
         Assert.Same(holding, Assert.Single(_host.Opened).Holdings.Single());
 
@@ -54,7 +54,7 @@ public sealed class LeaderMoveTests
 
         _host.Respond(sent, new CommandResult { Outcome = Outcome.Done, Operations = { new ConfigOperationResult() } });
 
-        Assert.Single(Assert.IsType<Completion.Responded>(_host.Completed[caller]).Response.Result.Operations);
+        Assert.Single(Assert.IsType<CallResult.Responded>(_host.Completed[caller]).Response.Result.Operations);
         Assert.Equal(_host.ConnectsBeside[0].Link, _host.Link);
         Assert.NotNull(_host.Take().Hello);
         Welcome();
@@ -148,7 +148,7 @@ public sealed class LeaderMoveTests
     public void A_very_busy_client_moves_before_the_window_ends()
     {
         _host.AcquireNow();
-        PutThrough(_host, TimeSpan.FromMilliseconds(LeaderMove.MaxForwarded + 10), Leader, TimeSpan.FromMilliseconds(1));
+        PutThrough(_host, TimeSpan.FromMilliseconds(LeaderConnectionSwitch.MaxForwarded + 10), Leader, TimeSpan.FromMilliseconds(1));
         Assert.Single(_host.ConnectsBeside);
     }
 
@@ -179,8 +179,8 @@ public sealed class LeaderMoveTests
             PutUntilItConnects(host);
             return host.Now.Monotonic - start;
         })];
-        Assert.InRange(moved.Min(), LeaderMove.Window, 1.5 * LeaderMove.Window);
-        Assert.True(moved.Max() - moved.Min() > LeaderMove.Window / 4, $"{moved.Min()} to {moved.Max()}");
+        Assert.InRange(moved.Min(), LeaderConnectionSwitch.Window, 1.5 * LeaderConnectionSwitch.Window);
+        Assert.True(moved.Max() - moved.Min() > LeaderConnectionSwitch.Window / 4, $"{moved.Min()} to {moved.Max()}");
     }
 
     private void PutThrough(TimeSpan time, string leaderHint) => PutThrough(_host, time, leaderHint, TimeSpan.FromMilliseconds(50));

@@ -23,7 +23,7 @@ public sealed class LeaseTests
         _host.Pass(TimeSpan.FromSeconds(1));
         _host.Respond(frame, Outcome.Granted, 42);
 
-        Lease lease = Assert.IsType<Completion.Leased>(_host.Completed[caller]).Lease;
+        Lease lease = Assert.IsType<CallResult.Leased>(_host.Completed[caller]).Lease;
 
         Assert.Equal(42, lease.Id);
         Assert.Equal(MachineHost.Validity - TimeSpan.FromSeconds(1), lease.Lifetime.Remaining(_host.Now));
@@ -130,7 +130,7 @@ public sealed class LeaseTests
         _host.Connect();
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLease);
         _host.Cancel(acquire);
-        Assert.IsType<Completion.Cancelled>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Cancelled>(_host.Completed[caller]);
 
         _host.Respond(frame, Outcome.Granted, 42);
 
@@ -140,7 +140,7 @@ public sealed class LeaseTests
     [Fact]
     public void Abandoned_lease_requests_are_resent_a_few_at_a_time_until_all_are_resolved()
     {
-        AcquireLeaseOperation[] abandoned = [.. Enumerable.Range(0, 3 * OpenOperations.MaxAbandonedResends).Select(_ => Acquire())];
+        AcquireLeaseOperation[] abandoned = [.. Enumerable.Range(0, 3 * PendingOperations.MaxAbandonedResends).Select(_ => Acquire())];
         Array.ForEach(abandoned, acquire => _host.Submit(acquire));
         _host.Connect();
         Array.ForEach(abandoned, _host.Cancel);
@@ -154,7 +154,7 @@ public sealed class LeaseTests
         {
             ClientFrame[] resent = [.. _host.Sent.Where(frame => frame.Command?.AcquireLease is not null)];
             _host.Sent.Clear();
-            Assert.Equal(OpenOperations.MaxAbandonedResends, resent.Length);
+            Assert.Equal(PendingOperations.MaxAbandonedResends, resent.Length);
             resolved.UnionWith(resent.Select(frame => frame.CorrelationId));
             Array.ForEach(resent, frame => _host.Respond(frame, ErrorCode.LockNotAcquired));
             _host.Pass(TimeSpan.FromMilliseconds(200));
@@ -168,7 +168,7 @@ public sealed class LeaseTests
         object caller = _host.Submit(Acquire());
         _host.Connect();
         _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.NotAcquired, Error = ErrorCode.LockNotAcquired });
-        Assert.IsType<Completion.NotAcquired>(_host.Completed[caller]);
+        Assert.IsType<CallResult.NotAcquired>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -223,7 +223,7 @@ public sealed class LeaseTests
         _host.Disconnect();
         _host.Connect();
 
-        Assert.IsType<Completion.Stopped>(_host.Completed[releasing]);
+        Assert.IsType<CallResult.Stopped>(_host.Completed[releasing]);
         Assert.Equal(acquire, _host.Take());
         _host.Respond(_host.Take(Command.OperationOneofCase.ReleaseLease), Outcome.Released);
         _host.Respond(acquire, Outcome.Granted, 42);
@@ -250,6 +250,6 @@ public sealed class LeaseTests
         object caller = _host.Submit(Acquire(isRenewed, hasDelay));
         _host.Connect();
         _host.Respond(_host.Take(), Outcome.Granted, 42);
-        return Assert.IsType<Completion.Leased>(_host.Completed[caller]).Lease;
+        return Assert.IsType<CallResult.Leased>(_host.Completed[caller]).Lease;
     }
 }

@@ -14,7 +14,7 @@ public sealed class LockOrderTests
     private readonly MachinesOnState _cluster = new(FeatureLevels.Known);
     private readonly MachineHost[] _clients;
 
-    public LockOrderTests() => _clients = [.. Enumerable.Range(0, 3).Select(_ => LocalQueueTests.Connect(_cluster))];
+    public LockOrderTests() => _clients = [.. Enumerable.Range(0, 3).Select(_ => LocalWaitQueueTests.Connect(_cluster))];
 
     [Theory]
     [InlineData(0, 0)]
@@ -23,15 +23,15 @@ public sealed class LockOrderTests
     [InlineData(1, 3)]
     public void A_request_waiting_for_two_locks_does_not_block_the_holder_of_one_lock_from_acquiring_the_other(int waiterClient, int seconds)
     {
-        Holding a = Take(0, "a");
+        HeldGrant a = Take(0, "a");
         object both = Ask(waiterClient, "a", "b");
         _cluster.Pass(TimeSpan.FromSeconds(seconds) + Step);
 
-        Holding b = Take(0, "b");
+        HeldGrant b = Take(0, "b");
 
         _cluster.Submit(_clients[0], new ReleaseOperation(a));
         _cluster.Submit(_clients[0], new ReleaseOperation(b));
-        Assert.IsType<Completion.Acquired>(_clients[waiterClient].Completed[both]);
+        Assert.IsType<CallResult.Acquired>(_clients[waiterClient].Completed[both]);
     }
 
     [Theory]
@@ -52,7 +52,7 @@ public sealed class LockOrderTests
         object last = Ask(0, "c");
         _cluster.Pass(TimeSpan.FromSeconds(2));
 
-        Assert.IsType<Completion.Acquired>(_clients[0].Completed[last]);
+        Assert.IsType<CallResult.Acquired>(_clients[0].Completed[last]);
     }
 
     [Theory]
@@ -75,7 +75,7 @@ public sealed class LockOrderTests
         object both = Ask(0, "a", "b");
         Run(workers, 100 + 10 * holdSteps);
 
-        Assert.IsType<Completion.Acquired>(_clients[0].Completed[both]);
+        Assert.IsType<CallResult.Acquired>(_clients[0].Completed[both]);
     }
 
     [Theory]
@@ -116,8 +116,8 @@ public sealed class LockOrderTests
         long BytesPerWaiter(int count)
         {
             MachinesOnState cluster = new(FeatureLevels.Known);
-            MachineHost client = LocalQueueTests.Connect(cluster);
-            LocalQueueTests.Take(cluster, client, new AcquireRequest { Names = ["held"] });
+            MachineHost client = LocalWaitQueueTests.Connect(cluster);
+            LocalWaitQueueTests.Take(cluster, client, new AcquireRequest { Names = ["held"] });
             TimeSpan wait = action == "expire" ? Step : Timeout.InfiniteTimeSpan;
             List<AcquireOperation> waiters =
                 [.. Enumerable.Range(0, count).Select(i => new AcquireOperation(new AcquireRequest { Names = [$"own/{i}", "free", "held"] }, wait))];
@@ -131,7 +131,7 @@ public sealed class LockOrderTests
         }
     }
 
-    private Holding Take(int client, string name) => LocalQueueTests.Take(_cluster, _clients[client], new AcquireRequest { Names = [name] });
+    private HeldGrant Take(int client, string name) => LocalWaitQueueTests.Take(_cluster, _clients[client], new AcquireRequest { Names = [name] });
 
     private object Ask(int client, params string[] names) =>
         _cluster.Submit(_clients[client], new AcquireOperation(new AcquireRequest { Names = names }, Timeout.InfiniteTimeSpan));
@@ -158,7 +158,7 @@ public sealed class LockOrderTests
         private int _stepsLeft = holdSteps();
         private int _roundsLeft = rounds;
 
-        public List<Holding> Held { get; } = [];
+        public List<HeldGrant> Held { get; } = [];
 
         public bool IsDone => _roundsLeft == 0;
 
@@ -167,7 +167,7 @@ public sealed class LockOrderTests
             if (IsDone || (_caller is not null && !client.Completed.ContainsKey(_caller)))
                 return;
             if (_caller is not null)
-                Held.Add(Assert.IsType<Completion.Acquired>(client.Completed[_caller]).Holding);
+                Held.Add(Assert.IsType<CallResult.Acquired>(client.Completed[_caller]).Holding);
             _caller = null;
             if (_acquires.TryDequeue(out string[]? names))
             {

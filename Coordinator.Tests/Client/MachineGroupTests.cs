@@ -70,7 +70,7 @@ public sealed class MachineGroupTests
         host.Receive(Responded(asked, group: 2, index: 900));
         Assert.Empty(host.Completed);
         host.Receive(Responded(asked, group: 1, index: 50));
-        Assert.IsType<Completion.Read>(host.Completed[caller]);
+        Assert.IsType<CallResult.Read>(host.Completed[caller]);
 
         host.Submit(Read());
         Assert.Equal(50, host.Take().Query.SeenIndex);
@@ -101,25 +101,25 @@ public sealed class MachineGroupTests
     public void Operations_for_other_groups_are_rerouted_in_order_once_the_group_count_is_known()
     {
         MachineHost host = new();
-        object lease = host.Submit(At(new ReleaseLeaseOperation(OfGroup2, 5, null), Scope.Of(OfGroup2)));
-        AcquireOperation first = At(new AcquireOperation(OfGroup1, Wait), Scope.Of(OfGroup1));
-        AcquireOperation second = At(new AcquireOperation(OfGroup1, Wait), Scope.Of(OfGroup1));
+        object lease = host.Submit(At(new ReleaseLeaseOperation(OfGroup2, 5, null), RoutingScope.Of(OfGroup2)));
+        AcquireOperation first = At(new AcquireOperation(OfGroup1, Wait), RoutingScope.Of(OfGroup1));
+        AcquireOperation second = At(new AcquireOperation(OfGroup1, Wait), RoutingScope.Of(OfGroup1));
         object[] elsewhere = [host.Submit(first), host.Submit(second)];
-        object watch = host.Submit(At(new ElectionStream(OfGroup2), Scope.Of(OfGroup2)));
-        object spanning = host.Submit(At(new AcquireOperation(OfGroup0, Wait), Scope.Of([OfGroup0, OfGroup1])));
-        host.Submit(At(new AcquireOperation(OfGroup0, Wait), Scope.Of(OfGroup0)));
-        object greet = host.Submit(new GreetOperation());
+        object watch = host.Submit(At(new ElectionStream(OfGroup2), RoutingScope.Of(OfGroup2)));
+        object spanning = host.Submit(At(new AcquireOperation(OfGroup0, Wait), RoutingScope.Of([OfGroup0, OfGroup1])));
+        host.Submit(At(new AcquireOperation(OfGroup0, Wait), RoutingScope.Of(OfGroup0)));
+        object greet = host.Submit(new GroupCountOperation());
 
         host.Greet(groups: 3);
 
         Assert.Equal([greet, lease, .. elsewhere, watch, spanning], host.Completed.Keys);
-        Assert.All(host.Completed.Where(pair => pair.Key != greet), pair => Assert.IsType<Completion.Elsewhere>(pair.Value));
-        Assert.Equal(new Completion.Greeted(3), host.Completed[greet]);
+        Assert.All(host.Completed.Where(pair => pair.Key != greet), pair => Assert.IsType<CallResult.Elsewhere>(pair.Value));
+        Assert.Equal(new CallResult.Greeted(3), host.Completed[greet]);
         host.Respond(host.Take(Command.OperationOneofCase.CreateSession),
             new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         Assert.Equal(OfGroup0, host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
         Assert.Empty(host.Sent);
-        Assert.IsType<Completion.Elsewhere>(host.Completed[host.Submit(At(new ElectionStream(OfGroup1), Scope.Of(OfGroup1)))]);
+        Assert.IsType<CallResult.Elsewhere>(host.Completed[host.Submit(At(new ElectionStream(OfGroup1), RoutingScope.Of(OfGroup1)))]);
     }
 
     [Fact]
@@ -127,8 +127,8 @@ public sealed class MachineGroupTests
     {
         MachineHost elsewhere = new();
         MachineHost here = new(group: 1, groups: 3);
-        AcquireOperation acquire = At(new AcquireOperation(OfGroup1, Wait), Scope.Of(OfGroup1));
-        QueryOperation read = At(new QueryOperation(new Query { GetConfig = new GetConfig { Key = OfGroup1 } }), Scope.Of(OfGroup1));
+        AcquireOperation acquire = At(new AcquireOperation(OfGroup1, Wait), RoutingScope.Of(OfGroup1));
+        QueryOperation read = At(new QueryOperation(new Query { GetConfig = new GetConfig { Key = OfGroup1 } }), RoutingScope.Of(OfGroup1));
         elsewhere.Submit(acquire);
         elsewhere.Submit(read);
         elsewhere.Pass(TimeSpan.FromSeconds(3));
@@ -146,31 +146,31 @@ public sealed class MachineGroupTests
         here.Pass(TimeSpan.FromSeconds(3.9));
         Assert.DoesNotContain(acquiring, here.Completed.Keys);
         here.Pass(TimeSpan.FromSeconds(0.1));
-        Assert.IsType<Completion.TimedOut>(here.Completed[acquiring]);
+        Assert.IsType<CallResult.TimedOut>(here.Completed[acquiring]);
         Assert.DoesNotContain(reading, here.Completed.Keys);
         here.Pass(TimeSpan.FromSeconds(3));
-        Assert.IsType<Completion.TimedOut>(here.Completed[reading]);
+        Assert.IsType<CallResult.TimedOut>(here.Completed[reading]);
     }
 
     [Fact]
     public void Waiting_for_the_first_Welcome_frame_ends_on_timeout_cancellation_or_shutdown()
     {
         MachineHost host = new();
-        object late = host.Submit(new GreetOperation());
-        GreetOperation left = new();
+        object late = host.Submit(new GroupCountOperation());
+        GroupCountOperation left = new();
         object cancelled = host.Submit(left);
         Assert.Single(host.Connects);
         host.Cancel(left);
-        Assert.IsType<Completion.Cancelled>(host.Completed[cancelled]);
+        Assert.IsType<CallResult.Cancelled>(host.Completed[cancelled]);
         host.PassTicking(TimeSpan.FromSeconds(11));
-        Assert.IsType<Completion.TimedOut>(host.Completed[late]);
-        object stopped = host.Submit(new GreetOperation());
+        Assert.IsType<CallResult.TimedOut>(host.Completed[late]);
+        object stopped = host.Submit(new GroupCountOperation());
         host.Shutdown();
-        Assert.IsType<Completion.Stopped>(host.Completed[stopped]);
+        Assert.IsType<CallResult.Stopped>(host.Completed[stopped]);
         Assert.True(host.IsStopped);
     }
 
-    private static T At<T>(T operation, Scope scope) where T : Operation
+    private static T At<T>(T operation, RoutingScope scope) where T : ClientOperation
     {
         operation.Scope = scope;
         return operation;

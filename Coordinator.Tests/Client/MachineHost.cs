@@ -33,7 +33,7 @@ internal sealed class MachineHost
         int group, int groups, string[]? endpoints = null, bool isSingleSession = false, int maxOpenRequests = 1024, int seed = 1,
         bool followsLeader = false, ILocalServer? localServer = null)
     {
-        Options = new MachineOptions
+        Options = new ClientMachineOptions
         {
             Group = group,
             Groups = groups,
@@ -55,7 +55,7 @@ internal sealed class MachineHost
     /// </summary>
     public byte FirstNonce { init => _nonce = value; }
 
-    public MachineOptions Options { get; }
+    public ClientMachineOptions Options { get; }
 
     public ClientMachine Machine { get; }
 
@@ -88,7 +88,7 @@ internal sealed class MachineHost
     /// </summary>
     public bool HasQuorum { get; set; } = true;
 
-    public Dictionary<object, Completion> Completed { get; } = [];
+    public Dictionary<object, CallResult> Completed { get; } = [];
 
     /// <summary>The events that watches delivered to their callers, in order.</summary>
     public List<ClientEffect.Arrived> Arrived { get; } = [];
@@ -97,9 +97,9 @@ internal sealed class MachineHost
 
     public List<Session> Lost { get; } = [];
 
-    public List<Holding> LostHoldings { get; } = [];
+    public List<HeldGrant> LostHoldings { get; } = [];
 
-    public List<(Holding Holding, string Reason)> Asked { get; } = [];
+    public List<(HeldGrant Holding, string Reason)> Asked { get; } = [];
 
     public List<Lease> LostLeases { get; } = [];
 
@@ -137,7 +137,7 @@ internal sealed class MachineHost
         }
     }
 
-    public object Submit(Operation operation)
+    public object Submit(ClientOperation operation)
     {
         object caller = new();
         Machine.Submit(operation, caller, Now);
@@ -145,7 +145,7 @@ internal sealed class MachineHost
         return caller;
     }
 
-    public void Cancel(Operation operation)
+    public void Cancel(ClientOperation operation)
     {
         Machine.Cancel(operation, Now);
         Drain();
@@ -250,11 +250,11 @@ internal sealed class MachineHost
         return (operation, caller, Take(Command.OperationOneofCase.AcquireLock));
     }
 
-    public (Holding Holding, object Caller) AcquireNow(string name = "orders/42", long token = 42)
+    public (HeldGrant Holding, object Caller) AcquireNow(string name = "orders/42", long token = 42)
     {
         var (_, caller, frame) = StartAcquire(TimeSpan.FromSeconds(5), name);
         Respond(frame, Outcome.Granted, token);
-        return (Assert.IsType<Completion.Acquired>(Completed[caller]).Holding, caller);
+        return (Assert.IsType<CallResult.Acquired>(Completed[caller]).Holding, caller);
     }
 
     private bool IsObserving(ClientFrame frame) => !ShowsObservers

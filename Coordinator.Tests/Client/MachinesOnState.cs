@@ -42,7 +42,7 @@ internal sealed class MachinesOnState(int level, StateSettings? settings = null)
             Serve(host, host.Take());
     }
 
-    public object Submit(MachineHost host, Coordinator.Client.Machine.Operation operation)
+    public object Submit(MachineHost host, Coordinator.Client.Machine.ClientOperation operation)
     {
         object caller = host.Submit(operation);
         if (host.Link == 1 && host.Sent.Count == 0 && host.Opened.Count == 0)

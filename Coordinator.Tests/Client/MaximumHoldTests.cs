@@ -20,7 +20,7 @@ public sealed class MaximumHoldTests
         Assert.Equal(4_000_000, frame.Command.AcquireLock.MaxHoldUs);
         _host.Pass(TimeSpan.FromMilliseconds(300));
         _host.Respond(frame, Outcome.Granted, 42);
-        Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[caller]);
 
         PassAlive(TimeSpan.FromMilliseconds(3639));
         Assert.Empty(_host.LostHoldings);
@@ -36,7 +36,7 @@ public sealed class MaximumHoldTests
         _host.Pass(TimeSpan.FromMilliseconds(80));
         _host.Respond(frame, Outcome.Granted, 42);
 
-        Holding holding = Assert.IsType<Completion.Acquired>(Assert.Contains(caller, _host.Completed)).Holding;
+        HeldGrant holding = Assert.IsType<CallResult.Acquired>(Assert.Contains(caller, _host.Completed)).Holding;
         // The MaxHold of 200 ms minus the clock drift margin (1 % plus 20 ms), counted from when the request was sent.
         Assert.Equal(TimeSpan.FromMilliseconds(98), holding.Lifetime!.Remaining(_host.Now));
     }
@@ -49,7 +49,7 @@ public sealed class MaximumHoldTests
         var (caller, frame) = Start();
         PassAlive(TimeSpan.FromSeconds(1));
         _host.Respond(frame, Outcome.Granted, 42);
-        Holding holding = Assert.IsType<Completion.Acquired>(Assert.Contains(caller, _host.Completed)).Holding;
+        HeldGrant holding = Assert.IsType<CallResult.Acquired>(Assert.Contains(caller, _host.Completed)).Holding;
 
         _host.Respond(_host.TakeNext(sent => sent.Command?.CancelWait is not null), Outcome.Granted, 42);
         CompleteRemaining(TimeSpan.FromMilliseconds(measuredMs));
@@ -81,7 +81,7 @@ public sealed class MaximumHoldTests
         _host.Respond(mark, Outcome.Granted, 42);
         Assert.False(_host.Completed.ContainsKey(caller));
         CompleteRemaining(TimeSpan.FromSeconds(3));
-        Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
+        HeldGrant holding = Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding;
 
         // The lock is valid for 3 s minus the clock drift margin (1 % plus 20 ms). Half a second of that time has
         // already passed.
@@ -97,7 +97,7 @@ public sealed class MaximumHoldTests
         object caller = GrantLate(out ClientFrame mark);
         _host.Respond(mark, ErrorCode.NotWaiting);
 
-        Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
+        HeldGrant holding = Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding;
         Assert.True(holding.Lifetime!.IsOver(_host.Now));
     }
 
@@ -112,7 +112,7 @@ public sealed class MaximumHoldTests
 
         _host.Cancel(acquire);
 
-        Assert.IsType<Completion.Cancelled>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Cancelled>(_host.Completed[caller]);
         Assert.Equal(42, _host.TakeNext(sent => sent.Command?.ReleaseLock is not null).Command.ReleaseLock.Token);
     }
 
@@ -124,7 +124,7 @@ public sealed class MaximumHoldTests
 
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7, Reason = "expired" } });
 
-        Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
+        HeldGrant holding = Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding;
         Assert.True(holding.Lifetime!.IsOver(_host.Now));
     }
 
@@ -147,11 +147,11 @@ public sealed class MaximumHoldTests
     {
         var (reader, frame) = Start(Limited with { IsShared = true });
         _host.Respond(frame, Outcome.Granted, 41);
-        Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[reader]).Holding;
+        HeldGrant holding = Assert.IsType<CallResult.Acquired>(_host.Completed[reader]).Holding;
         object upgrade = _host.Submit(new AcquireOperation(holding, Timeout.InfiniteTimeSpan));
         PassAlive(TimeSpan.FromSeconds(3));
         _host.Respond(_host.TakeNext(sent => sent.Command?.AcquireLock is not null), Outcome.Granted, 42);
-        Assert.IsType<Completion.Acquired>(_host.Completed[upgrade]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[upgrade]);
         _host.Respond(_host.TakeNext(sent => sent.Command?.CancelWait is not null), ErrorCode.NotWaiting);
         CompleteRemaining(Hold);
 

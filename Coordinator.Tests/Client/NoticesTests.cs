@@ -68,13 +68,13 @@ public sealed class NoticesTests
     [Fact]
     public void A_reentering_reader_is_notified_of_an_earlier_release_request()
     {
-        Holding first = ReadNow();
+        HeldGrant first = ReadNow();
         Report(50, new SessionHolding { Name = "a", Token = 42, ReleaseRequested = true, ReleaseReason = "please" });
 
         object caller = _host.Submit(new AcquireOperation(first.Request, TimeSpan.Zero));
         _host.Respond(_host.Take(), Outcome.Granted, 42);
 
-        Holding second = Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
+        HeldGrant second = Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding;
         Assert.Equal([(first, "please"), (second, "please")], _host.Asked);
         Assert.Empty(_host.LostHoldings);
     }
@@ -90,7 +90,7 @@ public sealed class NoticesTests
 
         _host.Respond(late, Outcome.Granted, 45);
 
-        Assert.Equal([Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding], _host.LostHoldings);
+        Assert.Equal([Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding], _host.LostHoldings);
     }
 
     [Theory]
@@ -98,7 +98,7 @@ public sealed class NoticesTests
     [InlineData(50)]
     public void During_a_lock_upgrade_the_server_list_of_grants_may_contain_the_old_or_the_new_token(long token)
     {
-        Holding read = ReadNow();
+        HeldGrant read = ReadNow();
         _host.Submit(new AcquireOperation(read, FiveSeconds));
 
         Report(60, new SessionHolding { Name = "a", Token = token });
@@ -109,7 +109,7 @@ public sealed class NoticesTests
     [Fact]
     public void An_upgrade_rejected_with_LockNotHeld_marks_the_read_lock_as_lost()
     {
-        Holding read = ReadNow();
+        HeldGrant read = ReadNow();
         _host.Submit(new AcquireOperation(read, FiveSeconds));
         _host.Respond(_host.Take(), ErrorCode.LockNotHeld);
         Assert.Equal([read], _host.LostHoldings);
@@ -118,7 +118,7 @@ public sealed class NoticesTests
     [Fact]
     public void A_read_lock_stays_held_when_the_server_reports_the_fencing_token_of_a_canceled_upgrade()
     {
-        Holding read = ReadNow();
+        HeldGrant read = ReadNow();
         AcquireOperation upgrade = new(read, FiveSeconds);
         _host.Submit(upgrade);
         _host.Take();
@@ -133,19 +133,19 @@ public sealed class NoticesTests
     [Fact]
     public void A_reentry_granted_with_a_new_token_marks_the_previous_read_lock_as_lost()
     {
-        Holding first = ReadNow();
+        HeldGrant first = ReadNow();
         object caller = _host.Submit(new AcquireOperation(first.Request, TimeSpan.Zero));
         _host.Respond(_host.Take(), Outcome.Granted, 60);
 
         Assert.Equal([first], _host.LostHoldings);
-        Assert.Equal(60, Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding.Token);
+        Assert.Equal(60, Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding.Token);
         Assert.Empty(_host.Sent);
     }
 
     [Fact]
     public void Losing_one_lock_of_a_multi_lock_grant_releases_the_others()
     {
-        Holding both = AcquireTwoNow();
+        HeldGrant both = AcquireTwoNow();
 
         Report(50, new SessionHolding { Name = "b", Token = 42 });
 
@@ -157,7 +157,7 @@ public sealed class NoticesTests
     [Fact]
     public void Releasing_a_lost_multi_lock_grant_completes_when_every_lock_is_released()
     {
-        Holding both = AcquireTwoNow();
+        HeldGrant both = AcquireTwoNow();
         Report(50, new SessionHolding { Name = "b", Token = 42 });
         ClientFrame a = TakeRelease(), b = TakeRelease();
 
@@ -167,22 +167,22 @@ public sealed class NoticesTests
         Assert.False(_host.Completed.ContainsKey(caller));
         _host.Respond(b, Outcome.Released);
 
-        Assert.IsType<Completion.Released>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Released>(_host.Completed[caller]);
         object again = _host.Submit(new ReleaseOperation(both));
-        Assert.IsType<Completion.Released>(_host.Completed[again]);
+        Assert.IsType<CallResult.Released>(_host.Completed[again]);
     }
 
     [Fact]
     public void Releasing_several_locks_completes_at_the_request_timeout_if_one_release_is_not_confirmed()
     {
-        Holding both = AcquireTwoNow();
+        HeldGrant both = AcquireTwoNow();
         object caller = _host.Submit(new ReleaseOperation(both));
         _host.Respond(TakeRelease(), Outcome.Released);
         Assert.False(_host.Completed.ContainsKey(caller));
 
         _host.PassTicking(_host.Options.RequestTimeout);
 
-        Assert.IsType<Completion.Released>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Released>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -198,35 +198,35 @@ public sealed class NoticesTests
 
         Report(50, new SessionHolding { Kind = HoldingKind.Semaphore, Name = "s", Token = 42, RequestId = 2 });
 
-        Assert.Equal([Assert.IsType<Completion.Acquired>(_host.Completed[first]).Holding], _host.LostHoldings);
+        Assert.Equal([Assert.IsType<CallResult.Acquired>(_host.Completed[first]).Holding], _host.LostHoldings);
         Assert.True(_host.Completed.ContainsKey(second));
     }
 
-    private Holding AcquireTwoNow()
+    private HeldGrant AcquireTwoNow()
     {
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a", "b"] }, FiveSeconds));
         _host.Connect();
         _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         _host.Respond(_host.Take(), Outcome.Granted, 42);
-        return Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
+        return Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding;
     }
 
     private ClientFrame TakeRelease() => _host.Take(Command.OperationOneofCase.ReleaseLock);
 
-    private Holding ReadNow()
+    private HeldGrant ReadNow()
     {
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a"], IsShared = true }, FiveSeconds));
         _host.Connect();
         _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         _host.Respond(_host.Take(), Outcome.Granted, 42);
-        return Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
+        return Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding;
     }
 
     [Fact]
     public void Releasing_one_permit_does_not_mark_other_permits_with_the_same_token_as_lost()
     {
         AcquireRequest one = new() { Kind = HoldingKind.Semaphore, Names = ["s"], Permits = 1, Limit = 5 };
-        Holding[] held = [Grant(), Grant(), Grant()];
+        HeldGrant[] held = [Grant(), Grant(), Grant()];
         _host.Submit(new ReleaseOperation(held[1]));
 
         Report(50, Permit(held[1]), Permit(held[2]));
@@ -234,7 +234,7 @@ public sealed class NoticesTests
         Report(51, Permit(held[1]));
         Assert.Equal([held[2]], _host.LostHoldings);
 
-        Holding Grant()
+        HeldGrant Grant()
         {
             object caller = _host.Submit(new AcquireOperation(one, FiveSeconds));
             if (_host.Opened.Count == 0)
@@ -243,10 +243,10 @@ public sealed class NoticesTests
                 _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
             }
             _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 42);
-            return Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
+            return Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding;
         }
 
-        static SessionHolding Permit(Holding holding) =>
+        static SessionHolding Permit(HeldGrant holding) =>
             new() { Kind = HoldingKind.Semaphore, Name = "s", Token = 42, RequestId = holding.RequestId };
     }
 

@@ -65,15 +65,15 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
     [Fact]
     public void A_new_name_rewrites_a_long_member_record_only_alongside_a_member_of_an_earlier_version()
     {
-        MemberMachine machine = new(Service, "a", "a", Settings);
+        PartitionMemberMachine machine = new(Service, "a", "a", Settings);
         int revision = 0;
         machine.Load([], TimeSpan.Zero);
         ConfigEntry whole = Publish(1000), added = Publish(1001);
         Assert.InRange(added.Value.Length, 1, 30);
-        Assert.Null(PartitionRecords.DecodeMember(added, null));
-        Assert.Equal(1001, PartitionRecords.DecodeMember(whole, added)!.Known.Names.Count);
-        Assert.Equal(PartitionSet.OfCount(999).Names, PartitionRecords.DecodeMember(whole, Publish(999))!.Known.Names);
-        Assert.Equal(900, PartitionRecords.DecodeMember(Publish(900), added)!.Known.Names.Count);
+        Assert.Null(PartitionRecordCodec.DecodeMember(added, null));
+        Assert.Equal(1001, PartitionRecordCodec.DecodeMember(whole, added)!.Known.Names.Count);
+        Assert.Equal(PartitionSet.OfCount(999).Names, PartitionRecordCodec.DecodeMember(whole, Publish(999))!.Known.Names);
+        Assert.Equal(900, PartitionRecordCodec.DecodeMember(Publish(900), added)!.Known.Names.Count);
         Assert.Equal(added.Key, Publish(901).Key);
 
         Store(PartitionKeys.MembersOf(Service) + "b", EarlierMemberRecord());
@@ -110,7 +110,7 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
 
         await keys.PutAsync(PartitionKeys.MembersOf(Service) + "b", EarlierMemberRecord(), new PutOptions { BindToSession = true });
         Assert.Equal([199, 199], await CountsAsync(members, 5));
-        Assert.Equal(PartitionSet.OfCount(398).Ids.Order(), PartitionRecords.DecodePlan((await ReadPlanAsync()).Value).Keys.Order());
+        Assert.Equal(PartitionSet.OfCount(398).Ids.Order(), PartitionRecordCodec.DecodePlan((await ReadPlanAsync()).Value).Keys.Order());
 
         async Task<ConfigEntry> ReadPlanAsync() => (await keys.GetAsync(PartitionKeys.PlanOf(Service)))!;
     }
@@ -163,7 +163,8 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
         PartitionMember[] members = await StartAsync(4, "a");
         CoordinatorClient client = _cluster.CreateClient();
         string key = PartitionKeys.MembersOf(Service) + "copy";
-        await client.Configuration.PutAsync(key, PartitionRecords.Encode(new MemberRecord("copy", "", 9, PartitionSet.OfCount(4), new HashSet<ulong>())));
+        await client.Configuration.PutAsync(
+            key, PartitionRecordCodec.Encode(new PartitionMemberRecord("copy", "", 9, PartitionSet.OfCount(4), new HashSet<ulong>())));
         Assert.Equal(4, Assert.Single(await CountsAsync(members, 5)));
         await client.Configuration.DeleteAsync(key);
         await _stop.CancelAsync();
@@ -209,7 +210,7 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
     [Fact]
     public void A_member_that_cannot_read_the_plan_reports_all_partitions_as_unassigned()
     {
-        MemberMachine machine = new(Service, "a", "a", Settings);
+        PartitionMemberMachine machine = new(Service, "a", "a", Settings);
         machine.SetPartitions(PartitionSet.OfCount(3));
         machine.Advance(TimeSpan.Zero);
         Assert.Equal(new PartitionStatus(0, 3, TimeSpan.FromMinutes(1), 0, 0), machine.StatusAt(TimeSpan.FromMinutes(1)));

@@ -16,12 +16,12 @@ public sealed class PartitionTests
         {
             Random random = new(seed);
             PartitionSet known = PartitionSet.OfCount(random.Next(1, 200));
-            List<MemberRecord> members = [];
+            List<PartitionMemberRecord> members = [];
             Dictionary<ulong, string> plan = [];
             for (int step = 0; step < 12; step++)
             {
                 bool joins = members.Count < 2 || random.Next(2) == 0;
-                MemberRecord member = joins ? Member(step, known) : members[random.Next(members.Count)];
+                PartitionMemberRecord member = joins ? Member(step, known) : members[random.Next(members.Count)];
                 members = joins ? [.. members, member] : [.. members.Except([member])];
                 Dictionary<ulong, string> next = PartitionPlanner.Plan(members, plan, rebalances: true);
                 int[] counts = [.. members.Select(one => next.Values.Count(id => id == one.Id))];
@@ -41,7 +41,7 @@ public sealed class PartitionTests
     public void A_rolling_deployment_moves_each_partition_at_most_twice_on_average(bool startsFirst)
     {
         PartitionSet known = PartitionSet.OfCount(10_000);
-        List<MemberRecord> members = [.. Enumerable.Range(0, 5).Select(number => Member(number, known))];
+        List<PartitionMemberRecord> members = [.. Enumerable.Range(0, 5).Select(number => Member(number, known))];
         Dictionary<ulong, string> plan = PartitionPlanner.Plan(members, new Dictionary<ulong, string>(), rebalances: true);
         int moves = 0;
         for (int step = 0; step < 10; step++)
@@ -56,7 +56,7 @@ public sealed class PartitionTests
     [Fact]
     public void A_partition_goes_only_to_a_member_that_knows_it_and_has_room()
     {
-        MemberRecord[] members = [Member(0, PartitionSet.OfCount(2)), Member(1, PartitionSet.OfCount(8)) with { MaxPartitions = 5 }];
+        PartitionMemberRecord[] members = [Member(0, PartitionSet.OfCount(2)), Member(1, PartitionSet.OfCount(8)) with { MaxPartitions = 5 }];
         Dictionary<ulong, string> plan = PartitionPlanner.Plan(members, new Dictionary<ulong, string>(), rebalances: true);
         Assert.Equal(members[0].Known.Ids.Order(), plan.Where(one => one.Value == "m0").Select(one => one.Key).Order());
         Assert.Equal(7, plan.Count);
@@ -135,7 +135,7 @@ public sealed class PartitionTests
         Assert.Equal([new PartitionStep.ReportOverdue("0"), new PartitionStep.Cancel("1")], steps[1..]);
     }
 
-    private static MemberRecord Member(int number, PartitionSet known) => new($"m{number}", "", int.MaxValue, known, new HashSet<ulong>());
+    private static PartitionMemberRecord Member(int number, PartitionSet known) => new($"m{number}", "", int.MaxValue, known, new HashSet<ulong>());
 
     private static int Moves(Dictionary<ulong, string> before, Dictionary<ulong, string> after) =>
         after.Count(one => before.GetValueOrDefault(one.Key) != one.Value);

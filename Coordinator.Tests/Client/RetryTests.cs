@@ -68,7 +68,7 @@ public sealed class RetryTests
         Assert.Empty(_host.Completed);
         _host.Respond(repeat, Outcome.Granted, 42);
         _host.Receive(response);
-        Assert.Equal(42, Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding.Token);
+        Assert.Equal(42, Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding.Token);
     }
 
     [Theory]
@@ -90,7 +90,7 @@ public sealed class RetryTests
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
         Assert.Equal(put, _host.Take());
         _host.Respond(put, Outcome.Done);
-        Assert.IsType<Completion.Responded>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Responded>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -113,7 +113,7 @@ public sealed class RetryTests
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
         Assert.Equal(release, _host.Take());
         _host.Respond(release, Outcome.Released);
-        Assert.IsType<Completion.Released>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Released>(_host.Completed[caller]);
 
         _host.PassTicking(TimeSpan.FromSeconds(2));
         Assert.Equal(wait, _host.TakeNext(frame => frame.Command is not null));
@@ -128,9 +128,9 @@ public sealed class RetryTests
         host.Take(Command.OperationOneofCase.AcquireLock);
         host.Submit(Put());
         host.Take(Command.OperationOneofCase.PutConfig);
-        Assert.IsType<Completion.Rejected>(host.Completed[host.Submit(Put())]);
+        Assert.IsType<CallResult.Rejected>(host.Completed[host.Submit(Put())]);
 
-        host.Submit(new HoldingOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }));
+        host.Submit(new HolderOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }));
         host.Respond(host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done);
         host.Submit(new ReleaseOperation(holding));
         host.Take(Command.OperationOneofCase.ReleaseLock);
@@ -145,7 +145,7 @@ public sealed class RetryTests
         _host.AcquireNow();
         object caller = _host.Submit(Put());
         _host.Respond(_host.Take(), error);
-        Assert.Equal(error, Assert.IsType<Completion.Responded>(_host.Completed[caller]).Response.Result.Error);
+        Assert.Equal(error, Assert.IsType<CallResult.Responded>(_host.Completed[caller]).Response.Result.Error);
     }
 
     [Fact]
@@ -154,7 +154,7 @@ public sealed class RetryTests
         object caller = _host.Submit(Put());
         _host.Connect();
         _host.Respond(_host.Take(), ErrorCode.InvalidTtl);
-        Assert.Equal(ErrorCode.InvalidTtl, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.InvalidTtl, Assert.IsType<CallResult.Rejected>(_host.Completed[caller]).Code);
     }
 
     [Fact]
@@ -165,7 +165,7 @@ public sealed class RetryTests
         ClientFrame put = _host.Take();
         _host.Respond(put, ErrorCode.NoQuorum);
         KeepAliveThrough(TimeSpan.FromSeconds(10));
-        Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[caller]);
+        Assert.IsType<CallResult.OutcomeUnknown>(_host.Completed[caller]);
 
         _host.Disconnect();
         _host.Pass(TimeSpan.FromMilliseconds(100));
@@ -186,7 +186,7 @@ public sealed class RetryTests
         _host.PassTicking(TimeSpan.FromSeconds(9.5));
         _host.Disconnect("refused");
         _host.PassTicking(TimeSpan.FromSeconds(0.5));
-        Completion.TimedOut timedOut = Assert.IsType<Completion.TimedOut>(_host.Completed[caller]);
+        CallResult.TimedOut timedOut = Assert.IsType<CallResult.TimedOut>(_host.Completed[caller]);
         Assert.Contains("refused", timedOut.Message, StringComparison.Ordinal);
     }
 
@@ -202,7 +202,7 @@ public sealed class RetryTests
         ClientFrame put = _host.Take(Command.OperationOneofCase.PutConfig);
         Assert.Equal(8, put.Command.SessionId);
         _host.Respond(put, Outcome.Done);
-        Assert.IsType<Completion.Responded>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Responded>(_host.Completed[caller]);
     }
 
     [Theory]
@@ -222,9 +222,9 @@ public sealed class RetryTests
         _host.Respond(_host.TakeNext(frame => frame.Command is not null), ErrorCode.ReleaseNotChecked);
 
         if (isRepeated)
-            Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[caller]);
+            Assert.IsType<CallResult.OutcomeUnknown>(_host.Completed[caller]);
         else
-            Assert.Equal(ErrorCode.ReleaseNotChecked, Assert.IsType<Completion.Responded>(_host.Completed[caller]).Response.Result.Error);
+            Assert.Equal(ErrorCode.ReleaseNotChecked, Assert.IsType<CallResult.Responded>(_host.Completed[caller]).Response.Result.Error);
     }
 
     [Fact]
@@ -236,7 +236,7 @@ public sealed class RetryTests
         _host.Disconnect();
         _host.Connect();
         _host.Respond(_host.TakeNext(frame => frame.Command is not null), ErrorCode.SessionNotFound);
-        Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[caller]);
+        Assert.IsType<CallResult.OutcomeUnknown>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -254,7 +254,7 @@ public sealed class RetryTests
         Assert.Equal(first, _host.Take());
         _host.Disconnect();
         _host.PassTicking(TimeSpan.FromSeconds(10));
-        Assert.IsType<Completion.TimedOut>(_host.Completed[caller]);
+        Assert.IsType<CallResult.TimedOut>(_host.Completed[caller]);
         // With no pending request and no session, the client has no reason to reconnect.
         Assert.Equal(TimeSpan.MaxValue, Idle());
     }
@@ -277,7 +277,7 @@ public sealed class RetryTests
             }
             _host.PassTicking(TimeSpan.FromMilliseconds(100));
         }
-        Completion.TimedOut timedOut = Assert.IsType<Completion.TimedOut>(_host.Completed[caller]);
+        CallResult.TimedOut timedOut = Assert.IsType<CallResult.TimedOut>(_host.Completed[caller]);
         Assert.Contains("StorageUnavailable", timedOut.Message, StringComparison.Ordinal);
         Assert.Equal(ErrorCode.StorageUnavailable, timedOut.Rejection);
 
@@ -285,7 +285,7 @@ public sealed class RetryTests
         caller = _host.Submit(Read("k"));
         _host.Disconnect("gone");
         _host.PassTicking(TimeSpan.FromSeconds(11));
-        Assert.Null(Assert.IsType<Completion.TimedOut>(_host.Completed[caller]).Rejection);
+        Assert.Null(Assert.IsType<CallResult.TimedOut>(_host.Completed[caller]).Rejection);
 
         static QueryOperation Read(string key) => new(new Query { GetConfig = new GetConfig { Key = key } });
     }
@@ -298,7 +298,7 @@ public sealed class RetryTests
         _host.Connect();
         ClientFrame frame = _host.Take();
         _host.Cancel(read);
-        Assert.IsType<Completion.Cancelled>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Cancelled>(_host.Completed[caller]);
         ClientFrame abandon = _host.Take();
         Assert.Equal(ClientFrame.BodyOneofCase.Abandon, abandon.BodyCase);
         Assert.Equal(frame.CorrelationId, abandon.CorrelationId);
@@ -370,7 +370,7 @@ public sealed class RetryTests
     {
         _host.AcquireNow();
         _host.Submit(Put());
-        _host.PassTicking(_host.Options.MaxSilence - TimeSpan.FromMilliseconds(1));
+        _host.PassTicking(_host.Options.ResponseTimeout - TimeSpan.FromMilliseconds(1));
         Assert.Empty(_host.Disconnects);
         _host.PassTicking(TimeSpan.FromMilliseconds(1));
         Assert.Single(_host.Disconnects);
@@ -382,14 +382,14 @@ public sealed class RetryTests
     {
         _host.AcquireNow();
         _host.Submit(Put());
-        TimeSpan almost = _host.Options.MaxSilence - TimeSpan.FromMilliseconds(1);
+        TimeSpan almost = _host.Options.ResponseTimeout - TimeSpan.FromMilliseconds(1);
         for (int part = 0; part < 2; part++)
         {
             _host.PassTicking(almost);
-            _host.Machine.Heard(_host.Link, TimeSpan.Zero, _host.Now);
+            _host.Machine.RecordIdleTime(_host.Link, TimeSpan.Zero, _host.Now);
         }
         Assert.Empty(_host.Disconnects);
-        _host.PassTicking(_host.Options.MaxSilence);
+        _host.PassTicking(_host.Options.ResponseTimeout);
         Assert.Single(_host.Disconnects);
     }
 
@@ -416,7 +416,7 @@ public sealed class RetryTests
     {
         _host.Submit(Put());
         _host.Machine.Connected(_host.Link, _host.Now);
-        _host.PassTicking(_host.Options.MaxSilence);
+        _host.PassTicking(_host.Options.ResponseTimeout);
         Assert.Equal(2, _host.Connects.Count);
     }
 
@@ -425,12 +425,12 @@ public sealed class RetryTests
     {
         MachineHost host = new(1024, "http://one", "http://two");
         host.Submit(Put());
-        host.PassTicking(2 * host.Options.MaxSilence - TimeSpan.FromMilliseconds(1));
+        host.PassTicking(2 * host.Options.ResponseTimeout - TimeSpan.FromMilliseconds(1));
         Assert.Single(host.Disconnects);
         host.PassTicking(TimeSpan.FromMilliseconds(1));
         Assert.Equal(2, host.Disconnects.Count);
 
-        host.PassTicking(2 * host.Options.MaxSilence - TimeSpan.FromMilliseconds(1));
+        host.PassTicking(2 * host.Options.ResponseTimeout - TimeSpan.FromMilliseconds(1));
         Assert.Equal(2, host.Disconnects.Count);
         Assert.Equal(TimeSpan.FromSeconds(5), host.Options.MaxConnect(1000));
     }
@@ -449,7 +449,7 @@ public sealed class RetryTests
 
         _host.Receive(new ServerFrame { CorrelationId = query.CorrelationId, Query = new QueryAnswer() });
         _host.Submit(new QueryOperation(new Query()));
-        _host.PassTicking(_host.Options.MaxSilence);
+        _host.PassTicking(_host.Options.ResponseTimeout);
         Assert.Single(_host.Disconnects);
     }
 
@@ -483,7 +483,7 @@ public sealed class RetryTests
         _host.Receive(new ServerFrame { Welcome = new Welcome { ProtocolVersion = 2 } });
         _host.PassTicking(TimeSpan.FromSeconds(0.5));
         Assert.Contains("version 2",
-            Assert.IsType<Completion.TimedOut>(_host.Completed[caller]).Message, StringComparison.Ordinal);
+            Assert.IsType<CallResult.TimedOut>(_host.Completed[caller]).Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -496,7 +496,7 @@ public sealed class RetryTests
             CorrelationId = _host.Take().CorrelationId,
             Failure = new Failure { Code = ErrorCode.InvalidRequest, Message = "no" },
         });
-        Assert.Equal(ErrorCode.InvalidRequest, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.InvalidRequest, Assert.IsType<CallResult.Rejected>(_host.Completed[caller]).Code);
     }
 
     [Theory]
@@ -522,9 +522,9 @@ public sealed class RetryTests
         _host.Connect();
 
         if (isRepeated)
-            Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[caller]);
+            Assert.IsType<CallResult.OutcomeUnknown>(_host.Completed[caller]);
         else
-            Assert.Equal(ErrorCode.RequestTooLarge, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
+            Assert.Equal(ErrorCode.RequestTooLarge, Assert.IsType<CallResult.Rejected>(_host.Completed[caller]).Code);
         Assert.Equal("k", Assert.Single(_host.Sent, frame => frame.Command?.PutConfig is not null).Command.PutConfig.Key);
         Assert.Equal(isRepeated, _host.Sent.Any(frame => frame.Command?.CancelWait is not null));
         Assert.False(_host.Completed.ContainsKey(other));
@@ -539,7 +539,7 @@ public sealed class RetryTests
         host.Submit(Put());
         host.Submit(Put());
         object third = host.Submit(Put());
-        Assert.Equal(ErrorCode.TooManyOpenRequests, Assert.IsType<Completion.Rejected>(host.Completed[third]).Code);
+        Assert.Equal(ErrorCode.TooManyOpenRequests, Assert.IsType<CallResult.Rejected>(host.Completed[third]).Code);
         host.Sent.Clear();
         host.Submit(new ReleaseOperation(holding));
         host.Take(Command.OperationOneofCase.ReleaseLock);
@@ -558,14 +558,14 @@ public sealed class RetryTests
         host.Sent.Clear();
         object put = host.Submit(Put());
         host.Respond(host.Take(Command.OperationOneofCase.PutConfig), Outcome.Done);
-        Assert.IsType<Completion.Responded>(host.Completed[put]);
+        Assert.IsType<CallResult.Responded>(host.Completed[put]);
 
         // When a caller reaches the head of the client's local queue, its request is sent despite the open request
         // limit.
         host.Submit(new ReleaseOperation(holding));
         host.Respond(host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
         host.Respond(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
-        Assert.IsType<Completion.Acquired>(host.Completed[waiting[0]]);
+        Assert.IsType<CallResult.Acquired>(host.Completed[waiting[0]]);
     }
 
     [Fact]
@@ -582,16 +582,16 @@ public sealed class RetryTests
 
         object other = host.Submit(new AcquireOperation("other", Timeout.InfiniteTimeSpan));
         host.Respond(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
-        Assert.IsType<Completion.Acquired>(host.Completed[other]);
+        Assert.IsType<CallResult.Acquired>(host.Completed[other]);
         object tried = host.Submit(Permit(TimeSpan.Zero));
         host.Respond(host.Take(Command.OperationOneofCase.AcquireLock), new CommandResult { Outcome = Outcome.NotAcquired });
-        Assert.IsType<Completion.NotAcquired>(host.Completed[tried]);
+        Assert.IsType<CallResult.NotAcquired>(host.Completed[tried]);
 
         // Each grant lets the next local waiter send its request to the cluster.
         host.Respond(sent[0], Outcome.Granted, 51);
-        Assert.IsType<Completion.Acquired>(host.Completed[waiting[0]]);
+        Assert.IsType<CallResult.Acquired>(host.Completed[waiting[0]]);
         host.Respond(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 52);
-        Assert.IsType<Completion.Acquired>(host.Completed[waiting[2]]);
+        Assert.IsType<CallResult.Acquired>(host.Completed[waiting[2]]);
 
         static AcquireOperation Permit(TimeSpan wait) =>
             new(new AcquireRequest { Kind = HoldingKind.Semaphore, Names = ["imports"], Permits = 1, Limit = 3 }, wait);
@@ -622,7 +622,7 @@ public sealed class RetryTests
         _host.Order.Clear();
         _host.Shutdown();
         Assert.Equal(["SessionLost", "Send", "Completed"], _host.Order);
-        Assert.IsType<Completion.Stopped>(_host.Completed[open]);
+        Assert.IsType<CallResult.Stopped>(_host.Completed[open]);
         Assert.False(_host.IsStopped);
         _host.Respond(_host.Take(Command.OperationOneofCase.EndSession), Outcome.Done);
         Assert.True(_host.IsStopped);

@@ -30,7 +30,7 @@ public sealed class RouteMoveTests
 
         _host.Respond(put, Outcome.Done);
 
-        Assert.IsType<Completion.Responded>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Responded>(_host.Completed[caller]);
         Assert.Equal((_host.Link, Primary), Assert.Single(_host.ConnectsBeside));
         Welcome();
         Route(null);

@@ -227,7 +227,7 @@ public sealed class SessionDeadlineTests
         Assert.Equal(8, frame.Command.SessionId);
         Assert.Equal(1, frame.Command.RequestId);
         _host.Respond(frame, Outcome.Granted, 50);
-        Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[caller]);
         Assert.Equal(SessionPhase.Over, holding.Session.Phase);
     }
 
@@ -241,8 +241,8 @@ public sealed class SessionDeadlineTests
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7 } });
 
         Assert.Equal(["SessionLost", "Completed", "Completed"], _host.Order);
-        Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[write]);
-        Assert.IsType<Completion.Released>(_host.Completed[release]);
+        Assert.IsType<CallResult.OutcomeUnknown>(_host.Completed[write]);
+        Assert.IsType<CallResult.Released>(_host.Completed[release]);
     }
 
     [Fact]

@@ -23,11 +23,11 @@ public sealed class SharedReadersTests
         MachinesOnState cluster = new(level);
         MachineHost client = cluster.Add();
         MachineHost other = cluster.Add();
-        Holding first = Take(cluster, client, BriefRead);
+        HeldGrant first = Take(cluster, client, BriefRead);
         cluster.Pass(TimeSpan.FromSeconds(5));
         cluster.IsHeldBack = frame => frame.Command?.ReleaseLock is not null;
         cluster.Submit(client, new ReleaseOperation(first));
-        Holding second = Take(cluster, client, BriefRead);
+        HeldGrant second = Take(cluster, client, BriefRead);
         cluster.LetGo();
         object writer = cluster.Submit(other, new AcquireOperation("a", Timeout.InfiniteTimeSpan));
 
@@ -45,8 +45,8 @@ public sealed class SharedReadersTests
     {
         MachinesOnState cluster = new(FeatureLevels.HoldTimesApart);
         MachineHost client = cluster.Add();
-        Holding brief = Take(cluster, client, BriefRead);
-        Holding lasting = Take(cluster, client, Read);
+        HeldGrant brief = Take(cluster, client, BriefRead);
+        HeldGrant lasting = Take(cluster, client, Read);
         cluster.Submit(cluster.Add(), new AcquireOperation("a", Timeout.InfiniteTimeSpan));
         cluster.Pass(Short * 2);
 
@@ -62,16 +62,16 @@ public sealed class SharedReadersTests
         MachinesOnState cluster = new(FeatureLevels.HoldTimesApart);
         MachineHost client = cluster.Add();
         MachineHost other = cluster.Add();
-        Holding written = Take(cluster, other, new AcquireRequest { Names = ["a"] });
+        HeldGrant written = Take(cluster, other, new AcquireRequest { Names = ["a"] });
         object brief = cluster.Submit(client, new AcquireOperation(BriefRead, Timeout.InfiniteTimeSpan));
         object lasting = cluster.Submit(client, new AcquireOperation(Read, Timeout.InfiniteTimeSpan));
         cluster.Pass(Short);
 
         cluster.Submit(other, new ReleaseOperation(written));
-        Assert.IsType<Completion.Acquired>(client.Completed[lasting]);
+        Assert.IsType<CallResult.Acquired>(client.Completed[lasting]);
         cluster.Pass(Short);
 
-        Assert.Equal([Assert.IsType<Completion.Acquired>(client.Completed[brief]).Holding], client.LostHoldings);
+        Assert.Equal([Assert.IsType<CallResult.Acquired>(client.Completed[brief]).Holding], client.LostHoldings);
     }
 
     [Fact]
@@ -79,7 +79,7 @@ public sealed class SharedReadersTests
     {
         MachinesOnState cluster = new(FeatureLevels.HoldTimesApart);
         MachineHost client = cluster.Add();
-        Holding first = Take(cluster, client, Read);
+        HeldGrant first = Take(cluster, client, Read);
         cluster.IsHeldBack = frame => frame.Command?.AcquireLock is not null;
         object brief = cluster.Submit(client, new AcquireOperation(BriefRead, Timeout.InfiniteTimeSpan));
         // The cluster grants the read lock to the second reader, but the client does not receive the response.
@@ -90,7 +90,7 @@ public sealed class SharedReadersTests
 
         cluster.LetGo();
 
-        Assert.Equal([Assert.IsType<Completion.Acquired>(client.Completed[brief]).Holding], client.LostHoldings);
+        Assert.Equal([Assert.IsType<CallResult.Acquired>(client.Completed[brief]).Holding], client.LostHoldings);
     }
 
     [Theory]
@@ -101,23 +101,23 @@ public sealed class SharedReadersTests
         MachinesOnState cluster = new(level);
         MachineHost client = cluster.Add();
         MachineHost other = cluster.Add();
-        Queue<Holding> reading = new([Take(cluster, client, Read)]);
+        Queue<HeldGrant> reading = new([Take(cluster, client, Read)]);
         object writer = cluster.Submit(other, new AcquireOperation("a", Timeout.InfiniteTimeSpan));
         Queue<object> coming = new();
         for (int i = 0; i < 300 && !other.Completed.ContainsKey(writer); i++)
         {
             coming.Enqueue(cluster.Submit(client, new AcquireOperation(Read, Timeout.InfiniteTimeSpan)));
-            while (coming.TryPeek(out object? next) && client.Completed.TryGetValue(next, out Completion? entered))
+            while (coming.TryPeek(out object? next) && client.Completed.TryGetValue(next, out CallResult? entered))
             {
-                reading.Enqueue(Assert.IsType<Completion.Acquired>(entered).Holding);
+                reading.Enqueue(Assert.IsType<CallResult.Acquired>(entered).Holding);
                 coming.Dequeue();
             }
             cluster.Submit(client, new ReleaseOperation(reading.Dequeue()));
         }
 
         Assert.Empty(reading);
-        cluster.Submit(other, new ReleaseOperation(Assert.IsType<Completion.Acquired>(other.Completed[writer]).Holding));
-        Assert.All(coming, reader => Assert.IsType<Completion.Acquired>(client.Completed[reader]));
+        cluster.Submit(other, new ReleaseOperation(Assert.IsType<CallResult.Acquired>(other.Completed[writer]).Holding));
+        Assert.All(coming, reader => Assert.IsType<CallResult.Acquired>(client.Completed[reader]));
     }
 
     [Fact]
@@ -131,7 +131,7 @@ public sealed class SharedReadersTests
         cluster.Submit(other, write);
         object waiting = cluster.Submit(client, new AcquireOperation(Read, Timeout.InfiniteTimeSpan));
         object tried = cluster.Submit(client, new AcquireOperation(Read, TimeSpan.Zero));
-        Assert.IsType<Completion.NotAcquired>(client.Completed[tried]);
+        Assert.IsType<CallResult.NotAcquired>(client.Completed[tried]);
         // A reentrant reader does not wait behind the writer, because the writer may be waiting for the read lock that
         // this reader already holds.
         Take(cluster, client, Read with { IsReentrant = true });
@@ -142,7 +142,7 @@ public sealed class SharedReadersTests
         cluster.Run();
         cluster.Pass(TimeSpan.FromSeconds(2));
 
-        Assert.IsType<Completion.Acquired>(client.Completed[waiting]);
+        Assert.IsType<CallResult.Acquired>(client.Completed[waiting]);
         Take(cluster, client, Read);
     }
 
@@ -157,19 +157,19 @@ public sealed class SharedReadersTests
         (MachineHost Host, ClientFrame Frame) cancel = cluster.HeldBack.Single(sent => sent.Frame.Command.CancelWait is not null);
         cluster.HeldBack.Remove(cancel);
         cluster.LetGo();
-        cluster.Submit(client, new ReleaseOperation(Assert.IsType<Completion.Acquired>(client.Completed[earlier]).Holding));
+        cluster.Submit(client, new ReleaseOperation(Assert.IsType<CallResult.Acquired>(client.Completed[earlier]).Holding));
         Take(cluster, client, Write);
 
         cluster.HeldBack.Add(cancel);
         cluster.LetGo();
 
         object reader = cluster.Submit(client, new AcquireOperation(Read, TimeSpan.Zero));
-        Assert.IsType<Completion.NotAcquired>(client.Completed[reader]);
+        Assert.IsType<CallResult.NotAcquired>(client.Completed[reader]);
     }
 
-    private static Holding Take(MachinesOnState cluster, MachineHost client, AcquireRequest request)
+    private static HeldGrant Take(MachinesOnState cluster, MachineHost client, AcquireRequest request)
     {
         object caller = cluster.Submit(client, new AcquireOperation(request, TimeSpan.FromSeconds(5)));
-        return Assert.IsType<Completion.Acquired>(client.Completed[caller]).Holding;
+        return Assert.IsType<CallResult.Acquired>(client.Completed[caller]).Holding;
     }
 }

@@ -28,8 +28,8 @@ public sealed class SingleSessionTests
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7, Reason = "expired" } });
         object late = _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
 
-        Assert.Equal(ErrorCode.SessionNotFound, Assert.IsType<Completion.Rejected>(_host.Completed[waiting]).Code);
-        Assert.Equal(ErrorCode.SessionNotFound, Assert.IsType<Completion.Rejected>(_host.Completed[late]).Code);
+        Assert.Equal(ErrorCode.SessionNotFound, Assert.IsType<CallResult.Rejected>(_host.Completed[waiting]).Code);
+        Assert.Equal(ErrorCode.SessionNotFound, Assert.IsType<CallResult.Rejected>(_host.Completed[late]).Code);
         Assert.Empty(_host.Sent);
     }
 
@@ -39,7 +39,7 @@ public sealed class SingleSessionTests
         Open();
         object caller = _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
         _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
-        Assert.Equal(ErrorCode.TooManyHoldings, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.TooManyHoldings, Assert.IsType<CallResult.Rejected>(_host.Completed[caller]).Code);
     }
 
     [Fact]
@@ -47,7 +47,7 @@ public sealed class SingleSessionTests
     {
         (object waiting, ClientFrame acquire) = WaitBehindMany();
         _host.Respond(acquire, Outcome.Granted, 42);
-        Assert.IsType<Completion.Acquired>(_host.Completed[waiting]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[waiting]);
     }
 
     [Theory]
@@ -75,7 +75,7 @@ public sealed class SingleSessionTests
             Assert.True(again.Command.RequestId > cancel.Command.RequestId);
             _host.Respond(again, Outcome.Granted, 42);
         }
-        Assert.IsType<Completion.Acquired>(_host.Completed[waiting]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[waiting]);
     }
 
     [Fact]
@@ -84,7 +84,7 @@ public sealed class SingleSessionTests
         AcquireOperation operation = new("a", Timeout.InfiniteTimeSpan);
         (object waiting, _) = WaitBehindMany(operation);
         _host.Cancel(operation);
-        Assert.IsType<Completion.Cancelled>(_host.Completed[waiting]);
+        Assert.IsType<CallResult.Cancelled>(_host.Completed[waiting]);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
         Assert.True(cancel.Command.CancelWait.ReleaseIfGranted);
         _host.Respond(cancel, Outcome.Cancelled);
@@ -127,7 +127,7 @@ public sealed class SingleSessionTests
         _host.Connect();
         _host.Respond(_host.Take(Command.OperationOneofCase.CreateSession),
             new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
-        return Assert.IsType<Completion.Opened>(_host.Completed[caller]).Session;
+        return Assert.IsType<CallResult.Opened>(_host.Completed[caller]).Session;
     }
 
     /// <summary>

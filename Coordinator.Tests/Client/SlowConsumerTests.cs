@@ -74,7 +74,7 @@ public sealed class SlowConsumerTests
 
         watch.Reject(ErrorCode.Compacted);
 
-        Assert.Equal(new Completion.StreamEnded(ErrorCode.Compacted, "", 9), watch.End);
+        Assert.Equal(new CallResult.StreamEnded(ErrorCode.Compacted, "", 9), watch.End);
     }
 
     [Fact]
@@ -85,7 +85,7 @@ public sealed class SlowConsumerTests
         watch.Host.Cancel(watch.Stream);
         watch.Take(4097, watch.Items.Sum(item => item.Bytes));
 
-        Assert.IsType<Completion.Cancelled>(watch.End);
+        Assert.IsType<CallResult.Cancelled>(watch.End);
         Assert.Empty(watch.Host.Sent);
     }
 
@@ -96,7 +96,7 @@ public sealed class SlowConsumerTests
 
         watch.Host.Shutdown();
 
-        Assert.IsType<Completion.Stopped>(watch.End);
+        Assert.IsType<CallResult.Stopped>(watch.End);
         Assert.True(watch.Host.IsStopped);
     }
 

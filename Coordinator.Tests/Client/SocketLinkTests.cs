@@ -20,12 +20,12 @@ public sealed class SocketLinkTests
             Endpoints = { "http://127.0.0.1:1" },
             OpenSocket = (_, _, _) => Task.FromResult<IMessageChannel>(unwritable),
         };
-        ClientGroups groups = new(options);
+        ClientGroupRouter groups = new(options);
         ClientLoop loop = new(groups, 0, groups.Clock);
-        HostAddresses addresses = loop.Dials.AddressesOf("127.0.0.1");
+        HostAddressResolver addresses = loop.Dials.AddressesOf("127.0.0.1");
         SocketLink link = new(1, "http://127.0.0.1:1", options, TimeSpan.FromSeconds(1), loop);
         link.Start();
-        SpinWait.SpinUntil(() => link.Silence < TimeSpan.MaxValue);
+        SpinWait.SpinUntil(() => link.IdleTime < TimeSpan.MaxValue);
         addresses.Serves(new IPEndPoint(IPAddress.Loopback, 1));
 
         link.Send(new ClientFrame { Hello = new Hello() });

@@ -35,7 +35,7 @@ internal sealed class StreamHost
     public List<StreamItem.Revision> Items =>
         [.. Host.Arrived.Where(arrived => arrived.Caller == _caller).Select(arrived => (StreamItem.Revision)arrived.Item)];
 
-    public Completion? End => Host.Completed.GetValueOrDefault(_caller);
+    public CallResult? End => Host.Completed.GetValueOrDefault(_caller);
 
     public static ConfigEvent Put(long revision, string key = "app/a", int bytes = 1) => new()
     {

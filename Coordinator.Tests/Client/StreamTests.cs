@@ -61,7 +61,7 @@ public sealed class StreamTests
             watch.Host.PassTicking(TimeSpan.FromSeconds(2));
         watch.Host.Connect();
 
-        Assert.Equal(ErrorCode.Compacted, Assert.IsType<Completion.StreamEnded>(watch.End).Code);
+        Assert.Equal(ErrorCode.Compacted, Assert.IsType<CallResult.StreamEnded>(watch.End).Code);
         Assert.Equal(0, watch.Host.TakeNext(frame => frame.Query is not null).Query.SeenIndex);
         Assert.DoesNotContain(watch.Host.Sent, frame => frame.Watch is not null);
     }
@@ -178,7 +178,7 @@ public sealed class StreamTests
 
         watch.Reject(error);
 
-        Assert.Equal(new Completion.StreamEnded(error, "", 9), watch.End);
+        Assert.Equal(new CallResult.StreamEnded(error, "", 9), watch.End);
         watch.Host.PassTicking(TimeSpan.FromMinutes(1));
         Assert.Empty(watch.Host.Sent);
     }
@@ -197,7 +197,7 @@ public sealed class StreamTests
             watch.Reject(ErrorCode.QuotaExceeded);
         }
 
-        Assert.Equal(new Completion.StreamEnded(ErrorCode.QuotaExceeded, "", 9), watch.End);
+        Assert.Equal(new CallResult.StreamEnded(ErrorCode.QuotaExceeded, "", 9), watch.End);
         Assert.InRange(tries, 10, 50);
     }
 
@@ -212,7 +212,7 @@ public sealed class StreamTests
             Failure = new Failure { Code = ErrorCode.InvalidRequest, Message = "unknown" },
         });
 
-        Assert.Equal(new Completion.Rejected(ErrorCode.InvalidRequest, "unknown"), watch.End);
+        Assert.Equal(new CallResult.Rejected(ErrorCode.InvalidRequest, "unknown"), watch.End);
     }
 
     [Fact]
@@ -250,7 +250,7 @@ public sealed class StreamTests
 
         Assert.Equal(watch.Asked.CorrelationId, Assert.Single(watch.Host.Sent).CorrelationId);
         Assert.NotNull(watch.Host.Take().Abandon);
-        Assert.IsType<Completion.Cancelled>(watch.End);
+        Assert.IsType<CallResult.Cancelled>(watch.End);
         watch.Receive(StreamHost.Page(6, StreamHost.Put(5)));
         Assert.Empty(watch.Delivered);
     }
@@ -263,7 +263,7 @@ public sealed class StreamTests
 
         watch.Host.Cancel(watch.Stream);
 
-        Assert.IsType<Completion.Cancelled>(watch.End);
+        Assert.IsType<CallResult.Cancelled>(watch.End);
         int connects = watch.Host.Connects.Count;
         watch.Host.Disconnect();
         watch.Host.PassTicking(TimeSpan.FromMinutes(1));

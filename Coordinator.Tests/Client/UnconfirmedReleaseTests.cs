@@ -44,7 +44,7 @@ public sealed class UnconfirmedReleaseTests
     [Fact]
     public void Neither_an_earlier_command_nor_a_command_of_another_term_confirms_the_release()
     {
-        Holding holding = _host.AcquireNow().Holding;
+        HeldGrant holding = _host.AcquireNow().Holding;
         ClientFrame earlier = _host.StartAcquire(Second, "earlier").Frame;
         ClientFrame first = ReleaseOrdered(holding);
 
@@ -68,7 +68,7 @@ public sealed class UnconfirmedReleaseTests
         Respond(again, Outcome.Granted, Term + 1);
 
         Assert.Equal((tried.Command.RequestId, 0), (again.Command.RequestId, again.Command.OrderedTerm));
-        Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Acquired>(_host.Completed[caller]);
         Assert.Empty(_host.Disconnects);
     }
 
@@ -84,7 +84,7 @@ public sealed class UnconfirmedReleaseTests
         _host.PassTicking(Second);
         RespondToRead(_host.Take());
 
-        Assert.IsType<Completion.Read>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Read>(_host.Completed[caller]);
 
         void RespondToRead(ClientFrame read) => _host.Receive(
             new ServerFrame { CorrelationId = read.CorrelationId, Query = new QueryAnswer { Position = new Position { Term = Term + 1 } } });
@@ -93,7 +93,7 @@ public sealed class UnconfirmedReleaseTests
     [Fact]
     public void A_release_that_a_second_leader_ordered_completes_only_when_it_is_committed()
     {
-        Holding one = _host.AcquireNow("one").Holding, two = _host.AcquireNow("two").Holding;
+        HeldGrant one = _host.AcquireNow("one").Holding, two = _host.AcquireNow("two").Holding;
         object caller = _host.Submit(new ReleaseOperation(two) { Mode = ReleaseMode.Ordered });
         ClientFrame second = _host.Take(Kind.ReleaseLock);
         ReleaseOrdered(one);
@@ -102,7 +102,7 @@ public sealed class UnconfirmedReleaseTests
         Assert.DoesNotContain(caller, _host.Completed.Keys);
         Respond(TakeRepetition(second), Outcome.Released, Term + 1);
 
-        Assert.IsType<Completion.Released>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Released>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -135,20 +135,20 @@ public sealed class UnconfirmedReleaseTests
     [Fact]
     public void A_caller_that_needs_a_durable_release_waits_for_an_immediate_repetition()
     {
-        Holding holding = _host.AcquireNow().Holding;
+        HeldGrant holding = _host.AcquireNow().Holding;
         ClientFrame first = ReleaseOrdered(holding);
 
         object caller = _host.Submit(new ReleaseOperation(holding) { Mode = ReleaseMode.Repeated });
         Assert.DoesNotContain(caller, _host.Completed.Keys);
         Respond(TakeRepetition(first), Outcome.Released, Term);
 
-        Assert.IsType<Completion.Released>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Released>(_host.Completed[caller]);
     }
 
     [Fact]
     public void Releases_that_fill_the_request_window_are_repeated_when_a_command_needs_room()
     {
-        Holding[] held = [.. Enumerable.Range(0, 960).Select(number => _host.AcquireNow($"{number}").Holding)];
+        HeldGrant[] held = [.. Enumerable.Range(0, 960).Select(number => _host.AcquireNow($"{number}").Holding)];
         ClientFrame[] releases = [.. held.Select(ReleaseOrdered)];
 
         _host.Submit(new AcquireOperation("next", Second));
@@ -168,7 +168,7 @@ public sealed class UnconfirmedReleaseTests
             object caller = _host.Submit(new AcquireOperation(request, Second));
             _host.Respond(_host.Take(Kind.AcquireLock), Outcome.Granted, 50);
 
-            _host.Submit(new ReleaseOperation(Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding) { Mode = ReleaseMode.Ordered });
+            _host.Submit(new ReleaseOperation(Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding) { Mode = ReleaseMode.Ordered });
 
             Assert.All(request.Names, _ => Assert.Equal(ReleaseMode.Committed, _host.Take(Kind.ReleaseLock).Command.ReleaseLock.Mode));
         }
@@ -176,13 +176,13 @@ public sealed class UnconfirmedReleaseTests
 
     private ClientFrame ReleaseOrdered() => ReleaseOrdered(_host.AcquireNow().Holding);
 
-    private ClientFrame ReleaseOrdered(Holding holding)
+    private ClientFrame ReleaseOrdered(HeldGrant holding)
     {
         object caller = _host.Submit(new ReleaseOperation(holding) { Mode = ReleaseMode.Ordered });
         ClientFrame frame = _host.Take(Kind.ReleaseLock);
         Assert.Equal(ReleaseMode.Ordered, frame.Command.ReleaseLock.Mode);
         Respond(frame, Outcome.Ordered, Term);
-        Assert.IsType<Completion.Released>(_host.Completed[caller]);
+        Assert.IsType<CallResult.Released>(_host.Completed[caller]);
         return frame;
     }
 

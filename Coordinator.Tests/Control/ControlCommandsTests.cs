@@ -689,7 +689,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
             return context.Response.WriteAsync("""{"code":"UnknownPath","detail":"There is no such path."}""");
         });
         await silo.StartAsync();
-        using Signals signals = new();
+        using StopSignalHandler signals = new();
 
         Assert.Equal([""], await AccessCommands.GrantedPrefixesAsync(
             CommandTree.Build(signals).Parse(["why", "a", "--endpoint", silo.Urls.Single()]), CancellationToken.None));
@@ -811,7 +811,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         await using LockHandle held = await group.Client.Locks.AcquireAsync("bench/other");
         Assert.Equal(2, (await Program.RunAsync("bench")).Code);
 
-        List<BenchFigures> figures = await MeasureAsync(0.1);
+        List<BenchResults> figures = await MeasureAsync(0.1);
         // On a busy machine, the first run may be too short to complete any operation.
         if (figures.Exists(one => one.Done == 0))
             figures = await MeasureAsync(2);
@@ -820,7 +820,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.All(figures, one => Assert.True(one is { Done: > 0, Failed: 0 } && one.P50Ms <= one.P99Ms && one.P99Ms <= one.MaxMs));
         Assert.Equal(0, await group.Client.Configuration.CountAsync("coordctl-bench-"));
 
-        Task<List<BenchFigures>> MeasureAsync(double seconds) => BenchCommand.MeasureAsync(
+        Task<List<BenchResults>> MeasureAsync(double seconds) => BenchCommand.MeasureAsync(
             () => new CoordinatorClient(group.Address), 2, TimeSpan.FromSeconds(seconds), CancellationToken.None);
     }
 

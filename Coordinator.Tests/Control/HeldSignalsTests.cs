@@ -28,7 +28,7 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
         if (!isMac)
             return new ControlProgram(group.Address);
         JsonNode config = JsonNode.Parse(File.ReadAllText(Path.ChangeExtension(ControlProgram.File, ".runtimeconfig.json")))!;
-        config["runtimeOptions"]!["configProperties"]![ProcessFamily.AsOnMac] = true;
+        config["runtimeOptions"]!["configProperties"]![ChildProcessTree.AsOnMac] = true;
         string file = Path.Combine(_folder, "mac.runtimeconfig.json");
         File.WriteAllText(file, config.ToJsonString());
         return new ControlProgram(group.Address) { Launcher = ["setsid", "dotnet", "exec", "--runtimeconfig", file] };

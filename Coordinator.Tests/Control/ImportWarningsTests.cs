@@ -45,7 +45,7 @@ public sealed class ImportWarningsTests : IDisposable
     public void A_file_that_is_too_large_for_the_memory_is_rejected()
     {
         using (FileStream sparse = File.OpenWrite(_file))
-            sparse.SetLength(SettingsInput.MaxBytes + 1);
+            sparse.SetLength(SettingsFileLoader.MaxBytes + 1);
 
         Assert.Contains("Split the file", Assert.Throws<FormatException>(() => SettingsFile.Read(_file)).Message, StringComparison.Ordinal);
     }

@@ -11,13 +11,13 @@ public sealed class TablesTests
     [Fact]
     public void JSON_output_escapes_characters_that_the_output_encoding_cannot_represent()
     {
-        Assert.Equal("\\u20AC", Output.EncoderFor(Encoding.Latin1).Encode("€"));
-        Assert.Equal(JavaScriptEncoder.UnsafeRelaxedJsonEscaping, Output.EncoderFor(Encoding.UTF8));
+        Assert.Equal("\\u20AC", CommandOutput.EncoderFor(Encoding.Latin1).Encode("€"));
+        Assert.Equal(JavaScriptEncoder.UnsafeRelaxedJsonEscaping, CommandOutput.EncoderFor(Encoding.UTF8));
     }
 
     [Fact]
     public void Control_characters_in_a_name_cannot_inject_terminal_commands() =>
-        Assert.Equal("a\uFFFD[2Jb⏎", Output.Printable("a\u001b[2Jb\n"));
+        Assert.Equal("a\uFFFD[2Jb⏎", CommandOutput.Printable("a\u001b[2Jb\n"));
 
     [Theory]
     [InlineData("""{"warnings":[{"code":"OldSnapshot","detail":"own"}]}""", "OldSnapshot: own")]
@@ -26,7 +26,7 @@ public sealed class TablesTests
         """{"warnings":[{"code":"OldSnapshot","detail":"own"}],"silos":[{"silo":"a","warnings":[{"code":"OldSnapshot","detail":"own"}]},{"silo":"b","warnings":[{"code":"DiskNearlyFull","detail":"1 GiB"}]}]}""",
         "a: OldSnapshot: own", "b: DiskNearlyFull: 1 GiB")]
     public void Each_warning_of_each_server_is_shown_once(string status, params string[] lines) =>
-        Assert.Equal(lines, SiloTable.WarningsOf(JsonNode.Parse(status)!.AsObject()));
+        Assert.Equal(lines, ServerTablePrinter.WarningsOf(JsonNode.Parse(status)!.AsObject()));
 
     [Fact]
     public void At_100_columns_each_holder_fits_on_one_line()
@@ -42,7 +42,7 @@ public sealed class TablesTests
                 "semaphore", "worker-3/812, shipping for all shops", "1 d 2 h", "1797832120470007", "12"],
         ];
 
-        terminal.Write(Output.TableOf(columns, Output.Cut(columns, rows, terminal.Profile.Width)));
+        terminal.Write(CommandOutput.TableOf(columns, CommandOutput.Cut(columns, rows, terminal.Profile.Width)));
 
         string[] lines = written.ToString().TrimEnd().Split('\n');
         // The table has four lines in addition to its rows: three borders and the header.
@@ -59,7 +59,7 @@ public sealed class TablesTests
         IAnsiConsole terminal = AnsiConsole.Create(new AnsiConsoleSettings { Ansi = AnsiSupport.No, Out = new AnsiConsoleOutput(written) });
         terminal.Profile.Width = 80;
 
-        terminal.Write(Output.TableOf(
+        terminal.Write(CommandOutput.TableOf(
             ["name", "kind", "held by", "since", "token", "waiting"],
             [["orders/42", "lock", "worker-3/812, shipping for all shops, session 1797832120470007", "3 min 2 s", "1797832120470002", "2"]]));
 

@@ -34,7 +34,7 @@ public sealed class TimeTextTests
     [InlineData("now", "2026-12-22 03:00:00 +01:00")]
     public void A_time_without_a_zone_uses_the_local_time_zone(string text, string taken)
     {
-        ReadTime time = TimeText.Parse(text, Now, Berlin);
+        ParsedTime time = TimeText.Parse(text, Now, Berlin);
         Assert.Equal($"{taken} (this machine's time zone, Europe/Berlin)", time.ToString());
     }
 

@@ -60,7 +60,7 @@ public sealed partial class CommandExamplesTests(ServedGroup group) : IClassFixt
 
     private static string[] ErrorsIn(string command, bool isComplete)
     {
-        using Signals signals = new();
+        using StopSignalHandler signals = new();
         ParseResult parsed = CommandTree.Build(signals).Parse(WordsOf(command), new ParserConfiguration { ResponseFileTokenReplacer = null });
         return
         [

@@ -64,7 +64,7 @@ public sealed partial class ReferenceTablesTests
     [Fact]
     public void The_coordctl_page_lists_every_command_with_its_arguments_and_options()
     {
-        using Signals signals = new();
+        using StopSignalHandler signals = new();
 
         new GeneratedSection("docs/reference/coordctl.md", "commands").AssertRows(["Command", "Description"], RowsOf(CommandTree.Build(signals), ""));
     }

@@ -87,7 +87,7 @@ public sealed class ClosingClusterRunTests(ITestOutputHelper output)
             await client.Configuration.PutAsync("closed/end", "");
         await using (CoordinatorClient stranger = ClientOf(cluster, "https", token: null))
             await Assert.ThrowsAnyAsync<CoordinatorException>(() => stranger.Configuration.PutAsync("closed/end", "").WaitAsync(WaitTimeout));
-        RemoteCertificateValidationCallback trust = SiloTrust.Of(new CoordinatorClientOptions { CertificateAuthority = cluster.Authority })!;
+        RemoteCertificateValidationCallback trust = ServerCertificateValidator.Of(new CoordinatorClientOptions { CertificateAuthority = cluster.Authority })!;
         foreach (Uri silo in cluster.Urls("https").Select(url => new Uri(url)))
         {
             using (TcpClient secured = new(IPAddress.Loopback.ToString(), silo.Port))

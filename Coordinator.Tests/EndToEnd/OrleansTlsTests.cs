@@ -34,7 +34,7 @@ public sealed class OrleansTlsTests : IDisposable
         int[] ports = [.. File.ReadAllText(Path.Combine(home.DataFolder, "orleans.ports")).Split(' ').Select(port => int.Parse(port, null))];
 
         RemoteCertificateValidationCallback trust =
-            SiloTrust.Of(new CoordinatorClientOptions { CertificateAuthority = Path.Combine(own, "ca.pem") })!;
+            ServerCertificateValidator.Of(new CoordinatorClientOptions { CertificateAuthority = Path.Combine(own, "ca.pem") })!;
 
         Assert.All(ports, port =>
         {

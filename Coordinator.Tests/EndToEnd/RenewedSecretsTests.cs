@@ -120,7 +120,7 @@ public sealed class RenewedSecretsTests(ITestOutputHelper output)
         {
             await Task.Delay(100, timeout.Token);
             using TcpClient connection = new(silo.Host, silo.Port);
-            using SslStream stream = new(connection.GetStream(), leaveInnerStreamOpen: false, SiloTrust.OfAuthority(authority));
+            using SslStream stream = new(connection.GetStream(), leaveInnerStreamOpen: false, ServerCertificateValidator.OfAuthority(authority));
             await stream.AuthenticateAsClientAsync(silo.Host);
             shown = stream.RemoteCertificate!.GetCertHashString();
         }

@@ -26,7 +26,7 @@ internal sealed class SecuredSilos(string authority, Func<string, string> operat
         SslOptions =
         {
             RemoteCertificateValidationCallback = (sender, certificate, chain, errors) =>
-                SiloTrust.Of(new CoordinatorClientOptions { CertificateAuthority = authority })!(sender, certificate, chain, errors),
+                ServerCertificateValidator.Of(new CoordinatorClientOptions { CertificateAuthority = authority })!(sender, certificate, chain, errors),
         },
     });
 

@@ -14,7 +14,7 @@ public sealed class ProviderPartsTests
     public void Disposing_a_provider_does_not_deadlock_with_building_a_host()
     {
         using HostingListener first = new(), second = new();
-        using HostObserver observer = new(new MemoryConfigurationProvider(new()), _ => { }, _ => { }, _ => { });
+        using HostBuildObserver observer = new(new MemoryConfigurationProvider(new()), _ => { }, _ => { }, _ => { });
         bool isAnnounced = false;
         first.OnUnsubscribe = (observer, WaitForAnnouncement);
         observer.OnNext(first);
@@ -36,7 +36,7 @@ public sealed class ProviderPartsTests
     {
         TaskCompletionSource<IMessageChannel> reading = new();
         int reads = 0;
-        using ResumableOpen stored = new(cancellationToken =>
+        using ResumableChannelOpener stored = new(cancellationToken =>
         {
             Interlocked.Increment(ref reads);
             return reading.Task.WaitAsync(cancellationToken);
@@ -56,7 +56,7 @@ public sealed class ProviderPartsTests
         settings.Set("Flag:EnabledFor:0:Name", "Percentage");
         settings.Take(new StoredSetting("Flag", [new("Flag", "true"), new("List:10", "b"), new("list:9", "a")], ["Flag:EnabledFor"], IsDocument: false));
         settings.Set("Code", "1");
-        SettingsView view = new(() => settings);
+        ScopedSettingsView view = new(() => settings);
 
         Assert.Equal(["Code", "Earlier", "Flag", "List"], view.ChildKeys(["Earlier"], null));
         Assert.Equal(["9", "10"], view.ChildKeys([], "LIST"));
@@ -65,7 +65,7 @@ public sealed class ProviderPartsTests
 
     private sealed class HostingListener() : DiagnosticListener("Microsoft.Extensions.Hosting")
     {
-        public (HostObserver? Observer, Action? Run) OnUnsubscribe { get; set; }
+        public (HostBuildObserver? Observer, Action? Run) OnUnsubscribe { get; set; }
 
         public override IDisposable Subscribe(IObserver<KeyValuePair<string, object?>> observer, Predicate<string>? isEnabled) =>
             new Subscription(ReferenceEquals(observer, OnUnsubscribe.Observer) ? OnUnsubscribe.Run : null);

@@ -59,7 +59,7 @@ public sealed class RenamedApiTests
     {
         IConfigurationRoot configuration = Section([.. settings.Split(' ').Select(setting => (setting.Split('=')[0], setting.Split('=')[1]))]);
         CoordinatorClientOptions remote = new(), hosted = new();
-        CoordinatorSection section = new(configuration);
+        CoordinatorSectionBinder section = new(configuration);
 
         Assert.Empty(OptionsBinder.BindClient(configuration.GetSection("Coordinator"), remote, configuration));
         section.BindClient(hosted);

@@ -145,13 +145,13 @@ public sealed class RolloutCheckTests(ServedGroup group) : IClassFixture<ServedG
         WebApplicationBuilder? web = kind == "web" ? WebApplication.CreateSlimBuilder() : null;
         HostApplicationBuilder plain = Host.CreateEmptyApplicationBuilder(null);
         IServiceCollection services = web?.Services ?? plain.Services;
-        SettingsView view = new(() => new MergedSettings());
-        HostHook.AddTo(services.AddHealthChecks().Services, view, canary: null, source: null!);
+        ScopedSettingsView view = new(() => new MergedSettings());
+        HostIntegrationServices.AddTo(services.AddHealthChecks().Services, view, canary: null, source: null!);
         if (kind == "worker")
             services.AddHostedService<FailingWorker>();
         using IHost host = web?.Build() ?? plain.Build();
 
-        HostHealthSample sample = await new ApplicationHost(host, HostHook.In(host, view)).SampleAsync(CancellationToken.None);
+        HostHealthSample sample = await new ApplicationHost(host, HostIntegrationServices.In(host, view)).SampleAsync(CancellationToken.None);
 
         Assert.Equal(isStarting ? HostPhase.Starting : HostPhase.Built, sample.Phase);
     }

@@ -48,7 +48,7 @@ internal static class PackagePrograms
                 BlockingApplication.Run(connectionString, folder, Enum.Parse<InApplication.InstanceConnections>(connections));
                 return true;
             case ("design-time", [var port]):
-                DesignTimeTests.RunAsTool(int.Parse(port, CultureInfo.InvariantCulture));
+                DesignTimeDetectorTests.RunAsTool(int.Parse(port, CultureInfo.InvariantCulture));
                 return true;
             case ("load", _):
                 Upgrade.LoadProgram.RunAsync(args).GetAwaiter().GetResult();

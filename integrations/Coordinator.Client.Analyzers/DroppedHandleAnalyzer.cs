@@ -44,11 +44,11 @@ public sealed class DroppedHandleAnalyzer : DiagnosticAnalyzer
         {
             ImmutableArray<INamedTypeSymbol> handles = [.. Handles.Select(start.Compilation.GetTypeByMetadataName).OfType<INamedTypeSymbol>()];
             if (handles.Length > 0)
-                start.RegisterOperationAction(operation => Look(operation, handles), OperationKind.Invocation);
+                start.RegisterOperationAction(operation => Analyze(operation, handles), OperationKind.Invocation);
         });
     }
 
-    private static void Look(OperationAnalysisContext context, ImmutableArray<INamedTypeSymbol> handles)
+    private static void Analyze(OperationAnalysisContext context, ImmutableArray<INamedTypeSymbol> handles)
     {
         IInvocationOperation acquire = (IInvocationOperation)context.Operation;
         if (!handles.Any(handle => SymbolEqualityComparer.Default.Equals(handle.ContainingAssembly, acquire.TargetMethod.ContainingAssembly))

@@ -18,7 +18,7 @@ public static class CoordinatorClientBuilderExtensions
         ArgumentNullException.ThrowIfNull(builder);
         SharedClientOptions.AddTo(builder.Services);
         builder.Services.AddSingleton(services => services.GetRequiredService<IClusterClient>().GetCoordinator());
-        builder.Services.AddSingleton<ILifecycleParticipant<IClusterClientLifecycle>, CoordinatorClientEnd>();
+        builder.Services.AddSingleton<ILifecycleParticipant<IClusterClientLifecycle>, OrleansClientSessionCloser>();
         return builder;
     }
 }
@@ -26,7 +26,7 @@ public static class CoordinatorClientBuilderExtensions
 /// <summary>
 /// Closes the Coordinator sessions when the Orleans client stops, while the silos are still reachable.
 /// </summary>
-internal sealed class CoordinatorClientEnd(IServiceProvider services) : ILifecycleParticipant<IClusterClientLifecycle>
+internal sealed class OrleansClientSessionCloser(IServiceProvider services) : ILifecycleParticipant<IClusterClientLifecycle>
 {
     // Application code can use either IClusterClient or IGrainFactory, and each has its own Coordinator client. Resolve
     // these two services only at shutdown. Resolving them earlier would create a circular dependency, because the
@@ -35,6 +35,6 @@ internal sealed class CoordinatorClientEnd(IServiceProvider services) : ILifecyc
         [services.GetRequiredService<IClusterClient>(), services.GetRequiredService<IGrainFactory>()];
 
     public void Participate(IClusterClientLifecycle lifecycle) => lifecycle.Subscribe(
-        nameof(CoordinatorClientEnd), ServiceLifecycleStage.Active, _ => Task.CompletedTask,
+        nameof(OrleansClientSessionCloser), ServiceLifecycleStage.Active, _ => Task.CompletedTask,
         _ => Task.WhenAll(Factories.Select(grains => grains.EndCoordinatorAsync())));
 }

@@ -54,16 +54,16 @@ internal sealed class GrainChannel : IMessageChannel
     public ValueTask SendAsync(ReadOnlyMemory<byte> message, CancellationToken cancellationToken) =>
         new(SendCountedAsync(message.ToArray()).WaitAsync(cancellationToken));
 
-    public async ValueTask<ChannelRead> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken)
+    public async ValueTask<ChannelReadResult> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken)
     {
         byte[]? message = null;
         while (message is null)
             message = await ReceiveCountedAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
         _received++;
         if (message.Length > 0)
-            return ChannelRead.Copy(message, buffer);
+            return ChannelReadResult.Copy(message, buffer);
         TryEnd();
-        return ChannelRead.Closed;
+        return ChannelReadResult.Closed;
     }
 
     private async Task SendCountedAsync(byte[] message)

@@ -33,6 +33,6 @@ public static class CoordinatorConfigurationBuilderExtensions
         configure?.Invoke(options);
         options.Check();
         CoordinatorConfigurationSource source = new(SettingPath.ToPrefix(prefix), options);
-        return DesignTime.IsActive ? builder : builder.Add(source);
+        return DesignTimeDetector.IsActive ? builder : builder.Add(source);
     }
 }

@@ -13,7 +13,7 @@ internal static class CommandTree
 {
     public static async Task<int> RunAsync(string[] args)
     {
-        using Signals signals = new();
+        using StopSignalHandler signals = new();
         RootCommand root = Build(signals);
         // Disable System.CommandLine's response files, so that an argument can begin with @.
         ParseResult parsed = root.Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null });
@@ -26,12 +26,12 @@ internal static class CommandTree
         }
         try
         {
-            await using IAsyncDisposable? database = await Connection.OpenDatabaseAsync(parsed, signals.Stopping);
+            await using IAsyncDisposable? database = await GlobalOptions.OpenDatabaseAsync(parsed, signals.Stopping);
             int code = await parsed.InvokeAsync(
                 new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null }, signals.Stopping);
             return parsed.Action is ParseErrorAction ? runs ? ExitCode.NotRun : ExitCode.Usage : code;
         }
-        catch (IOException e) when (Output.IsBrokenPipe(e))
+        catch (IOException e) when (CommandOutput.IsBrokenPipe(e))
         {
             return ExitCode.BrokenPipe;
         }
@@ -42,20 +42,21 @@ internal static class CommandTree
         }
     }
 
-    internal static RootCommand Build(Signals signals)
+    internal static RootCommand Build(StopSignalHandler signals)
     {
         RootCommand root =
             new("The Coordinator command-line tool. Exit codes: 0 success, 1 rejected or not found, 2 usage error, 3 no server responded, 4 outcome unknown.");
-        Connection.AddOptions(root);
-        Output.AddOptions(root);
+        GlobalOptions.AddOptions(root);
+        CommandOutput.AddOptions(root);
         Command[] commands =
         [
             LockAndElectCommands.BuildLock(signals), LockAndElectCommands.BuildElect(signals), LeaseCommands.Build(),
             JobCommands.List(), JobCommands.Build(signals), PartitionCommands.List(), PartitionCommands.Build(),
-            HoldingCommands.Why(), HoldingCommands.Holders(), HeldCommand.Build(),
-            HoldingCommands.RequestRelease(), HoldingCommands.ForceRelease(), ConfigCommands.Build(), ClusterCommands.Status(), ClusterCommands.Sessions(),
+            LockInspectionCommands.Why(), LockInspectionCommands.Holders(), LockHistoryCommand.Build(),
+            LockInspectionCommands.RequestRelease(), LockInspectionCommands.ForceRelease(), ConfigCommands.Build(), ClusterCommands.Status(),
+            ClusterCommands.Sessions(),
             PeerCommands.Build(), ClusterCommands.TransferLeader(), ClusterCommands.ConfirmUpgrade(),
-            HoldBackCommand.Build(), OperatorCommands.Snapshot(), OperatorCommands.Recover(),
+            EndGracePeriodCommand.Build(), OperatorCommands.Snapshot(), OperatorCommands.Recover(),
             OperatorCommands.Certificates(), AccessCommands.Build(),
             TokenCommands.Build(), AuditCommand.Build(), BenchCommand.Build(), CompletionCommand.Build(),
             CompletionCommand.BuildResponse(root),
@@ -76,7 +77,7 @@ internal static class CommandTree
         return $"{mistake} Run \"{command}--help\" for usage.";
     }
 
-    private static (int Code, string Message)? Explain(Exception exception, Signals signals) => exception switch
+    private static (int Code, string Message)? Explain(Exception exception, StopSignalHandler signals) => exception switch
     {
         OperationCanceledException when signals.Stopping.IsCancellationRequested => (128 + 2, "stopped."),
         LockNotAcquiredException e => (ExitCode.NotAcquired, e.Message),

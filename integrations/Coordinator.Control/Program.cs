@@ -14,7 +14,7 @@ internal static class Program
             CultureInfo.DefaultThreadCurrentCulture = CultureInfo.DefaultThreadCurrentUICulture = CultureInfo.InvariantCulture;
         }
 
-        Output.EnableBrokenPipeDetection();
+        CommandOutput.EnableBrokenPipeDetection();
         return CommandTree.RunAsync(args);
     }
 }

@@ -9,14 +9,14 @@ namespace Coordinator.Control;
 /// </summary>
 internal static class TimeOptions
 {
-    public static Option<ReadTime?> Create(string name, string description) => new(name)
+    public static Option<ParsedTime?> Create(string name, string description) => new(name)
     {
         Description = $"{description} Examples: {TimeText.Examples}. The default time zone is this machine's.",
         HelpName = "time",
         CustomParser = Parse,
     };
 
-    public static Argument<ReadTime?> MakeArgument(string name, string description) => new(name)
+    public static Argument<ParsedTime?> CreateArgument(string name, string description) => new(name)
     {
         Description = $"{description} The default time zone is this machine's.",
         Arity = ArgumentArity.ExactlyOne,
@@ -25,7 +25,7 @@ internal static class TimeOptions
 
     /// <summary>Reads an option and prints its interpretation.</summary>
     /// <returns>The time, or null if the option was omitted.</returns>
-    public static DateTimeOffset? Read(ParseResult parsed, Option<ReadTime?> option)
+    public static DateTimeOffset? Read(ParseResult parsed, Option<ParsedTime?> option)
     {
         if (parsed.GetValue(option) is not { } time)
             return null;
@@ -36,12 +36,12 @@ internal static class TimeOptions
     /// <summary>Formats a time as a query string parameter.</summary>
     public static string Query(string name, DateTimeOffset? time) => time is { } at ? $"&{name}={at.UtcDateTime:yyyy-MM-ddTHH:mm:ss.fff}Z" : "";
 
-    private static ReadTime? Parse(ArgumentResult argument)
+    private static ParsedTime? Parse(ArgumentResult argument)
     {
         try
         {
             DateTimeOffset now = DateTimeOffset.Now;
-            ReadTime time = TimeText.Parse(argument.Tokens[0].Value, now, TimeZoneInfo.Local);
+            ParsedTime time = TimeText.Parse(argument.Tokens[0].Value, now, TimeZoneInfo.Local);
             if (time.At <= now)
                 return time;
             argument.AddError($"{time} is in the future.");

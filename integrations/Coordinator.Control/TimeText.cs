@@ -13,7 +13,7 @@ internal static partial class TimeText
 {
     public const string Examples = "\"2026-12-20 14:00\", 02:13, \"yesterday 18:30\", \"2026-12-20T13:00:00Z\", \"14:00 Europe/Berlin\", 1h or \"1h ago\"";
 
-    private const DateTimeStyles Loosely = DateTimeStyles.AllowWhiteSpaces;
+    private const DateTimeStyles Lenient = DateTimeStyles.AllowWhiteSpaces;
 
     private static readonly string[] Dates = ["yyyy-M-d", "yyyy/M/d", "d.M.yyyy", "d MMM yyyy", "MMM d yyyy", "d MMMM yyyy", "MMMM d yyyy", "yyyyMMdd"];
 
@@ -31,20 +31,20 @@ internal static partial class TimeText
     /// <exception cref="FormatException">
     /// The text is not a time, or the time does not exist or is ambiguous.
     /// </exception>
-    public static ReadTime Parse(string text, DateTimeOffset now, TimeZoneInfo machine)
+    public static ParsedTime Parse(string text, DateTimeOffset now, TimeZoneInfo machine)
     {
         string rest = text.Trim();
         if (rest.Equals("now", StringComparison.OrdinalIgnoreCase))
-            return new ReadTime(TimeZoneInfo.ConvertTime(now, machine), machine, IsMachines: true);
+            return new ParsedTime(TimeZoneInfo.ConvertTime(now, machine), machine, IsMachines: true);
         if (Ago().Match(rest) is { Success: true } ago && DurationText.Parse(ago.Groups["duration"].Value) is { } span)
-            return new ReadTime(TimeZoneInfo.ConvertTime(now - span, machine), machine, IsMachines: true);
+            return new ParsedTime(TimeZoneInfo.ConvertTime(now - span, machine), machine, IsMachines: true);
         (TimeSpan? offset, TimeZoneInfo? named) = TakeZone(ref rest);
         TimeZoneInfo zone = named ?? machine;
         DateTime today = offset is { } fromUtc ? now.ToOffset(fromUtc).DateTime : TimeZoneInfo.ConvertTime(now, zone).DateTime;
         if (Read(rest, today) is not { } local)
             throw new FormatException($"\"{text}\" is not a valid time. Use a value such as {Examples}.");
         if (offset is { } said)
-            return new ReadTime(new DateTimeOffset(local, said), Zone: null, IsMachines: false);
+            return new ParsedTime(new DateTimeOffset(local, said), Zone: null, IsMachines: false);
         if (zone.IsInvalidTime(local))
             throw new FormatException($"{local:yyyy-MM-dd HH:mm} does not exist in {zone.Id} because the clocks were set forward.");
         if (zone.IsAmbiguousTime(local))
@@ -54,7 +54,7 @@ internal static partial class TimeText
             throw new FormatException(
                 $"{local:yyyy-MM-dd HH:mm} is ambiguous in {zone.Id} because the clocks were set back. Use \"{both[0]}\" or \"{both[1]}\".");
         }
-        return new ReadTime(new DateTimeOffset(local, zone.GetUtcOffset(local)), zone, IsMachines: named is null);
+        return new ParsedTime(new DateTimeOffset(local, zone.GetUtcOffset(local)), zone, IsMachines: named is null);
     }
 
     /// <summary>Parses a local date and time. A time without a date means its most recent occurrence.</summary>
@@ -75,7 +75,7 @@ internal static partial class TimeText
         // day.
         for (int end = words.Length; end > 0; end = words.LastIndexOf(' ', end - 1))
         {
-            if (!DateTime.TryParseExact(words[..end], Dates, CultureInfo.InvariantCulture, Loosely, out DateTime date))
+            if (!DateTime.TryParseExact(words[..end], Dates, CultureInfo.InvariantCulture, Lenient, out DateTime date))
                 continue;
             return words[end..].Trim() is { Length: > 0 } rest ? ClockOf(rest) is { } at ? date + at : null : date;
         }
@@ -83,7 +83,7 @@ internal static partial class TimeText
     }
 
     private static TimeSpan? ClockOf(string text) =>
-        DateTime.TryParseExact(text, Clocks, CultureInfo.InvariantCulture, Loosely, out DateTime clock) ? clock.TimeOfDay : null;
+        DateTime.TryParseExact(text, Clocks, CultureInfo.InvariantCulture, Lenient, out DateTime clock) ? clock.TimeOfDay : null;
 
     /// <summary>
     /// Removes and returns a trailing time zone: Z, an offset or a zone name that this machine knows.
@@ -126,7 +126,7 @@ internal static partial class TimeText
 
 /// <summary>A parsed time.</summary>
 /// <param name="Zone">The time zone, or null if the text had an explicit offset.</param>
-internal readonly record struct ReadTime(DateTimeOffset At, TimeZoneInfo? Zone, bool IsMachines)
+internal readonly record struct ParsedTime(DateTimeOffset At, TimeZoneInfo? Zone, bool IsMachines)
 {
     /// <summary>Describes how the time was interpreted.</summary>
     public override string ToString() => At.ToString("yyyy-MM-dd HH:mm:ss zzz", CultureInfo.InvariantCulture)

@@ -50,7 +50,7 @@ public sealed class CoordinatorDistributedSynchronizationProvider :
     /// <summary>Creates an exclusive lock. The lock is not acquired yet.</summary>
     /// <param name="name">The name of the lock.</param>
     /// <returns>The lock.</returns>
-    public IDistributedLock CreateLock(string name) => new CoordinatorLock(_client, [SafeName.Of(name)]);
+    public IDistributedLock CreateLock(string name) => new CoordinatorLock(_client, [LockNameEncoder.Of(name)]);
 
     /// <summary>Creates a reader-writer lock. The lock is not acquired yet.</summary>
     /// <param name="name">The name of the lock.</param>
@@ -63,7 +63,7 @@ public sealed class CoordinatorDistributedSynchronizationProvider :
     /// <param name="name">The name of the lock.</param>
     /// <returns>The lock.</returns>
     public IDistributedUpgradeableReaderWriterLock CreateUpgradeableReaderWriterLock(string name) =>
-        new CoordinatorReaderWriterLock(_client, SafeName.Of(name));
+        new CoordinatorReaderWriterLock(_client, LockNameEncoder.Of(name));
 
     /// <summary>Creates a semaphore. No permit is acquired yet.</summary>
     /// <param name="name">The name of the semaphore.</param>
@@ -76,7 +76,7 @@ public sealed class CoordinatorDistributedSynchronizationProvider :
     public IDistributedSemaphore CreateSemaphore(string name, int maxCount)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(maxCount, 1);
-        return new CoordinatorSemaphore(_client, SafeName.Of(name), maxCount);
+        return new CoordinatorSemaphore(_client, LockNameEncoder.Of(name), maxCount);
     }
 
     /// <summary>
@@ -92,7 +92,7 @@ public sealed class CoordinatorDistributedSynchronizationProvider :
     public IDistributedLockProvider Alongside(IDistributedLockProvider before)
     {
         ArgumentNullException.ThrowIfNull(before);
-        return new MovingLockProvider(before, this);
+        return new MigrationLockProvider(before, this);
     }
 
     /// <summary>Acquires several locks atomically, waiting until all of them are available.</summary>
@@ -151,6 +151,6 @@ public sealed class CoordinatorDistributedSynchronizationProvider :
     private CoordinatorLock All(IReadOnlyList<string> names)
     {
         ArgumentNullException.ThrowIfNull(names);
-        return new CoordinatorLock(_client, [.. names.Select(SafeName.Of).Distinct()]);
+        return new CoordinatorLock(_client, [.. names.Select(LockNameEncoder.Of).Distinct()]);
     }
 }

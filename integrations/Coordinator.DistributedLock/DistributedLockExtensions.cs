@@ -13,7 +13,7 @@ public static class DistributedLockExtensions
     /// <returns>The Coordinator handle.</returns>
     /// <exception cref="ArgumentException"><paramref name="handle"/> comes from a different provider.</exception>
     /// <exception cref="ObjectDisposedException"><paramref name="handle"/> has been released.</exception>
-    public static HoldingHandle GetHolding(this IDistributedSynchronizationHandle handle) => handle is IOwner owner
+    public static HoldingHandle GetHolding(this IDistributedSynchronizationHandle handle) => handle is IGrantHandleOwner owner
         ? owner.Holding
         : throw new ArgumentException(
             $"The handle of type {handle?.GetType()} has no fencing token because it was not created by a Coordinator provider.", nameof(handle));

@@ -3,9 +3,9 @@ using Medallion.Threading;
 
 namespace Coordinator.DistributedLock;
 
-internal sealed class SynchronizationHandle(HoldingHandle holding) : IDistributedSynchronizationHandle, IOwner
+internal sealed class SynchronizationHandle(HoldingHandle holding) : IDistributedSynchronizationHandle, IGrantHandleOwner
 {
-    private readonly OwnedHolding<HoldingHandle> _owned = new(holding);
+    private readonly OwnedGrantHandle<HoldingHandle> _owned = new(holding);
 
     public HoldingHandle Holding => _owned.Holding;
 

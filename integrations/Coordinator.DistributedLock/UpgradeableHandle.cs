@@ -6,9 +6,9 @@ namespace Coordinator.DistributedLock;
 /// <summary>
 /// The handle of an upgradeable read lock. It remains the handle of the lock after an upgrade to a write lock.
 /// </summary>
-internal sealed class UpgradeableHandle(ReaderWriterLockHandle holding) : IDistributedLockUpgradeableHandle, IOwner
+internal sealed class UpgradeableHandle(ReaderWriterLockHandle holding) : IDistributedLockUpgradeableHandle, IGrantHandleOwner
 {
-    private readonly OwnedHolding<ReaderWriterLockHandle> _owned = new(holding);
+    private readonly OwnedGrantHandle<ReaderWriterLockHandle> _owned = new(holding);
 
     public HoldingHandle Holding => _owned.Holding;
 
@@ -23,16 +23,16 @@ internal sealed class UpgradeableHandle(ReaderWriterLockHandle holding) : IDistr
         : throw new InvalidOperationException("The lock has already been upgraded to a write lock.");
 
     public void UpgradeToWriteLock(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        Calls.Result(ReadLock.UpgradeAsync(Timeouts.ToWait(timeout), cancellationToken));
+        ClientCallTranslator.Result(ReadLock.UpgradeAsync(TimeoutConverter.ToWait(timeout), cancellationToken));
 
     public bool TryUpgradeToWriteLock(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        Calls.Result(ReadLock.TryUpgradeAsync(Timeouts.ToWait(timeout), cancellationToken));
+        ClientCallTranslator.Result(ReadLock.TryUpgradeAsync(TimeoutConverter.ToWait(timeout), cancellationToken));
 
     public ValueTask UpgradeToWriteLockAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        new(Calls.ResultAsync(ReadLock.UpgradeAsync(Timeouts.ToWait(timeout), cancellationToken)));
+        new(ClientCallTranslator.ResultAsync(ReadLock.UpgradeAsync(TimeoutConverter.ToWait(timeout), cancellationToken)));
 
     public ValueTask<bool> TryUpgradeToWriteLockAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        new(Calls.ResultAsync(ReadLock.TryUpgradeAsync(Timeouts.ToWait(timeout), cancellationToken)));
+        new(ClientCallTranslator.ResultAsync(ReadLock.TryUpgradeAsync(TimeoutConverter.ToWait(timeout), cancellationToken)));
 
     public void Dispose() => _owned.Dispose();
 

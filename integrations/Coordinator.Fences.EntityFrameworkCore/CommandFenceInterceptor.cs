@@ -117,7 +117,7 @@ internal sealed class CommandFenceInterceptor : DbCommandInterceptor
             FROM called JOIN pg_proc USING (oid)
             """;
         return routines.Count == 0 ? default : (await commands.QueryAsync(
-            FenceCommands.Sql(Inspect, routines.ToArray(), SqlEffects.EndsTransactionPattern, SqlEffects.CallPattern),
+            FenceCommands.Sql(Inspect, routines.ToArray(), SqlWriteDetector.EndsTransactionPattern, SqlWriteDetector.CallPattern),
             row => (row.GetBoolean(0), row.GetBoolean(1))).ConfigureAwait(false))[0];
     }
 
@@ -128,7 +128,7 @@ internal sealed class CommandFenceInterceptor : DbCommandInterceptor
             handles = [.. earlier.Union(handles)];
         if (handles.Length == 0 || eventData.Context is not { } context)
             return result;
-        SqlEffects effects = SqlEffects.Of(command.CommandText);
+        SqlWriteDetector effects = SqlWriteDetector.Of(command.CommandText);
         if (InMemoryFences.Of(context) is { } fences)
         {
             if (effects.Writes)

@@ -70,7 +70,7 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
     {
         RequireOpen(transaction, commands.Connection);
         // Each lock of a shared multi-lock grant has its own floor.
-        FenceRows rows = new(commands, Resources, Floor, Holder?.Holding is null ? Floor : Math.Min(Floor, Holder.Floors.Min()));
+        FenceRowLocker rows = new(commands, Resources, Floor, Holder?.Holding is null ? Floor : Math.Min(Floor, Holder.Floors.Min()));
         try
         {
             try

@@ -33,7 +33,8 @@ internal sealed class ApplicationSilo(IServiceProvider services, InstanceSetting
     {
         (SiloHost host, Task<Guid> bootstrapped, _, CancellationToken ending) = _running!;
         HttpInterfaceOptions interfaces = services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value;
-        return InProcessConnection.Open(host.Groups, interfaces, await bootstrapped.WaitAsync(cancellationToken), LocalHosting.LogOf(services), ending);
+        return InProcessConnection.Open(
+            host.Groups, interfaces, await bootstrapped.WaitAsync(cancellationToken), InApplicationRegistration.LogOf(services), ending);
     }
 
     /// <summary>Creates a missing database before Orleans uses it.</summary>
@@ -41,7 +42,7 @@ internal sealed class ApplicationSilo(IServiceProvider services, InstanceSetting
     {
         try
         {
-            await OrleansTables.InstallAsync(OrleansTables.SourceOf(services), cancellationToken, LocalHosting.LogOf(services));
+            await OrleansTables.InstallAsync(OrleansTables.SourceOf(services), cancellationToken, InApplicationRegistration.LogOf(services));
         }
         catch (Exception e) when (InstanceDatabase.IsMissing(e))
         {

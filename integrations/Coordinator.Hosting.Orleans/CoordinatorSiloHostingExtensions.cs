@@ -35,9 +35,9 @@ public static class CoordinatorSiloHostingExtensions
         ArgumentException.ThrowIfNullOrWhiteSpace(connectionName);
         return Add(builder, configure, (options, configuration) =>
         {
-            LocalHosting.ReadConnectionString(options, configuration, connectionName);
+            InApplicationRegistration.ReadConnectionString(options, configuration, connectionName);
             if (options.ConnectionString.Length == 0)
-                throw new InvalidOperationException(LocalHosting.DescribeMissingConnectionString(connectionName));
+                throw new InvalidOperationException(InApplicationRegistration.DescribeMissingConnectionString(connectionName));
         });
     }
 
@@ -71,17 +71,18 @@ public static class CoordinatorSiloHostingExtensions
             : throw new InvalidOperationException(
                 "The configuration source requires all peers in one database. Remove the Databases option, or use IConfigurationGrain instead.");
 
-        LocalHosting.Add<ApplicationSilo>(services, builder.Configuration, new(FindStoredSettings, services, environment) { IsInApplicationSilo = true });
+        InApplicationRegistration.Add<ApplicationSilo>(
+            services, builder.Configuration, new(FindStoredSettings, services, environment) { IsInApplicationSilo = true });
         services.Replace(ServiceDescriptor.Singleton(provider => provider.GetRequiredService<IClusterClient>().GetCoordinator()));
         services.AddOptions<CoordinatorClientOptions>().PostConfigure<InstanceAvailability>((options, availability) =>
         {
             (options.IsOverGrains, options.IsWithinProcess, options.LocalServer) = (true, true, availability);
             options.Endpoints.Clear();
-            options.Endpoints.Add(OwnService.Endpoint);
+            options.Endpoints.Add(InApplicationCluster.Endpoint);
         });
-        if (DesignTime.IsActive)
+        if (DesignTimeDetector.IsActive)
             return builder;
-        services.AddSingleton(provider => reader.Read(provider.GetRequiredService<IConfiguration>(), LocalHosting.LogOf(provider)));
+        services.AddSingleton(provider => reader.Read(provider.GetRequiredService<IConfiguration>(), InApplicationRegistration.LogOf(provider)));
         services.AddHostedService(provider => provider.GetRequiredService<ApplicationSilo>());
         return CoordinatorSiloBuilderExtensions.AddToApplication(builder, bypassesFilters: true);
     }

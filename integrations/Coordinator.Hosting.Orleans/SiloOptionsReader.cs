@@ -20,7 +20,7 @@ internal sealed class SiloOptionsReader(
     {
         InstanceOptions storage = new();
         connect(storage, configuration);
-        CoordinatorSection section = new(configuration);
+        CoordinatorSectionBinder section = new(configuration);
         section.BindStorage(storage, environment);
         InstanceDatabase database = InstanceDatabase.Of(storage);
         OrleansGroupOptions options = new()

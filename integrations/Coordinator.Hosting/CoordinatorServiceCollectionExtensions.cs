@@ -102,8 +102,8 @@ public static class CoordinatorServiceCollectionExtensions
         services.AddSingleton<IValidateOptions<CoordinatorClientOptions>>(new ClientOptionsValidation(name, section?.Path));
         // If the application's silo hosts Coordinator, a client was registered automatically. An explicitly registered
         // client replaces that client.
-        if (key is null && services.Any(service => service.ServiceType == typeof(SiloClientMarker)))
-            services.RemoveAll<SiloClientMarker>().RemoveAll<CoordinatorClient>();
+        if (key is null && services.Any(service => service.ServiceType == typeof(SiloHostedClientMarker)))
+            services.RemoveAll<SiloHostedClientMarker>().RemoveAll<CoordinatorClient>();
         if (key is null)
             services.TryAddSingleton(provider => Create(provider, name));
         else

@@ -71,7 +71,7 @@ public static class CoordinatorEndpointRouteBuilderExtensions
             ?? throw new InvalidOperationException(
                 "MapCoordinator requires Coordinator's services. Call builder.AddCoordinator or silo.UseCoordinator with a connection name first.");
         ILogger log = services.GetRequiredService<ILoggerFactory>().CreateLogger(InstanceLog.Category);
-        InstancePages pages = new(silo, endpoints, policies, log);
+        InstanceHttpEndpoint pages = new(silo, endpoints, policies, log);
         // The endpoint's conventions are complete only after the application has started.
         services.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.Register(
             () => EndpointPolicyWarning.LogAsync(services, pages, log).GetAwaiter().GetResult());

@@ -41,8 +41,8 @@ public static class CoordinatorHostApplicationBuilderExtensions
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(connectionName);
         return Add(
-            builder, (options, configuration, _) => LocalHosting.ReadConnectionString(options, configuration, connectionName), configure,
-            LocalHosting.DescribeMissingConnectionString(connectionName));
+            builder, (options, configuration, _) => InApplicationRegistration.ReadConnectionString(options, configuration, connectionName), configure,
+            InApplicationRegistration.DescribeMissingConnectionString(connectionName));
     }
 
     /// <summary>
@@ -111,7 +111,7 @@ public static class CoordinatorHostApplicationBuilderExtensions
         void Configure(InstanceOptions options, IConfiguration configuration, IServiceProvider? services)
         {
             connect(options, configuration, services);
-            CoordinatorSection section = new(configuration);
+            CoordinatorSectionBinder section = new(configuration);
             section.BindStorage(options, environment);
             section.BindNetwork(options);
             configure?.Invoke(options);
@@ -119,7 +119,7 @@ public static class CoordinatorHostApplicationBuilderExtensions
 
         builder.Services.AddOptions<InstanceOptions>()
             .Configure<IServiceProvider>((options, services) => Configure(options, services.GetRequiredService<IConfiguration>(), services))
-            .Validate<IServiceProvider>((options, services) => HasDatabase(options) || UsesTestCluster(services) || DesignTime.IsActive, noDatabase)
+            .Validate<IServiceProvider>((options, services) => HasDatabase(options) || UsesTestCluster(services) || DesignTimeDetector.IsActive, noDatabase)
             .ValidateOnStart();
         InstanceSettings settings = new(() =>
         {
@@ -127,7 +127,7 @@ public static class CoordinatorHostApplicationBuilderExtensions
             Configure(options, builder.Configuration, services: null);
             return HasDatabase(options) ? options : throw new InvalidOperationException(noDatabase);
         }, builder.Services, environment);
-        LocalHosting.Add<InstanceSilo>(builder.Services, builder.Configuration, settings);
+        InApplicationRegistration.Add<InstanceSilo>(builder.Services, builder.Configuration, settings);
         // Insert the silo as the first hosted service, so that it starts first and stops last. Other hosted services
         // may need locks while they start.
         builder.Services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(
@@ -135,7 +135,7 @@ public static class CoordinatorHostApplicationBuilderExtensions
         builder.Services.AddOptions<CoordinatorClientOptions>()
             .PostConfigure<InstanceSilo, InstanceAvailability>((options, silo, availability) =>
             {
-                OwnService.Connect(options, silo.OpenSocketAsync);
+                InApplicationCluster.Connect(options, silo.OpenSocketAsync);
                 options.LocalServer = availability;
                 options.OpenRoute = availability.OpenRoute;
             });
@@ -145,7 +145,7 @@ public static class CoordinatorHostApplicationBuilderExtensions
     private static bool HasDatabase(InstanceOptions options) => options.DataSource is not null || options.ConnectionString.Length > 0;
 
     private static bool UsesTestCluster(IServiceProvider services) =>
-        OwnService.IsReplaced(services.GetRequiredService<IOptionsMonitor<CoordinatorClientOptions>>().CurrentValue);
+        InApplicationCluster.IsReplaced(services.GetRequiredService<IOptionsMonitor<CoordinatorClientOptions>>().CurrentValue);
 
     private sealed class NoSilo : IHostedService
     {

@@ -15,7 +15,7 @@ namespace Coordinator.InApplication;
 /// Tracks whether this instance can serve requests, and why it cannot. The log, the readiness check and the client's
 /// exceptions all report the same cause. The database is not probed while the instance is ready.
 /// </summary>
-internal sealed class InstanceAvailability(KnownOutage outage, bool isResettable, ILogger log) : ILocalServer
+internal sealed class InstanceAvailability(OutageSignal outage, bool isResettable, ILogger log) : ILocalServer
 {
     /// <summary>The longest time for which the application's startup and brief requests wait for the silo.</summary>
     public static readonly TimeSpan MaxStart = TimeSpan.FromSeconds(15);

@@ -29,7 +29,7 @@ internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceColle
 
     public bool IsResettable => environment.IsDevelopmentOrTest();
 
-    public OwnService Service => new("the application's database", Prepare, OpenStoredAsync, OpenAsync, _running.Task, JoinBrieflyAsync)
+    public InApplicationCluster Service => new("the application's database", Prepare, OpenStoredAsync, OpenAsync, _running.Task, JoinBrieflyAsync)
     {
         IsResettable = IsResettable,
         HasSeveralPeers = IsInApplicationSilo,
@@ -78,7 +78,7 @@ internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceColle
         {
             Guid cluster = await running.Bootstrapped.WaitAsync(ending.Token);
             CoordinatorClientOptions connection = new();
-            OwnService.Connect(
+            InApplicationCluster.Connect(
                 connection, _ => Task.FromResult(InProcessConnection.Open(running.Host.Groups, _interfaces, cluster, NullLogger.Instance, running.Ending)));
             await using CoordinatorClient client = new(connection);
             await use(client);

@@ -87,12 +87,12 @@ internal sealed class InstanceSilo(
     public async Task StartingAsync(CancellationToken cancellationToken)
     {
         // A build tool starts the host. Prevent the background services from starting the silo.
-        if (DesignTime.IsActive)
+        if (DesignTimeDetector.IsActive)
         {
             await _stopping.CancelAsync();
             return;
         }
-        CoordinatorSection section = new(services.GetRequiredService<IConfiguration>());
+        CoordinatorSectionBinder section = new(services.GetRequiredService<IConfiguration>());
         section.BindStorage(new(), environment: null);
         section.BindNetwork(new() { Address = options.Value.Address });
         section.LogProblems(_log);

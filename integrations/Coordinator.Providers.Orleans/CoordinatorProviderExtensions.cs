@@ -181,7 +181,7 @@ public static class CoordinatorProviderExtensions
         if (section is not null)
         {
             options.Configure<IServiceProvider>((read, built) =>
-                ProviderSection.Read(section, provider, read, built.GetService<IConfiguration>() as IConfigurationRoot));
+                ProviderSectionBinder.Read(section, provider, read, built.GetService<IConfiguration>() as IConfigurationRoot));
         }
         if (configure is not null)
             options.Configure(configure);

@@ -80,7 +80,7 @@ public sealed partial class TestCluster
     /// <param name="client">The client.</param>
     /// <param name="ahead">The offset of the machine's clock, which is negative if the clock is behind.</param>
     /// <returns>The time provider.</returns>
-    public TimeProvider TimeOf(CoordinatorClient client, TimeSpan ahead) => new PlatformTime(PlatformOf(client), ahead);
+    public TimeProvider TimeOf(CoordinatorClient client, TimeSpan ahead) => new SimulatedClientTime(PlatformOf(client), ahead);
 
     /// <summary>
     /// Gets a time provider for application code on a client's machine. Its timers stop while the client is paused.
@@ -97,14 +97,14 @@ public sealed partial class TestCluster
     /// Disconnects a client from all servers until <see cref="Reconnect"/> is called. The client continues to run.
     /// </summary>
     /// <param name="client">The client to disconnect.</param>
-    public void Disconnect(CoordinatorClient client) => PlatformOf(client).CutOff(true);
+    public void Disconnect(CoordinatorClient client) => PlatformOf(client).SetDisconnected(true);
 
     /// <summary>Restores the network of a client after <see cref="Disconnect"/>.</summary>
     /// <param name="client">The client to reconnect.</param>
     public void Reconnect(CoordinatorClient client)
     {
         TestPlatform platform = PlatformOf(client);
-        platform.CutOff(false);
+        platform.SetDisconnected(false);
         platform.WaitUntilIdle();
     }
 
@@ -194,7 +194,7 @@ public sealed partial class TestCluster
     private Task ResumeAsync(TestPlatform platform)
     {
         _activity.Enter();
-        return _driver.DoAsync(platform.GoOn, platform.CatchUp);
+        return _driver.DoAsync(platform.ResumeApplication, platform.CatchUp);
     }
 
     private TestPlatform PlatformOf(HoldingHandle held)

@@ -28,9 +28,9 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
 {
     private const int MaxSilos = 7;
 
-    private readonly Activity _activity;
+    private readonly TestActivityTracker _activity;
     private readonly TestTime _time;
-    private readonly TimeDriver _driver;
+    private readonly SimulatedTimeDriver _driver;
     private readonly TestGroup _group;
     private readonly StallDetector _watch;
     private readonly string _id = Guid.NewGuid().ToString("N");
@@ -54,9 +54,9 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
             throw new ArgumentOutOfRangeException(nameof(options), DurationFormat.Of(options.InactivityTimeout),
                 $"{nameof(options.InactivityTimeout)} must be greater than 0 or infinite.");
         }
-        _activity = Activity.Join();
+        _activity = TestActivityTracker.Join();
         _time = new TestTime(options.StartTime, _activity);
-        _driver = new TimeDriver(_time, _activity);
+        _driver = new SimulatedTimeDriver(_time, _activity);
         if (options.MaxAutoAdvance < TimeSpan.Zero)
         {
             throw new ArgumentOutOfRangeException(nameof(options), DurationFormat.Of(options.MaxAutoAdvance),
@@ -174,7 +174,7 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     {
         ObjectDisposedException.ThrowIf(_isDisposed, this);
         _activity.Enter();
-        return ClientOverride.Use(Connect);
+        return ClientTestOverride.Use(Connect);
     }
 
     /// <summary>Returns a name with which an application's configuration can select this cluster.</summary>
@@ -182,7 +182,7 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     {
         ObjectDisposedException.ThrowIf(_isDisposed, this);
         _activity.Enter();
-        ClientOverride.Named[_id] = Connect;
+        ClientTestOverride.Named[_id] = Connect;
         return _id;
     }
 
@@ -198,7 +198,7 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
             _isDisposed = true;
             clients = [.. _clients];
         }
-        ClientOverride.Named.TryRemove(_id, out _);
+        ClientTestOverride.Named.TryRemove(_id, out _);
         await Task.WhenAll(clients.Select(client => client.DisposeAsync().AsTask())).ConfigureAwait(false);
         _driver.Dispose();
         _watch.Dispose();
@@ -207,7 +207,7 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     }
 
     /// <summary>Calls <see cref="DisposeAsync"/> and blocks for at most 5 seconds until it completes.</summary>
-    public void Dispose() => Blocking.Dispose(this);
+    public void Dispose() => SynchronousDisposal.Dispose(this);
 
     private void ReportStall(TimeSpan after)
     {

@@ -32,7 +32,7 @@ public static class TestClusterWebHostBuilderExtensions
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentNullException.ThrowIfNull(cluster);
         // Unlike services, a setting is already visible to the first line of Program.cs.
-        return builder.UseSetting(ClientOverride.Setting, cluster.Register())
+        return builder.UseSetting(ClientTestOverride.Setting, cluster.Register())
             .ConfigureServices(services => services
                 .PostConfigure<CoordinatorClientOptions>(cluster.Connect)
                 .AddSingleton(provider => new TestClusterClock(

@@ -41,7 +41,7 @@ internal static class OperatorTokenFile
             if (mayMake && DurableFile.Read(path) is null)
                 DurableFile.WriteSecret(path, AccessTokenCache.NewToken() + "\n");
             // Read the file as text, because editors may add a byte order mark or a line break, or save it as UTF-16.
-            string token = SettingText.Clean(File.ReadAllText(path));
+            string token = SettingValueNormalizer.Clean(File.ReadAllText(path));
             return token.Length >= MinCharacters
                 ? token
                 : throw new StartupException(

@@ -26,7 +26,7 @@ internal static class LoggingSettings
         {
             if (value is null)
                 continue;
-            string text = SettingText.Clean(value);
+            string text = SettingValueNormalizer.Clean(value);
             string[] parts = path.Split(':');
             int at = Array.FindIndex(parts, part => part.Equals(Levels, StringComparison.OrdinalIgnoreCase));
             if (at < 0)

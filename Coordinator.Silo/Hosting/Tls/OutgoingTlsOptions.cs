@@ -17,8 +17,8 @@ internal static class OutgoingTlsOptions
     /// </exception>
     public static void Trust(SocketsHttpHandler dialer, string authority)
     {
-        RemoteCertificateValidationCallback isTrusted = SiloTrust.OfAuthority(authority);
-        SiloTrust.Use(dialer.SslOptions, (sender, certificate, chain, errors) =>
+        RemoteCertificateValidationCallback isTrusted = ServerCertificateValidator.OfAuthority(authority);
+        ServerCertificateValidator.Use(dialer.SslOptions, (sender, certificate, chain, errors) =>
             isTrusted(sender, certificate, chain, errors) ? true
                 : throw new AuthenticationException($"The remote certificate does not match the host name or is not signed by an authority in {authority}."));
     }

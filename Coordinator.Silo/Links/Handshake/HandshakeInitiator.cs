@@ -41,7 +41,7 @@ internal sealed class HandshakeInitiator(LinkContext context, LinkPeer peer)
 
     // Resolved addresses are kept across connection attempts. If a slow DNS lookup makes one attempt time out, the next
     // attempt can use its result.
-    private readonly HostAddresses _addresses = new(peer.Address.IdnHost);
+    private readonly HostAddressResolver _addresses = new(peer.Address.IdnHost);
     private EndPoint? _connected;
 
     public async Task<ConnectOutcome> DialAsync(CancellationToken stopping)

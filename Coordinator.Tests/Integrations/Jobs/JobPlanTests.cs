@@ -28,7 +28,7 @@ public sealed class JobPlanTests
     // An instance whose clock is behind sees that a later run has already started.
     [InlineData("02:00", "01:59", MissedRuns.RunOnce, null, "03:00")]
     public void Missed_runs_follow_the_missed_run_policy(string dueAfter, string now, MissedRuns missed, string? due, string at) =>
-        Check(Next(now, new JobView { DueAfter = At(dueAfter) }, missed), due, at);
+        Check(Next(now, new ClusterJobState { DueAfter = At(dueAfter) }, missed), due, at);
 
     [Theory]
     // The run for 01:00 ended at 03:20, so 02:00 and 03:00 became due while it was running.
@@ -43,12 +43,12 @@ public sealed class JobPlanTests
     [InlineData(Overlap.Skip, MissedRuns.RunOnce, "04:00", "04:00", "04:00")]
     public void Runs_that_became_due_during_another_run_follow_the_overlap_policy(
         Overlap overlap, MissedRuns missed, string now, string? due, string at) =>
-        Check(Next(now, new JobView { DueAfter = At("01:00"), FreeSince = At("03:20") }, missed, overlap), due, at);
+        Check(Next(now, new ClusterJobState { DueAfter = At("01:00"), FreeSince = At("03:20") }, missed, overlap), due, at);
 
     [Fact]
     public void No_run_is_planned_for_a_running_job_or_a_paused_job_or_a_replaced_schedule()
     {
-        JobView job = new() { DueAfter = At("01:00") };
+        ClusterJobState job = new() { DueAfter = At("01:00") };
         Assert.Equal(JobStep.None, Next("04:30", job with { IsRunning = true }));
         Assert.Equal(JobStep.None, Next("04:30", job with { IsInForce = false }));
         Assert.Equal(JobStep.None, Next("04:30", job with { IsPaused = true }));
@@ -64,7 +64,7 @@ public sealed class JobPlanTests
     [InlineData("02:00", MissedRuns.RunAll, "01:00", "02:00", 2)]
     public void A_retry_starts_at_its_retry_time_and_before_the_next_run(string now, MissedRuns missed, string? due, string at, int attempt)
     {
-        JobView job = new() { DueAfter = At("01:00"), FreeSince = At("01:10"), Waiting = [new WaitingAttempt(At("01:00"), 2, At("01:40"), false)] };
+        ClusterJobState job = new() { DueAfter = At("01:00"), FreeSince = At("01:10"), Waiting = [new WaitingAttempt(At("01:00"), 2, At("01:40"), false)] };
         JobStep step = Next(now, job, missed);
         Check(step, due, at);
         Assert.Equal(attempt, step.Attempt);
@@ -73,7 +73,7 @@ public sealed class JobPlanTests
     [Fact]
     public void With_RunAll_the_next_run_waits_for_a_pending_retry()
     {
-        JobView job = new() { DueAfter = At("01:00"), Waiting = [new WaitingAttempt(At("01:00"), 2, At("02:10"), false)] };
+        ClusterJobState job = new() { DueAfter = At("01:00"), Waiting = [new WaitingAttempt(At("01:00"), 2, At("02:10"), false)] };
         Check(Next("02:00", job, MissedRuns.RunAll), null, "02:10");
         Check(Next("02:00", job), "02:00", "02:00");
     }
@@ -81,16 +81,16 @@ public sealed class JobPlanTests
     [Fact]
     public void A_manually_requested_run_starts_immediately_even_if_the_job_is_paused()
     {
-        JobView job = new() { DueAfter = At("01:00"), Waiting = [new WaitingAttempt(At("03:10"), 1, At("03:10"), true)] };
+        ClusterJobState job = new() { DueAfter = At("01:00"), Waiting = [new WaitingAttempt(At("03:10"), 1, At("03:10"), true)] };
         Check(Next("03:10", job), "03:10", "03:10");
         Check(Next("03:10", job with { IsPaused = true }), "03:10", "03:10");
-        Check(Next("03:10", job with { Waiting = [job.Waiting[0] with { IsAskedFor = false }], IsPaused = true }), null, null);
+        Check(Next("03:10", job with { Waiting = [job.Waiting[0] with { IsManual = false }], IsPaused = true }), null, null);
     }
 
     [Fact]
     public void With_RunAll_a_manually_requested_run_comes_after_all_missed_runs()
     {
-        JobView job = new() { DueAfter = At("01:00"), Waiting = [new WaitingAttempt(At("03:10"), 1, At("03:10"), true)] };
+        ClusterJobState job = new() { DueAfter = At("01:00"), Waiting = [new WaitingAttempt(At("03:10"), 1, At("03:10"), true)] };
         Check(Next("03:10", job, MissedRuns.RunAll), "02:00", "03:10");
         Check(Next("03:10", job with { DueAfter = At("02:00") }, MissedRuns.RunAll), "03:00", "03:10");
         Check(Next("03:10", job with { DueAfter = At("03:00") }, MissedRuns.RunAll), "03:10", "03:10");
@@ -103,9 +103,9 @@ public sealed class JobPlanTests
     public void A_new_schedule_applies_only_to_times_after_the_change(string schedule, string zone, string next)
     {
         // The run for 02:00 succeeded, and the schedule changes at 14:30.
-        JobView job = new() { DueAfter = At("02:00"), InForceSince = At("14:30"), Earlier = [Period("0 2 * * *", "00:00", "14:30")] };
+        ClusterJobState job = new() { DueAfter = At("02:00"), InForceSince = At("14:30"), Earlier = [Period("0 2 * * *", "00:00", "14:30")] };
         foreach (MissedRuns missed in Enum.GetValues<MissedRuns>())
-            Check(JobPlan.Next(JobSchedule.Parse(schedule, zone, "x"), new PlanRules(missed, default), job, At("14:30")), null, next);
+            Check(JobPlan.Next(JobSchedule.Parse(schedule, zone, "x"), new JobPlanRules(missed, default), job, At("14:30")), null, next);
     }
 
     [Theory]
@@ -117,7 +117,7 @@ public sealed class JobPlanTests
     [InlineData(MissedRuns.RunAll, "04:10", null)]
     public void Runs_that_an_earlier_schedule_missed_follow_the_missed_run_policy(MissedRuns missed, string dueAfter, string? due)
     {
-        JobView job = new() { DueAfter = At(dueAfter), InForceSince = At("04:30"), Earlier = [Period("10 * * * *", "00:00", "04:30")] };
+        ClusterJobState job = new() { DueAfter = At(dueAfter), InForceSince = At("04:30"), Earlier = [Period("10 * * * *", "00:00", "04:30")] };
         Check(Next("04:40", job, missed), due, due is null ? "05:00" : "04:40");
     }
 
@@ -126,7 +126,7 @@ public sealed class JobPlanTests
     [InlineData(MissedRuns.RunAll)]
     public void A_rerun_that_waits_for_its_retry_does_not_delay_the_schedule(MissedRuns missed)
     {
-        JobView job = new() { DueAfter = At("03:00"), Waiting = [new WaitingAttempt(At("01:00"), 3, At("04:20"), IsAskedFor: true, IsRerun: true)] };
+        ClusterJobState job = new() { DueAfter = At("03:00"), Waiting = [new WaitingAttempt(At("01:00"), 3, At("04:20"), IsManual: true, IsRerun: true)] };
         Check(Next("03:30", job, missed), null, "04:00");
         Check(Next("04:00", job, missed), "04:00", "04:00");
         Check(Next("04:20", job with { DueAfter = At("04:00") }, missed), "01:00", "04:20");
@@ -147,12 +147,12 @@ public sealed class JobPlanTests
     [Fact]
     public void Each_run_reports_when_the_next_run_is_due()
     {
-        Assert.Equal(At("05:00"), Next("04:30", new JobView { DueAfter = At("01:00") }).NextDue);
-        Assert.Equal(At("05:00"), Next("04:30", new JobView { DueAfter = At("01:00") }, MissedRuns.RunAll).NextDue);
+        Assert.Equal(At("05:00"), Next("04:30", new ClusterJobState { DueAfter = At("01:00") }).NextDue);
+        Assert.Equal(At("05:00"), Next("04:30", new ClusterJobState { DueAfter = At("01:00") }, MissedRuns.RunAll).NextDue);
     }
 
-    private static JobStep Next(string now, JobView job, MissedRuns missed = default, Overlap overlap = default) =>
-        JobPlan.Next(JobSchedule.Parse("0 * * * *", "UTC", "x"), new PlanRules(missed, overlap), job, At(now));
+    private static JobStep Next(string now, ClusterJobState job, MissedRuns missed = default, Overlap overlap = default) =>
+        JobPlan.Next(JobSchedule.Parse("0 * * * *", "UTC", "x"), new JobPlanRules(missed, overlap), job, At(now));
 
     private static SchedulePeriod Period(string schedule, string since, string until) => new(JobSchedule.Parse(schedule, "UTC", "x"), At(since), At(until));
 

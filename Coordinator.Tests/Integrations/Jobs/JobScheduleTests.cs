@@ -124,7 +124,7 @@ public sealed class JobScheduleTests
     public void An_unambiguous_schedule_has_a_meaning_and_no_warning(string schedule, string zone, string text, string meaning)
     {
         JobSchedule parsed = JobSchedule.Parse(schedule, zone, "x");
-        Assert.Equal((text, meaning, null), (parsed.Text, parsed.Meaning, parsed.Warning));
+        Assert.Equal((text, meaning, null), (parsed.Text, parsed.Description, parsed.Warning));
     }
 
     /// <summary>March 1, 2026 is a Sunday.</summary>

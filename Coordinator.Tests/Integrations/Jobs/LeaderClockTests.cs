@@ -21,7 +21,7 @@ public sealed class LeaderClockTests
     [InlineData(-120)]
     public void Clock_skew_causes_little_delay_and_few_rejections(int aheadSeconds)
     {
-        LeaderClock clock = new();
+        LeaderClockOffset clock = new();
         TimeSpan ahead = TimeSpan.FromSeconds(aheadSeconds);
         DateTimeOffset own = Start;
         for (int run = 1; run <= 100; run++)
@@ -47,7 +47,7 @@ public sealed class LeaderClockTests
     [Fact]
     public void The_learned_clock_offset_is_discarded_after_a_clock_correction_or_after_some_time()
     {
-        LeaderClock clock = new();
+        LeaderClockOffset clock = new();
         clock.NotDueYet(Start, Start.AddMinutes(2));
         Assert.True(clock.Of(Start.AddMinutes(3)) < Start.AddMinutes(1));
         // The instance's clock has been corrected. The instance detects the correction when it sees the start time of

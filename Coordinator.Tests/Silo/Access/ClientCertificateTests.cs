@@ -81,7 +81,7 @@ public sealed class ClientCertificateTests : IAsyncLifetime
         {
             SslOptions = new SslClientAuthenticationOptions
             {
-                RemoteCertificateValidationCallback = SiloTrust.Of(
+                RemoteCertificateValidationCallback = ServerCertificateValidator.Of(
                     new CoordinatorClientOptions { CertificateAuthority = Path.Combine(_folder, "silos", CertificatesCommand.Authority) }),
                 ClientCertificateContext = certificate is null ? null : SslStreamCertificateContext.Create(certificate, null, offline: true),
             },

@@ -132,14 +132,14 @@ public sealed class CertificateTests : IDisposable
         CoordinatorClientOptions options = new() { CertificateAuthority = Authority };
         using SocketsHttpHandler dialer = new();
         OutgoingTlsOptions.Trust(dialer, Authority);
-        using HttpClient link = new(dialer), client = SiloHttp.Open(options);
+        using HttpClient link = new(dialer), client = ServerHttpClientFactory.Open(options);
         Uri live = new(server.Address, "/health/live");
 
         Assert.Equal("{\"status\":\"live\"}\n", await link.GetStringAsync(live));
         Assert.Equal("{\"status\":\"live\"}\n", await client.GetStringAsync(live));
         // The WebSocket client also trusts the certificate. Its request fails only because the server does not serve
         // any Raft group yet.
-        SocketDialer sockets = new(options, new ConnectionAttemptState(), TimeSpan.FromSeconds(30), stalled: () => { }, wake: () => { });
+        SocketConnector sockets = new(options, new ConnectionAttemptState(), TimeSpan.FromSeconds(30), stalled: () => { }, wake: () => { });
         Assert.Throws<WebSocketException>(() => sockets.Open(new UriBuilder(live) { Scheme = "wss" }.Uri, CancellationToken.None));
         Assert.False(unresponsive.Pending());
     }
@@ -276,7 +276,8 @@ public sealed class CertificateTests : IDisposable
     {
         await CreateAsync();
         await using WebServer server = await StartAsync(Silo);
-        SocketDialer dialer = new(new CoordinatorClientOptions(), new ConnectionAttemptState(), TimeSpan.FromSeconds(30), stalled: () => { }, wake: () => { });
+        SocketConnector dialer = new(
+            new CoordinatorClientOptions(), new ConnectionAttemptState(), TimeSpan.FromSeconds(30), stalled: () => { }, wake: () => { });
         Uri uri = new UriBuilder(server.Address) { Scheme = scheme }.Uri;
 
         Exception rejected = Assert.ThrowsAny<Exception>(() => dialer.Open(uri, CancellationToken.None));
@@ -327,7 +328,7 @@ public sealed class CertificateTests : IDisposable
     /// <summary>Creates an HTTP client that validates certificates in the same way as the .NET client.</summary>
     private static HttpClient ClientOf(CoordinatorClientOptions options, WebServer server) => new(new SocketsHttpHandler
     {
-        SslOptions = new SslClientAuthenticationOptions { RemoteCertificateValidationCallback = SiloTrust.Of(options) },
+        SslOptions = new SslClientAuthenticationOptions { RemoteCertificateValidationCallback = ServerCertificateValidator.Of(options) },
     })
     {
         BaseAddress = server.Address,

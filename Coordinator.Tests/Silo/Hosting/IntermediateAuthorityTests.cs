@@ -91,7 +91,8 @@ public sealed class IntermediateAuthorityTests : IDisposable
         using X509Chain received = new();
         foreach (SignedCertificate one in sent)
             received.ChainPolicy.ExtraStore.Add(one.Certificate);
-        return SiloTrust.OfAuthority(Write("ca.pem", authorities))(this, shown.Certificate, received, SslPolicyErrors.RemoteCertificateChainErrors);
+        return ServerCertificateValidator.OfAuthority(Write("ca.pem", authorities))(
+            this, shown.Certificate, received, SslPolicyErrors.RemoteCertificateChainErrors);
     }
 
     /// <summary>

@@ -62,7 +62,7 @@ public sealed class AuditedActionTests
         await using StateGateway group = new();
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group);
         const string Name = "coordctl jürgen@pc-100%41/7";
-        using SiloApi coordctl = new(new CoordinatorClientOptions { Endpoints = [silo.Address.ToString()], ClientName = Name });
+        using ServerHttpApi coordctl = new(new CoordinatorClientOptions { Endpoints = [silo.Address.ToString()], ClientName = Name });
 
         await coordctl.RequestAsync(
             HttpMethod.Post, "/v1/groups/0/end-hold-back", new JsonObject { ["formerHoldersStopped"] = true }, isRepeatable: true, default);

@@ -32,7 +32,7 @@ public sealed class MemoryChannelTests
     {
         using MemoryChannel channel = new();
         using CancellationTokenSource canceled = new();
-        Task<ChannelRead> receiving = channel.ReceiveAsync(new byte[1], canceled.Token).AsTask();
+        Task<ChannelReadResult> receiving = channel.ReceiveAsync(new byte[1], canceled.Token).AsTask();
         await channel.OtherEnd.SendAsync(new byte[2], CancellationToken.None);
         Assert.Equal(ErrorCode.RequestTooLarge, (await receiving).Error);
 

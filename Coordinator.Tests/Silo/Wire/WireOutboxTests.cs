@@ -83,6 +83,6 @@ public sealed class WireOutboxTests
 
         public ValueTask CloseAsync(WebSocketCloseStatus status, CancellationToken cancellationToken) => throw new NotSupportedException();
 
-        public ValueTask<ChannelRead> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken) => throw new NotSupportedException();
+        public ValueTask<ChannelReadResult> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken) => throw new NotSupportedException();
     }
 }

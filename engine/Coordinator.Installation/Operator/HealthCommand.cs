@@ -26,7 +26,7 @@ internal static class HealthCommand
             ? (SiloUrl.Parse(url), SiloUrl.TrustOfEnvironment())
             : OwnSilo(options);
         using SocketsHttpHandler handler = new() { UseProxy = false };
-        SiloTrust.Use(handler.SslOptions, trust);
+        ServerCertificateValidator.Use(handler.SslOptions, trust);
         using HttpClient http = new(handler) { Timeout = WaitTimeout };
         Uri asked = new(silo, $"/health/{question}");
         try
@@ -61,6 +61,6 @@ internal static class HealthCommand
             + $"variable Coordinator__DataFolder, or specify the server with --url.");
         return (
             ListenAddress.ReachableFromHere(address),
-            fingerprint is null ? null : SiloTrust.Of(new CoordinatorClientOptions { CertificateFingerprint = fingerprint }));
+            fingerprint is null ? null : ServerCertificateValidator.Of(new CoordinatorClientOptions { CertificateFingerprint = fingerprint }));
     }
 }

@@ -22,7 +22,7 @@ internal static class SiloUrl
     {
         try
         {
-            return SiloTrust.Of(ClientEnvironment.Read());
+            return ServerCertificateValidator.Of(ClientEnvironment.Read());
         }
         catch (IOException e)
         {

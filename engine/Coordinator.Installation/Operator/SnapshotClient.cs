@@ -24,7 +24,7 @@ internal sealed class SnapshotClient : IDisposable
         _silo = SiloUrl.Parse(url);
         try
         {
-            _http = SiloHttp.Open(options);
+            _http = ServerHttpClientFactory.Open(options);
         }
         catch (Exception e) when (e is IOException or ArgumentException)
         {

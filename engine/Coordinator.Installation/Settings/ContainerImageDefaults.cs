@@ -35,14 +35,14 @@ internal sealed class ContainerImageDefaults
         string givenFolder = GetExplicit(given, "DataFolder");
         bool hasFolder = givenFolder.Length > 0;
         _folder = hasFolder
-            ? SettingText.ResolvePath(givenFolder, out _)
+            ? SettingValueNormalizer.ResolvePath(givenFolder, out _)
             : DataFolder.InContainer(image[$"{Always}:DataFolder"]!, programFolder);
         ContainerVolumeCheck.Check(_folder);
 
         // The marker file records how the volume was initialized. If a power failure has emptied the file, treat the
         // volume as new, because that selects the secure defaults.
         bool isFormer = File.Exists(Note) ? File.ReadAllText(Note).Trim() == FormerVolume : FolderLock.WasTaken(_folder);
-        bool? isOpen = bool.TryParse(SettingText.Clean(GetExplicit(given, "AllowInsecure")), out bool value) ? value : null;
+        bool? isOpen = bool.TryParse(SettingValueNormalizer.Clean(GetExplicit(given, "AllowInsecure")), out bool value) ? value : null;
         bool hasDatabase = !string.IsNullOrWhiteSpace(given.GetConnectionString(StorageOptions.SectionName));
         string? section = hasDatabase && (hasFolder || !isFormer) ? null : isOpen ?? isFormer ? FormerVolume : NewVolume;
         _toNote = isFormer && isOpen != false ? FormerVolume : NewVolume;

@@ -54,12 +54,12 @@ internal static class SiloConfiguration
 
     private static string FindFile(string text)
     {
-        if (SettingText.Clean(text).Length == 0)
+        if (SettingValueNormalizer.Clean(text).Length == 0)
             throw new StartupException(ExitCode.BadOptions, "--config requires the path of a file.");
-        string path = SettingText.ResolvePath(text, out string? literalPath);
+        string path = SettingValueNormalizer.ResolvePath(text, out string? literalPath);
         return literalPath ?? (File.Exists(path)
             ? path
-            : throw new StartupException(ExitCode.BadOptions, $"The --config file {SettingText.Printable(path)} does not exist."));
+            : throw new StartupException(ExitCode.BadOptions, $"The --config file {SettingValueNormalizer.Printable(path)} does not exist."));
     }
 
     /// <summary>

@@ -41,7 +41,7 @@ internal static class StorageOptionsReader
 
     private static string? ReadConnectionString(IConfiguration configuration, SettingReader settings)
     {
-        string text = SettingText.Clean(configuration.GetConnectionString(StorageOptions.SectionName) ?? "");
+        string text = SettingValueNormalizer.Clean(configuration.GetConnectionString(StorageOptions.SectionName) ?? "");
         if (text.Length == 0)
         {
             return null;

@@ -37,7 +37,7 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     private readonly ConcurrentDictionary<ByteString, Entry> _found = new();
     private readonly ConcurrentDictionary<ByteString, long> _missedAt = new();
     private readonly InvalidTokenThrottle _wrong = new(time);
-    private long _heardAt;
+    private long _lastReceivedAt;
 
     public static string NewToken() => Prefix + Convert.ToBase64String(RandomNumberGenerator.GetBytes(SecretBytes))
         .TrimEnd('=').Replace('+', '-').Replace('/', '_');
@@ -84,12 +84,12 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
         {
             // Tokens cannot be revoked while the Raft group is unavailable. A token that was valid shortly before the
             // group stopped responding therefore stays valid.
-            if (known is null || time.GetElapsedTime(known.ConfirmedAt, Interlocked.Read(ref _heardAt)) > MaxCacheAge)
+            if (known is null || time.GetElapsedTime(known.ConfirmedAt, Interlocked.Read(ref _lastReceivedAt)) > MaxCacheAge)
                 return (null, response.Error);
             _found[hash] = known with { At = now };
             return (Unexpired(known.Token), ErrorCode.Ok);
         }
-        Interlocked.Exchange(ref _heardAt, now);
+        Interlocked.Exchange(ref _lastReceivedAt, now);
         if (response.AccessTokens.Count == 0)
         {
             _found.TryRemove(hash, out _);

@@ -30,7 +30,7 @@ internal static class ListeningSocket
         Socket socket = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
         if (socket.ProtocolType != ProtocolType.Tcp)
             return socket;
-        UnsentBytes.Limit(socket);
+        SendBufferLimit.Limit(socket);
         socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
         try
         {

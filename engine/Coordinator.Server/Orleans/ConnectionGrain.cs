@@ -45,7 +45,7 @@ internal sealed class ConnectionGrain(
     private readonly CancellationTokenSource _stopping =
         CancellationTokenSource.CreateLinkedTokenSource(ending.Token);
     private Task? _running;
-    private Task<ChannelRead>? _receiving;
+    private Task<ChannelReadResult>? _receiving;
     private ITimer? _watch;
     private long _sent;
     private long _received;
@@ -85,11 +85,11 @@ internal sealed class ConnectionGrain(
         {
             // Do not cancel this read when the silo stops. The client must still receive the goodbye message that the
             // connection sends before it closes.
-            Task<ChannelRead> receiving = _receiving ??= _channel.ReceiveAsync(_message, CancellationToken.None).AsTask();
+            Task<ChannelReadResult> receiving = _receiving ??= _channel.ReceiveAsync(_message, CancellationToken.None).AsTask();
             // After a timeout, the next poll continues the same read.
             if (!await WaitAsync(receiving))
                 return null;
-            ChannelRead read = await receiving;
+            ChannelReadResult read = await receiving;
             _receiving = null;
             _received++;
             return _message[..Math.Max(0, read.Length)];

@@ -36,7 +36,7 @@ public static class CoordinatorSiloBuilderExtensions
         builder.Services.AddSingleton(options).AddInterfaces();
         if (builder.Services.All(service => service.ServiceType != typeof(CoordinatorClient)))
         {
-            builder.Services.AddSingleton<SiloClientMarker>();
+            builder.Services.AddSingleton<SiloHostedClientMarker>();
             builder.Services.AddSingleton(services => services.GetRequiredService<IClusterClient>().GetCoordinator());
         }
         return options.OwnsMembership ? AddGrains(builder, options.Tables, options.Membership) : AddToApplication(builder, bypassesFilters: false);
@@ -49,14 +49,14 @@ public static class CoordinatorSiloBuilderExtensions
         SharedClientOptions.AddTo(builder.Services);
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SecretPrefixLifecycle>();
         if (bypassesFilters)
-            TransportCalls.BypassFilters(builder.Services);
+            TransportCallFilterBypass.BypassFilters(builder.Services);
         return AddGrains(builder, tables: null, membership: null);
     }
 
     private static ISiloBuilder AddGrains(ISiloBuilder builder, NpgsqlDataSource? tables, MembershipStore? membership)
     {
-        builder.Services.AddSingleton<ITypeConverter, MovedTypes>();
-        builder.Services.PostConfigureAll<OrleansJsonSerializerOptions>(FormerTypeNames.Write);
+        builder.Services.AddSingleton<ITypeConverter, LegacyTypeNameResolver>();
+        builder.Services.PostConfigureAll<OrleansJsonSerializerOptions>(LegacyTypeNameWriter.Write);
         builder.Services.PostConfigureAll<SystemTextJsonGrainStorageSerializerOptions>(
             json => json.JsonSerializerOptions.Converters.Add(new FencedStateJsonConverter()));
         builder.Services.AddSingleton<SiloStoppingSignal>();

@@ -89,7 +89,7 @@ internal sealed class InstanceReportHandler(
     {
         QueryAnswer response = await RequestAsync(query);
         if (response.Error is not (ErrorCode.Ok or ErrorCode.PermissionDenied or ErrorCode.Unauthenticated))
-            throw Rejection.Of(response.Error, response.Message);
+            throw ErrorMapper.Of(response.Error, response.Message);
         rejections?.Note(caller, ClusterRequest.RequestOneofCase.ReportInstance, response.Error);
         return response.Error == ErrorCode.Ok;
     }

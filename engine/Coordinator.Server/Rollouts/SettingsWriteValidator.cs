@@ -131,7 +131,7 @@ internal static class SettingsWriteValidator
     {
         TimeSpan left = WaitTimeout - Stopwatch.GetElapsedTime(began);
         if (!await Turns.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, abandoned))
-            throw Rejection.Of(ErrorCode.ReleaseNotChecked, "Too many changes are being validated at the same time. Nothing was changed.");
+            throw ErrorMapper.Of(ErrorCode.ReleaseNotChecked, "Too many changes are being validated at the same time. Nothing was changed.");
         try
         {
             return await new RolloutWorkflow(new GatewayRolloutStore(gateway, FailedRolloutCanceler.Cluster), TimeProvider.System)
@@ -155,7 +155,7 @@ internal static class SettingsWriteValidator
             if (response.Error is ErrorCode.PermissionDenied or ErrorCode.Unauthenticated)
                 return false;
             if (response.Error != ErrorCode.Ok)
-                throw Rejection.Of(response.Error, response.Message);
+                throw ErrorMapper.Of(response.Error, response.Message);
         }
         return true;
     }
@@ -210,7 +210,7 @@ internal static class SettingsWriteValidator
             {
                 page = await group.QueryAsync(new Query { Identity = FailedRolloutCanceler.Cluster.Identity, ListConfig = list.Clone() }, abandoned);
                 if (page.Error != ErrorCode.Ok)
-                    throw Rejection.Of(page.Error, page.Message);
+                    throw ErrorMapper.Of(page.Error, page.Message);
                 changes.AddRange(page.Entries.Select(entry => new RolloutChange(entry.Key, 0, null, null)));
                 list.AfterKey = page.Entries.LastOrDefault()?.Key ?? "";
             }

@@ -36,11 +36,11 @@ internal static class ProcessExitWatcher
 
     private static bool TryStart()
     {
-        if (LivenessFolder.Shared is not { } folder || CreateInstance(LinuxFiles.CloseOnExec) is not (>= 0 and var instance))
+        if (LivenessFolder.Shared is not { } folder || CreateInstance(LinuxFileInterop.CloseOnExec) is not (>= 0 and var instance))
             return false;
         if (!TryWatch(instance, folder))
         {
-            _ = LinuxFiles.Close(instance);
+            _ = LinuxFileInterop.Close(instance);
             return false;
         }
         new Thread(() => Run(instance, folder)) { IsBackground = true, Name = "Coordinator exits" }.UnsafeStart();
@@ -67,7 +67,7 @@ internal static class ProcessExitWatcher
                 _next = new(TaskCreationOptions.RunContinuationsAsynchronously);
             }
         }
-        _ = LinuxFiles.Close(instance);
+        _ = LinuxFileInterop.Close(instance);
         lock (Gate)
             _isWatching = false;
     }

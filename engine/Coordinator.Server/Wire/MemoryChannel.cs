@@ -28,7 +28,8 @@ internal sealed class MemoryChannel : IMessageChannel
 
     public ValueTask SendAsync(ReadOnlyMemory<byte> message, CancellationToken cancellationToken) => _outgoing.SendAsync(message.Span, cancellationToken);
 
-    public ValueTask<ChannelRead> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken) => _incoming.ReceiveAsync(buffer, cancellationToken);
+    public ValueTask<ChannelReadResult> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken) =>
+        _incoming.ReceiveAsync(buffer, cancellationToken);
 
     public ValueTask CloseAsync(WebSocketCloseStatus status, CancellationToken cancellationToken)
     {
@@ -56,7 +57,7 @@ internal sealed class MemoryChannel : IMessageChannel
         public ValueTask SendAsync(ReadOnlySpan<byte> message, CancellationToken cancellationToken)
         {
             Waiter receiver;
-            ChannelRead read;
+            ChannelReadResult read;
             lock (_gate)
             {
                 if (_hasEnded)
@@ -66,13 +67,13 @@ internal sealed class MemoryChannel : IMessageChannel
                     _unread.Enqueue(message.ToArray());
                     return _unread.Count <= MaxUnread ? default : new ValueTask((_sender ??= new Waiter(cancellationToken)).Task);
                 }
-                (receiver, _receiver, read) = (_receiver, null, ChannelRead.Copy(message, _buffer));
+                (receiver, _receiver, read) = (_receiver, null, ChannelReadResult.Copy(message, _buffer));
             }
             receiver.Complete(read);
             return default;
         }
 
-        public ValueTask<ChannelRead> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken)
+        public ValueTask<ChannelReadResult> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken)
         {
             lock (_gate)
             {
@@ -80,10 +81,10 @@ internal sealed class MemoryChannel : IMessageChannel
                 {
                     _sender?.Complete(default);
                     _sender = null;
-                    return new(ChannelRead.Copy(message, buffer));
+                    return new(ChannelReadResult.Copy(message, buffer));
                 }
                 if (_hasEnded)
-                    return new(ChannelRead.Closed);
+                    return new(ChannelReadResult.Closed);
                 (_buffer, _receiver) = (buffer, new Waiter(cancellationToken));
                 return new(_receiver.Task);
             }
@@ -95,12 +96,12 @@ internal sealed class MemoryChannel : IMessageChannel
             {
                 _hasEnded = true;
                 _sender?.Complete(default);
-                _receiver?.Complete(ChannelRead.Closed);
+                _receiver?.Complete(ChannelReadResult.Closed);
             }
         }
     }
 
-    private sealed class Waiter : TaskCompletionSource<ChannelRead>
+    private sealed class Waiter : TaskCompletionSource<ChannelReadResult>
     {
         private readonly CancellationTokenRegistration _registration;
 
@@ -108,7 +109,7 @@ internal sealed class MemoryChannel : IMessageChannel
             : base(TaskCreationOptions.RunContinuationsAsynchronously) =>
             _registration = cancellationToken.UnsafeRegister(static (waiter, token) => ((Waiter)waiter!).TrySetCanceled(token), this);
 
-        public void Complete(ChannelRead read)
+        public void Complete(ChannelReadResult read)
         {
             _registration.Unregister();
             TrySetResult(read);

@@ -17,7 +17,7 @@ internal sealed class WireReader(IMessageChannel channel)
     /// <param name="deadline">Aborts the connection when canceled.</param>
     public async ValueTask<WireReadResult> ReadAsync(List<ClientFrame> frames, CancellationToken deadline)
     {
-        ChannelRead read = await channel.ReceiveAsync(_message, deadline);
+        ChannelReadResult read = await channel.ReceiveAsync(_message, deadline);
         if (read.IsClosed)
             return new WireReadResult.Closed();
         if (read.IsInvalid)

@@ -81,7 +81,7 @@ internal sealed class ImportPlan
     {
         ImportPlan plan = new(prefix, present, deletesOthers);
         // With deletion, the variables are all the settings, so a stored list can be replaced and remain a list.
-        if (deletesOthers && settings is EnvSettings variables)
+        if (deletesOthers && settings is EnvFileSettings variables)
             settings = variables.WithLists(plan._inEffect.Value.IsWhole);
         foreach (Setting setting in settings)
         {
@@ -149,7 +149,7 @@ internal sealed class ImportPlan
     {
         string path = SettingPath.Of(setting.Path);
         ConfigEntry? present = _keys.GetValueOrDefault(path)?[^1];
-        JsonNode? value = setting.IsJson ? JsonText.ToNode(setting) : null;
+        JsonNode? value = setting.IsJson ? JsonSettingsFormat.ToNode(setting) : null;
         if (value is JsonArray)
         {
             if (!_deletesOthers && IsInEffect(path, setting.Value))
@@ -181,7 +181,7 @@ internal sealed class ImportPlan
                     _unchanged.Add(present!);
                     return;
                 }
-                setting = setting with { Value = JsonText.ToText(merged) };
+                setting = setting with { Value = JsonSettingsFormat.ToText(merged) };
             }
         }
         else if (present is null && !_deletesOthers && IsItemInEffect(path, setting))
@@ -240,11 +240,11 @@ internal sealed class ImportPlan
             foreach (ConfigEntry entry in _keys.GetValueOrDefault(parent)?.Where(entry => !_deleted.Contains(entry.Key)) ?? [])
             {
                 JsonObject? document = _written.TryGetValue(entry.Key, out Setting? written)
-                    ? JsonText.ToNode(written) as JsonObject
+                    ? JsonSettingsFormat.ToNode(written) as JsonObject
                     : SettingsTransferExtensions.ToObject(entry);
                 if (document is null || !SettingsDocument.RemoveSwitches(document, parent, flags))
                     continue;
-                _written[entry.Key] = new Setting(parent, JsonText.ToText(document), IsJson: true);
+                _written[entry.Key] = new Setting(parent, JsonSettingsFormat.ToText(document), IsJson: true);
                 _unchanged.Add(entry);
             }
         }

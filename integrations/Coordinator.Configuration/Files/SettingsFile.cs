@@ -24,7 +24,7 @@ public static class SettingsFile
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(file);
         using FileStream input = File.OpenRead(file);
-        return Parse(SettingsInput.Read(input, file), Path.GetFileName(file));
+        return Parse(SettingsFileLoader.Read(input, file), Path.GetFileName(file));
     }
 
     /// <summary>Parses the content of a settings file in the same way as <see cref="Read"/>.</summary>
@@ -45,14 +45,14 @@ public static class SettingsFile
         try
         {
             if (FormatOf(name, text) == SettingsFormat.Json)
-                return JsonText.Parse(text);
-            IReadOnlyList<Setting> variables = EnvText.Parse(text);
-            AzureExport.RejectReferences(variables);
+                return JsonSettingsFormat.Parse(text);
+            IReadOnlyList<Setting> variables = EnvFileFormat.Parse(text);
+            AzureExportReader.RejectReferences(variables);
             return variables;
         }
         catch (JsonException e)
         {
-            throw new FormatException($"{title} cannot be parsed. {JsonText.Describe(e, text)}", e);
+            throw new FormatException($"{title} cannot be parsed. {JsonSettingsFormat.Describe(e, text)}", e);
         }
         catch (FormatException e)
         {
@@ -73,8 +73,8 @@ public static class SettingsFile
         ArgumentNullException.ThrowIfNull(settings);
         return format switch
         {
-            SettingsFormat.Json => JsonText.Format(settings),
-            SettingsFormat.Env => EnvText.Format(settings),
+            SettingsFormat.Json => JsonSettingsFormat.Format(settings),
+            SettingsFormat.Env => EnvFileFormat.Format(settings),
             _ => throw new ArgumentOutOfRangeException(nameof(format), format, "The settings format is not supported."),
         };
     }

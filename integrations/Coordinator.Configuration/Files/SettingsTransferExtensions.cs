@@ -53,8 +53,8 @@ public static class SettingsTransferExtensions
     {
         try
         {
-            IReadOnlyList<Setting> prepared = JsonText.Unique([.. settings.SelectMany(JsonText.Spread)]);
-            return settings as EnvSettings ?? prepared;
+            IReadOnlyList<Setting> prepared = JsonSettingsFormat.Unique([.. settings.SelectMany(JsonSettingsFormat.Spread)]);
+            return settings as EnvFileSettings ?? prepared;
         }
         catch (Exception e) when (e is FormatException or JsonException)
         {
@@ -125,7 +125,7 @@ public static class SettingsTransferExtensions
                 leaveOut(e.Message);
             }
         }
-        return [.. JsonText.ParseAppSettings(tree.ToJson().ToJsonString()).OrderBy(setting => setting.Path, StringComparer.OrdinalIgnoreCase)];
+        return [.. JsonSettingsFormat.ParseAppSettings(tree.ToJson().ToJsonString()).OrderBy(setting => setting.Path, StringComparer.OrdinalIgnoreCase)];
     }
 
     internal static Step ToStep(string key, Setting setting) => ToStored(setting) is { IsJson: true } json
@@ -152,7 +152,7 @@ public static class SettingsTransferExtensions
     // Store text as a JSON string if it would otherwise be misread, for example as a JSON object.
     private static Setting ToStored(Setting setting) => setting.IsJson || StoredSetting.IsPlain(setting.Value)
         ? setting
-        : setting with { Value = JsonText.Quote(setting.Value), IsJson = true };
+        : setting with { Value = JsonSettingsFormat.Quote(setting.Value), IsJson = true };
 
     private static JsonNode? ToNode(ConfigEntry entry)
     {
@@ -163,7 +163,7 @@ public static class SettingsTransferExtensions
             return JsonValue.Create(TextDecoder.WithoutLineEnd(text));
         try
         {
-            return JsonText.ToNode(new Setting(entry.Key, text, IsJson: true));
+            return JsonSettingsFormat.ToNode(new Setting(entry.Key, text, IsJson: true));
         }
         catch (FormatException) when (!isDeclared)
         {

@@ -100,7 +100,7 @@ internal sealed class SettingsTree(bool listsByNumbers = false)
             if (parts.Length > 0)
                 return;
             if (_hasValue && value.ValueKind is not (JsonValueKind.Object or JsonValueKind.Array))
-                throw JsonText.Repeated(path);
+                throw JsonSettingsFormat.Repeated(path);
             (_value, _hasValue) = (JsonNode.Parse(JsonSerializer.Serialize(value)), true);
         }
 

@@ -17,7 +17,7 @@ internal static class ClusterChangeCheck
     /// The number of missing settings. It is 0 if the cluster is the same one, was restored from a backup of it, or has
     /// all the settings.
     /// </returns>
-    public static int Lacks(string clusterId, IEnumerable<ConfigEntry> known, ConfigSnapshot found)
+    public static int CountMissing(string clusterId, IEnumerable<ConfigEntry> known, ConfigSnapshot found)
     {
         if (clusterId.Length == 0 || found.ClusterId.Length == 0 || found.ClusterId == clusterId)
             return 0;

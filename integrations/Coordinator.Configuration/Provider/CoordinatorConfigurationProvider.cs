@@ -25,18 +25,18 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     private readonly StartupWaitBudget _timeout;
     private readonly string _endpoints;
 
-    private readonly OwnService? _own;
+    private readonly InApplicationCluster? _own;
     private readonly CoordinatorClientOptions _clientOptions;
     private readonly CoordinatorClient _client;
-    private readonly ApplicationLog _loggers;
+    private readonly DeferredLoggerFactory _loggers;
     private readonly ILogger _log;
-    private readonly HostObserver _host;
+    private readonly HostBuildObserver _host;
     private readonly SettingsTable _table;
-    private readonly SettingsCopy? _copy;
-    private readonly ChangeNotifier _application;
+    private readonly SettingsCacheFile? _copy;
+    private readonly SettingsChangeNotifier _application;
     private readonly InstanceRolloutDriver _rollouts;
     private readonly InstanceExitReporter _exit;
-    private readonly SettingsView _view;
+    private readonly ScopedSettingsView _view;
     private readonly CancellationTokenSource _stopping = new();
 
     // This lock is held while _table is changed or merged into the published settings.
@@ -52,27 +52,27 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     /// The cluster that is hosted inside this application, or null if the client connects to external servers.
     /// </param>
     public CoordinatorConfigurationProvider(
-        string prefix, CoordinatorConfigurationOptions options, CoordinatorClientOptions client, StartupWaitBudget timeout, OwnService? own = null)
+        string prefix, CoordinatorConfigurationOptions options, CoordinatorClientOptions client, StartupWaitBudget timeout, InApplicationCluster? own = null)
     {
         _own = own;
         _prefix = prefix;
         _options = options;
         _timeout = timeout;
-        _loggers = new ApplicationLog(options.LoggerFactory ?? client.LoggerFactory);
+        _loggers = new DeferredLoggerFactory(options.LoggerFactory ?? client.LoggerFactory);
         _log = _loggers.CreateLogger(SettingsLog.Category);
         client.LoggerFactory ??= _loggers;
         _endpoints = own is not null ? own.Name : client.Endpoints.Count > 0 ? string.Join(", ", client.Endpoints) : CoordinatorClientOptions.DefaultEndpoint;
         _clientOptions = client;
         _client = new CoordinatorClient(client);
         _table = new SettingsTable(prefix, _log);
-        _copy = options.CacheFile is null ? null : new SettingsCopy(options.CacheFile, prefix);
-        _application = new ChangeNotifier(Notify, _log);
+        _copy = options.CacheFile is null ? null : new SettingsCacheFile(options.CacheFile, prefix);
+        _application = new SettingsChangeNotifier(Notify, _log);
         _rollouts = new InstanceRolloutDriver(_client.Configuration, prefix, client.Labels, this, _log);
         _exit = new InstanceExitReporter(_rollouts, own, () => new CoordinatorClient(client));
         Data = new MergedSettings();
-        _view = new SettingsView(() => (MergedSettings)Data);
-        _host = new HostObserver(
-            this, services => HostHook.AddTo(services, _view, _rollouts.HasLabels ? _rollouts : null, this), Use,
+        _view = new ScopedSettingsView(() => (MergedSettings)Data);
+        _host = new HostBuildObserver(
+            this, services => HostIntegrationServices.AddTo(services, _view, _rollouts.HasLabels ? _rollouts : null, this), Use,
             e => SettingsLog.ReleasesNotRead(_log, prefix, e.Message));
     }
 
@@ -137,14 +137,14 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         long began = Stopwatch.GetTimestamp();
         // Use a separate client with a short request timeout, so that one unavailable server does not use up the whole
         // startup timeout.
-        _clientOptions.RequestTimeout = SettingsReader.RequestTimeout(timeout);
-        using ResumableOpen? stored = _own is null ? null : new ResumableOpen(_own.OpenStored);
+        _clientOptions.RequestTimeout = StartupSettingsReader.RequestTimeout(timeout);
+        using ResumableChannelOpener? stored = _own is null ? null : new ResumableChannelOpener(_own.OpenStored);
         if (stored is not null)
-            OwnService.Connect(_clientOptions, stored.OpenAsync);
+            InApplicationCluster.Connect(_clientOptions, stored.OpenAsync);
         using CoordinatorClient starting = new(_clientOptions);
         try
         {
-            (ConfigSnapshot snapshot, Exception? unconfirmed) = await SettingsReader
+            (ConfigSnapshot snapshot, Exception? unconfirmed) = await StartupSettingsReader
                 .ReadAsync(starting.Configuration, _prefix, timeout, _stopping.Token).ConfigureAwait(false);
             _timeout.Renew(_endpoints);
             // Prefer the locally cached settings if they are newer. A server without a quorum may have returned stale
@@ -157,7 +157,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             }
             // A different cluster responded and lacks some settings, so start from the locally cached settings. The
             // background read that follows immediately logs a warning.
-            if (copy is not null && _own is not { IsResettable: true } && ClusterChangeCheck.Lacks(copy.ClusterId, copy.Entries, snapshot) > 0)
+            if (copy is not null && _own is not { IsResettable: true } && ClusterChangeCheck.CountMissing(copy.ClusterId, copy.Entries, snapshot) > 0)
             {
                 _rollouts.Start(formerRollouts);
                 Use(copy);
@@ -234,7 +234,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     {
         if (_options.LoggerFactory is null && host.Services.GetService(typeof(ILoggerFactory)) is ILoggerFactory loggers)
             _loggers.Use(loggers);
-        ApplicationHost built = new(host, HostHook.In(host, _view));
+        ApplicationHost built = new(host, HostIntegrationServices.In(host, _view));
         _exit.Watch(built);
         _rollouts.HostBuilt(built, _stopping.Token);
     }
@@ -378,7 +378,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     /// </summary>
     private bool IsFromOtherCluster(ConfigSnapshot snapshot)
     {
-        int missing = ClusterChangeCheck.Lacks(_clusterId, _table.Entries, snapshot);
+        int missing = ClusterChangeCheck.CountMissing(_clusterId, _table.Entries, snapshot);
         if (missing == 0 || _own is { IsResettable: true })
             return false;
         string restart = _options.CacheFile is { } copy ? $"delete {copy} and restart the application" : "restart the application";
@@ -397,14 +397,14 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     {
         _table.Replace(snapshot.Entries);
         bool isWhole = _table.Broken.Count == 0
-            || await SettingsReader.ReadFormerAsync(configuration, _table, timeout, _stopping.Token).ConfigureAwait(false);
+            || await StartupSettingsReader.ReadFormerAsync(configuration, _table, timeout, _stopping.Token).ConfigureAwait(false);
         _clusterId = snapshot.ClusterId;
         SettingsLog.Read(_log, snapshot.Entries.Count, _prefix, snapshot.Revision);
         return isWhole;
     }
 
     private async Task LogNearbyPrefixesAsync(CoordinatorConfiguration configuration) => SettingsLog.NothingFound(
-        _log, _prefix, _endpoints, await NearbyPrefixes.DescribeAsync(configuration, _prefix, _stopping.Token).ConfigureAwait(false));
+        _log, _prefix, _endpoints, await PrefixSuggestions.DescribeAsync(configuration, _prefix, _stopping.Token).ConfigureAwait(false));
 
     /// <returns>Whether the update contains more than the keys of partitioned services.</returns>
     private bool Take(ConfigUpdate update)

@@ -15,14 +15,14 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
         CoordinatorClientOptions client = new();
         // If the application hosts its own cluster, use that cluster. A custom ClientSection overrides this and selects
         // the cluster that is configured in that section.
-        OwnService? own = options.ClientSection == CoordinatorConfigurationOptions.DefaultClientSection ? OwnService.Of(builder) : null;
+        InApplicationCluster? own = options.ClientSection == CoordinatorConfigurationOptions.DefaultClientSection ? InApplicationCluster.Of(builder) : null;
         IReadOnlyList<string> problems = own is null ? ReadSection(builder, client) : [];
         if (own is not null && builder is IConfiguration ofOwn)
             client.Labels = ofOwn.GetSection(options.ClientSection)[nameof(CoordinatorClientOptions.Labels)];
         if (problems.Count > 0)
             throw new InvalidOperationException(string.Join('\n', problems));
         options.ConfigureClient?.Invoke(client);
-        if (ClientOverride.Find((builder as IConfiguration)?[ClientOverride.Setting]) is { } connectTestCluster)
+        if (ClientTestOverride.Find((builder as IConfiguration)?[ClientTestOverride.Setting]) is { } connectTestCluster)
         {
             connectTestCluster(client);
             own = null;
@@ -30,7 +30,7 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
         else if (own is not null)
         {
             own.Check();
-            OwnService.Connect(client, own.Open);
+            InApplicationCluster.Connect(client, own.Open);
         }
         return new CoordinatorConfigurationProvider(prefix, options, client, StartupWaitBudget.Of(builder), own);
     }

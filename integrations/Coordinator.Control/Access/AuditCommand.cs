@@ -16,7 +16,7 @@ internal static class AuditCommand
         {
             Description = "Lists the requests that the contacted server has rejected since it started, instead of changes.",
         };
-        Option<ReadTime?> since = TimeOptions.Create("--since", "Shows only changes made at or after this time."),
+        Option<ParsedTime?> since = TimeOptions.Create("--since", "Shows only changes made at or after this time."),
             until = TimeOptions.Create("--until", "Shows only changes made up to this time.");
         Option<string> prefix = new("--prefix")
         {
@@ -31,7 +31,7 @@ internal static class AuditCommand
         };
         audit.SetAction(async (parsed, cancelled) =>
         {
-            using SiloApi api = Connection.OpenHttp(parsed);
+            using ServerHttpApi api = GlobalOptions.OpenHttp(parsed);
             if (parsed.GetValue(rejections))
             {
                 JsonObject response = await api.GetAsync("/v1/audit/refusals", cancelled);
@@ -40,7 +40,7 @@ internal static class AuditCommand
                     one => [Text(one, "caller"), Text(one, "address"), Text(one, "what"), Text(one, "code"), Text(one, "count"), Text(one, "lastAt")]);
                 return ExitCode.Done;
             }
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             int[] groups = parsed.GetValue(ClusterCommands.Group) is { } only
                 ? [only]
                 : [.. Enumerable.Range(0, await client.Cluster.CountGroupsAsync(cancelled))];
@@ -56,7 +56,7 @@ internal static class AuditCommand
                 changes.AddRange(some);
             }
             // JSON output stays complete, so that a script can verify the hash chain.
-            if (!parsed.GetValue(partitions) && !Output.IsJson(parsed) && changes.RemoveAll(IsPartitionRecord) is > 0 and var hidden)
+            if (!parsed.GetValue(partitions) && !CommandOutput.IsJson(parsed) && changes.RemoveAll(IsPartitionRecord) is > 0 and var hidden)
                 await Console.Error.WriteLineAsync($"coordctl: changes of partition records are hidden ({hidden}). Use --partitions to show them.");
             Write(parsed, changes, ["group", "number", "time", "who", "from", "action", "name", "version"], change =>
             [
@@ -81,10 +81,10 @@ internal static class AuditCommand
 
     private static void Write(ParseResult parsed, List<JsonNode> items, string[] columns, Func<JsonNode, IReadOnlyList<string>> row)
     {
-        if (Output.IsJson(parsed))
+        if (CommandOutput.IsJson(parsed))
             items.ForEach(item => Console.WriteLine(item.ToJsonString()));
         else
-            Output.WriteTable(columns, items.Select(row));
+            CommandOutput.WriteTable(columns, items.Select(row));
     }
 
     private static string Text(JsonNode item, string name) => item[name]?.ToString() ?? "";

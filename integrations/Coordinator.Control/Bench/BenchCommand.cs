@@ -55,12 +55,12 @@ internal static class BenchCommand
             var duration = TimeSpan.FromSeconds(InRange("--seconds", parsed.GetValue(seconds), MaxSeconds));
             if (!parsed.GetValue(yes) && !await ConfirmLoadAsync(parsed, cancelled))
                 return ExitCode.No;
-            List<BenchFigures> figures = await MeasureAsync(() => Connection.Open(parsed), count, duration, cancelled);
-            if (Output.IsJson(parsed))
-                figures.ForEach(Output.WriteJson);
+            List<BenchResults> figures = await MeasureAsync(() => GlobalOptions.Open(parsed), count, duration, cancelled);
+            if (CommandOutput.IsJson(parsed))
+                figures.ForEach(CommandOutput.WriteJson);
             else
                 Write(figures);
-            foreach (BenchFigures failed in figures.Where(one => one.Failure is not null))
+            foreach (BenchResults failed in figures.Where(one => one.Failure is not null))
                 await Console.Error.WriteLineAsync($"coordctl: {failed.Failed} {failed.Operation} operations failed, for example: {failed.Failure}");
             return figures.TrueForAll(one => one.Done > 0) ? ExitCode.Done : ExitCode.No;
         });
@@ -69,7 +69,7 @@ internal static class BenchCommand
 
     /// <summary>Runs the benchmarks.</summary>
     /// <param name="duration">The duration of each benchmark.</param>
-    public static async Task<List<BenchFigures>> MeasureAsync(Func<CoordinatorClient> open, int count, TimeSpan duration, CancellationToken cancelled)
+    public static async Task<List<BenchResults>> MeasureAsync(Func<CoordinatorClient> open, int count, TimeSpan duration, CancellationToken cancelled)
     {
         // Give all names the same first path segment. They then map to one Raft group, so only that group is measured
         // even if the cluster has several groups.
@@ -86,7 +86,7 @@ internal static class BenchCommand
             new("get", int.MaxValue, (client, number, i, stopping) => client.Configuration.GetAsync($"{prefix}{number}/{i % KeysOfClient}", null, stopping)),
         ];
         List<CoordinatorClient> clients = [.. Enumerable.Range(0, count).Select(_ => open())];
-        List<BenchFigures> figures = [];
+        List<BenchResults> figures = [];
         try
         {
             foreach (BenchLoad load in loads)
@@ -111,7 +111,7 @@ internal static class BenchCommand
     private static async Task<bool> ConfirmLoadAsync(ParseResult parsed, CancellationToken cancelled)
     {
         string others;
-        await using (CoordinatorClient client = Connection.Open(parsed))
+        await using (CoordinatorClient client = GlobalOptions.Open(parsed))
         {
             try
             {
@@ -133,7 +133,7 @@ internal static class BenchCommand
         return (await StandardInput.ReadLineAsync(cancelled))?.Trim().ToUpperInvariant() is "Y" or "YES";
     }
 
-    private static void Write(List<BenchFigures> figures) => Output.WriteTable(
+    private static void Write(List<BenchResults> figures) => CommandOutput.WriteTable(
         ["", "ops/s", "p50 ms", "p99 ms", "max ms", "done", "failed"], figures.Select(one => (IReadOnlyList<string>)
         [
             one.Operation, Number(one.PerSecond, "#,0"), Number(one.P50Ms, "0.0"), Number(one.P99Ms, "0.0"), Number(one.MaxMs, "0.0"), Number(one.Done, "#,0"),

@@ -17,13 +17,13 @@ internal sealed class BenchLoad(string name, int maxOperations, Func<Coordinator
 
     public string Name { get; } = name;
 
-    public async Task<BenchFigures> RunAsync(IReadOnlyList<CoordinatorClient> clients, TimeSpan duration, CancellationToken cancelled)
+    public async Task<BenchResults> RunAsync(IReadOnlyList<CoordinatorClient> clients, TimeSpan duration, CancellationToken cancelled)
     {
         _begun = 0;
         long begun = Stopwatch.GetTimestamp();
         Measured[] all =
             await Task.WhenAll(clients.Select((client, number) => Task.Run(() => RunAsync(client, number, begun, duration, cancelled), cancelled)));
-        return BenchFigures.Of(Name, [.. all.SelectMany(one => one.Latencies)], all.Sum(one => one.Failed),
+        return BenchResults.Of(Name, [.. all.SelectMany(one => one.Latencies)], all.Sum(one => one.Failed),
             Stopwatch.GetElapsedTime(begun), all.Select(one => one.Failure).FirstOrDefault(one => one is not null));
     }
 

@@ -25,11 +25,11 @@ internal static class ClusterCommands
                 + "Exits with code 1 if a group has no leader or cannot tolerate another failure.");
         status.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             List<GroupInfo> groups = await ReadAsync(client, null, cancelled);
             JsonObject reported = await ReadStatusAsync(parsed, cancelled);
-            if (Output.IsJson(parsed))
-                groups.ForEach(group => Output.WriteJson(JsonOf(group, reported)));
+            if (CommandOutput.IsJson(parsed))
+                groups.ForEach(group => CommandOutput.WriteJson(JsonOf(group, reported)));
             else
                 Write(groups, reported);
             // A group with a single voter never tolerates a failure, so that is not reported as a problem.
@@ -45,20 +45,20 @@ internal static class ClusterCommands
         Command sessions = new("sessions", "Lists the sessions, with the locks that each holds and waits for.");
         sessions.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             List<SessionDescription> all = [];
             await foreach (SessionDescription session in client.Sessions.ListAsync(cancelled))
                 all.Add(session);
-            if (Output.IsJson(parsed))
+            if (CommandOutput.IsJson(parsed))
             {
-                all.ForEach(Output.WriteJson);
+                all.ForEach(CommandOutput.WriteJson);
                 return ExitCode.Done;
             }
-            WaitedFor? waitedFor = all.Exists(session => session.Waiting > 0) ? await WaitedFor.ReadAsync(client, [""], cancelled) : null;
-            Output.WriteTable(["session", "group", "who", "age", "expires in", "locks", "waits for"], all.Select(session => (IReadOnlyList<string>)
+            SessionWaits? sessionWaits = all.Exists(session => session.Waiting > 0) ? await SessionWaits.ReadAsync(client, [""], cancelled) : null;
+            CommandOutput.WriteTable(["session", "group", "who", "age", "expires in", "locks", "waits for"], all.Select(session => (IReadOnlyList<string>)
             [
                 Number(session.Id), Number(session.Group), session.Caller.Length > 0 ? $"{session.Caller}: {session.Metadata}" : session.Metadata,
-                Durations.Format(session.Age), Durations.Format(session.Remaining), string.Join(", ", session.Held), WaitsOf(session, waitedFor),
+                Durations.Format(session.Age), Durations.Format(session.Remaining), string.Join(", ", session.Held), WaitsOf(session, sessionWaits),
             ]));
             return ExitCode.Done;
         });
@@ -71,13 +71,13 @@ internal static class ClusterCommands
         Command transfer = new("transfer-leader", "Transfers a group's leadership to another peer without waiting for an election timeout.") { Group, peer };
         transfer.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             // Read the status before the leadership transfer. Otherwise, a failed status read would make the command
             // report an error even though the transfer succeeded.
             JsonObject status = await ReadStatusAsync(parsed, cancelled);
             GroupInfo group = await client.Cluster.TransferLeadershipAsync(parsed.GetValue(peer), parsed.GetValue(Group) ?? 0, cancelled);
-            if (Output.IsJson(parsed))
-                Output.WriteJson(JsonOf(group, status));
+            if (CommandOutput.IsJson(parsed))
+                CommandOutput.WriteJson(JsonOf(group, status));
             else
                 Write([group], status);
             return ExitCode.Done;
@@ -96,12 +96,12 @@ internal static class ClusterCommands
             "Confirms that all servers will stay on their current version. The previous version can no longer serve the cluster afterward.") { level };
         confirm.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             List<GroupInfo> groups = await ReadAsync(client, null, cancelled);
             int before = groups.Min(group => group.FeatureLevel);
             int wanted = parsed.GetValue(level) ?? LevelToConfirm(groups);
             await client.Cluster.ConfirmUpgradeAsync(wanted, cancelled);
-            Console.WriteLine(Output.IsJson(parsed) ? $"{{\"level\":{wanted}}}"
+            Console.WriteLine(CommandOutput.IsJson(parsed) ? $"{{\"level\":{wanted}}}"
                 : wanted > before ? $"feature level {wanted}"
                 : $"already at feature level {before}; nothing to confirm");
             return ExitCode.Done;
@@ -138,14 +138,14 @@ internal static class ClusterCommands
     /// </summary>
     public static async Task<JsonObject> ReadStatusAsync(ParseResult parsed, CancellationToken cancelled)
     {
-        using SiloApi api = Connection.OpenHttp(parsed);
+        using ServerHttpApi api = GlobalOptions.OpenHttp(parsed);
         return await api.GetAsync("/v1/status", cancelled);
     }
 
     public static void WritePeers(IReadOnlyList<GroupInfo> groups, JsonObject status)
     {
         bool hasDatabases = PeersIn(status).Any(peer => peer["database"] is not null);
-        Output.WriteTable(
+        CommandOutput.WriteTable(
             ["group", "peer", "silo", .. hasDatabases ? ["database"] : Array.Empty<string>(), "state", "applied", "behind", ""],
             groups.SelectMany(group => group.Peers.Select(peer => (IReadOnlyList<string>)
             [
@@ -164,7 +164,7 @@ internal static class ClusterCommands
     /// </summary>
     public static JsonObject JsonOf(GroupInfo group, PeerInfo peer, JsonObject status)
     {
-        JsonObject json = Output.ToJson(peer);
+        JsonObject json = CommandOutput.ToJson(peer);
         (string silo, string? database) = PlaceOf(group, peer, status);
         json["silo"] = silo;
         if (database is not null)
@@ -174,7 +174,7 @@ internal static class ClusterCommands
 
     private static JsonObject JsonOf(GroupInfo group, JsonObject status)
     {
-        JsonObject json = Output.ToJson(group);
+        JsonObject json = CommandOutput.ToJson(group);
         json["peers"] = new JsonArray([.. group.Peers.Select(peer => JsonOf(group, peer, status))]);
         return json;
     }
@@ -191,7 +191,7 @@ internal static class ClusterCommands
                 + (group.PossibleFeatureLevel > group.FeatureLevel ? $", {group.PossibleFeatureLevel} can be confirmed" : ""));
         }
         if (groups.Max(group => group.GrantsHeldBackUntil) is { } until)
-            Console.WriteLine(HoldBackCommand.Describe(until));
+            Console.WriteLine(EndGracePeriodCommand.Describe(until));
         if (status["durability"] is { } durability)
         {
             string servers = durability["faultsTolerated"]!.GetValue<int>() switch
@@ -200,12 +200,12 @@ internal static class ClusterCommands
                 1 => "1 PostgreSQL server",
                 var count => $"{count} PostgreSQL servers",
             };
-            Console.WriteLine(Output.Printable($"{servers} can be lost safely: {durability["because"]}"));
+            Console.WriteLine(CommandOutput.Printable($"{servers} can be lost safely: {durability["because"]}"));
         }
         if (status["groups"]!.AsArray().Where(one => one!["limitedBy"] is not null).MinBy(one => one!["failuresTolerated"]!.GetValue<int>()) is { } weakest)
-            Console.WriteLine(Output.Printable($"Failures that the service tolerates: {weakest["failuresTolerated"]}. {weakest["limitedBy"]}"));
+            Console.WriteLine(CommandOutput.Printable($"Failures that the service tolerates: {weakest["failuresTolerated"]}. {weakest["limitedBy"]}"));
         WritePeers(groups, status);
-        SiloTable.Write(status);
+        ServerTablePrinter.Write(status);
     }
 
     /// <summary>Returns the silo that runs the peer, if any, and the peer's database in an Orleans cluster.</summary>
@@ -225,9 +225,9 @@ internal static class ClusterCommands
     /// Returns the names of the resources that the session waits for. If the waits ended before the names could be
     /// read, returns only the number of waits.
     /// </summary>
-    private static string WaitsOf(SessionDescription session, WaitedFor? waitedFor)
+    private static string WaitsOf(SessionDescription session, SessionWaits? sessionWaits)
     {
-        string names = string.Join(", ", waitedFor?.By(session.Group, session.Id).Select(holding => holding.Name).Distinct() ?? []);
+        string names = string.Join(", ", sessionWaits?.By(session.Group, session.Id).Select(holding => holding.Name).Distinct() ?? []);
         return names.Length > 0 || session.Waiting == 0 ? names : Number(session.Waiting);
     }
 

@@ -29,10 +29,10 @@ internal static class OperatorCommands
         certificates.SetAction(async (parsed, _) =>
         {
             string path = Path.GetFullPath(parsed.GetRequiredValue(folder));
-            await CertificatesCommand.RunAsync(path, parsed.GetValue(names) ?? [], Output.IsJson(parsed) ? TextWriter.Null : Console.Out);
-            if (Output.IsJson(parsed))
+            await CertificatesCommand.RunAsync(path, parsed.GetValue(names) ?? [], CommandOutput.IsJson(parsed) ? TextWriter.Null : Console.Out);
+            if (CommandOutput.IsJson(parsed))
             {
-                Output.WriteJson(new
+                CommandOutput.WriteJson(new
                 {
                     Certificate = Path.Combine(path, CertificatesCommand.Silo),
                     Authority = Path.Combine(path, CertificatesCommand.Authority),
@@ -56,11 +56,11 @@ internal static class OperatorCommands
         survivors.AddTo(plan, ClusterCommands.Group);
         plan.SetAction(async (parsed, cancelled) =>
         {
-            TextWriter output = Output.IsJson(parsed) ? TextWriter.Null : Console.Out;
+            TextWriter output = CommandOutput.IsJson(parsed) ? TextWriter.Null : Console.Out;
             foreach (RecoveryPlan found in await survivors.CreateCommand(parsed, GroupText(parsed), output).PlanAsync(cancelled))
             {
-                if (Output.IsJson(parsed))
-                    Output.WriteJson(ShownPlan.Of(found));
+                if (CommandOutput.IsJson(parsed))
+                    CommandOutput.WriteJson(RecoveryPlanOutput.Of(found));
             }
             return ExitCode.Done;
         });
@@ -81,10 +81,10 @@ internal static class OperatorCommands
         {
             string? confirmed = parsed.GetValue(yes);
             // If the command prompts for confirmation, show the user which data will be lost, even with --json.
-            TextWriter output = !Output.IsJson(parsed) ? Console.Out : confirmed is null ? Console.Error : TextWriter.Null;
+            TextWriter output = !CommandOutput.IsJson(parsed) ? Console.Out : confirmed is null ? Console.Error : TextWriter.Null;
             await survivors.CreateCommand(parsed, GroupText(parsed), output).RebuildAsync(parsed.GetRequiredValue(path), confirmed, cancelled);
-            if (Output.IsJson(parsed))
-                ShownSnapshot.Write(parsed.GetRequiredValue(path));
+            if (CommandOutput.IsJson(parsed))
+                SnapshotOutput.Write(parsed.GetRequiredValue(path));
             return ExitCode.Done;
         });
         return rebuild;
@@ -101,7 +101,7 @@ internal static class OperatorCommands
             int? group = parsed.GetValue(ClusterCommands.Group);
             if (parsed.GetValue(all) && group is not null)
                 throw new ArgumentException("--all and --group cannot be used together.");
-            CoordinatorClientOptions options = Connection.OptionsOf(parsed);
+            CoordinatorClientOptions options = GlobalOptions.OptionsOf(parsed);
             bool isCompleted = false;
             for (int i = 0; ; i++)
             {
@@ -110,9 +110,9 @@ internal static class OperatorCommands
                     await SnapshotSaveCommand.SaveAsync(
                         parsed.GetRequiredValue(path), parsed.GetValue(all)
                             ? null
-                            : group ?? 0, options.Endpoints[i], options, cancelled, shows: !Output.IsJson(parsed));
-                    if (Output.IsJson(parsed))
-                        ShownSnapshot.Write(parsed.GetRequiredValue(path));
+                            : group ?? 0, options.Endpoints[i], options, cancelled, shows: !CommandOutput.IsJson(parsed));
+                    if (CommandOutput.IsJson(parsed))
+                        SnapshotOutput.Write(parsed.GetRequiredValue(path));
                     return ExitCode.Done;
                 }
                 catch (StartupException e) when (i + 1 < options.Endpoints.Count)
@@ -135,8 +135,8 @@ internal static class OperatorCommands
         Command show = new("show", "Verifies a snapshot and prints a summary of its contents.") { path };
         show.SetAction(async (parsed, _) =>
         {
-            if (Output.IsJson(parsed))
-                ShownSnapshot.Write(parsed.GetRequiredValue(path));
+            if (CommandOutput.IsJson(parsed))
+                SnapshotOutput.Write(parsed.GetRequiredValue(path));
             else
                 await SnapshotShowCommand.RunAsync(parsed.GetRequiredValue(path));
             return ExitCode.Done;

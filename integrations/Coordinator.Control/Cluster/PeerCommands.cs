@@ -12,13 +12,13 @@ internal static class PeerCommands
         Command peers = new("peers", "Lists the peers of all groups, or of one group.") { Add(), Remove(), ClusterCommands.Group };
         peers.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             List<GroupInfo> groups = await ClusterCommands.ReadAsync(client, parsed.GetValue(ClusterCommands.Group), cancelled);
             JsonObject status = await ClusterCommands.ReadStatusAsync(parsed, cancelled);
-            if (Output.IsJson(parsed))
+            if (CommandOutput.IsJson(parsed))
             {
                 groups.ForEach(group => group.Peers.ToList()
-                    .ForEach(peer => Output.WriteJson(new { group.Group, Peer = ClusterCommands.JsonOf(group, peer, status) })));
+                    .ForEach(peer => CommandOutput.WriteJson(new { group.Group, Peer = ClusterCommands.JsonOf(group, peer, status) })));
             }
             else
             {
@@ -42,11 +42,11 @@ internal static class PeerCommands
         Command add = new("add", "Adds a peer to a group. The peer becomes a voter once it has caught up.") { ClusterCommands.Group, learner, silo, replaces };
         add.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             int group = parsed.GetValue(ClusterCommands.Group) ?? 0;
             long peer = await client.Cluster.AddPeerAsync(
                 parsed.GetValue(learner), nonce: null, parsed.GetValue(silo), parsed.GetValue(replaces), group, cancelled);
-            Console.WriteLine(Output.IsJson(parsed)
+            Console.WriteLine(CommandOutput.IsJson(parsed)
                 ? $"{{\"peer\":{peer}}}"
                 : $"peer {peer} has joined group {group} as a "
                     + $"learner{(parsed.GetValue(learner) ? "" : "; run \"coordctl peers\" to see when it becomes a voter")}");
@@ -61,7 +61,7 @@ internal static class PeerCommands
         Command remove = new("rm", "Permanently removes a peer from a group. Fails if too few peers would remain.") { peer, ClusterCommands.Group };
         remove.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             await client.Cluster.RemovePeerAsync(parsed.GetValue(peer), parsed.GetValue(ClusterCommands.Group) ?? 0, cancelled);
             return ExitCode.Done;
         });

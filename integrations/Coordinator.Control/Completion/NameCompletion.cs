@@ -29,7 +29,7 @@ internal static class NameCompletion
         using CancellationTokenSource timeout = new(WaitTimeout);
         try
         {
-            await using CoordinatorClient client = Connection.Open(context.ParseResult);
+            await using CoordinatorClient client = GlobalOptions.Open(context.ParseResult);
             return await names(client, context.WordToComplete, timeout.Token).Take(MaxNames).ToListAsync(timeout.Token);
         }
         catch (Exception e) when (e is CoordinatorException or TimeoutException or OperationCanceledException or ArgumentException or IOException)
@@ -45,7 +45,7 @@ internal static class NameCompletion
     private static async IAsyncEnumerable<string> HoldingsAsync(
         CoordinatorClient client, string prefix, [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancelled)
     {
-        foreach (CoordinatorHoldings holdings in HoldingCommands.KindsOf(client, null))
+        foreach (CoordinatorHoldings holdings in LockInspectionCommands.KindsOf(client, null))
         {
             await foreach (HoldingDescription description in holdings.ListAsync(prefix, cancelled))
                 yield return description.Name;

@@ -217,7 +217,7 @@ internal sealed class CrontabRun(
     }
 
     private async Task<JobInfo> ReadAsync(DateTimeOffset? next, CancellationToken stopping) =>
-        await TryAsync(next, () => client.Jobs.ReadAsync(name, stopping), stopping) ?? throw Rejection.Of(ErrorCode.JobNotFound, "");
+        await TryAsync(next, () => client.Jobs.ReadAsync(name, stopping), stopping) ?? throw ErrorMapper.Of(ErrorCode.JobNotFound, "");
 
     /// <summary>
     /// Waits briefly after the job's lock could not be acquired, for example because its last holder has just died.

@@ -22,18 +22,18 @@ internal static class JobCommands
         Command jobs = new("jobs", "Lists scheduled jobs, with each job's next run and last result.") { prefix, all };
         jobs.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             List<JobDescription> found = await client.Jobs.ListAsync(parsed.GetRequiredValue(prefix), parsed.GetValue(all), cancelled).ToListAsync(cancelled);
-            if (Output.IsJson(parsed))
-                found.ForEach(Output.WriteJson);
+            if (CommandOutput.IsJson(parsed))
+                found.ForEach(CommandOutput.WriteJson);
             else
-                Output.WriteTable(["job", "schedule", "next run", "last run", "where"], found.Select(RowOf));
+                CommandOutput.WriteTable(["job", "schedule", "next run", "last run", "where"], found.Select(RowOf));
             return ExitCode.Done;
         });
         return jobs;
     }
 
-    public static Command Build(Signals signals) => new("job", "Shows, runs, reruns, pauses, resumes or removes a scheduled job.")
+    public static Command Build(StopSignalHandler signals) => new("job", "Shows, runs, reruns, pauses, resumes or removes a scheduled job.")
     {
         JobRunCommand.Build(signals),
         Show(),
@@ -52,11 +52,11 @@ internal static class JobCommands
         Command show = new("show", "Shows the job's schedule, its last 20 runs and its instances. Exits with code 1 if the job does not exist.") { Name };
         show.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             if (await client.Jobs.GetAsync(parsed.GetRequiredValue(Name), cancelled) is not { } job)
                 return await ReportMissingAsync(client, parsed, cancelled);
-            if (Output.IsJson(parsed))
-                Output.WriteJson(job);
+            if (CommandOutput.IsJson(parsed))
+                CommandOutput.WriteJson(job);
             else
                 Write(job);
             return ExitCode.Done;
@@ -69,7 +69,7 @@ internal static class JobCommands
         Command run = new("run-now", "Runs the job once outside its schedule, as soon as an instance can start it.") { Name, Partitions };
         run.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             string name = parsed.GetRequiredValue(Name);
             if (parsed.GetValue(Partitions))
                 return await ChangeAllAsync(client, parsed, job => job.InstanceCount > 0, client.Jobs.RunNowAsync, cancelled);
@@ -90,7 +90,7 @@ internal static class JobCommands
         Command command = new(verb, description) { Name, Partitions };
         command.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             if (parsed.GetValue(Partitions))
                 return await ChangeAllAsync(client, parsed, applies, (name, token) => change(client.Jobs, name, token), cancelled);
             return await change(client.Jobs, parsed.GetRequiredValue(Name), cancelled) ? ExitCode.Done : await ReportMissingAsync(client, parsed, cancelled);
@@ -108,7 +108,7 @@ internal static class JobCommands
         foreach (JobDescription[] batch in jobs.Where(applies).Chunk(MaxConcurrentChanges))
             changed += (await Task.WhenAll(batch.Select(job => change(job.Name, cancelled)))).Count(exists => exists);
         await Console.Error.WriteLineAsync(
-            Output.Printable($"coordctl: {parsed.CommandResult.Command.Name} applied to {changed} of {jobs.Count} jobs under {prefix}."));
+            CommandOutput.Printable($"coordctl: {parsed.CommandResult.Command.Name} applied to {changed} of {jobs.Count} jobs under {prefix}."));
         return changed > 0 ? ExitCode.Done : ExitCode.No;
     }
 
@@ -119,7 +119,7 @@ internal static class JobCommands
             ? $" If it has a partition source, each partition is a separate job, such as {job.Name}. Run \"coordctl jobs {name}/\" to list them."
                 + (parsed.CommandResult.Command.Options.Contains(Partitions) ? " Add --partitions to change them all." : "")
             : "";
-        await Console.Error.WriteLineAsync(Output.Printable($"coordctl: job {name} does not exist.{hint}"));
+        await Console.Error.WriteLineAsync(CommandOutput.Printable($"coordctl: job {name} does not exist.{hint}"));
         return ExitCode.No;
     }
 
@@ -138,18 +138,18 @@ internal static class JobCommands
 
     private static void Write(JobDescription job)
     {
-        Console.WriteLine(Output.Printable($"{job.Name} ({job.Schedule})"));
-        Console.WriteLine(Output.Printable($"  next run: {NextOf(job)}"));
+        Console.WriteLine(CommandOutput.Printable($"{job.Name} ({job.Schedule})"));
+        Console.WriteLine(CommandOutput.Printable($"  next run: {NextOf(job)}"));
         foreach (PendingRunDescription pending in job.Pending is { } first ? job.AlsoPending.Prepend(first) : [])
             Console.WriteLine($"  waiting: attempt {pending.Attempt} for {TimeText.Format(pending.ScheduledFor)}");
         if (job.Run is { } run)
-            Console.WriteLine(Output.Printable($"  running on {run.Instance} for {Durations.Format(run.Duration)}, token {run.FencingToken}"));
+            Console.WriteLine(CommandOutput.Printable($"  running on {run.Instance} for {Durations.Format(run.Duration)}, token {run.FencingToken}"));
         Console.WriteLine(job.LastSuccessAgo is { } ago ? $"  last success: {Durations.Format(ago)} ago" : "  last success: never");
         if (job.InstanceCount > 0)
-            Console.WriteLine(Output.Printable($"  instances: {string.Join(", ", job.Instances)}"));
+            Console.WriteLine(CommandOutput.Printable($"  instances: {string.Join(", ", job.Instances)}"));
         if (job.Runs.Count > 0)
         {
-            Output.WriteTable(["due", "attempt", "outcome", "took", "where", "message"], job.Runs.Select(past => (IReadOnlyList<string>)
+            CommandOutput.WriteTable(["due", "attempt", "outcome", "took", "where", "message"], job.Runs.Select(past => (IReadOnlyList<string>)
             [
                 TimeText.Format(past.ScheduledFor), $"{past.Attempt}{(past.IsAskedFor ? ", requested" : "")}",
                 OutcomeOf(past), Durations.Format(past.Duration), past.Instance, past.Message,

@@ -10,8 +10,8 @@ namespace Coordinator.Control;
 /// The delay between sending SIGTERM to a command that exceeded its time limit and killing the command.
 /// </param>
 internal sealed class JobProcess(
-    IReadOnlyList<string> command, Signals signals,
-    LossReason whyLost, bool isAgainIfLost, TimeSpan? limit, TimeSpan killDelay, int retries, TimeSpan retryDelay)
+    IReadOnlyList<string> command, StopSignalHandler signals,
+    LockLossLoggerFactory whyLost, bool isAgainIfLost, TimeSpan? limit, TimeSpan killDelay, int retries, TimeSpan retryDelay)
 {
     private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromDays(1);
 
@@ -30,7 +30,7 @@ internal sealed class JobProcess(
         });
         if (limit is { } time)
             over.CancelAfter(time);
-        int? code = await HeldProcess.RunAsync(command, variables, signals, killed.Token);
+        int? code = await GuardedChildProcess.RunAsync(command, variables, signals, killed.Token);
         if (run.LostToken.IsCancellationRequested)
             await LockAndElectCommands.ReportLossAsync(whyLost);
         return code switch

@@ -9,19 +9,19 @@ internal static class JobRerunCommand
 {
     public static Command Build(Argument<string> name)
     {
-        Argument<ReadTime?> due = TimeOptions.MakeArgument("due", "The due time as \"job show\" lists it, or a time such as \"yesterday 02:00\".");
+        Argument<ParsedTime?> due = TimeOptions.CreateArgument("due", "The due time as \"job show\" lists it, or a time such as \"yesterday 02:00\".");
         Command rerun = new("rerun", "Runs the job again for a past due time, to repair a failed, lost or skipped run.") { name, due };
         rerun.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             string jobName = parsed.GetRequiredValue(name);
-            ReadTime time = parsed.GetValue(due)!.Value;
+            ParsedTime time = parsed.GetValue(due)!.Value;
             if (await client.Jobs.GetAsync(jobName, cancelled) is not { } job)
                 return await JobCommands.ReportMissingAsync(client, parsed, cancelled);
             if (FindDueTime(job, time.At, out DateTimeOffset? earlier) is not { } scheduledFor)
             {
                 string hint = earlier is { } before ? $" The previous due time is \"{TimeText.Format(before)}\"." : "";
-                await Console.Error.WriteLineAsync(Output.Printable($"coordctl: job {jobName} ({job.Schedule}) was not due at {time}.{hint}"));
+                await Console.Error.WriteLineAsync(CommandOutput.Printable($"coordctl: job {jobName} ({job.Schedule}) was not due at {time}.{hint}"));
                 return ExitCode.No;
             }
             if (!await client.Jobs.RerunAsync(jobName, scheduledFor, cancelled))

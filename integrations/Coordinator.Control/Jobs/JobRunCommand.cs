@@ -20,7 +20,7 @@ internal static class JobRunCommand
     /// <summary>A command that ignores SIGTERM is killed after this delay.</summary>
     private static readonly TimeSpan KillDelay = TimeSpan.FromSeconds(30);
 
-    public static Command Build(Signals signals)
+    public static Command Build(StopSignalHandler signals)
     {
         Argument<string> name = new("name") { Description = "The job's name.", CompletionSources = { NameCompletion.Jobs } };
         Argument<string[]> commandLine = new("command") { Description = "The command to run and its arguments, after --.", Arity = ArgumentArity.OneOrMore };
@@ -67,12 +67,12 @@ internal static class JobRunCommand
         {
             string job = parsed.GetRequiredValue(name);
             JobSchedule due = JobSchedule.ParseCrontab(parsed.GetRequiredValue(schedule), parsed.GetValue(zone), ZoneOf(TimeZoneInfo.Local), job);
-            using LossReason whyLost = new();
+            using LockLossLoggerFactory whyLost = new();
             CrontabOptions options = new(parsed.GetValue(ifLost) == StartAgain, parsed.GetValue(restore), parsed.GetValue(now), parsed.GetValue(verbose));
             JobProcess process = new(
                 parsed.GetRequiredValue(commandLine), signals, whyLost, options.IsAgainIfLost, parsed.GetValue(limit), KillDelay, parsed.GetValue(retries),
                 parsed.GetValue(retryDelay) ?? TimeSpan.FromMinutes(1));
-            await using CoordinatorClient client = Connection.Open(parsed, parsed.GetValue(ttl), whyLost);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed, parsed.GetValue(ttl), whyLost);
             return await new CrontabRun(
                 client, job, due, options, TimeProvider.System, process.RunAsync, line => Console.Error.WriteLine($"coordctl: {line}")).RunAsync(cancelled);
         });

@@ -16,17 +16,17 @@ internal static class PartitionCommands
         Command list = new("partitions", "Lists partitioned services, with the number of members and of owned and unowned partitions.") { prefix };
         list.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             List<Summary> found = [];
             foreach (string name in await client.Partitions.ListAsync(parsed.GetRequiredValue(prefix), cancelled))
             {
                 if (await client.Partitions.DescribeAsync(name, cancelled) is { } service)
                     found.Add(Summary.Of(service));
             }
-            if (Output.IsJson(parsed))
-                found.ForEach(Output.WriteJson);
+            if (CommandOutput.IsJson(parsed))
+                found.ForEach(CommandOutput.WriteJson);
             else
-                Output.WriteTable(["service", "members", "partitions", "owned", "unowned", "failing"], found.Select(RowOf));
+                CommandOutput.WriteTable(["service", "members", "partitions", "owned", "unowned", "failing"], found.Select(RowOf));
             return ExitCode.Done;
         });
         return list;
@@ -43,7 +43,7 @@ internal static class PartitionCommands
         };
         show.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             if (await client.Partitions.DescribeAsync(parsed.GetRequiredValue(name), cancelled) is not { } service)
             {
                 await Console.Error.WriteLineAsync($"coordctl: partitioned service {parsed.GetValue(name)} does not exist.");
@@ -51,8 +51,8 @@ internal static class PartitionCommands
             }
             bool isUnownedOnly = parsed.GetValue(unowned);
             PartitionDescription[] shown = [.. service.Partitions.Where(partition => !isUnownedOnly || partition.Owner is null)];
-            if (Output.IsJson(parsed))
-                Output.WriteJson(Summary.Of(service) with { Partitions = shown });
+            if (CommandOutput.IsJson(parsed))
+                CommandOutput.WriteJson(Summary.Of(service) with { Partitions = shown });
             else
                 Write(Summary.Of(service), shown, parsed.GetValue(all) ? shown.Length : MaxRows);
             return ExitCode.Done;
@@ -66,13 +66,13 @@ internal static class PartitionCommands
         Command remove = new("remove", "Removes the records of a retired service. Exits with code 1 if the service is running or does not exist.") { name };
         remove.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             string service = parsed.GetRequiredValue(name), source = PartitionKeys.SourceOf(service);
             PartitionedServiceDescription? found = await client.Partitions.DescribeAsync(service, cancelled);
             if (found is not { Members.Count: 0 })
             {
                 string problem = found is null ? "does not exist" : "is still running. Remove it from the application first";
-                await Console.Error.WriteLineAsync(Output.Printable($"coordctl: partitioned service {service} {problem}."));
+                await Console.Error.WriteLineAsync(CommandOutput.Printable($"coordctl: partitioned service {service} {problem}."));
                 return ExitCode.No;
             }
             string[] keys = [source, source + PartitionKeys.ChangesSuffix, PartitionKeys.PlanChangesOf(service), PartitionKeys.PlanOf(service)];
@@ -85,10 +85,11 @@ internal static class PartitionCommands
 
     private static void Write(Summary service, PartitionDescription[] partitions, int maxRows)
     {
-        Console.WriteLine(Output.Printable($"{service.Name}: {service.OwnedCount} of {service.PartitionCount} partitions are owned."));
-        Output.WriteTable(["member", "id", "owned"], service.Members.Select(member => (IReadOnlyList<string>)[member.Name, member.Id, $"{member.Owned}"]));
+        Console.WriteLine(CommandOutput.Printable($"{service.Name}: {service.OwnedCount} of {service.PartitionCount} partitions are owned."));
+        CommandOutput.WriteTable(
+            ["member", "id", "owned"], service.Members.Select(member => (IReadOnlyList<string>)[member.Name, member.Id, $"{member.Owned}"]));
         // Unowned and failing partitions come first, so that a truncated table shows them.
-        Output.WriteTable(["partition", "owner", "token", "state"], partitions.OrderBy(one => (one.Owner is not null, !one.IsFailing)).Take(maxRows)
+        CommandOutput.WriteTable(["partition", "owner", "token", "state"], partitions.OrderBy(one => (one.Owner is not null, !one.IsFailing)).Take(maxRows)
             .Select(one => (IReadOnlyList<string>)[one.Name, one.Owner ?? "(none)", $"{one.FencingToken}", one.IsFailing ? "failing" : ""]));
         if (partitions.Length > maxRows)
             Console.WriteLine($"{partitions.Length - maxRows} more partitions are not shown. Add --all or --json to show them.");

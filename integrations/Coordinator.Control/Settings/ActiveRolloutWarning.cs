@@ -37,14 +37,14 @@ internal static class ActiveRolloutWarning
         // The write has succeeded, so this failure must not change the exit code.
         catch (Exception e) when (e is CoordinatorException or TimeoutException or ArgumentException)
         {
-            await Console.Error.WriteLineAsync(Output.Printable($"coordctl: could not check for active rollouts. {e.Message}"));
+            await Console.Error.WriteLineAsync(CommandOutput.Printable($"coordctl: could not check for active rollouts. {e.Message}"));
             return;
         }
         foreach (StoredRollout rollout in active)
         {
             if (rollout.Keys.Where(isAffected).ToList() is not [var first, ..] keys)
                 continue;
-            await Console.Error.WriteLineAsync(Output.Printable(
+            await Console.Error.WriteLineAsync(CommandOutput.Printable(
                 $"coordctl: instances with the label {rollout.First} still use release {rollout.Id} for {first}"
                 + $"{(keys.Count > 1 ? $" and {keys.Count - 1} more" : "")}. "
                 + $"To give them the stored settings, run coordctl config drop {rollout.Prefix}"));

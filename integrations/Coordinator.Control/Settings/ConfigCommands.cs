@@ -24,7 +24,7 @@ internal static class ConfigCommands
         HelpName = "number",
     };
 
-    private static readonly Option<ReadTime?> At = TimeOptions.Create("--at", "Reads the state at this time.");
+    private static readonly Option<ParsedTime?> At = TimeOptions.Create("--at", "Reads the state at this time.");
 
     private static readonly Option<long?> IfVersion = new("--if-version")
     {
@@ -35,10 +35,10 @@ internal static class ConfigCommands
     public static Command Build() => new("config", "Reads, changes, watches, compares, rolls back, imports, exports and rolls out settings.")
     {
         Get(), Put(), Remove(), List(), HistoryCommands.Watch(), HistoryCommands.History(), HistoryCommands.Diff(), HistoryCommands.RollBack(),
-        RetentionCommand.Build(), TransferCommands.Import(), TransferCommands.Export(),
+        RetentionCommand.Build(), ImportExportCommands.Import(), ImportExportCommands.Export(),
         RolloutCommands.RollOut("rollout"), RolloutCommands.Publish(), RolloutCommands.Drop(), RolloutCommands.List("rollouts"),
         RolloutCommands.Instances(), RolloutCommands.RollOut("release", isHidden: true), RolloutCommands.List("releases", isHidden: true),
-        Connection.Database, Connection.KeyFile,
+        GlobalOptions.Database, GlobalOptions.KeyFile,
     };
 
     /// <summary>
@@ -58,7 +58,7 @@ internal static class ConfigCommands
         Command get = new("get", "Prints a key's value as raw bytes.") { key, AtRevision, At };
         get.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             ConfigEntry? entry = await client.Configuration.GetAsync(
                 parsed.GetRequiredValue(key),
                 new ReadOptions { Revision = await RevisionAsync(parsed, client, parsed.GetRequiredValue(key), cancelled) }, cancelled);
@@ -67,9 +67,9 @@ internal static class ConfigCommands
                 await Console.Error.WriteLineAsync($"coordctl: key {parsed.GetValue(key)} does not exist.");
                 return ExitCode.No;
             }
-            if (Output.IsJson(parsed))
+            if (CommandOutput.IsJson(parsed))
             {
-                Output.WriteJson(ShownEntry.Of(entry));
+                CommandOutput.WriteJson(ConfigEntryOutput.Of(entry));
                 return ExitCode.Done;
             }
             await using Stream output = Console.OpenStandardOutput();
@@ -101,7 +101,7 @@ internal static class ConfigCommands
         {
             Description = "Stores the value as a JSON string, so that applications read it as text even if it looks like JSON.",
         };
-        Option<string?> encoding = InputText.EncodingOption();
+        Option<string?> encoding = TextInputReader.EncodingOption();
         Command put = new("put", "Sets a key's value.") { key, value, file, type, isText, encoding, IfVersion };
         put.SetAction(async (parsed, cancelled) =>
         {
@@ -111,7 +111,7 @@ internal static class ConfigCommands
                 throw new ArgumentException("--text and --type cannot be used together.");
             byte[] bytes = parsed.GetValue(value) is { } given
                 ? StrictUtf8.GetBytes(given)
-                : InputText.Decode(parsed.GetValue(file) is { } path
+                : TextInputReader.Decode(parsed.GetValue(file) is { } path
                 ? await File.ReadAllBytesAsync(path, cancelled)
                 : await ReadInputAsync(cancelled), parsed.GetValue(encoding));
             if (parsed.GetValue(isText))
@@ -126,7 +126,7 @@ internal static class ConfigCommands
             };
             if (parsed.GetValue(IfVersion) is { } version)
                 options = version == 0 ? options with { MustNotExist = true } : options with { ExpectedVersion = version };
-            if (parsed.GetValue(type) is null && InputText.IsInCodePage(bytes))
+            if (parsed.GetValue(type) is null && TextInputReader.IsInCodePage(bytes))
             {
                 await Console.Error.WriteLineAsync(
                     "coordctl: the value is neither UTF-8 nor UTF-16, so applications cannot read it as a setting. "
@@ -138,12 +138,12 @@ internal static class ConfigCommands
                     $"coordctl: the value looks like JSON but is invalid: {problem} It is stored unchanged, "
                     + $"and applications that read it keep the previous value.");
             }
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             ConfigRevision written = await client.Configuration.PutAsync(parsed.GetRequiredValue(key), bytes, options, cancelled);
             await ValidationResultPrinter.WarnAsync(written.Check);
             await ActiveRolloutWarning.WarnOfKeyAsync(client, parsed.GetRequiredValue(key), cancelled);
-            if (Output.IsJson(parsed))
-                Output.WriteJson(written);
+            if (CommandOutput.IsJson(parsed))
+                CommandOutput.WriteJson(written);
             else
                 Console.WriteLine($"version {written.Version}, revision {written.Revision}");
             ValidationResultPrinter.Summarize(parsed, written.Check);
@@ -184,7 +184,7 @@ internal static class ConfigCommands
         Command remove = new("rm", "Deletes a key.") { key, IfVersion };
         remove.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             bool existed = await client.Configuration.DeleteAsync(
                 parsed.GetRequiredValue(key), new DeleteOptions { ExpectedVersion = parsed.GetValue(IfVersion) }, cancelled);
             await ActiveRolloutWarning.WarnOfKeyAsync(client, parsed.GetRequiredValue(key), cancelled);
@@ -206,25 +206,25 @@ internal static class ConfigCommands
         Command list = new("ls", "Lists keys and their values.") { prefix, AtRevision, At };
         list.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
-            List<ShownEntry> entries = [];
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            List<ConfigEntryOutput> entries = [];
             long? revision = await RevisionAsync(parsed, client, parsed.GetRequiredValue(prefix), cancelled);
             await foreach (ConfigEntry entry in client.Configuration.ListAsync(
                 parsed.GetRequiredValue(prefix), new ReadOptions { Revision = revision }, cancelled))
             {
-                entries.Add(ShownEntry.Of(entry));
+                entries.Add(ConfigEntryOutput.Of(entry));
             }
-            if (Output.IsJson(parsed))
+            if (CommandOutput.IsJson(parsed))
             {
-                entries.ForEach(Output.WriteJson);
+                entries.ForEach(CommandOutput.WriteJson);
                 return ExitCode.Done;
             }
             if (entries.Count == 0)
             {
-                string nearby = revision is null ? await NearbyPrefixes.DescribeAsync(client.Configuration, parsed.GetRequiredValue(prefix), cancelled) : "";
+                string nearby = revision is null ? await PrefixSuggestions.DescribeAsync(client.Configuration, parsed.GetRequiredValue(prefix), cancelled) : "";
                 await Console.Error.WriteLineAsync($"coordctl: no key begins with \"{parsed.GetValue(prefix)}\". {nearby}".TrimEnd());
             }
-            Output.WriteTable(["key", "value", "version", "revision", "changed"], entries.Select(entry => (IReadOnlyList<string>)
+            CommandOutput.WriteTable(["key", "value", "version", "revision", "changed"], entries.Select(entry => (IReadOnlyList<string>)
             [
                 entry.Key, entry.Listed, entry.Version.ToString(CultureInfo.InvariantCulture), entry.ModifyRevision.ToString(CultureInfo.InvariantCulture),
                 entry.ModifiedAt is { } at ? TimeText.Format(at) : "",

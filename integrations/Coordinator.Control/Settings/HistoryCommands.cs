@@ -23,17 +23,17 @@ internal static class HistoryCommands
         watch.SetAction(async (parsed, cancelled) =>
         {
             // This process would not see the changes that an instance makes after it has started.
-            if (Connection.IsOffline(parsed))
+            if (GlobalOptions.IsOffline(parsed))
             {
                 await Console.Error.WriteLineAsync("coordctl: watch requires a running application instance. Use \"config history\" for past changes.");
                 return ExitCode.Unreachable;
             }
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             await foreach (ConfigUpdate update in client.Configuration.WatchPrefixAsync(
                 parsed.GetRequiredValue(prefix), new WatchOptions { FromRevision = parsed.GetValue(from) }, cancelled))
             {
                 foreach (ConfigChange change in update.Changes)
-                    ShownChange.Of(change, update).Write(parsed);
+                    ConfigChangeOutput.Of(change, update).Write(parsed);
             }
             return ExitCode.Done;
         });
@@ -43,15 +43,15 @@ internal static class HistoryCommands
     public static Command History()
     {
         Argument<string> key = new("key") { CompletionSources = { NameCompletion.Keys } };
-        Option<ReadTime?> at = TimeOptions.Create("--at", "Shows only the value at this time."),
+        Option<ParsedTime?> at = TimeOptions.Create("--at", "Shows only the value at this time."),
             since = TimeOptions.Create("--since", "Shows only changes since this time.");
         Command history = new("history", "Shows a key's retained history, oldest first. Exits with code 1 if there is none.") { key, at, since };
         history.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
-            List<ShownChange> changes = await ReadAsync(client.Configuration, parsed.GetRequiredValue(key), cancelled);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            List<ConfigChangeOutput> changes = await ReadAsync(client.Configuration, parsed.GetRequiredValue(key), cancelled);
             // Read the archive last, so that a change that moves there in the meantime is not missed.
-            List<ShownChange> archived = await ReadArchivedAsync(client.Configuration, parsed.GetRequiredValue(key), cancelled);
+            List<ConfigChangeOutput> archived = await ReadArchivedAsync(client.Configuration, parsed.GetRequiredValue(key), cancelled);
             changes = [.. archived.Concat(changes).DistinctBy(change => change.Revision).OrderBy(change => change.Revision)];
             if (TimeOptions.Read(parsed, at) is { } then)
             {
@@ -62,13 +62,13 @@ internal static class HistoryCommands
             }
             if (TimeOptions.Read(parsed, since) is { } from)
                 changes.RemoveAll(change => change.At is null || change.At < from);
-            if (Output.IsJson(parsed))
+            if (CommandOutput.IsJson(parsed))
             {
-                changes.ForEach(Output.WriteJson);
+                changes.ForEach(CommandOutput.WriteJson);
             }
             else if (changes.Count > 0)
             {
-                Output.WriteTable(["time", "revision", "version", "value"], changes.Select(change => (IReadOnlyList<string>)
+                CommandOutput.WriteTable(["time", "revision", "version", "value"], changes.Select(change => (IReadOnlyList<string>)
                 [
                     change.At is { } time ? TimeText.Format(time) : "", Number(change.Revision), Number(change.Now?.Version), change.Now?.Short ?? "(deleted)",
                 ]));
@@ -93,27 +93,27 @@ internal static class HistoryCommands
         };
         Argument<long?> before = new("before") { Description = "The earlier revision. Alternatively, use --at.", Arity = ArgumentArity.ZeroOrOne };
         Argument<long?> after = new("after") { Description = "The later revision. The default is the current revision.", Arity = ArgumentArity.ZeroOrOne };
-        Option<ReadTime?> at = TimeOptions.Create("--at", "Compares from the revision that was current at this time.");
+        Option<ParsedTime?> at = TimeOptions.Create("--at", "Compares from the revision that was current at this time.");
         Command diff =
             new("diff", "Shows the changes between two revisions, or since a time. Exits with code 1 if there are none.") { prefix, before, after, at };
         diff.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             async Task<Dictionary<string, ConfigEntry>> ReadAsync(long? revision) =>
-                (await KeyFolder.ReadAsync(client.Configuration, parsed.GetRequiredValue(prefix), revision, cancelled))
+                (await KeyFolderPrefix.ReadAsync(client.Configuration, parsed.GetRequiredValue(prefix), revision, cancelled))
                     .Entries.ToDictionary(entry => entry.Key, StringComparer.Ordinal);
             long from = await RevisionAsync(parsed, client, parsed.GetRequiredValue(prefix), parsed.GetValue(before), at, cancelled);
             Dictionary<string, ConfigEntry> old = await ReadAsync(from), now = await ReadAsync(parsed.GetValue(after));
-            ShownChange[] changes =
+            ConfigChangeOutput[] changes =
             [
                 .. old.Keys.Union(now.Keys).Order(StringComparer.Ordinal)
                     .Select(key => (Key: key, Old: old.GetValueOrDefault(key), New: now.GetValueOrDefault(key)))
                     .Where(pair => pair.Old?.ModifyRevision != pair.New?.ModifyRevision)
-                    .Select(pair => new ShownChange(
-                        pair.New is null ? ConfigChangeKind.Deleted : ConfigChangeKind.Put, pair.Key, pair.Old is { } was ? ShownEntry.Of(was) : null,
-                        pair.New is { } isNow ? ShownEntry.Of(isNow) : null, pair.New?.ModifyRevision, pair.New?.ModifiedAt)),
+                    .Select(pair => new ConfigChangeOutput(
+                        pair.New is null ? ConfigChangeKind.Deleted : ConfigChangeKind.Put, pair.Key, pair.Old is { } was ? ConfigEntryOutput.Of(was) : null,
+                        pair.New is { } isNow ? ConfigEntryOutput.Of(isNow) : null, pair.New?.ModifyRevision, pair.New?.ModifiedAt)),
             ];
-            foreach (ShownChange change in changes)
+            foreach (ConfigChangeOutput change in changes)
                 change.Write(parsed);
             return changes.Length > 0 ? ExitCode.Done : ExitCode.No;
         });
@@ -128,7 +128,7 @@ internal static class HistoryCommands
             CompletionSources = { NameCompletion.Keys },
         };
         Argument<long?> revision = new("revision") { Description = "The revision to restore. Alternatively, use --at.", Arity = ArgumentArity.ZeroOrOne };
-        Option<ReadTime?> at = TimeOptions.Create("--at", "Restores the revision that was current at this time.");
+        Option<ParsedTime?> at = TimeOptions.Create("--at", "Restores the revision that was current at this time.");
         Option<bool> dryRun = new("--dry-run") { Description = "Shows the changes without applying them." };
         Option<bool> yes = new("--yes", "-y") { Description = "Does not ask for confirmation on a terminal." };
         Command rollBack = new("rollback", "Restores the keys under a prefix to their values at a revision or time, as one new revision.")
@@ -137,13 +137,13 @@ internal static class HistoryCommands
         };
         rollBack.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             long then = await RevisionAsync(parsed, client, parsed.GetRequiredValue(prefix), parsed.GetValue(revision), at, cancelled);
-            ShownChange[] changes = await RollbackPreview.ReadAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, cancelled);
+            ConfigChangeOutput[] changes = await RollbackPreview.ReadAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, cancelled);
             if (parsed.GetValue(dryRun))
             {
-                if (Output.IsJson(parsed))
-                    Array.ForEach(changes, Output.WriteJson);
+                if (CommandOutput.IsJson(parsed))
+                    Array.ForEach(changes, CommandOutput.WriteJson);
                 else
                     RollbackPreview.Write(Console.Out, changes);
                 return ExitCode.Done;
@@ -161,21 +161,21 @@ internal static class HistoryCommands
                 if (!(await RollbackPreview.ReadAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, cancelled)).SequenceEqual(changes))
                     throw new ConditionFailedException("The keys changed after they were listed. Nothing was rolled back. Run the command again.");
             }
-            if (await KeyFolder.RollBackAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, cancelled) is not { } made)
+            if (await KeyFolderPrefix.RollBackAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, cancelled) is not { } made)
             {
                 await Console.Error.WriteLineAsync(
                     $"coordctl: neither key {parsed.GetValue(prefix)} nor any key under {parsed.GetValue(prefix)}/ exists now or existed at that revision.");
                 return ExitCode.No;
             }
             await ActiveRolloutWarning.WarnOfFolderAsync(client, parsed.GetRequiredValue(prefix), cancelled);
-            Console.WriteLine(Output.IsJson(parsed) ? $"{{\"revision\":{made}}}" : $"revision {made}");
+            Console.WriteLine(CommandOutput.IsJson(parsed) ? $"{{\"revision\":{made}}}" : $"revision {made}");
             return ExitCode.Done;
         });
         return rollBack;
     }
 
     private static async Task<long> RevisionAsync(
-        ParseResult parsed, CoordinatorClient client, string name, long? revision, Option<ReadTime?> at, CancellationToken cancelled)
+        ParseResult parsed, CoordinatorClient client, string name, long? revision, Option<ParsedTime?> at, CancellationToken cancelled)
     {
         if ((revision is null) == (parsed.GetValue(at) is null))
             throw new ArgumentException("Specify either a revision (see \"history\") or a time with --at, but not both.");
@@ -186,27 +186,27 @@ internal static class HistoryCommands
         return found;
     }
 
-    private static async Task<List<ShownChange>> ReadArchivedAsync(CoordinatorConfiguration configuration, string key, CancellationToken cancelled)
+    private static async Task<List<ConfigChangeOutput>> ReadArchivedAsync(CoordinatorConfiguration configuration, string key, CancellationToken cancelled)
     {
-        List<ShownChange> changes = [];
+        List<ConfigChangeOutput> changes = [];
         Contracts.QueryAnswer page;
         do
         {
             Contracts.Query query = new() { GetConfig = new() { Key = key, ArchivedAfter = changes.LastOrDefault()?.Revision ?? 0 } };
-            page = await configuration.QueryAsync(query, Scope.Of(key), cancelled);
+            page = await configuration.QueryAsync(query, RoutingScope.Of(key), cancelled);
             changes.AddRange(page.Entries.Select(entry => ConfigEntry.Of(entry, page.Position)).Select(entry => entry.Version == 0
-                ? new ShownChange(ConfigChangeKind.Deleted, key, null, null, entry.ModifyRevision, entry.ModifiedAt)
-                : new ShownChange(ConfigChangeKind.Put, key, null, ShownEntry.Of(entry), entry.ModifyRevision, entry.ModifiedAt)));
+                ? new ConfigChangeOutput(ConfigChangeKind.Deleted, key, null, null, entry.ModifyRevision, entry.ModifiedAt)
+                : new ConfigChangeOutput(ConfigChangeKind.Put, key, null, ConfigEntryOutput.Of(entry), entry.ModifyRevision, entry.ModifiedAt)));
         }
         while (page.More);
         return changes;
     }
 
     /// <summary>Reads the changes of a key that are in the watch buffer.</summary>
-    private static async Task<List<ShownChange>> ReadAsync(CoordinatorConfiguration configuration, string key, CancellationToken cancelled)
+    private static async Task<List<ConfigChangeOutput>> ReadAsync(CoordinatorConfiguration configuration, string key, CancellationToken cancelled)
     {
         long now = await NowAsync(configuration, key, cancelled);
-        List<ShownChange> changes = [];
+        List<ConfigChangeOutput> changes = [];
         long from = 1;
         for (int tries = 0; ; tries++)
         {
@@ -215,7 +215,8 @@ internal static class HistoryCommands
                 // Read the value at the oldest retained revision, then the changes after it.
                 if (from > 1 && await configuration.GetAsync(key, new ReadOptions { Revision = from - 1 }, cancelled) is { } oldest)
                 {
-                    changes.Add(new ShownChange(ConfigChangeKind.Put, key, null, ShownEntry.Of(oldest), oldest.ModifyRevision, oldest.ModifiedAt));
+                    changes.Add(
+                        new ConfigChangeOutput(ConfigChangeKind.Put, key, null, ConfigEntryOutput.Of(oldest), oldest.ModifyRevision, oldest.ModifiedAt));
                     // Return early if the key has not changed since the oldest retained revision. A watch would take
                     // longer to show that there are no changes.
                     if ((await configuration.GetAsync(key, cancellationToken: cancelled))?.ModifyRevision == oldest.ModifyRevision)
@@ -226,7 +227,7 @@ internal static class HistoryCommands
                     return changes;
                 await foreach (ConfigUpdate update in configuration.WatchAsync(key, new WatchOptions { FromRevision = from, ReportProgress = true }, cancelled))
                 {
-                    changes.AddRange(update.Changes.Select(change => ShownChange.Of(change, update)));
+                    changes.AddRange(update.Changes.Select(change => ConfigChangeOutput.Of(change, update)));
                     if (update.Revision >= now)
                         return changes;
                 }

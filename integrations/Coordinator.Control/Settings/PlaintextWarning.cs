@@ -17,7 +17,7 @@ internal static class PlaintextWarning
                 CommandAnswer response = await SettingsImport.ProbeAsync(client.Configuration, steps, cancelled);
                 if (response.Encrypted)
                     continue;
-                await Console.Error.WriteLineAsync(Output.Printable(!response.HasEncrypted
+                await Console.Error.WriteLineAsync(CommandOutput.Printable(!response.HasEncrypted
                     ? "coordctl: this server version does not report whether it encrypts the Secret's values."
                     : $"coordctl: the Secret's values are stored unencrypted under {prefix}. Configure an encryption key, and use one of the SecretPrefixes."));
                 return;

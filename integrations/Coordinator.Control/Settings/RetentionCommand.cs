@@ -18,19 +18,20 @@ internal static class RetentionCommand
         retention.SetAction(async (parsed, cancelled) =>
         {
             Contracts.Command? change = parsed.GetValue(duration) is { } text ? Parse(text) : null;
-            if (change is not null && Connection.IsOffline(parsed))
+            if (change is not null && GlobalOptions.IsOffline(parsed))
                 throw new ArgumentException("Setting the retention requires a running instance, because only an instance knows which keys are secret.");
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             int groups = await client.Cluster.CountGroupsAsync(cancelled);
             for (int group = 0; group < groups; group++)
             {
                 if (change is not null)
-                    await client.Configuration.WriteAsync(change.Clone(), Scope.OfGroup(group), cancelled);
-                QueryAnswer summary = await client.Configuration.QueryAsync(new Query { GetSummary = new GetSummary() }, Scope.OfGroup(group), cancelled);
+                    await client.Configuration.WriteAsync(change.Clone(), RoutingScope.OfGroup(group), cancelled);
+                QueryAnswer summary = await client.Configuration.QueryAsync(
+                    new Query { GetSummary = new GetSummary() }, RoutingScope.OfGroup(group), cancelled);
                 string days = ((double)summary.HistoryRetentionUs / TimeSpan.MicrosecondsPerDay).ToString("0.##", CultureInfo.InvariantCulture);
                 string shown = days == "0" ? "Not set. The history lasts at most one day. To extend it, run coordctl config retention 90d" : $"{days}d";
                 Console.WriteLine(
-                    Output.IsJson(parsed) ? $"{{\"group\":{group},\"retentionDays\":{days}}}" : groups == 1 ? shown : $"group {group}: {shown}");
+                    CommandOutput.IsJson(parsed) ? $"{{\"group\":{group},\"retentionDays\":{days}}}" : groups == 1 ? shown : $"group {group}: {shown}");
             }
             return ExitCode.Done;
         });

@@ -6,25 +6,25 @@ namespace Coordinator.Control;
 /// <summary>Computes and prints the changes that "config rollback" makes.</summary>
 internal static class RollbackPreview
 {
-    public static async Task<ShownChange[]> ReadAsync(CoordinatorConfiguration configuration, string name, long revision, CancellationToken cancelled)
+    public static async Task<ConfigChangeOutput[]> ReadAsync(CoordinatorConfiguration configuration, string name, long revision, CancellationToken cancelled)
     {
-        string folder = KeyFolder.IsPrefix(name) ? SettingPath.ToPrefix(name) : name;
-        ConfigSnapshot then = await KeyFolder.ReadAsync(configuration, folder, revision, cancelled);
-        ConfigSnapshot now = await KeyFolder.ReadAsync(configuration, folder, null, cancelled);
-        return [.. KeyFolder.FindChanges(then, now).OrderBy(change => change.Key, StringComparer.Ordinal).Select(change => new ShownChange(
-            change.Then is null ? ConfigChangeKind.Deleted : ConfigChangeKind.Put, change.Key, change.Now is { } present ? ShownEntry.Of(present) : null,
-            change.Then is { } former ? ShownEntry.Of(former) : null, Revision: null))];
+        string folder = KeyFolderPrefix.IsPrefix(name) ? SettingPath.ToPrefix(name) : name;
+        ConfigSnapshot then = await KeyFolderPrefix.ReadAsync(configuration, folder, revision, cancelled);
+        ConfigSnapshot now = await KeyFolderPrefix.ReadAsync(configuration, folder, null, cancelled);
+        return [.. KeyFolderPrefix.FindChanges(then, now).OrderBy(change => change.Key, StringComparer.Ordinal).Select(change => new ConfigChangeOutput(
+            change.Then is null ? ConfigChangeKind.Deleted : ConfigChangeKind.Put, change.Key, change.Now is { } present ? ConfigEntryOutput.Of(present) : null,
+            change.Then is { } former ? ConfigEntryOutput.Of(former) : null, Revision: null))];
     }
 
     /// <summary>Prints the changes with secrets masked, followed by their number.</summary>
-    public static void Write(TextWriter output, ShownChange[] changes)
+    public static void Write(TextWriter output, ConfigChangeOutput[] changes)
     {
-        foreach (ShownChange change in changes)
+        foreach (ConfigChangeOutput change in changes)
         {
             if (change.Before is { } before)
-                output.WriteLine(Output.Printable($"- {change.Key} = {before.Listed}"));
+                output.WriteLine(CommandOutput.Printable($"- {change.Key} = {before.Listed}"));
             if (change.Now is { } after)
-                output.WriteLine(Output.Printable($"+ {change.Key} = {after.Listed}"));
+                output.WriteLine(CommandOutput.Printable($"+ {change.Key} = {after.Listed}"));
         }
         output.WriteLine($"{changes.Count(change => change.Now is not null)} to write, {changes.Count(change => change.Now is null)} to delete");
     }

@@ -31,7 +31,7 @@ internal static class RolloutCommands
         Option<bool> isWaiting = new("--wait") { Description = "Waits until all targeted instances use the settings and, with --canary, are healthy." };
         Option<TimeSpan?> waitTimeout = Durations.Option("--wait-timeout", "Like --wait, but exits with code 124 after this time. The rollout is not dropped.");
         Option<bool> isUnchecked = new("--unchecked") { Description = "Skips validation by the instances. Use it for an application that is not running yet." };
-        Option<string?> encoding = InputText.EncodingOption();
+        Option<string?> encoding = TextInputReader.EncodingOption();
         Command rollout = new(name, "Rolls out a settings change after all instances have validated it.")
         {
             prefix, files, deletes, unset, isDryRun, canary, first, isWaiting, waitTimeout, isUnchecked, encoding,
@@ -47,7 +47,7 @@ internal static class RolloutCommands
             };
             (IReadOnlyList<Setting> settings, IReadOnlyList<Setting>? secrets) =
                 await ReadAsync(parsed.GetValue(files) ?? [], parsed.GetValue(encoding), options, cancelled);
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             await PlaintextWarning.WriteAsync(client, parsed.GetRequiredValue(prefix), secrets, cancelled);
             if (parsed.GetValue(isDryRun))
                 return await PreviewAsync(parsed, client, parsed.GetRequiredValue(prefix), settings, secrets is not null, options, cancelled);
@@ -58,9 +58,9 @@ internal static class RolloutCommands
                 await WarnOfUnusedLabelAsync(client, made.Prefix, label, cancelled);
             bool isLate = (parsed.GetValue(isWaiting) || parsed.GetValue(waitTimeout) is not null)
                 && !await WaitAsync(made, parsed.GetValue(waitTimeout), cancelled);
-            if (Output.IsJson(parsed))
+            if (CommandOutput.IsJson(parsed))
             {
-                Output.WriteJson(Shown(made));
+                CommandOutput.WriteJson(Shown(made));
             }
             else if (made.Keys.Count == 0)
             {
@@ -94,13 +94,13 @@ internal static class RolloutCommands
         };
         publish.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             SettingsRelease rollout = await FindAsync(client, parsed.GetRequiredValue(prefix), parsed.GetValue(id), cancelled);
             await rollout.PublishAsync(
                 new ReleaseOptions { SkipValidation = parsed.GetValue(isUnchecked), IgnoreCanaries = parsed.GetValue(ignoresCanaries) }, cancelled);
             await ValidationResultPrinter.WarnAsync(rollout.Check);
-            if (Output.IsJson(parsed))
-                Output.WriteJson(Shown(rollout));
+            if (CommandOutput.IsJson(parsed))
+                CommandOutput.WriteJson(Shown(rollout));
             else
                 Console.WriteLine($"{Count(rollout)} changed for all instances (release {rollout.Id})");
             ValidationResultPrinter.Summarize(parsed, rollout.Check);
@@ -116,7 +116,7 @@ internal static class RolloutCommands
         Command drop = new("drop", "Reverts a prefix's latest rollout, even if it has been published.") { prefix, id };
         drop.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             SettingsRelease rollout = await FindAsync(client, parsed.GetRequiredValue(prefix), parsed.GetValue(id), cancelled);
             (bool wasDropped, bool wasPublished) = (rollout.IsDropped, rollout.IsPublished);
             if (wasPublished && parsed.GetValue(id) is null)
@@ -124,14 +124,14 @@ internal static class RolloutCommands
             IReadOnlyList<string> kept = await rollout.DropAsync(cancelled);
             await ValidationResultPrinter.WarnAsync(rollout.Check);
             foreach (string key in kept)
-                await Console.Error.WriteLineAsync($"coordctl: {Output.Printable(key)} was not reverted because it has changed since the rollout.");
-            if (Output.IsJson(parsed))
+                await Console.Error.WriteLineAsync($"coordctl: {CommandOutput.Printable(key)} was not reverted because it has changed since the rollout.");
+            if (CommandOutput.IsJson(parsed))
             {
-                Output.WriteJson(Shown(rollout));
+                CommandOutput.WriteJson(Shown(rollout));
             }
             else if (wasDropped)
             {
-                Console.WriteLine($"Nothing was changed. Release {rollout.Id} was already dropped ({Output.Printable(rollout.Reason ?? "")}).");
+                Console.WriteLine($"Nothing was changed. Release {rollout.Id} was already dropped ({CommandOutput.Printable(rollout.Reason ?? "")}).");
             }
             else if (wasPublished)
             {
@@ -139,7 +139,7 @@ internal static class RolloutCommands
                 Console.WriteLine(
                     $"release {rollout.Id} was dropped. It had been published to all instances. Reverted:{(reverted.Length == 0 ? " nothing" : "")}");
                 foreach (string key in reverted)
-                    Console.WriteLine($"  {Output.Printable(key)}");
+                    Console.WriteLine($"  {CommandOutput.Printable(key)}");
             }
             else
             {
@@ -159,15 +159,15 @@ internal static class RolloutCommands
         list.Hidden = isHidden;
         list.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             IReadOnlyList<SettingsRelease> rollouts = await client.Configuration.ListRolloutsAsync(parsed.GetRequiredValue(prefix), cancelled);
-            if (Output.IsJson(parsed))
+            if (CommandOutput.IsJson(parsed))
             {
                 foreach (SettingsRelease rollout in rollouts)
-                    Output.WriteJson(Shown(rollout));
+                    CommandOutput.WriteJson(Shown(rollout));
                 return ExitCode.Done;
             }
-            Output.WriteTable(["prefix", "release", "settings", "live", "by", "at"], rollouts.Select(rollout => (IReadOnlyList<string>)
+            CommandOutput.WriteTable(["prefix", "release", "settings", "live", "by", "at"], rollouts.Select(rollout => (IReadOnlyList<string>)
             [
                 rollout.Prefix, rollout.Id, $"{rollout.Keys.Count}", rollout.IsDropped
                     ? $"dropped: {rollout.Reason}"
@@ -185,22 +185,22 @@ internal static class RolloutCommands
         Command instances = new("instances", "Lists the running instances and the settings that they use.") { prefix };
         instances.SetAction(async (parsed, cancelled) =>
         {
-            await using CoordinatorClient client = Connection.Open(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             IReadOnlyList<SettingsInstances> found = await client.Configuration.FindInstancesAsync(parsed.GetRequiredValue(prefix), cancelled);
-            if (Output.IsJson(parsed))
+            if (CommandOutput.IsJson(parsed))
             {
                 foreach (SettingsInstances same in found)
-                    Output.WriteJson(same);
+                    CommandOutput.WriteJson(same);
                 return ExitCode.Done;
             }
             if (found.Count == 0)
                 await Console.Error.WriteLineAsync($"coordctl: no running instance uses settings under {parsed.GetValue(prefix)}.");
             foreach (SettingsInstances same in found.Where(same => same.InvalidOptions.Count > 0))
             {
-                await Console.Error.WriteLineAsync(Output.Printable(
+                await Console.Error.WriteLineAsync(CommandOutput.Printable(
                     $"coordctl: invalid options on {new ReleaseInstances(same.Count, same.Names, "")}: {string.Join(", ", same.InvalidOptions)}."));
             }
-            Output.WriteTable(["instances", "follow", "labels", "revision", "release", "examples"], found.Select(same => (IReadOnlyList<string>)
+            CommandOutput.WriteTable(["instances", "follow", "labels", "revision", "release", "examples"], found.Select(same => (IReadOnlyList<string>)
             [
                 $"{same.Count}", same.Prefix, string.Join(", ", same.Labels), $"{same.Revision}",
                 same.Problem is { } problem ? $"rejected: {problem}" : string.Join(", ", same.Releases), string.Join(", ", same.Names.Take(3)),
@@ -215,7 +215,7 @@ internal static class RolloutCommands
     {
         if (files.Length == 0 && options.Deletions.Count == 0)
             throw new ArgumentException("Specify the changes with --file or --unset.");
-        (IReadOnlyList<Setting> settings, IReadOnlyList<Setting>? secrets) = await TransferCommands.ReadAsync(files, encoding, cancelled);
+        (IReadOnlyList<Setting> settings, IReadOnlyList<Setting>? secrets) = await ImportExportCommands.ReadAsync(files, encoding, cancelled);
         // Empty input usually means that an earlier command in the pipeline failed.
         return options.DeleteOmittedKeys && settings.Count == 0
             ? throw new ArgumentException("No file contains a setting, so --delete would delete every key under the prefix. Use --unset instead.")
@@ -228,13 +228,13 @@ internal static class RolloutCommands
     {
         // Show the changes first, because they help to understand a rejection.
         ReleasePreview preview = await client.Configuration.PreviewRolloutAsync(prefix, settings, options with { SkipValidation = true }, cancelled);
-        if (!Output.IsJson(parsed))
-            TransferCommands.Write(parsed, preview.Plan, isTrial: true, hasSecret);
+        if (!CommandOutput.IsJson(parsed))
+            ImportExportCommands.Write(parsed, preview.Plan, isTrial: true, hasSecret);
         if (!options.SkipValidation)
             preview = await client.Configuration.PreviewRolloutAsync(prefix, settings, options, cancelled);
         await ValidationResultPrinter.WarnAsync(preview.Check);
-        if (Output.IsJson(parsed))
-            Output.WriteJson(new { preview.Plan.Written, preview.Plan.Deleted, preview.Plan.Unchanged, preview.Plan.Transactions, preview.Check });
+        if (CommandOutput.IsJson(parsed))
+            CommandOutput.WriteJson(new { preview.Plan.Written, preview.Plan.Deleted, preview.Plan.Unchanged, preview.Plan.Transactions, preview.Check });
         ValidationResultPrinter.Summarize(parsed, preview.Check);
         return ExitCode.Done;
     }
@@ -253,7 +253,7 @@ internal static class RolloutCommands
         }
         catch (OperationCanceledException) when (limit.IsCancellationRequested && !cancelled.IsCancellationRequested)
         {
-            await Console.Error.WriteLineAsync(Output.Printable(
+            await Console.Error.WriteLineAsync(CommandOutput.Printable(
                 $"coordctl: the targeted instances did not all confirm release {rollout.Id} within {Durations.Format(timeout.GetValueOrDefault())}. "
                 + $"The rollout is still active. To see the instances, run coordctl config instances {rollout.Prefix}"));
             return false;
@@ -276,10 +276,10 @@ internal static class RolloutCommands
     private static async Task<SettingsRelease> FindAsync(CoordinatorClient client, string prefix, string? id, CancellationToken cancelled)
     {
         SettingsRelease latest = await client.Configuration.FindRolloutAsync(prefix, cancelled)
-            ?? throw Rejection.Of(Contracts.ErrorCode.ReleaseNotFound, $"There is no rollout of the settings under \"{prefix}\".");
+            ?? throw ErrorMapper.Of(Contracts.ErrorCode.ReleaseNotFound, $"There is no rollout of the settings under \"{prefix}\".");
         return id is null || id == latest.Id
             ? latest
-            : throw Rejection.Of(Contracts.ErrorCode.ReleaseNotFound,
+            : throw ErrorMapper.Of(Contracts.ErrorCode.ReleaseNotFound,
                 $"The latest rollout of the settings under \"{prefix}\" is {latest.Id}, not {id}. Nothing was changed.");
     }
 
@@ -293,7 +293,7 @@ internal static class RolloutCommands
         string[] labels = [.. running.SelectMany(same => same.Labels).Distinct().Order(StringComparer.Ordinal)];
         if (!labels.Contains(label))
         {
-            await Console.Error.WriteLineAsync(Output.Printable(
+            await Console.Error.WriteLineAsync(CommandOutput.Printable(
                 $"coordctl: no running instance has the label {label}, so the rollout has no effect until one starts. "
                 + $"Labels in use: {string.Join(", ", labels.DefaultIfEmpty("none"))}."));
         }

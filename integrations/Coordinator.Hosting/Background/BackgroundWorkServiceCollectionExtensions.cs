@@ -21,7 +21,7 @@ public static class BackgroundWorkServiceCollectionExtensions
     /// <returns>The service collection, so that calls can be chained.</returns>
     /// <example>
     /// <code>
-    /// builder.Services.ConfigureBackgroundWork(builder.Configuration.GetSection("BackgroundWork"));
+    /// builder.Services.ConfigureBackgroundWork(builder.Configuration.GetSection("EffectiveBackgroundWorkOptions"));
     /// </code>
     /// </example>
     public static IServiceCollection ConfigureBackgroundWork(this IServiceCollection services, IConfigurationSection section)
@@ -35,7 +35,7 @@ public static class BackgroundWorkServiceCollectionExtensions
     /// <summary>Registers the services that all kinds of background work share.</summary>
     internal static IServiceCollection AddBackgroundWork(this IServiceCollection services)
     {
-        if (services.Any(service => service.ServiceType == typeof(BackgroundWork)))
+        if (services.Any(service => service.ServiceType == typeof(EffectiveBackgroundWorkOptions)))
             return services;
         services.AddOptions<BackgroundWorkOptions>().Validate(
             options => options.MaxConcurrentRuns is >= 1 and <= MaxConcurrentRuns,
@@ -43,8 +43,9 @@ public static class BackgroundWorkServiceCollectionExtensions
         // A singleton resolves its services from the root, and would keep the first tenant for all later work.
         services.AddSingleton(root => new RootScope(root)).TryAddScoped(scope =>
             scope == scope.GetRequiredService<RootScope>().Services ? new WorkContext(null, null, null) : WorkExecution.CreateContext());
-        services.TryAddSingleton<LeadersStopping>();
-        return services.AddSingleton(provider => new BackgroundWork(provider, provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderLog.Category)));
+        services.TryAddSingleton<LeaderServiceStopSignal>();
+        return services.AddSingleton(
+            provider => new EffectiveBackgroundWorkOptions(provider, provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderLog.Category)));
     }
 
     private sealed record RootScope(IServiceProvider Services);

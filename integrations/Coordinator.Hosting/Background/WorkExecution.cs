@@ -55,9 +55,9 @@ internal sealed class WorkExecution : IDisposable
             Current.Value = this;
             await run(work);
         }
-        catch (Exception e) when (!Endings.IsOrderly(e) || (_held.IsHeld && !stopping.IsCancellationRequested))
+        catch (Exception e) when (!StopExceptionClassifier.IsOrderly(e) || (_held.IsHeld && !stopping.IsCancellationRequested))
         {
-            CallListeners(() => Span?.SetStatus(ActivityStatusCode.Error, FailureText.Of(e)).SetTag("error.type", e.GetType().FullName).AddException(e));
+            CallListeners(() => Span?.SetStatus(ActivityStatusCode.Error, FailureSummary.Of(e)).SetTag("error.type", e.GetType().FullName).AddException(e));
             throw;
         }
     }

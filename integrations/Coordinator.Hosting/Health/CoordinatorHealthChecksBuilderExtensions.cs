@@ -51,19 +51,19 @@ public static class CoordinatorHealthChecksBuilderExtensions
         builder.Services.AddOptions<HealthCheckServiceOptions>().Configure<IServiceProvider>((health, services) =>
         {
             LeaderState[] leaders = [.. services.GetServices<LeaderState>().Where(leader => leader.Options.ClientKey == options.ClientKey)];
-            WorkCheck check = new("Leader service", "leader services", () => leaders.Select(leader => (leader.Name, leader.FindProblem())));
+            BackgroundWorkHealthCheck check = new("Leader service", "leader services", () => leaders.Select(leader => (leader.Name, leader.FindProblem())));
             if (leaders.Length > 0)
                 health.Registrations.Add(new HealthCheckRegistration($"{name}-leaders", check, HealthStatus.Degraded, [LeadersTag]));
         });
         return builder
             .Add(new HealthCheckRegistration(
                 $"{name}-ready",
-                services => new ReadyCheck(
-                    services.GetCoordinatorClient(options.ClientKey), options, options.ClientKey is null ? services.GetService<KnownOutage>() : null),
+                services => new ReadinessHealthCheck(
+                    services.GetCoordinatorClient(options.ClientKey), options, options.ClientKey is null ? services.GetService<OutageSignal>() : null),
                 HealthStatus.Unhealthy, [ReadyTag]))
             .Add(new HealthCheckRegistration(
                 $"{name}-live",
-                services => new LiveCheck(
+                services => new LivenessHealthCheck(
                     services.GetCoordinatorClient(options.ClientKey), services.GetServices<LeaderState>(), options),
                 HealthStatus.Unhealthy, [LiveTag]));
     }
@@ -90,8 +90,8 @@ public static class CoordinatorHealthChecksBuilderExtensions
         ArgumentNullException.ThrowIfNull(builder);
         return builder.Add(new HealthCheckRegistration(
             name,
-            services => new WorkCheck(
-                "Job", "jobs", () => services.GetService<JobStates>()?.FindProblems(TestClusterClock.Resolve(services).GetUtcNow()) ?? []),
+            services => new BackgroundWorkHealthCheck(
+                "Job", "jobs", () => services.GetService<LocalJobRegistry>()?.FindProblems(TestClusterClock.Resolve(services).GetUtcNow()) ?? []),
             failureStatus, [JobsTag]));
     }
 
@@ -109,7 +109,7 @@ public static class CoordinatorHealthChecksBuilderExtensions
         ArgumentNullException.ThrowIfNull(builder);
         return builder.Add(new HealthCheckRegistration(
             name,
-            services => new WorkCheck("Service", "partitioned services", () => services.GetServices<PartitionedServiceState>()
+            services => new BackgroundWorkHealthCheck("Service", "partitioned services", () => services.GetServices<PartitionedServiceState>()
                 .SelectMany(service => service.FindProblems(), (service, problem) => (service.Name, (string?)problem))),
             failureStatus, [PartitionsTag]));
     }

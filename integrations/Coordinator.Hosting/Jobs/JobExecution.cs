@@ -11,7 +11,7 @@ namespace Coordinator.Hosting;
 /// has ended, and the release request reports the outcome of the run.
 /// </summary>
 internal sealed class JobExecution(
-    JobState state, JobStart start, Func<IServiceProvider, ScheduledJob> create, IServiceScopeFactory scopes, TimeProvider time, ILogger log) : IDisposable
+    JobState state, GrantedJobRun start, Func<IServiceProvider, ScheduledJob> create, IServiceScopeFactory scopes, TimeProvider time, ILogger log) : IDisposable
 {
     private readonly JobRun _run = start.Run;
     private readonly CancellationTokenSource _stop = new();
@@ -27,7 +27,7 @@ internal sealed class JobExecution(
     {
         // The host disposes the client after its shutdown timeout even if the job is still running. The job's lock must
         // not be released in that case, so let it expire instead.
-        _run.OutlastClient();
+        _run.KeepAfterClientDisposal();
         RunResult result = new() { Outcome = RunOutcome.Lost };
         WorkExecution execution = new("job", state.RegisteredName, _run.Partition, _run, log);
         JobTelemetry.Begin(execution.Span, _run, start.Late);
@@ -112,9 +112,9 @@ internal sealed class JobExecution(
         }
         catch (Exception e) when (_run.LostToken.IsCancellationRequested)
         {
-            return Lose(Endings.IsOrderly(e) ? null : e);
+            return Lose(StopExceptionClassifier.IsOrderly(e) ? null : e);
         }
-        catch (Exception e) when (over.IsCancellationRequested && Endings.IsOrderly(e))
+        catch (Exception e) when (over.IsCancellationRequested && StopExceptionClassifier.IsOrderly(e))
         {
             return HandleStop(_reason);
         }
@@ -126,8 +126,8 @@ internal sealed class JobExecution(
 
     private RunResult Fail(Exception fault, Activity? span)
     {
-        RunResult failed = new() { Outcome = RunOutcome.Failed, Message = FailureText.Of(fault, span) };
-        bool isBlocked = FormerHolderBlock.Find(fault) is not null;
+        RunResult failed = new() { Outcome = RunOutcome.Failed, Message = FailureSummary.Of(fault, span) };
+        bool isBlocked = FormerHolderErrorMarker.Find(fault) is not null;
         JobLog.Failed(log, fault, _run.Name, DurationFormat.Of(Duration()), _run.ScheduledFor, _run.Attempt, PlanRetry(failed, isBlocked));
         return failed;
     }
@@ -153,7 +153,7 @@ internal sealed class JobExecution(
         };
         RunResult stopped = new() { Outcome = isHandedOver ? RunOutcome.HandedOver : RunOutcome.Stopped };
         if (!isHandedOver)
-            stopped.Message = FailureText.Shorten(why);
+            stopped.Message = FailureSummary.Shorten(why);
         string next = isHandedOver ? "Another instance will restart the run."
             : reason == StopReason.Limit ? PlanRetry(stopped)
             : reason == StopReason.Instance
@@ -206,7 +206,7 @@ internal sealed class JobExecution(
                 OnNextRunDue();
                 continue;
             }
-            await JobWait.UntilAsync(next ?? DateTimeOffset.MaxValue, changed, time, ended);
+            await JobWaiter.UntilAsync(next ?? DateTimeOffset.MaxValue, changed, time, ended);
         }
     }
 

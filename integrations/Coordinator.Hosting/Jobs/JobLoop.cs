@@ -12,7 +12,7 @@ namespace Coordinator.Hosting;
 /// <param name="runs">The limit on the runs of all jobs of this instance.</param>
 /// <param name="execute">Executes a granted run. The returned task completes when the run has ended.</param>
 internal sealed class JobLoop(
-    JobState state, CoordinatorClient client, JobFollowers followers, ConcurrencyLimit runs, Func<JobStart, Task> execute, TimeProvider time, ILogger log)
+    JobState state, CoordinatorClient client, JobRegistrar followers, ConcurrencyLimit runs, Func<GrantedJobRun, Task> execute, TimeProvider time, ILogger log)
 {
     private static readonly TimeSpan MinPause = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(15);
@@ -69,7 +69,7 @@ internal sealed class JobLoop(
     private async Task<bool> TryUnregisterAsync(CancellationToken stopping)
     {
         // A run in progress still needs the job's updates, so the registration ends after the run.
-        bool isRunning = state.RunsHere;
+        bool isRunning = state.RunsLocally;
         bool isUnregistered = !isRunning && await followers.TryUnregisterAsync(client.Jobs, state, stopping);
         if (!isRunning && !isUnregistered && !_hasLoggedRegistered)
         {
@@ -99,7 +99,7 @@ internal sealed class JobLoop(
         if (info is null || step.Due is not { } due)
         {
             state.Failure = null;
-            await JobWait.UntilAsync(step.At, changed, time, stopping);
+            await JobWaiter.UntilAsync(step.At, changed, time, stopping);
             return;
         }
         if (!await IsOwnTurnAsync(info, changed, stopping))
@@ -175,7 +175,7 @@ internal sealed class JobLoop(
 
     /// <summary>Requests a run from the cluster.</summary>
     /// <returns>The granted run, or <see langword="null"/> if this instance does not execute it.</returns>
-    private async Task<JobStart?> TryStartAsync(JobStep step, JobInfo info, CancellationToken stopping)
+    private async Task<GrantedJobRun?> TryStartAsync(JobStep step, JobInfo info, CancellationToken stopping)
     {
         stopping.ThrowIfCancellationRequested();
         DateTimeOffset due = step.Due!.Value;
@@ -218,7 +218,7 @@ internal sealed class JobLoop(
         state.Started(step, run.FencingToken, now);
         // Measure the start delay only for the first attempt. A later attempt or a rerun was not waiting at the run's
         // due time, so its delay would be misleading.
-        return new JobStart(run, failures, step is { Attempt: 1, Waiting: not { IsRerun: true } } ? now - due : TimeSpan.Zero, start.AgainIfLost);
+        return new GrantedJobRun(run, failures, step is { Attempt: 1, Waiting: not { IsRerun: true } } ? now - due : TimeSpan.Zero, start.AgainIfLost);
     }
 
     /// <summary>
@@ -237,7 +237,7 @@ internal sealed class JobLoop(
         return job?.Runs.Count(run => run.ScheduledFor == due && run.Outcome == JobRunOutcome.Lost) < state.Options.Restarts;
     }
 
-    private async Task RunAsync(JobStart start, IDisposable slot)
+    private async Task RunAsync(GrantedJobRun start, IDisposable slot)
     {
         try
         {

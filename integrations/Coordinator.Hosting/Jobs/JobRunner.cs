@@ -11,8 +11,8 @@ namespace Coordinator.Hosting;
 /// only runs still in progress are those that exceeded the host's shutdown timeout.
 /// </summary>
 internal sealed class JobRunner(
-    IEnumerable<JobDefinition> jobs, JobStates states, IServiceProvider services, BackgroundWork work,
-    IServiceScopeFactory scopes, LeadersStopping leaders, TimeSpan shutdownTimeout, TimeProvider time, ILogger log)
+    IEnumerable<JobDefinition> jobs, LocalJobRegistry states, IServiceProvider services, EffectiveBackgroundWorkOptions work,
+    IServiceScopeFactory scopes, LeaderServiceStopSignal leaders, TimeSpan shutdownTimeout, TimeProvider time, ILogger log)
     : BackgroundService, IHostedLifecycleService
 {
     /// <summary>
@@ -24,7 +24,7 @@ internal sealed class JobRunner(
     private readonly CancellationTokenSource _stopping = new();
     private readonly ConcurrentDictionary<JobExecution, Task> _runs = new();
     private readonly TaskCompletionSource _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly List<JobSettings> _settings = [];
+    private readonly List<JobOptionsApplier> _settings = [];
     private readonly Lock _gate = new();
     private long _stoppingSince;
     private ITimer? _cancelRuns;
@@ -37,7 +37,7 @@ internal sealed class JobRunner(
     {
         foreach (JobDefinition job in jobs)
         {
-            JobSettings settings = new(job.Name, services, work, time, log);
+            JobOptionsApplier settings = new(job.Name, services, work, time, log);
             _settings.Add(settings);
             settings.State.Options.Scopes.Check(scopes);
             // Resolve the client now, so that a missing registration fails the host's startup.
@@ -85,7 +85,7 @@ internal sealed class JobRunner(
         _stopping.Cancel();
         lock (_gate)
             _cancelRuns?.Dispose();
-        foreach (JobSettings settings in _settings)
+        foreach (JobOptionsApplier settings in _settings)
             settings.Dispose();
         base.Dispose();
     }
@@ -96,7 +96,7 @@ internal sealed class JobRunner(
         // Also stop this runner when the leader services begin to shut down. The host might stop the leader services
         // first, and their shutdown can take a long time.
         using CancellationTokenRegistration atLeadersEnd = leaders.Token.UnsafeRegister(_ => Stop(), null);
-        JobFollowers followers = new(time, log, new JobEventLogger(log));
+        JobRegistrar followers = new(time, log, new JobEventLogger(log));
         try
         {
             await _started.Task.WaitAsync(_stopping.Token);
@@ -153,11 +153,11 @@ internal sealed class JobRunner(
         await Task.WhenAll(_runs.Values);
     }
 
-    private Task RunAsync(JobDefinition job, JobFollowers followers) => states.Partitioned.FirstOrDefault(one => one.Name == job.Name) is { } partitioned
+    private Task RunAsync(JobDefinition job, JobRegistrar followers) => states.Partitioned.FirstOrDefault(one => one.Name == job.Name) is { } partitioned
         ? partitioned.RunAsync((state, tryRetire) => RunLoopAsync(job, state, followers, tryRetire), _stopping.Token)
         : RunLoopAsync(job, states.Find(job.Name), followers, tryRetire: null);
 
-    private async Task RunLoopAsync(JobDefinition job, JobState state, JobFollowers followers, Func<bool>? tryRetire)
+    private async Task RunLoopAsync(JobDefinition job, JobState state, JobRegistrar followers, Func<bool>? tryRetire)
     {
         await Task.Yield();
         ILogger jobLog = state.Partition?.Log ?? log;

@@ -21,7 +21,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
     /// The largest difference between two clocks that is attributed to drift. A larger difference means that one of the
     /// clocks is wrong.
     /// </summary>
-    private static readonly TimeSpan ClocksApart = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan MaxClockSkew = TimeSpan.FromMinutes(5);
 
     private readonly Lock _gate = new();
     private volatile ScheduledJobOptions _options = options;
@@ -30,7 +30,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
     private volatile string? _failure;
     private volatile bool _waitsForSlot;
     private TaskCompletionSource _changed = NewSignal();
-    private LeaderClock _clock = new();
+    private LeaderClockOffset _clock = new();
     private JobInfo? _info;
     private DateTimeOffset _reportedAt;
     private DateTimeOffset _runningSince;
@@ -43,7 +43,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
     private bool _isNextDueStale;
     private long _lastToken;
     private long _endedToken;
-    private bool _runsHere;
+    private bool _runsLocally;
     private bool _isPut;
     private bool _isScheduleNew;
     private DateTimeOffset _putAt;
@@ -64,12 +64,12 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
     public bool IsEnabled => _isWorkAllowed && Options.Enabled;
 
     /// <summary>Whether a run is in progress on this instance.</summary>
-    public bool RunsHere
+    public bool RunsLocally
     {
         get
         {
             lock (_gate)
-                return _runsHere;
+                return _runsLocally;
         }
     }
 
@@ -177,7 +177,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
     }
 
     /// <summary>Sets the estimate of the leader's clock for the Raft group that stores this job.</summary>
-    public void Use(LeaderClock clock)
+    public void Use(LeaderClockOffset clock)
     {
         lock (_gate)
             _clock = clock;
@@ -214,7 +214,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
             // A schedule that an incorrect clock dated far in the future applies from the time that it is first seen.
             DateTimeOffset since = TimeOf(info.ScheduleSinceUnixMs);
             if (info.ScheduleVersion != _scheduleSince.Version)
-                _scheduleSince = (info.ScheduleVersion, since - now > ClocksApart ? now : since);
+                _scheduleSince = (info.ScheduleVersion, since - now > MaxClockSkew ? now : since);
             _isNextDueStale = info is { Paused: false, Run: null, NextDueUnixMs: > 0 } && TimeOf(info.NextDueUnixMs) <= now && Plan(info, own).Due is null;
         }
         Signal();
@@ -237,7 +237,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
     {
         lock (_gate)
         {
-            if (_info is null || _runsHere)
+            if (_info is null || _runsLocally)
                 return JobStep.None;
             if (own < _notBefore)
                 return new JobStep(null, _notBefore, 0, null);
@@ -251,7 +251,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
     {
         lock (_gate)
         {
-            (_runsHere, _lastToken) = (true, token);
+            (_runsLocally, _lastToken) = (true, token);
             _startedUpTo = step.Due!.Value;
             _clock.Seen(step.Due.Value, own);
         }
@@ -260,7 +260,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
     public void Ended()
     {
         lock (_gate)
-            _runsHere = false;
+            _runsLocally = false;
         Signal();
     }
 
@@ -353,7 +353,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
             if (_info is null && _isPut && own - _putAt > NewsTimeout)
                 return "This instance cannot run the job, because the cluster has not reported the job's state.";
             if (_info?.Run is { } run && own - _runningSince > Options.TimeLimit)
-                return JobProblem.DescribeOverrun(Schedule, run, Options.TimeLimit.Value);
+                return JobHealthEvaluator.DescribeOverrun(Schedule, run, Options.TimeLimit.Value);
             if (_info is not { Paused: false } info || info.Schedule != Schedule.Text)
                 return null;
             DateTimeOffset now = _clock.Of(own);
@@ -364,7 +364,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
             bool isOfRun = info.Run?.DueUnixMs == info.DueAfterUnixMs || info.Runs.Any(run => run.DueUnixMs == info.DueAfterUnixMs);
             if (!isOfRun && dueAfter > since && dueAfter <= now)
                 since = dueAfter;
-            string? problem = JobProblem.Find(Schedule, Options.SucceedsWithin, info, since, now);
+            string? problem = JobHealthEvaluator.Find(Schedule, Options.SucceedsWithin, info, since, now);
             return problem is not null && WaitsForSlot
                 ? $"{problem} A run is waiting because this instance has reached BackgroundWorkOptions.{nameof(BackgroundWorkOptions.MaxConcurrentRuns)}."
                 : problem;
@@ -376,19 +376,19 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
     /// was set by an incorrect clock.
     /// </summary>
     private bool IsAhead(JobInfo info, DateTimeOffset own) =>
-        info.Schedule == Schedule.Text && TimeOf(info.DueAfterUnixMs) - _clock.Of(own) > ClocksApart;
+        info.Schedule == Schedule.Text && TimeOf(info.DueAfterUnixMs) - _clock.Of(own) > MaxClockSkew;
 
     private JobStep Plan(JobInfo info, DateTimeOffset own) =>
-        JobPlan.Next(Schedule, new PlanRules(Options.OnMissedRuns, Options.OnOverlap), View(info, own), _clock.Of(own));
+        JobPlan.Next(Schedule, new JobPlanRules(Options.OnMissedRuns, Options.OnOverlap), View(info, own), _clock.Of(own));
 
-    private JobView View(JobInfo info, DateTimeOffset own)
+    private ClusterJobState View(JobInfo info, DateTimeOffset own)
     {
         // _startedUpTo is the due time of the last run that this instance started. Ignore that time if it is far in the
         // future, because this instance's clock might have been ahead and then corrected.
-        DateTimeOffset startedUpTo = _startedUpTo - _clock.Of(own) > ClocksApart ? DateTimeOffset.MinValue : _startedUpTo;
+        DateTimeOffset startedUpTo = _startedUpTo - _clock.Of(own) > MaxClockSkew ? DateTimeOffset.MinValue : _startedUpTo;
         DateTimeOffset reportedAt = _clock.Of(_reportedAt);
         DateTimeOffset dueAfter = TimeOf(info.DueAfterUnixMs);
-        return new JobView
+        return new ClusterJobState
         {
             IsInForce = info.Schedule == Schedule.Text,
             InForceSince = _scheduleSince.At,

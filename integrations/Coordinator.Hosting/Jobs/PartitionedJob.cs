@@ -20,9 +20,9 @@ internal sealed class PartitionedJob
     private readonly Dictionary<string, (JobState State, Task Loop)> _jobs = new(StringComparer.Ordinal);
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly JobState _template;
-    private readonly JobStates _states;
+    private readonly LocalJobRegistry _states;
     private readonly PartitionSourcePoller _source;
-    private readonly PartitionLogger _log;
+    private readonly ThrottledPartitionLogger _log;
     private readonly CoordinatorJobs _cluster;
     private readonly TimeProvider _time;
     private volatile bool _runsInBothForms;
@@ -30,9 +30,10 @@ internal sealed class PartitionedJob
 
     /// <param name="template">The options of all partitions. This job is never registered with the cluster.</param>
     public PartitionedJob(
-        JobState template, PartitionSourceType source, CoordinatorClient client, JobStates states, IServiceScopeFactory scopes, TimeProvider time, ILogger log)
+        JobState template, PartitionSourceType source, CoordinatorClient client, LocalJobRegistry states, IServiceScopeFactory scopes,
+        TimeProvider time, ILogger log)
     {
-        (_template, _states, _log) = (template, states, new PartitionLogger(template.Name, time, log));
+        (_template, _states, _log) = (template, states, new ThrottledPartitionLogger(template.Name, time, log));
         (_cluster, _time) = (client.Jobs, time);
         PartitionSourceStore store = new(client.Configuration, Name, PartitionKeys.JobSourceOf(Name), log);
         _source = new PartitionSourcePoller(

@@ -97,16 +97,16 @@ public static class ScheduledJobServiceCollectionExtensions
         services.AddSingleton(new JobDefinition(name, provider => provider.GetRequiredService<TJob>()));
         services.TryAddScoped<TJob>();
         services.AddBackgroundWork();
-        services.TryAddSingleton<JobStates>();
-        if (DesignTime.IsActive)
+        services.TryAddSingleton<LocalJobRegistry>();
+        if (DesignTimeDetector.IsActive)
             return services;
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, JobRunner>(provider => new JobRunner(
             provider.GetServices<JobDefinition>(),
-            provider.GetRequiredService<JobStates>(),
+            provider.GetRequiredService<LocalJobRegistry>(),
             provider,
-            provider.GetRequiredService<BackgroundWork>(),
+            provider.GetRequiredService<EffectiveBackgroundWorkOptions>(),
             provider.GetRequiredService<IServiceScopeFactory>(),
-            provider.GetRequiredService<LeadersStopping>(),
+            provider.GetRequiredService<LeaderServiceStopSignal>(),
             provider.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout,
             TestClusterClock.Resolve(provider),
             provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderLog.Category))));

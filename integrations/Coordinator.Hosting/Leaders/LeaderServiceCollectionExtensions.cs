@@ -46,15 +46,15 @@ public static class LeaderServiceCollectionExtensions
         services.AddSingleton(provider => provider.GetRequiredKeyedService<LeaderState>(key));
         services.TryAddSingleton(provider => Describe(provider));
         services.TryAddKeyedSingleton(name, (provider, _) => Describe(provider));
-        if (DesignTime.IsActive)
+        if (DesignTimeDetector.IsActive)
             return services;
         services.AddSingleton<IHostedService>(provider => new LeaderServiceRunner<TService>(
             provider.GetRequiredKeyedService<LeaderState>(key),
             provider.GetCoordinatorClient(options.ClientKey),
             provider.GetRequiredService<IServiceScopeFactory>(),
             provider.GetRequiredService<IHostApplicationLifetime>(),
-            provider.GetRequiredService<LeadersStopping>(),
-            provider.GetRequiredService<BackgroundWork>(),
+            provider.GetRequiredService<LeaderServiceStopSignal>(),
+            provider.GetRequiredService<EffectiveBackgroundWorkOptions>(),
             provider.GetService<TimeProvider>() ?? TimeProvider.System,
             provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderLog.Category)));
         return services;

@@ -14,7 +14,7 @@ namespace Coordinator.Hosting;
 /// </summary>
 internal sealed class LeaderServiceRunner<TService>(
     LeaderState state, CoordinatorClient client, IServiceScopeFactory scopes, IHostApplicationLifetime lifetime,
-    LeadersStopping leaders, BackgroundWork work, TimeProvider time, ILogger log) : BackgroundService, IHostedLifecycleService
+    LeaderServiceStopSignal leaders, EffectiveBackgroundWorkOptions work, TimeProvider time, ILogger log) : BackgroundService, IHostedLifecycleService
     where TService : LeaderBackgroundService
 {
     private readonly LeaderCampaign _campaign = new(state, client, time, log);
@@ -111,7 +111,7 @@ internal sealed class LeaderServiceRunner<TService>(
             over.Token.UnsafeRegister(_ => overdue.Change(_options.StopTimeout, Timeout.InfiniteTimeSpan), null);
         // After the shutdown timeout, the host disposes the client even if the service is still running. Disposing the
         // client must not release the leadership while the service runs, so let the leadership expire instead.
-        leadership.OutlastClient();
+        leadership.KeepAfterClientDisposal();
         LeaderLog.Leads(log, state.Name, leadership.FencingToken);
         state.Leadership = leadership;
         using WorkExecution execution = new("leader", state.Name, null, leadership, log);
@@ -126,11 +126,11 @@ internal sealed class LeaderServiceRunner<TService>(
                 return (true, null);
             }
         }
-        catch (ObjectDisposedException) when (IsHostGone())
+        catch (ObjectDisposedException) when (IsHostDisposed())
         {
             return (true, null);
         }
-        catch (Exception e) when (IsOver() && Endings.IsOrderly(e))
+        catch (Exception e) when (IsOver() && StopExceptionClassifier.IsOrderly(e))
         {
             // The service stopped as requested.
         }
@@ -156,7 +156,7 @@ internal sealed class LeaderServiceRunner<TService>(
     }
 
     /// <summary>Returns whether the host was disposed without being stopped, which is common in tests.</summary>
-    private bool IsHostGone()
+    private bool IsHostDisposed()
     {
         try
         {

@@ -21,9 +21,9 @@ internal sealed class PartitionSourceStore(CoordinatorConfiguration keys, string
         {
             IReadOnlyList<ConfigEntry> entries = (await keys.SnapshotAsync(key, cancellationToken: cancellationToken)).Entries;
             ConfigEntry? list = entries.FirstOrDefault(entry => entry.Key == key), changes = entries.FirstOrDefault(entry => entry.Key == _changesKey);
-            List<string>? written = list is null ? null : PartitionRecords.DecodeNames(list.Value);
+            List<string>? written = list is null ? null : PartitionRecordCodec.DecodeNames(list.Value);
             return new StoredList(
-                written is null ? null : [.. PartitionRecords.ApplyChanges(written, list!, changes)], written ?? [],
+                written is null ? null : [.. PartitionRecordCodec.ApplyChanges(written, list!, changes)], written ?? [],
                 (list?.ModifyRevision ?? 0, changes?.ModifyRevision ?? 0));
         }
         catch (Exception e) when (IsRequestFailure(e))
@@ -40,10 +40,10 @@ internal sealed class PartitionSourceStore(CoordinatorConfiguration keys, string
         {
             if (loaded.Names?.SetEquals(names) != true)
             {
-                byte[]? changes = PartitionRecords.EncodeChanges(loaded.Written, names);
+                byte[]? changes = PartitionRecordCodec.EncodeChanges(loaded.Written, names);
                 await keys.Transaction()
                     .If(Check.ModifyRevision(key).Is(loaded.Revisions.List), Check.ModifyRevision(_changesKey).Is(loaded.Revisions.Changes))
-                    .Then(changes is null ? Step.Put(key, PartitionRecords.EncodeNames(names)) : Step.Put(_changesKey, changes))
+                    .Then(changes is null ? Step.Put(key, PartitionRecordCodec.EncodeNames(names)) : Step.Put(_changesKey, changes))
                     .ExecuteAsync(cancellationToken);
             }
             _lastError = null;

@@ -77,15 +77,15 @@ public static class PartitionedServiceCollectionExtensions
         services.AddBackgroundWork();
         services.AddKeyedSingleton(name, (_, _) => new PartitionedServiceState(name));
         services.AddSingleton(provider => provider.GetRequiredKeyedService<PartitionedServiceState>(name));
-        if (DesignTime.IsActive)
+        if (DesignTimeDetector.IsActive)
             return services;
         return services.AddSingleton<IHostedService>(provider => new PartitionedServiceRunner<TService>(
             provider.GetRequiredKeyedService<PartitionedServiceState>(name),
             provider,
             provider.GetRequiredService<IServiceScopeFactory>(),
             provider.GetRequiredService<IHostApplicationLifetime>(),
-            provider.GetRequiredService<LeadersStopping>(),
-            provider.GetRequiredService<BackgroundWork>(),
+            provider.GetRequiredService<LeaderServiceStopSignal>(),
+            provider.GetRequiredService<EffectiveBackgroundWorkOptions>(),
             provider.GetService<TimeProvider>() ?? TimeProvider.System,
             provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderLog.Category)));
     }

@@ -14,14 +14,14 @@ namespace Coordinator.Hosting;
 /// </summary>
 internal sealed class PartitionedServiceRunner<TService>(
     PartitionedServiceState state, IServiceProvider services, IServiceScopeFactory scopes, IHostApplicationLifetime lifetime,
-    LeadersStopping leaders, BackgroundWork work, TimeProvider time, ILogger log) : BackgroundService, IHostedLifecycleService
+    LeaderServiceStopSignal leaders, EffectiveBackgroundWorkOptions work, TimeProvider time, ILogger log) : BackgroundService, IHostedLifecycleService
     where TService : PartitionedService
 {
     private readonly Lock _gate = new();
     private readonly DatabaseConnectionGauge _connections = new();
-    private readonly PartitionLogger _partitionLog = new(state.Name, time, log);
+    private readonly ThrottledPartitionLogger _partitionLog = new(state.Name, time, log);
     private readonly TaskCompletionSource _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private LiveOptions<PartitionedServiceOptions>? _reloads;
+    private ReloadingOptions<PartitionedServiceOptions>? _reloads;
     private PartitionedServiceOptions? _options;
     private CoordinatorClient? _client;
 

@@ -39,9 +39,9 @@ public static class StartupTaskServiceCollectionExtensions
         configure?.Invoke(options);
         services.AddBackgroundWork().TryAddScoped<TTask>();
         services.AddSingleton(new StartupTaskDefinition(name, options, scope => scope.GetRequiredService<TTask>()));
-        if (DesignTime.IsActive)
+        if (DesignTimeDetector.IsActive)
             return services;
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, StartupTasks>(provider => new StartupTasks(
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, StartupTaskSequence>(provider => new StartupTaskSequence(
             provider.GetServices<StartupTaskDefinition>(),
             provider,
             provider.GetRequiredService<IServiceScopeFactory>(),

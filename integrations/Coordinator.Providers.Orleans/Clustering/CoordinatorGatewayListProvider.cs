@@ -13,7 +13,7 @@ namespace Coordinator.Providers.Orleans.Clustering;
 internal sealed class CoordinatorGatewayListProvider(CoordinatorClient client, ApplicationKeys application, TimeSpan maxStaleness)
     : IGatewayListProvider
 {
-    private readonly MemberKeys _keys = new(application.Members);
+    private readonly MembershipTableKeys _keys = new(application.Members);
 
     public TimeSpan MaxStaleness => maxStaleness;
 

@@ -19,7 +19,7 @@ namespace Coordinator.Providers.Orleans.Clustering;
 internal sealed class CoordinatorMembershipTable(CoordinatorClient client, ApplicationKeys application) : IMembershipTable
 {
     private readonly CoordinatorConfiguration _configuration = client.Configuration;
-    private readonly MemberKeys _keys = new(application.Members);
+    private readonly MembershipTableKeys _keys = new(application.Members);
 
     /// <summary>
     /// Does nothing, because an empty table needs no rows. This method deliberately does not contact the cluster. A
@@ -45,9 +45,9 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Appli
         // version is read last.
         foreach (ConfigEntry entry in table.Entries)
         {
-            if (entry.Key.StartsWith(_keys.Signs, StringComparison.Ordinal))
+            if (entry.Key.StartsWith(_keys.Heartbeats, StringComparison.Ordinal))
             {
-                signs[entry.Key[_keys.Signs.Length..]] =
+                signs[entry.Key[_keys.Heartbeats.Length..]] =
                     DateTime.Parse(entry.GetString(), CultureInfo.InvariantCulture, DateTimeStyles.RoundtripKind);
             }
             else if (entry.Key.StartsWith(_keys.Rows, StringComparison.Ordinal))
@@ -85,7 +85,7 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Appli
     public Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken) => _configuration.Transaction()
         // Do not recreate the heartbeat of a row that was cleaned up.
         .If(Check.Exists(_keys.Row(entry.SiloAddress)))
-        .Then(Step.Put(_keys.Sign(entry.SiloAddress), StoredJson.Utc(entry.IAmAliveTime).ToString("O", CultureInfo.InvariantCulture)))
+        .Then(Step.Put(_keys.Heartbeat(entry.SiloAddress), StoredJson.Utc(entry.IAmAliveTime).ToString("O", CultureInfo.InvariantCulture)))
         .ExecuteAsync(cancellationToken);
 
     /// <summary>
@@ -101,7 +101,7 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Appli
             string row = _keys.Row(entry.SiloAddress);
             await _configuration.Transaction()
                 .If(Check.ModifyRevision(row).Is(revision))
-                .Then(Step.Delete(row), Step.Delete(_keys.Sign(entry.SiloAddress)))
+                .Then(Step.Delete(row), Step.Delete(_keys.Heartbeat(entry.SiloAddress)))
                 .ExecuteAsync(cancellationToken).ConfigureAwait(false);
         }
     }

@@ -29,7 +29,7 @@ internal sealed record MemberRow
 
     public DateTime Alive { get; init; }
 
-    public IReadOnlyList<Suspicion>? Suspicions { get; init; }
+    public IReadOnlyList<SuspectVote>? Suspicions { get; init; }
 
     public static MemberRow Of(MembershipEntry entry) => new()
     {
@@ -43,7 +43,7 @@ internal sealed record MemberRow
         FaultZone = entry.FaultZone,
         Started = StoredJson.Utc(entry.StartTime),
         Alive = StoredJson.Utc(entry.IAmAliveTime),
-        Suspicions = entry.SuspectTimes?.ConvertAll(one => new Suspicion(one.Item1.ToParsableString(), StoredJson.Utc(one.Item2))),
+        Suspicions = entry.SuspectTimes?.ConvertAll(one => new SuspectVote(one.Item1.ToParsableString(), StoredJson.Utc(one.Item2))),
     };
 
     public MembershipEntry ToEntry(DateTime lastSign) => new()
@@ -63,4 +63,4 @@ internal sealed record MemberRow
 }
 
 /// <summary>One silo's vote that another silo is dead.</summary>
-internal sealed record Suspicion(string By, DateTime At);
+internal sealed record SuspectVote(string By, DateTime At);

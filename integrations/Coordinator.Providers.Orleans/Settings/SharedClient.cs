@@ -31,8 +31,8 @@ internal static class SharedClient
         // If this silo also hosts the Coordinator cluster, remove the client that was registered for that cluster.
         // This setup is invalid. That client and the silo would depend on each other, and the circular dependency would
         // prevent `ProviderValidator` from reporting the problem.
-        if (services.Any(service => service.ServiceType == typeof(SiloClientMarker)))
-            services.RemoveAll<SiloClientMarker>().RemoveAll<CoordinatorClient>();
+        if (services.Any(service => service.ServiceType == typeof(SiloHostedClientMarker)))
+            services.RemoveAll<SiloHostedClientMarker>().RemoveAll<CoordinatorClient>();
         services.TryAddSingleton(built =>
             new CoordinatorClient(built.GetRequiredService<IOptions<CoordinatorClientOptions>>().Value));
     }

@@ -22,7 +22,7 @@ internal sealed class MemorySocket(TestPlatform platform) : IMessageSocket
     /// Always <see cref="TimeSpan.MaxValue"/>, which means that the time since data last arrived is not measured.
     /// In-memory messages always arrive complete, so there is no partial progress to track.
     /// </summary>
-    public TimeSpan Silence => TimeSpan.MaxValue;
+    public TimeSpan IdleTime => TimeSpan.MaxValue;
 
     public void Open(ClientConnection connection) => _connection = connection;
 
@@ -68,7 +68,7 @@ internal sealed class MemorySocket(TestPlatform platform) : IMessageSocket
         _connection!.Receive(sent);
     }
 
-    public TimeSpan Tend() => Timeout.InfiniteTimeSpan;
+    public TimeSpan CheckLiveness() => Timeout.InfiniteTimeSpan;
 
     public void SendClose() => End("The connection was closed.", isHeard: true);
 

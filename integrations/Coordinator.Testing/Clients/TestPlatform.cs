@@ -9,13 +9,13 @@ namespace Coordinator.Testing.Clients;
 /// stop and its messages are buffered in both directions. When it resumes, its clock jumps to the current time. This
 /// class is thread-safe.
 /// </summary>
-internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup group) : TimeProvider, IClientPlatform
+internal sealed class TestPlatform(TestTime time, TestActivityTracker activity, TestGroup group) : TimeProvider, IClientPlatform
 {
     private readonly object _gate = new();
     private readonly HashSet<ClientLoop> _loops = [];
     private readonly Dictionary<ClientLoop, int> _finishing = [];
     private readonly HashSet<MemorySocket> _sockets = [];
-    private readonly List<PlatformTimer> _late = [];
+    private readonly List<SimulatedClientTimer> _late = [];
     private (DateTimeOffset Utc, TimeSpan Skipped)? _pausedAt;
     private bool _isCutOff;
 
@@ -29,7 +29,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
     public override long TimestampFrequency => TimeSpan.TicksPerSecond;
 
     /// <summary>The activity tracker of the test, which counts this platform's threads.</summary>
-    public Activity Activity => activity;
+    public TestActivityTracker Activity => activity;
 
     public TestGroup Group => group;
 
@@ -68,9 +68,9 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
         CreateTimer(callback, state, dueTime, period, isClients: true);
 
-    public PlatformTimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period, bool isClients)
+    public SimulatedClientTimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period, bool isClients)
     {
-        PlatformTimer timer = new(this, isClients, () => callback(state));
+        SimulatedClientTimer timer = new(this, isClients, () => callback(state));
         timer.Begin(isClients
             ? time.CreateClientTimer(timer.Fire)
             : time.CreateTimer(_ => timer.Fire(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan));
@@ -80,7 +80,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
 
     /// <summary>Defers a due timer if the platform is paused.</summary>
     /// <returns>Whether the timer was deferred until the platform resumes.</returns>
-    public bool IsLate(PlatformTimer timer)
+    public bool IsLate(SimulatedClientTimer timer)
     {
         lock (_gate)
         {
@@ -92,7 +92,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
         }
     }
 
-    public void Forget(PlatformTimer timer)
+    public void Forget(SimulatedClientTimer timer)
     {
         lock (_gate)
             _late.Remove(timer);
@@ -107,37 +107,37 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
     }
 
     /// <summary>Ends the pause for application code, which continues where it stopped.</summary>
-    public void GoOn()
+    public void ResumeApplication()
     {
-        PlatformTimer[] late;
+        SimulatedClientTimer[] late;
         lock (_gate)
         {
             _pausedAt = null;
             late = [.. _late.Where(timer => !timer.IsClients)];
             _late.RemoveAll(timer => !timer.IsClients);
         }
-        foreach (PlatformTimer timer in late)
+        foreach (SimulatedClientTimer timer in late)
             timer.Fire();
     }
 
     /// <summary>
-    /// Resumes the Coordinator client after <see cref="GoOn"/> has resumed the application code. The client first
-    /// detects its expired locks and then receives the messages that were buffered during the pause.
+    /// Resumes the Coordinator client after <see cref="ResumeApplication"/> has resumed the application code. The
+    /// client first detects its expired locks and then receives the messages that were buffered during the pause.
     /// </summary>
     public void CatchUp()
     {
-        PlatformTimer[] late;
+        SimulatedClientTimer[] late;
         lock (_gate)
         {
             late = [.. _late];
             _late.Clear();
         }
-        foreach (PlatformTimer timer in late)
+        foreach (SimulatedClientTimer timer in late)
             timer.Fire();
         HoldOrRelease();
     }
 
-    public void CutOff(bool isCutOff)
+    public void SetDisconnected(bool isCutOff)
     {
         lock (_gate)
             _isCutOff = isCutOff;
@@ -191,12 +191,12 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
     {
         Begin();
         // Callbacks run in reverse order of registration, so this one runs first.
-        token.UnsafeRegister(static queued => ((QueuedWork)queued!).BorrowThread(), activity.Queued);
+        token.UnsafeRegister(static queued => ((QueuedWorkCounter)queued!).BorrowThread(), activity.Queued);
     }
 
     public void End()
     {
-        QueuedWork.ReturnThread();
+        QueuedWorkCounter.ReturnThread();
         KeyValuePair<ClientLoop, int>[] waiting = [];
         lock (_gate)
         {
@@ -241,7 +241,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
         lock (_gate)
         {
             // Use a timeout, because a test's own callback can block indefinitely.
-            while (_running > 0 && Monitor.Wait(_gate, Activity.WaitTimeout))
+            while (_running > 0 && Monitor.Wait(_gate, TestActivityTracker.WaitTimeout))
                 continue;
         }
     }

@@ -8,23 +8,23 @@ namespace Coordinator.Testing.Clock;
 /// </summary>
 internal sealed class StallDetector : IDisposable
 {
-    private const int LooksPerTimeout = 4;
+    private const int ChecksPerTimeout = 4;
 
-    private readonly Activity _activity;
-    private readonly TimeDriver _driver;
+    private readonly TestActivityTracker _activity;
+    private readonly SimulatedTimeDriver _driver;
     private readonly Action _found;
     private readonly Timer? _timer;
     private long _seen = -1;
     private int _idleChecks;
 
-    public StallDetector(Activity activity, TimeDriver driver, TimeSpan timeout, Action found)
+    public StallDetector(TestActivityTracker activity, SimulatedTimeDriver driver, TimeSpan timeout, Action found)
     {
         (_activity, _driver, _found) = (activity, driver, found);
         if (timeout == Timeout.InfiniteTimeSpan)
             return;
         // The timer must not capture the test's execution context.
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
-        _timer = new Timer(_ => Check(), null, timeout / LooksPerTimeout, timeout / LooksPerTimeout);
+        _timer = new Timer(_ => Check(), null, timeout / ChecksPerTimeout, timeout / ChecksPerTimeout);
     }
 
     public void Dispose() => _timer?.Dispose();
@@ -35,7 +35,7 @@ internal sealed class StallDetector : IDisposable
         bool isNews = version != _seen || _driver.IsAdvancing || Debugger.IsAttached;
         _seen = version;
         _idleChecks = isNews ? 0 : _idleChecks + 1;
-        if (_idleChecks < LooksPerTimeout)
+        if (_idleChecks < ChecksPerTimeout)
             return;
         _idleChecks = 0;
         _found();

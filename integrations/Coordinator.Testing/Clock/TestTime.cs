@@ -6,7 +6,7 @@ namespace Coordinator.Testing.Clock;
 /// The simulated time of a test, which tracks when the next timer is due. A test can also skip time. Skipped time
 /// passes for application code and for wall clocks, but not for the cluster and its clients. This class is thread-safe.
 /// </summary>
-internal sealed class TestTime(DateTimeOffset start, Activity activity) : FakeTimeProvider(start)
+internal sealed class TestTime(DateTimeOffset start, TestActivityTracker activity) : FakeTimeProvider(start)
 {
     private readonly Lock _gate = new();
     private readonly HashSet<TestTimer> _timers = [];
@@ -47,7 +47,7 @@ internal sealed class TestTime(DateTimeOffset start, Activity activity) : FakeTi
     {
         // Install the counting context here too. If the test class created the cluster, the test method might await
         // this timer before it makes any other call that installs the context.
-        CountedContext.Install(activity);
+        TrackingSynchronizationContext.Install(activity);
         return CreateTimer(callback, state, dueTime, period, isClusters: false, activity.Note);
     }
 

@@ -94,7 +94,7 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
                 Execute(id, frame.Group, frame.Command);
                 break;
             case ClientFrame.BodyOneofCase.Query:
-                Ask(id, frame.Group, frame.Query);
+                Submit(id, frame.Group, frame.Query);
                 break;
             case ClientFrame.BodyOneofCase.KeepAlive:
                 KeepAlive(id, frame.KeepAlive.SessionId);
@@ -103,7 +103,7 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
                 Watch(id, frame.Group, frame.Watch);
                 break;
             case ClientFrame.BodyOneofCase.Cluster:
-                GroupAdministrator.Ask(group, silo, frame.Cluster, response => Send(new ServerFrame { CorrelationId = id, Cluster = response }));
+                GroupAdministrator.Submit(group, silo, frame.Cluster, response => Send(new ServerFrame { CorrelationId = id, Cluster = response }));
                 break;
             case ClientFrame.BodyOneofCase.Abandon:
                 if (_abandon.Remove(id, out Action? abandon))
@@ -136,7 +136,7 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
             Send(new ServerFrame { CorrelationId = id, Command = response });
     }
 
-    private void Ask(long id, int toGroup, Query query)
+    private void Submit(long id, int toGroup, Query query)
     {
         query.Identity = new Identity();
         if ((QueryRules.Check(query) ?? GroupRules.Route(query, toGroup, 1).Refusal) is { } rejection)

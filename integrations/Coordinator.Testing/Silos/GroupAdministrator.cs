@@ -10,7 +10,7 @@ namespace Coordinator.Testing.Silos;
 /// </summary>
 internal static class GroupAdministrator
 {
-    public static void Ask(TestGroup group, TestSilo silo, ClusterRequest request, Action<ClusterAnswer> onResponse)
+    public static void Submit(TestGroup group, TestSilo silo, ClusterRequest request, Action<ClusterAnswer> onResponse)
     {
         if ((ClusterRules.Check(request) ?? GroupRules.Check(request.Group, 1)) is { } rejection)
         {
@@ -67,7 +67,7 @@ internal static class GroupAdministrator
             return;
         }
         leader.Post(machine => machine.TransferLeadership(next.Peer));
-        group.Afterwards(() => onResponse(Describe(group, silo)));
+        group.Defer(() => onResponse(Describe(group, silo)));
     }
 
     private static void Confirm(TestGroup group, TestSilo silo, int level, Action<ClusterAnswer> onResponse) => new CommandRequest(

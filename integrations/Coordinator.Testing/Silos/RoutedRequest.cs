@@ -35,7 +35,7 @@ internal sealed class RoutedRequest<TResponse>(
     public void Begin()
     {
         group.Begin(this);
-        Ask();
+        Submit();
     }
 
     public void LeaderLost()
@@ -45,7 +45,7 @@ internal sealed class RoutedRequest<TResponse>(
         _attempt++;
         _asked = null;
         if (isSafeToRepeat)
-            Ask();
+            Submit();
         else
             End(reject(ErrorCode.OutcomeUnknown, "The leading server stopped responding."));
     }
@@ -57,14 +57,14 @@ internal sealed class RoutedRequest<TResponse>(
         group.Ended(this);
     }
 
-    private void Ask()
+    private void Submit()
     {
         if (_isOver)
             return;
         if (group.LeaderFor(silo) is not { } leader)
         {
             if (group.NowUs - _startedUs < LeaderTimeoutUs)
-                group.After(RetryUs, Ask);
+                group.After(RetryUs, Submit);
             else
                 End(reject(ErrorCode.NoQuorum, "The group currently has no leader. The request was not proposed."));
             return;
@@ -89,9 +89,9 @@ internal sealed class RoutedRequest<TResponse>(
         // Retry at the same simulated instant, because another silo might be just about to become the leader. If the
         // same silo rejects the request twice, wait before retrying.
         if (_rejected == leader)
-            group.After(RetryUs, Ask);
+            group.After(RetryUs, Submit);
         else
-            group.Afterwards(Ask);
+            group.Defer(Submit);
         _rejected = leader;
     }
 

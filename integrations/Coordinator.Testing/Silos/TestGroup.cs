@@ -32,7 +32,7 @@ internal sealed class TestGroup : IDisposable
     private readonly long _originTicks;
     private readonly ITimer _timer;
     private readonly PriorityQueue<Action, (long DueUs, long Number)> _alarms = new();
-    private readonly Queue<Action> _afterwards = new();
+    private readonly Queue<Action> _deferred = new();
     private readonly HashSet<IRoutedRequest> _open = [];
     private long _alarmsSet;
     private long _tickUs;
@@ -180,7 +180,7 @@ internal sealed class TestGroup : IDisposable
     /// <summary>
     /// Queues an action to run at the current simulated time, after the silos have processed all other pending work.
     /// </summary>
-    public void Afterwards(Action action) => _afterwards.Enqueue(action);
+    public void Defer(Action action) => _deferred.Enqueue(action);
 
     public void LoseResponses(int count)
     {
@@ -264,7 +264,7 @@ internal sealed class TestGroup : IDisposable
     /// </summary>
     private Action? TakeDue()
     {
-        if (_afterwards.TryDequeue(out Action? next))
+        if (_deferred.TryDequeue(out Action? next))
             return next;
         return _alarms.TryPeek(out _, out (long DueUs, long Number) alarm) && alarm.DueUs <= NowUs ? _alarms.Dequeue() : null;
     }

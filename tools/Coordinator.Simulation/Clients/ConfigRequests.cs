@@ -22,7 +22,7 @@ internal sealed class ConfigRequests(World world, int client, Prng random)
 
     public string AnyKey() => random.Chance(0.7) ? $"{KeyFamilies.Plain}{random.Below(world.Scenario.Names)}" : AnyTransactedKey();
 
-    public PutConfig MakePut(string key, bool bind = false) =>
+    public PutConfig CreatePut(string key, bool bind = false) =>
         new() { Key = key, Value = MakeValue(), ContentType = "text/plain", BindSession = bind };
 
     /// <summary>
@@ -37,7 +37,7 @@ internal sealed class ConfigRequests(World world, int client, Prng random)
             < 24 => MakeConditionalWrite(),
             < 48 => new Command { Transaction = MakeTransactionOfOne(AnyTransactedKey()) },
             < 82 => new Command { Transaction = MakeTransactionOfSeveral(mayBind: true) },
-            < 93 => new Command { PutConfig = MakePut(AnySharedKey(), bind: true) },
+            < 93 => new Command { PutConfig = CreatePut(AnySharedKey(), bind: true) },
             < 97 => new Command { RollBackConfig = MakeRollBack() },
             _ => new Command { CompactConfig = new CompactConfig { Revision = AnyRevision() } },
         };
@@ -126,7 +126,7 @@ internal sealed class ConfigRequests(World world, int client, Prng random)
         bool byVersion = random.Chance(0.5);
         if (random.Chance(0.75))
         {
-            PutConfig put = MakePut(key);
+            PutConfig put = CreatePut(key);
             if (byVersion)
                 put.ExpectedVersion = known?.Version ?? 0;
             else
@@ -145,7 +145,7 @@ internal sealed class ConfigRequests(World world, int client, Prng random)
     {
         0 => new ConfigOperation { Get = new ReadKey { Key = key } },
         1 => new ConfigOperation { Delete = new DeleteConfig { Key = key } },
-        _ => new ConfigOperation { Put = MakePut(key, mayBind && random.Chance(0.3)) },
+        _ => new ConfigOperation { Put = CreatePut(key, mayBind && random.Chance(0.3)) },
     };
 
     private Compare AnyCompare(string key)

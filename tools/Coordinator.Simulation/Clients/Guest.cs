@@ -75,10 +75,10 @@ internal sealed class Guest(World world, Identity identity, Prng random)
                 AskInSession(new Command { ReleaseLock = new ReleaseLock { Name = AnyName() } });
                 break;
             case 4 or 5 when SessionId != 0:
-                AskInSession(new Command { PutConfig = MakePut(isBound: random.Chance(0.5)) });
+                AskInSession(new Command { PutConfig = CreatePut(isBound: random.Chance(0.5)) });
                 break;
             case 6:
-                Ask(new Command { PutConfig = MakePut(isBound: false) });
+                Ask(new Command { PutConfig = CreatePut(isBound: false) });
                 break;
             case 7:
                 Ask(new Command { DeleteConfig = new DeleteConfig { Key = AnyName() } });
@@ -120,7 +120,7 @@ internal sealed class Guest(World world, Identity identity, Prng random)
         return acquire;
     }
 
-    private PutConfig MakePut(bool isBound) => new()
+    private PutConfig CreatePut(bool isBound) => new()
     {
         Key = AnyName(),
         // Every value is unique, so a duplicate execution is detectable.

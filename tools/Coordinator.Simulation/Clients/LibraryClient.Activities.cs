@@ -14,7 +14,7 @@ internal sealed partial class LibraryClient
     /// The grants that the application has held. The simulation remembers them because the client library can cache a
     /// released lock and later return the same grant again.
     /// </summary>
-    private readonly HashSet<Holding> _wasHeld = [];
+    private readonly HashSet<HeldGrant> _wasHeld = [];
 
     private string AnyName() => $"lock/{random.Below(world.Scenario.Names)}";
 
@@ -33,7 +33,7 @@ internal sealed partial class LibraryClient
         else if (dice < 46)
             AcquireOther();
         else if (dice < 57)
-            Write(new Command { PutConfig = _config.MakePut(_config.AnyKey()) });
+            Write(new Command { PutConfig = _config.CreatePut(_config.AnyKey()) });
         else if (dice < 60)
             Write(new Command { DeleteConfig = new DeleteConfig { Key = _config.AnyKey() } });
         else if (dice < 72)
@@ -56,11 +56,11 @@ internal sealed partial class LibraryClient
         TimeSpan wait = dice < 3 ? TimeSpan.Zero
             : dice < 8 ? TimeSpan.FromMicroseconds(random.Skewed(10_000, 6_000_000))
             : Timeout.InfiniteTimeSpan;
-        var acquire = new AcquireOperation(new AcquireRequest { Names = [name], IsKept = world.Scenario.KeepsLocks && dice % 2 == 0 }, wait);
+        var acquire = new AcquireOperation(new AcquireRequest { Names = [name], IsCacheable = world.Scenario.KeepsLocks && dice % 2 == 0 }, wait);
         ClientMachine machine = _machine!;
         Submit(acquire, completion =>
         {
-            if (completion is Completion.Acquired acquired)
+            if (completion is CallResult.Acquired acquired)
                 Hold(machine, acquired.Holding);
         });
         // A caller can cancel at any time, and a caller without a timeout always cancels eventually.
@@ -68,9 +68,9 @@ internal sealed partial class LibraryClient
             world.Events.After(random.Between(50, 5_000) * 1_000, () => WhenAwake(() => OfLink(machine, m => m.Cancel(acquire, Now))));
     }
 
-    private void Hold(ClientMachine machine, Holding holding)
+    private void Hold(ClientMachine machine, HeldGrant holding)
     {
-        if (!_held.TryGetValue(holding.Session, out List<Holding>? held))
+        if (!_held.TryGetValue(holding.Session, out List<HeldGrant>? held))
         {
             throw new InvariantViolation("mutual exclusion for clients",
                 $"client {Number} was granted {holding.Name} in session {holding.Session.Id}, which it has already lost");
@@ -99,12 +99,12 @@ internal sealed partial class LibraryClient
         }));
     }
 
-    private void Submit(Operation operation, Action<Completion> done)
+    private void Submit(ClientOperation operation, Action<CallResult> done)
     {
         _running++;
         if (operation is AcquireOperation called)
             Invariants.AcquireCalled(this, called);
-        Action<Completion> caller = completion =>
+        Action<CallResult> caller = completion =>
         {
             _running--;
             if (operation is AcquireOperation returned)
@@ -120,7 +120,7 @@ internal sealed partial class LibraryClient
         Action confirmed = BeginOrderedRequest();
         Submit(write, completion =>
         {
-            if (completion is Completion.Responded { Response: var response })
+            if (completion is CallResult.Responded { Response: var response })
             {
                 _config.Note(response);
                 if (response.Result.Error != ErrorCode.Ok)
@@ -129,7 +129,7 @@ internal sealed partial class LibraryClient
                 confirmed();
                 return;
             }
-            if (completion is Completion.OutcomeUnknown)
+            if (completion is CallResult.OutcomeUnknown)
                 world.Happenings.Count(Happening.OutcomeUnknown);
             if (write.Frame is { } sent)
                 _givenUp.Add(sent.Command);
@@ -141,14 +141,14 @@ internal sealed partial class LibraryClient
 
     private void Read(Query query, Action confirmed) => Submit(new QueryOperation(query), completion =>
     {
-        if (completion is Completion.Read { Response: var response })
+        if (completion is CallResult.Read { Response: var response })
         {
             _config.Note(query, response);
             Invariants.ReadReturned(this, query, response);
         }
-        if (completion is Completion.Read && !query.Serializable)
+        if (completion is CallResult.Read && !query.Serializable)
             confirmed();
         if (!query.Serializable)
-            world.Happenings.Count(completion is Completion.Read ? Happening.ReadLinearizable : Happening.ReadRefused);
+            world.Happenings.Count(completion is CallResult.Read ? Happening.ReadLinearizable : Happening.ReadRefused);
     });
 }

@@ -49,7 +49,7 @@ internal sealed partial class LibraryClient
         _isAsleep = true;
         Clock.Suspend();
         // A sleeping client does not use any of its locks.
-        foreach (Holding holding in _held.Values.SelectMany(held => held))
+        foreach (HeldGrant holding in _held.Values.SelectMany(held => held))
             Invariants.StoppedBelieving(holding.Name, this);
         return true;
     }
@@ -91,7 +91,7 @@ internal sealed partial class LibraryClient
 
     private void BelieveStill(Session session)
     {
-        foreach (Holding holding in _held[session])
+        foreach (HeldGrant holding in _held[session])
             Invariants.StillBelieves(holding.Name, this, holding.Token);
     }
 

@@ -59,7 +59,7 @@ internal sealed partial class LibraryClient
         ClientMachine machine = _machine!;
         Submit(acquire, completion =>
         {
-            if (completion is Completion.Acquired { Holding: var holding })
+            if (completion is CallResult.Acquired { Holding: var holding })
                 UseOther(machine, holding);
         });
         if (!acquire.IsBounded || random.Chance(0.1))
@@ -92,7 +92,7 @@ internal sealed partial class LibraryClient
         };
     }
 
-    private void UseOther(ClientMachine machine, Holding holding)
+    private void UseOther(ClientMachine machine, HeldGrant holding)
     {
         Invariants.HoldingTaken(this, holding);
         if (holding is { IsShared: true } && random.Chance(0.3))
@@ -100,7 +100,7 @@ internal sealed partial class LibraryClient
             TimeSpan wait = TimeSpan.FromMicroseconds(random.Skewed(10_000, 2_000_000));
             Submit(new AcquireOperation(holding, wait), completion =>
             {
-                if (completion is Completion.Acquired)
+                if (completion is CallResult.Acquired)
                     Invariants.HoldingTaken(this, holding);
                 ReleaseLater(machine, holding);
             });
@@ -108,20 +108,20 @@ internal sealed partial class LibraryClient
         }
         if (MakeChange(holding) is { } change)
         {
-            Submit(new HoldingOperation(holding, change), completion =>
+            Submit(new HolderOperation(holding, change), completion =>
             {
                 // If the election's leader gets no response to a handover request, the library gives up the leadership,
                 // whether or not the handover took effect.
-                if (change.HandOver is not null && completion is not (Completion.Responded or Completion.Rejected))
+                if (change.HandOver is not null && completion is not (CallResult.Responded or CallResult.Rejected))
                     _resigned.Add(holding);
             });
         }
         ReleaseLater(machine, holding);
     }
 
-    private readonly HashSet<Holding> _resigned = [];
+    private readonly HashSet<HeldGrant> _resigned = [];
 
-    private Command? MakeChange(Holding holding)
+    private Command? MakeChange(HeldGrant holding)
     {
         if (random.Chance(0.6))
             return null;
@@ -135,7 +135,7 @@ internal sealed partial class LibraryClient
         return isWritten ? new Command { DowngradeLock = holding.ToDowngradeLock() } : null;
     }
 
-    private void ReleaseLater(ClientMachine machine, Holding holding) =>
+    private void ReleaseLater(ClientMachine machine, HeldGrant holding) =>
         world.Events.After(random.Chance(0.2) ? random.Between(1, 20) * 1_000_000 : random.Skewed(1_000, 4_000_000), () => WhenAwake(() =>
         {
             if (machine == _machine && !_isResting && !_isDraining)
@@ -167,7 +167,7 @@ internal sealed partial class LibraryClient
         ClientMachine machine = _machine!;
         Submit(new AcquireLeaseOperation(acquire, isRenewed: !runsOut && random.Chance(0.7)), completion =>
         {
-            if (completion is not Completion.Leased { Lease: var lease })
+            if (completion is not CallResult.Leased { Lease: var lease })
                 return;
             _leases.Add(lease);
             if (!lease.IsRenewed)

@@ -28,8 +28,8 @@ internal sealed partial class LibraryClient
             return false;
         string key = _config.AnyKey();
         DelayConnection(fault);
-        WriteOperation write = Write(new Command { PutConfig = _config.MakePut(key) });
-        CancelLater(write, fault.Skewed(1_000, 300_000), then: () => Write(new Command { PutConfig = _config.MakePut(key) }));
+        WriteOperation write = Write(new Command { PutConfig = _config.CreatePut(key) });
+        CancelLater(write, fault.Skewed(1_000, 300_000), then: () => Write(new Command { PutConfig = _config.CreatePut(key) }));
         return true;
     }
 
@@ -57,10 +57,10 @@ internal sealed partial class LibraryClient
         return true;
     }
 
-    private void CancelDowngrade(Holding holding, Prng fault)
+    private void CancelDowngrade(HeldGrant holding, Prng fault)
     {
         DelayConnection(fault);
-        var downgrade = new HoldingOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() });
+        var downgrade = new HolderOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() });
         Submit(downgrade, _ => { });
         CancelLater(downgrade, fault.Skewed(1_000, 300_000), then: () =>
         {
@@ -69,9 +69,9 @@ internal sealed partial class LibraryClient
         });
     }
 
-    private void AcquireThen(AcquireRequest request, Action<Holding> use) => Submit(new AcquireOperation(request, TimeSpan.FromSeconds(2)), completion =>
+    private void AcquireThen(AcquireRequest request, Action<HeldGrant> use) => Submit(new AcquireOperation(request, TimeSpan.FromSeconds(2)), completion =>
     {
-        if (completion is not Completion.Acquired { Holding: var holding })
+        if (completion is not CallResult.Acquired { Holding: var holding })
             return;
         Invariants.HoldingTaken(this, holding);
         // Defer the callback, because the client state machine is still executing the effects of the current step.
@@ -81,7 +81,7 @@ internal sealed partial class LibraryClient
     private void DelayConnection(Prng fault) =>
         _stream?.DelayAndClose(closeAfterUs: fault.Skewed(1_000, 500_000), deliverAfterUs: fault.Between(500, 4_000) * 1_000);
 
-    private void CancelLater(Operation operation, long afterUs, Action? then = null) => Later(afterUs, () =>
+    private void CancelLater(ClientOperation operation, long afterUs, Action? then = null) => Later(afterUs, () =>
     {
         Run(machine => machine.Cancel(operation, Now));
         then?.Invoke();

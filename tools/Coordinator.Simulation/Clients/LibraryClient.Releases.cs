@@ -12,7 +12,7 @@ internal sealed partial class LibraryClient
     /// <summary>The number of times that the application's process has started.</summary>
     public int Starts { get; private set; }
 
-    private void Release(Holding holding)
+    private void Release(HeldGrant holding)
     {
         bool isOrdered = world.Scenario.OrdersReleases && random.Chance(0.85);
         var release = new ReleaseOperation(holding) { Mode = isOrdered ? ReleaseMode.Ordered : ReleaseMode.Committed };

@@ -26,7 +26,7 @@ internal sealed partial class LibraryClient
     private void StandBy()
     {
         var request = new AcquireRequest { Kind = HoldingKind.Semaphore, Names = [$"standby/{Number}"], Permits = 1, Limit = 1 };
-        Action<Completion> again = completion => Later(completion is Completion.Acquired ? 1 : 2_000_000, StandBy);
+        Action<CallResult> again = completion => Later(completion is CallResult.Acquired ? 1 : 2_000_000, StandBy);
         Run(machine => machine.Submit(new AcquireOperation(request, Timeout.InfiniteTimeSpan), again, Now));
     }
 
@@ -60,12 +60,12 @@ internal sealed partial class LibraryClient
             }
             Submit(new AcquireOperation(outer.Request, TimeSpan.FromSeconds(2)), completion => Later(1, () =>
             {
-                if (completion is Completion.Acquired { Holding: var inner })
+                if (completion is CallResult.Acquired { Holding: var inner })
                 {
                     _nestedEntries++;
                     Release(inner);
                 }
-                Enter(completion is Completion.Acquired ? remaining - 1 : 0);
+                Enter(completion is CallResult.Acquired ? remaining - 1 : 0);
             }));
         }
     });

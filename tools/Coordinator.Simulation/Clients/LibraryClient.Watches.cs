@@ -16,13 +16,13 @@ internal sealed partial class LibraryClient
     public IReadOnlyList<LibraryWatch> Watches => _watches;
 
     /// <summary>The grants in the sessions that the client considers alive.</summary>
-    public IEnumerable<Holding> Holdings => _held.Keys.Where(session => session.IsAlive).SelectMany(session => session.Holdings);
+    public IEnumerable<HeldGrant> Holdings => _held.Keys.Where(session => session.IsAlive).SelectMany(session => session.Holdings);
 
     /// <summary>
     /// Returns whether the application holds the handle of a grant and has no reason to suspect that the grant has
     /// ended.
     /// </summary>
-    public bool Believes(Holding holding) => !_isAsleep && holding.Unmeasured is null && IsCertain(holding.Session)
+    public bool Believes(HeldGrant holding) => !_isAsleep && holding.Unmeasured is null && IsCertain(holding.Session)
         && (holding.Lifetime is not { } lifetime || lifetime.Remaining(Now) > TimeSpan.Zero);
 
     public override void Rest()
@@ -118,11 +118,11 @@ internal sealed partial class LibraryClient
             Begin(MakeElectionWatch());
     }
 
-    private void Ended(LibraryWatch watch, Completion completion)
+    private void Ended(LibraryWatch watch, CallResult completion)
     {
         watch.IsOver = true;
         _watches.Remove(watch);
-        if (completion is not Completion.StreamEnded ended)
+        if (completion is not CallResult.StreamEnded ended)
             return;
         Invariants.StreamEnded(watch, ended);
         world.Happenings.Count(Happening.StreamCompacted);
@@ -147,7 +147,7 @@ internal sealed partial class LibraryClient
             Invariants.WatchBegan(begun, page.NextRevision);
     }
 
-    private void LoseHolding(Holding holding)
+    private void LoseHolding(HeldGrant holding)
     {
         world.Happenings.Count(Happening.LossHeard);
         if (!_resigned.Remove(holding))
@@ -155,7 +155,7 @@ internal sealed partial class LibraryClient
         StopBelieving(holding);
     }
 
-    private void HearRequest(Holding holding)
+    private void HearRequest(HeldGrant holding)
     {
         world.Happenings.Count(Happening.ReleaseRequestHeard);
         Invariants.ReleaseAsked(this, holding);
@@ -165,9 +165,9 @@ internal sealed partial class LibraryClient
         Submit(new ReleaseOperation(holding), _ => { });
     }
 
-    private void StopBelieving(Holding holding)
+    private void StopBelieving(HeldGrant holding)
     {
-        if (_held.TryGetValue(holding.Session, out List<Holding>? held) && held.Remove(holding))
+        if (_held.TryGetValue(holding.Session, out List<HeldGrant>? held) && held.Remove(holding))
             Invariants.StoppedBelieving(holding.Name, this);
     }
 }

@@ -16,7 +16,7 @@ internal sealed partial class LibraryClient
     /// The mapping is needed because the client library reports a session's lifetime only in client clock time.
     /// </summary>
     private readonly Dictionary<TimeSpan, long> _sentAtUs = [];
-    private readonly Dictionary<Session, List<Holding>> _held = [];
+    private readonly Dictionary<Session, List<HeldGrant>> _held = [];
 
     private void Send(ClientFrame frame)
     {
@@ -132,9 +132,9 @@ internal sealed partial class LibraryClient
         world.Happenings.Count(Engine.Happening.ClientReachedDeadline);
         _doubted.Remove(session);
         world.Trace.Add($"client {Number}: session {session.Id} is lost: {reason}");
-        if (!_held.Remove(session, out List<Holding>? held))
+        if (!_held.Remove(session, out List<HeldGrant>? held))
             return;
-        foreach (Holding holding in held)
+        foreach (HeldGrant holding in held)
             Invariants.StoppedBelieving(holding.Name, this);
     }
 
@@ -146,7 +146,7 @@ internal sealed partial class LibraryClient
 
     private void ForgetBeliefs()
     {
-        foreach (Holding holding in _held.Values.SelectMany(held => held))
+        foreach (HeldGrant holding in _held.Values.SelectMany(held => held))
             Invariants.StoppedBelieving(holding.Name, this);
         _held.Clear();
         _doubted.Clear();

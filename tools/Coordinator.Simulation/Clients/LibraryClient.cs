@@ -65,7 +65,7 @@ internal sealed partial class LibraryClient(World world, int number, NodeClock c
         string[] endpoints = [.. Enumerable.Range(1, world.Scenario.MaxPeers).Select(id => SiloAddress.Of(new Raft.PeerId(id)))];
         random.Shuffle(endpoints);
         _machine = new ClientMachine(
-            new MachineOptions
+            new ClientMachineOptions
             {
                 Endpoints = endpoints,
                 SessionTtl = TimeSpan.FromMilliseconds(random.Between(600, 8_000)),
@@ -138,7 +138,7 @@ internal sealed partial class LibraryClient(World world, int number, NodeClock c
                 Ended(watch, ended.Completion);
                 break;
             case ClientEffect.Completed completed:
-                ((Action<Completion>)completed.Caller)(completed.Completion);
+                ((Action<CallResult>)completed.Caller)(completed.Completion);
                 break;
             case ClientEffect.Stopped:
                 _isStopped = true;

@@ -123,16 +123,16 @@ internal sealed partial class PlainClient
             Count(Happening.LockReleased));
     }
 
-    private void Put(ClientSession session) => AskInSession(session, MakePut(), Count(Happening.Written));
+    private void Put(ClientSession session) => AskInSession(session, CreatePut(), Count(Happening.Written));
 
-    private void PutOutsideSession() => Ask(new ClientRequest(MakePut())
+    private void PutOutsideSession() => Ask(new ClientRequest(CreatePut())
     {
         FirstSent = Now,
         IsRepeatable = false,
         Commanded = Count(Happening.Written),
     });
 
-    private Command MakePut() => new() { PutConfig = _config.MakePut(_config.AnyKey()) };
+    private Command CreatePut() => new() { PutConfig = _config.CreatePut(_config.AnyKey()) };
 
     private void ActOnConfig(ClientSession session)
     {

@@ -40,7 +40,7 @@ internal sealed class HolderDeadlineFirst(Func<World> world) : Invariant
 
     private void RequireOver(LibraryClient client)
     {
-        foreach (Holding held in client.Holdings.Where(client.Believes))
+        foreach (HeldGrant held in client.Holdings.Where(client.Believes))
         {
             long permit = PermitOf(held.Request.Kind, held.RequestId);
             Require(

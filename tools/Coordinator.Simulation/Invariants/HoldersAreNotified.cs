@@ -27,11 +27,11 @@ internal sealed class HoldersAreNotified(HoldingLedger ledger) : Invariant
         }
     }
 
-    public override void HoldingLost(LibraryClient client, Holding holding) => Require(
+    public override void HoldingLost(LibraryClient client, HeldGrant holding) => Require(
         holding.Lifetime is not null || holding.ReleaseAt != TimeSpan.MaxValue || PartsOf(holding).Any(part => part is null),
         () => $"client {client.Number} was notified that {Describe(holding)} is lost, but still holds it");
 
-    public override void ReleaseAsked(LibraryClient client, Holding holding) => Require(
+    public override void ReleaseAsked(LibraryClient client, HeldGrant holding) => Require(
         PartsOf(holding).Any(part => part is null or { IsAsked: true }),
         () => $"client {client.Number} was asked to release {Describe(holding)}, but the log has no such request");
 
@@ -39,7 +39,7 @@ internal sealed class HoldersAreNotified(HoldingLedger ledger) : Invariant
     {
         foreach (LibraryClient client in world.Clients.OfType<LibraryClient>())
         {
-            foreach (Holding holding in client.Holdings)
+            foreach (HeldGrant holding in client.Holdings)
             {
                 if (PartsOf(holding).Any(part => part is null))
                     return $"client {client.Number} was not notified that {Describe(holding)} has ended";
@@ -58,10 +58,10 @@ internal sealed class HoldersAreNotified(HoldingLedger ledger) : Invariant
     /// Below <see cref="FeatureLevels.HoldsApart"/>, semaphore grants are matched by fencing token only, because a
     /// release can end a different grant with the same token.
     /// </remarks>
-    private IEnumerable<ObservedClaim?> PartsOf(Holding holding) => holding.Request.Names.Select(name =>
+    private IEnumerable<ObservedClaim?> PartsOf(HeldGrant holding) => holding.Request.Names.Select(name =>
         ledger.View(holding.Request.Kind, name).Holders.Find(held => held.SessionId == holding.Session.Id && held.Token == holding.Token
             && (!holding.Request.IsCounted || held.RequestId == holding.RequestId || ledger.Level < FeatureLevels.HoldsApart)));
 
-    private static string Describe(Holding holding) =>
+    private static string Describe(HeldGrant holding) =>
         $"{holding.Request.Kind} {string.Join(' ', holding.Request.Names)} with token {holding.Token} in session {holding.Session.Id}";
 }

@@ -95,7 +95,7 @@ internal abstract class Invariant
     {
     }
 
-    public virtual void AcquireReturned(LibraryClient client, AcquireOperation acquire, Completion completion)
+    public virtual void AcquireReturned(LibraryClient client, AcquireOperation acquire, CallResult completion)
     {
     }
 
@@ -186,22 +186,22 @@ internal abstract class Invariant
     }
 
     /// <summary>Called when the cluster ends a library watch.</summary>
-    public virtual void StreamEnded(LibraryWatch watch, Completion.StreamEnded ended)
+    public virtual void StreamEnded(LibraryWatch watch, CallResult.StreamEnded ended)
     {
     }
 
     /// <summary>Called when the library returns a grant to a caller.</summary>
-    public virtual void HoldingTaken(LibraryClient client, Holding holding)
+    public virtual void HoldingTaken(LibraryClient client, HeldGrant holding)
     {
     }
 
     /// <summary>Called when the library reports a lost grant in a session that is still alive.</summary>
-    public virtual void HoldingLost(LibraryClient client, Holding holding)
+    public virtual void HoldingLost(LibraryClient client, HeldGrant holding)
     {
     }
 
     /// <summary>Called when the library reports a request to release a grant.</summary>
-    public virtual void ReleaseAsked(LibraryClient client, Holding holding)
+    public virtual void ReleaseAsked(LibraryClient client, HeldGrant holding)
     {
     }
 

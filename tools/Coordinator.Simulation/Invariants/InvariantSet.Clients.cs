@@ -26,7 +26,7 @@ internal sealed partial class InvariantSet
 
     public void AcquireCalled(LibraryClient client, AcquireOperation acquire) => Report(invariant => invariant.AcquireCalled(client, acquire));
 
-    public void AcquireReturned(LibraryClient client, AcquireOperation acquire, Completion completion) =>
+    public void AcquireReturned(LibraryClient client, AcquireOperation acquire, CallResult completion) =>
         Report(invariant => invariant.AcquireReturned(client, acquire, completion));
 
     public void CommandFirstSent(LibraryClient client, Command command) => Report(invariant => invariant.CommandFirstSent(client, command));

@@ -22,21 +22,21 @@ internal sealed partial class InvariantSet
         Report(invariant => invariant.LeaderReported(watch, state));
     }
 
-    public void StreamEnded(LibraryWatch watch, Completion.StreamEnded ended)
+    public void StreamEnded(LibraryWatch watch, CallResult.StreamEnded ended)
     {
         _trace.Add($"client {watch.Client.Number}: a watch has ended: {ended}");
         Report(invariant => invariant.StreamEnded(watch, ended));
     }
 
-    public void HoldingTaken(LibraryClient client, Holding holding) => Report(invariant => invariant.HoldingTaken(client, holding));
+    public void HoldingTaken(LibraryClient client, HeldGrant holding) => Report(invariant => invariant.HoldingTaken(client, holding));
 
-    public void HoldingLost(LibraryClient client, Holding holding)
+    public void HoldingLost(LibraryClient client, HeldGrant holding)
     {
         _trace.Add($"client {client.Number}: is notified that {holding.Name} with token {holding.Token} is lost");
         Report(invariant => invariant.HoldingLost(client, holding));
     }
 
-    public void ReleaseAsked(LibraryClient client, Holding holding)
+    public void ReleaseAsked(LibraryClient client, HeldGrant holding)
     {
         _trace.Add($"client {client.Number}: is asked to release {holding.Name} with token {holding.Token}");
         Report(invariant => invariant.ReleaseAsked(client, holding));

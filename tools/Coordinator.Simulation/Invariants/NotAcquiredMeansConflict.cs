@@ -37,11 +37,11 @@ internal sealed class NotAcquiredMeansConflict : Invariant
         bool Overlaps(AcquireRequest other) => other.Kind == acquire.Request.Kind && other.Names.Any(acquire.Request.Names.Contains);
     }
 
-    public override void AcquireReturned(LibraryClient client, AcquireOperation acquire, Completion completion)
+    public override void AcquireReturned(LibraryClient client, AcquireOperation acquire, CallResult completion)
     {
         _open.Remove(acquire);
         bool hadLocalRival = _withLocalRival.Remove(acquire);
-        if (completion is not Completion.NotAcquired)
+        if (completion is not CallResult.NotAcquired)
             return;
         Command? sent = acquire.Frame?.Command;
         Require(

@@ -37,7 +37,7 @@ internal sealed class StreamsReportEachRevisionOnce(ConfigLedger ledger, Happeni
         happenings.Count(Happening.StreamTold);
     }
 
-    public override void StreamEnded(LibraryWatch watch, Completion.StreamEnded ended) => Require(
+    public override void StreamEnded(LibraryWatch watch, CallResult.StreamEnded ended) => Require(
         watch is ConfigWatch config && ended.Code == ErrorCode.Compacted && ended.CompactedRevision >= config.NextRevision,
         () => $"client {watch.Client.Number}: a watch ended unexpectedly with {ended}");
 

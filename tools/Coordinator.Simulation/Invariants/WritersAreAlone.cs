@@ -12,16 +12,16 @@ internal sealed class WritersAreAlone : Invariant
 {
     protected override string Name => "writers are alone";
 
-    public override void HoldingTaken(LibraryClient client, Holding holding)
+    public override void HoldingTaken(LibraryClient client, HeldGrant holding)
     {
         if (holding.Request is not { Kind: HoldingKind.Lock, IsReentrant: false })
             return;
-        Holding? beside = client.Holdings.Where(client.Believes).FirstOrDefault(other => other != holding
+        HeldGrant? beside = client.Holdings.Where(client.Believes).FirstOrDefault(other => other != holding
             && other is { Unused: null, Request: { Kind: HoldingKind.Lock, IsReentrant: false } }
             && (!other.IsShared || !holding.IsShared) && other.Request.Names.Intersect(holding.Request.Names).Any());
         Require(beside is null, () => $"client {client.Number} hands out {Describe(holding)} while another caller holds {Describe(beside!)}");
     }
 
-    private static string Describe(Holding holding) =>
+    private static string Describe(HeldGrant holding) =>
         $"{string.Join(' ', holding.Request.Names)}{(holding.IsShared ? " (shared)" : "")} with token {holding.Token}";
 }

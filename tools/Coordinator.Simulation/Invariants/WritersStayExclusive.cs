@@ -31,7 +31,7 @@ internal sealed class WritersStayExclusive(HoldingLedger ledger, Func<World> wor
             return;
         foreach (LibraryClient client in world().Clients.OfType<LibraryClient>())
         {
-            Holding? writer = client.Holdings.Where(client.Believes).FirstOrDefault(holding =>
+            HeldGrant? writer = client.Holdings.Where(client.Believes).FirstOrDefault(holding =>
                 !holding.IsShared && holding.Token == shared.Token && holding.Request.Kind == HoldingKind.Lock && holding.Name == name);
             Require(writer is null, () => $"entry {entry.Index} makes {shared} shared, but client {client.Number} still has a write lock on it");
         }

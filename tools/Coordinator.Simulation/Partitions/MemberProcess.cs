@@ -10,19 +10,19 @@ using Coordinator.Simulation.Rollouts;
 namespace Coordinator.Simulation.Partitions;
 
 /// <summary>
-/// Drives the production <see cref="MemberMachine"/> on the simulated cluster. Until <see cref="Rest"/>, members
-/// disagree about the partition count, and their work fails or is slow to stop.
+/// Drives the production <see cref="PartitionMemberMachine"/> on the simulated cluster. Until <see cref="Rest"/>,
+/// members disagree about the partition count, and their work fails or is slow to stop.
 /// </summary>
 internal sealed class MemberProcess
 {
     private readonly World _world;
     private readonly Prng _random;
     private readonly AsyncClient _client;
-    private readonly MemberMachine _machine;
+    private readonly PartitionMemberMachine _machine;
     private readonly Action _stopped;
-    private readonly Dictionary<string, Holding> _held = [];
+    private readonly Dictionary<string, HeldGrant> _held = [];
     private readonly SortedDictionary<string, Work> _working = new(StringComparer.Ordinal);
-    private readonly HashSet<Holding> _lost = [];
+    private readonly HashSet<HeldGrant> _lost = [];
     private TimeSpan _due = TimeSpan.MaxValue;
     private int _writes;
     private bool _isResting;
@@ -31,7 +31,7 @@ internal sealed class MemberProcess
     {
         (_world, Id, _random, _stopped) = (world, id, random, stopped);
         _client = new AsyncClient(world, number, random.Fork()) { Lost = OnLost };
-        _machine = new MemberMachine(PartitionWorkload.Service, id, id, new PartitionSettings
+        _machine = new PartitionMemberMachine(PartitionWorkload.Service, id, id, new PartitionSettings
         {
             SettlingPeriod = TimeSpan.FromMilliseconds(random.Between(0, 2_000)),
             MaxConcurrentMoves = 1 + random.Below(3),
@@ -120,14 +120,14 @@ internal sealed class MemberProcess
         switch (step)
         {
             case PartitionStep.WriteMember { Value: { } value } put:
-                Write(step, new Command { PutConfig = MakePut(put.Key, value, new PutOptions { BindToSession = true }) });
+                Write(step, new Command { PutConfig = CreatePut(put.Key, value, new PutOptions { BindToSession = true }) });
                 break;
             case PartitionStep.WriteMember leave:
                 Write(step, new Command { DeleteConfig = new DeleteConfig { Key = leave.Key } });
                 break;
             case PartitionStep.WritePlan plan:
                 PutOptions condition = plan.Revision == 0 ? new() { MustNotExist = true } : new() { ExpectedRevision = plan.Revision };
-                Write(step, new Command { PutConfig = MakePut(plan.Key, plan.Value, condition) });
+                Write(step, new Command { PutConfig = CreatePut(plan.Key, plan.Value, condition) });
                 break;
             case PartitionStep.Acquire acquire:
                 _client.Process.Start(() => AcquireAsync(acquire.Partition));
@@ -138,7 +138,7 @@ internal sealed class MemberProcess
             case PartitionStep.Cancel cancel:
                 End(cancel.Partition, _random.Skewed(0, _isResting ? 10_000 : 3_000_000), hasFailed: false);
                 break;
-            case PartitionStep.Release release when _held.Remove(release.Partition, out Holding? holding):
+            case PartitionStep.Release release when _held.Remove(release.Partition, out HeldGrant? holding):
                 _client.Process.Start(async () =>
                 {
                     await TryAsync(() => _client.SubmitAsync(new ReleaseOperation(holding)));
@@ -148,10 +148,10 @@ internal sealed class MemberProcess
         }
     }
 
-    private PutConfig MakePut(string key, byte[] value, PutOptions options)
+    private PutConfig CreatePut(string key, byte[] value, PutOptions options)
     {
         // The exactly-once invariant needs unique values. Readers ignore the bytes after the compressed record.
-        PutConfig put = Keys.MakePut(key, [.. value, .. Keys.Utf8($"{Id}:{++_writes}")], "");
+        PutConfig put = ConfigArguments.CreatePut(key, [.. value, .. ConfigArguments.Utf8($"{Id}:{++_writes}")], "");
         options.Apply(put);
         return put;
     }
@@ -164,10 +164,10 @@ internal sealed class MemberProcess
 
     private async Task AcquireAsync(string partition)
     {
-        Completion? completion = null;
+        CallResult? completion = null;
         AcquireRequest request = new() { Kind = HoldingKind.Lock, Names = [PartitionKeys.LockOf(PartitionWorkload.Service, partition)], Label = Id };
         bool hasResponse = await TryAsync(async () => completion = await _client.SubmitAsync(new AcquireOperation(request, PartitionOwner.AcquireWait)));
-        if (completion is Completion.Acquired { Holding: { Node: not null } holding })
+        if (completion is CallResult.Acquired { Holding: { Node: not null } holding })
         {
             _held.Add(partition, holding);
             Input(() => _machine.Owner.Acquired(partition, Now));
@@ -197,9 +197,9 @@ internal sealed class MemberProcess
         });
     }
 
-    private void OnLost(Func<Holding, bool> isLost)
+    private void OnLost(Func<HeldGrant, bool> isLost)
     {
-        foreach ((string partition, Holding holding) in _held.Where(one => isLost(one.Value) && _lost.Add(one.Value)))
+        foreach ((string partition, HeldGrant holding) in _held.Where(one => isLost(one.Value) && _lost.Add(one.Value)))
         {
             _client.Process.After(0, () =>
             {
@@ -209,8 +209,8 @@ internal sealed class MemberProcess
         }
     }
 
-    private sealed class Work(Holding holding)
+    private sealed class Work(HeldGrant holding)
     {
-        public Holding Holding => holding;
+        public HeldGrant Holding => holding;
     }
 }

@@ -32,7 +32,7 @@ internal sealed class AsyncClient
         // Shuffle only the addresses of the peers that already exist, so that they stay at the front of the list.
         random.Shuffle(new ArraySegment<string>(endpoints, 0, world.Peers.Count));
         _machine = new ClientMachine(
-            new MachineOptions
+            new ClientMachineOptions
             {
                 Endpoints = endpoints,
                 SessionTtl = TimeSpan.FromMilliseconds(random.Between(2_000, 8_000)),
@@ -47,7 +47,7 @@ internal sealed class AsyncClient
     public AsyncProcess Process { get; }
 
     /// <summary>Called immediately after a loss, with a predicate that selects the lost grants.</summary>
-    public Action<Func<Holding, bool>>? Lost { get; init; }
+    public Action<Func<HeldGrant, bool>>? Lost { get; init; }
 
     private ClientInstant Now => new(TimeSpan.FromMicroseconds(_world.Events.NowUs), TimeSpan.FromMicroseconds(_world.Events.NowUs));
 
@@ -60,16 +60,16 @@ internal sealed class AsyncClient
     public async Task<ConfigSnapshot> SnapshotAsync(string prefix, bool isSerializable = false)
     {
         var list = new Query { ListConfig = new ListConfig { Prefix = prefix, Limit = Limits.PageItemsMax }, Serializable = isSerializable };
-        QueryAnswer response = ((Completion.Read)await SubmitAsync(new QueryOperation(list))).Response;
+        QueryAnswer response = ((CallResult.Read)await SubmitAsync(new QueryOperation(list))).Response;
         return response.Error == ErrorCode.Ok
             ? new ConfigSnapshot(response.Position.Revision, [.. response.Entries.Select(entry => ConfigEntry.Of(entry, response.Position))])
-            : throw Rejection.Of(response.Error, response.Message);
+            : throw ErrorMapper.Of(response.Error, response.Message);
     }
 
     public async Task<CommandResult> WriteAsync(Command command)
     {
-        CommandAnswer response = ((Completion.Responded)await SubmitAsync(new WriteOperation(command))).Response;
-        return response.Result.Error == ErrorCode.Ok ? response.Result : throw Rejection.Of(response.Result.Error, response.Message);
+        CommandAnswer response = ((CallResult.Responded)await SubmitAsync(new WriteOperation(command))).Response;
+        return response.Result.Error == ErrorCode.Ok ? response.Result : throw ErrorMapper.Of(response.Result.Error, response.Message);
     }
 
     /// <summary>
@@ -87,15 +87,15 @@ internal sealed class AsyncClient
         }
     }
 
-    public async Task<Completion> SubmitAsync(Operation operation)
+    public async Task<CallResult> SubmitAsync(ClientOperation operation)
     {
         var inbox = new Inbox();
         Run(() => _machine.Submit(operation, inbox, Now));
-        return (Completion)await inbox.TakeAsync() switch
+        return (CallResult)await inbox.TakeAsync() switch
         {
-            Completion.TimedOut late => throw new TimeoutException(late.Message),
-            Completion.OutcomeUnknown unknown => throw Rejection.Of(ErrorCode.OutcomeUnknown, unknown.Message),
-            Completion.Rejected rejected => throw Rejection.Of(rejected.Code, rejected.Message),
+            CallResult.TimedOut late => throw new TimeoutException(late.Message),
+            CallResult.OutcomeUnknown unknown => throw ErrorMapper.Of(ErrorCode.OutcomeUnknown, unknown.Message),
+            CallResult.Rejected rejected => throw ErrorMapper.Of(rejected.Code, rejected.Message),
             var responded => responded,
         };
     }

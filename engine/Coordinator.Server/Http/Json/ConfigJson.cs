@@ -36,7 +36,7 @@ internal sealed class ConfigJson : JsonConverter<ConfigEntryJson>
             writer.WriteBoolean("secret", true);
         else if (entry.HasValueBytes && !value.WithValue)
             writer.WriteNumber("valueBytes", entry.ValueBytes);
-        else if (entry.HasValueBytes && SecretNames.Holds(entry.Key, entry.Value.ToStringUtf8()))
+        else if (entry.HasValueBytes && SecretSettingDetector.Holds(entry.Key, entry.Value.ToStringUtf8()))
             writer.WriteBoolean("sensitive", true);
         writer.WriteEndObject();
     }

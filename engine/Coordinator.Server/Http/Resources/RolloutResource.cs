@@ -171,7 +171,8 @@ internal sealed class RolloutResource(ValidatingGateway gateway, HttpInterfaceOp
                 : new ReleaseChangeJson(
                     change.Key, KindOf(change.Before is null, change.After is null), change.Before?.Text, Base64Of(change.Before),
                     change.After?.Text, Base64Of(change.After),
-                    Sensitive: SecretNames.Holds(change.Key, change.Before?.Text) || SecretNames.Holds(change.Key, change.After?.Text) ? true : null))
+                    Sensitive: SecretSettingDetector.Holds(change.Key, change.Before?.Text)
+                        || SecretSettingDetector.Holds(change.Key, change.After?.Text) ? true : null))
             .Concat(rollout.Secrets?.Select(ToJson) ?? []);
 
     private static ReleaseChangeJson ToJson(SecretChange secret) => new(secret.Key, KindOf(secret.IsNew, secret.IsDeletion), Secret: true);

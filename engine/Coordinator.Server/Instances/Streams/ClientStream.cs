@@ -19,7 +19,7 @@ internal sealed class ClientStream : IMessageSocket
     private readonly SslStream _tls;
     private readonly Action<ClientStream> _closed;
     private readonly Action _heard;
-    private long _heardAt = Stopwatch.GetTimestamp();
+    private long _lastReceivedAt = Stopwatch.GetTimestamp();
 
     /// <param name="maxStall">How long a write can make no progress.</param>
     /// <param name="stalled">Called repeatedly while a write is blocked.</param>
@@ -30,10 +30,10 @@ internal sealed class ClientStream : IMessageSocket
         _plain = new SocketStream(_socket, maxStall, stalled);
         _tls = new SslStream(_plain);
         _closed = closed;
-        _heard = () => Volatile.Write(ref _heardAt, Stopwatch.GetTimestamp());
+        _heard = () => Volatile.Write(ref _lastReceivedAt, Stopwatch.GetTimestamp());
     }
 
-    public TimeSpan Silence => Stopwatch.GetElapsedTime(Volatile.Read(ref _heardAt));
+    public TimeSpan IdleTime => Stopwatch.GetElapsedTime(Volatile.Read(ref _lastReceivedAt));
 
     /// <summary>Connects and performs the handshake.</summary>
     public void Connect(IPEndPoint endpoint, SiloTlsKeys keys, ReadOnlySpan<byte> greeting, CancellationToken aborted, DatabaseConnections? database = null)
@@ -56,7 +56,7 @@ internal sealed class ClientStream : IMessageSocket
 
     public void Send(Memory<byte> message) => StreamProtocol.Write(_tls, message.Span[(IMessageSocket.HeaderRoom - StreamProtocol.HeaderBytes)..]);
 
-    public TimeSpan Tend() => Timeout.InfiniteTimeSpan;
+    public TimeSpan CheckLiveness() => Timeout.InfiniteTimeSpan;
 
     public void SendClose() => StreamProtocol.WriteCopy(_tls, []);
 

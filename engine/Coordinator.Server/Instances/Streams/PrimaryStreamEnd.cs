@@ -53,14 +53,14 @@ internal sealed class PrimaryStreamEnd(Socket socket, Stream stream) : IMessageC
         }
     }
 
-    public ValueTask<ChannelRead> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken)
+    public ValueTask<ChannelReadResult> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken)
     {
-        TaskCompletionSource<ChannelRead> received = new();
+        TaskCompletionSource<ChannelReadResult> received = new();
         _reads.Post(_ => Receive(buffer, received, cancellationToken), null);
-        return new ValueTask<ChannelRead>(received.Task);
+        return new ValueTask<ChannelReadResult>(received.Task);
     }
 
-    private void Receive(Memory<byte> buffer, TaskCompletionSource<ChannelRead> received, CancellationToken cancellationToken)
+    private void Receive(Memory<byte> buffer, TaskCompletionSource<ChannelReadResult> received, CancellationToken cancellationToken)
     {
         int length;
         try
@@ -73,7 +73,7 @@ internal sealed class PrimaryStreamEnd(Socket socket, Stream stream) : IMessageC
             received.SetException(e is SocketException ? new IOException(e.Message, e) : e);
             return;
         }
-        received.SetResult(length == 0 ? ChannelRead.Closed : new ChannelRead(length));
+        received.SetResult(length == 0 ? ChannelReadResult.Closed : new ChannelReadResult(length));
     }
 
     private async Task ServeAsync(Func<IMessageChannel, Task> serve)

@@ -43,13 +43,13 @@ internal sealed class MessageTableSocket(MessageTable table, Guid conversation, 
     public ValueTask SendAsync(ReadOnlyMemory<byte> message, CancellationToken cancellationToken) =>
         new(table.Post(this, Interlocked.Increment(ref _sent), message.ToArray()).InCallerContext().WaitAsync(cancellationToken));
 
-    public async ValueTask<ChannelRead> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken)
+    public async ValueTask<ChannelReadResult> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellationToken)
     {
         if (!await _received.Reader.WaitToReadAsync(cancellationToken) || !_received.Reader.TryRead(out byte[]? message))
             throw new IOException("The connection through the database was lost.");
         if (message.Length > 0)
-            return ChannelRead.Copy(message, buffer);
+            return ChannelReadResult.Copy(message, buffer);
         _wasClosed = true;
-        return ChannelRead.Closed;
+        return ChannelReadResult.Closed;
     }
 }

@@ -46,7 +46,7 @@ internal sealed class LinkSocket(IMessageChannel channel, LinkHmac outgoing, Lin
     public static async ValueTask<LinkReadResult> ReceiveAsync(
         IMessageChannel channel, Memory<byte> buffer, CancellationToken aborted)
     {
-        ChannelRead read = await channel.ReceiveAsync(buffer, aborted);
+        ChannelReadResult read = await channel.ReceiveAsync(buffer, aborted);
         return read.IsClosed ? default
             : read.IsInvalid ? new LinkReadResult(default, read.Reason)
             : read.Length == 0 ? new LinkReadResult(default, "Received an empty message.")

@@ -10,7 +10,7 @@ namespace Coordinator.Configuration.Provider;
 /// A .NET host that uses the settings. Its state comes from its lifetime events, health checks and background services.
 /// </summary>
 /// <param name="hook">The provider's services in the host, or null if none could be added.</param>
-internal sealed class ApplicationHost(IHost host, HostHook? hook)
+internal sealed class ApplicationHost(IHost host, HostIntegrationServices? hook)
 {
     /// <summary>
     /// The name prefix of Coordinator's own health checks. They are ignored when a rollout is evaluated, because the
@@ -36,7 +36,7 @@ internal sealed class ApplicationHost(IHost host, HostHook? hook)
     /// <summary>Validates the host's options. Null if the host's service registrations are unknown.</summary>
     public HostConfigurationValidator? Validator { get; } = hook is null ? null : HostConfigurationValidator.Of(host, hook);
 
-    public HostHook? Hook => hook;
+    public HostIntegrationServices? Hook => hook;
 
     public HostPhase Phase => _lifetime?.ApplicationStopping.IsCancellationRequested == true ? HostPhase.Stopping
         : _lifetime?.ApplicationStarted.IsCancellationRequested != false ? HostPhase.Running
@@ -44,7 +44,7 @@ internal sealed class ApplicationHost(IHost host, HostHook? hook)
         : HostPhase.Built;
 
     /// <summary>Whether the host's services have been disposed.</summary>
-    public bool IsGone
+    public bool IsDisposed
     {
         get
         {
@@ -96,7 +96,7 @@ internal sealed class ApplicationHost(IHost host, HostHook? hook)
                     failing[name] = failure;
             }
         }
-        return new HostHealthSample(IsGone ? HostPhase.Stopping : Phase, failing);
+        return new HostHealthSample(IsDisposed ? HostPhase.Stopping : Phase, failing);
     }
 
     /// <summary>Returns why a health check fails, or null if it passes.</summary>
@@ -166,12 +166,12 @@ internal sealed class ApplicationHosts
     public IReadOnlyList<ApplicationHost> All => _all;
 
     /// <summary>The most recent undisposed host, else the most recent host, or null if none has been built.</summary>
-    public ApplicationHost? Current => Array.FindLast(_all, host => !host.IsGone) ?? _all.LastOrDefault();
+    public ApplicationHost? Current => Array.FindLast(_all, host => !host.IsDisposed) ?? _all.LastOrDefault();
 
     public void Add(ApplicationHost added)
     {
         lock (_gate)
-            _all = [.. _all.Where(host => !host.IsGone), added];
+            _all = [.. _all.Where(host => !host.IsDisposed), added];
     }
 
     public Task<HostHealthSample> SampleAsync(CancellationToken stopping) =>

@@ -14,7 +14,7 @@ internal sealed class ConfigurationSourcePreview
     /// <param name="applied">The changes of the rollouts that the source uses.</param>
     /// <param name="changes">The changes to validate. Keys outside the prefix are ignored.</param>
     public ConfigurationSourcePreview(
-        string prefix, SettingsView view, SettingsTable table, IEnumerable<RolloutChange> applied, IEnumerable<RolloutChange> changes)
+        string prefix, ScopedSettingsView view, SettingsTable table, IEnumerable<RolloutChange> applied, IEnumerable<RolloutChange> changes)
     {
         (_prefix, View, _revisions) = (prefix, view, table.Revisions);
         _changes = [.. changes.Where(change => change.Key.StartsWith(prefix, StringComparison.Ordinal))];
@@ -26,7 +26,7 @@ internal sealed class ConfigurationSourcePreview
         Unreadable = unreadable;
     }
 
-    public SettingsView View { get; }
+    public ScopedSettingsView View { get; }
 
     public MergedSettings Before { get; }
 

@@ -22,9 +22,9 @@ internal sealed class HostConfigurationValidator(OptionsValidationRunner options
     private readonly Lock _gate = new();
     private readonly OrderedDictionary<string, Task<ValidationResult>> _drafts = new(StringComparer.Ordinal);
 
-    public static HostConfigurationValidator Of(IHost host, HostHook hook) => OfHosts.GetValue(
+    public static HostConfigurationValidator Of(IHost host, HostIntegrationServices hook) => OfHosts.GetValue(
         host, _ => new HostConfigurationValidator(
-            new OptionsValidationRunner(host.Services, hook), [.. host.Services.GetServices<HostHook>().Select(one => one.Source)]));
+            new OptionsValidationRunner(host.Services, hook), [.. host.Services.GetServices<HostIntegrationServices>().Select(one => one.Source)]));
 
     /// <summary>Validates a draft or rollout.</summary>
     /// <param name="clusterId">The cluster that stores the change. Sources of other clusters are unaffected.</param>

@@ -10,7 +10,7 @@ namespace Coordinator.Configuration.Provider;
 /// </summary>
 /// <param name="application">A scope of the application's services.</param>
 /// <param name="registered">The application's registrations of the options services, in order.</param>
-internal sealed class OptionsSandbox(IServiceProvider application, IReadOnlyList<ServiceDescriptor> registered, IReadOnlyList<SettingsView> views)
+internal sealed class OptionsSandbox(IServiceProvider application, IReadOnlyList<ServiceDescriptor> registered, IReadOnlyList<ScopedSettingsView> views)
     : IKeyedServiceProvider, IDisposable
 {
     private static readonly Type[] Accessors = [typeof(IOptions<>), typeof(IOptionsSnapshot<>), typeof(IOptionsMonitor<>)];
@@ -29,8 +29,8 @@ internal sealed class OptionsSandbox(IServiceProvider application, IReadOnlyList
         if (serviceType == typeof(IServiceProvider))
             return this;
         // Without hooks, the options factory does not switch to the application's own settings.
-        if (serviceType == typeof(IEnumerable<HostHook>))
-            return Array.Empty<HostHook>();
+        if (serviceType == typeof(IEnumerable<HostIntegrationServices>))
+            return Array.Empty<HostIntegrationServices>();
         if (Is(serviceType, Builders))
             return AllOf(serviceType) is { Length: > 0 } all ? all.GetValue(all.Length - 1) : null;
         if (Is(serviceType, typeof(IEnumerable<>)) && Is(serviceType.GenericTypeArguments[0], Builders))

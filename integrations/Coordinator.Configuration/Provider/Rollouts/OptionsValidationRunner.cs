@@ -9,7 +9,7 @@ namespace Coordinator.Configuration.Provider;
 /// Binds and validates new instances of the application's options, under all known names, with a given version of the
 /// settings. The instances in use are not affected.
 /// </summary>
-internal sealed class OptionsValidationRunner(IServiceProvider services, HostHook hook)
+internal sealed class OptionsValidationRunner(IServiceProvider services, HostIntegrationServices hook)
 {
     private static readonly string[] Frameworks = ["Microsoft.", "System.", "Orleans."];
 

@@ -31,7 +31,7 @@ internal sealed class RolloutValidator(IRolloutTarget settings, ApplicationHosts
         try
         {
             ValidationResult result = await validator.ValidateAsync(step, settings.ClusterId, stopping).WaitAsync(Timeout, stopping).ConfigureAwait(false);
-            return host.IsGone ? new ValidationResult(Skipped: Disposed) : result;
+            return host.IsDisposed ? new ValidationResult(Skipped: Disposed) : result;
         }
         catch (TimeoutException)
         {

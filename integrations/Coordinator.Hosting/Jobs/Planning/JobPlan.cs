@@ -14,7 +14,7 @@ internal static class JobPlan
 
     /// <summary>Returns the next action for a job, which is to start a run or to wait.</summary>
     /// <param name="now">The estimated time on the cluster leader's clock.</param>
-    public static JobStep Next(JobSchedule schedule, PlanRules rules, JobView job, DateTimeOffset now)
+    public static JobStep Next(JobSchedule schedule, JobPlanRules rules, ClusterJobState job, DateTimeOffset now)
     {
         // Wait for an update from the cluster if a run is in progress or the cluster uses a different schedule than
         // this instance.
@@ -22,7 +22,7 @@ internal static class JobPlan
             return JobStep.None;
         JobTimeline timeline = new([.. job.Earlier, new SchedulePeriod(schedule, job.InForceSince, DateTimeOffset.MaxValue)]);
         DateTimeOffset? due = job.IsPaused ? null : FindDue(timeline, rules, job, now);
-        WaitingAttempt[] waiting = [.. job.Waiting.Where(one => one.IsAskedFor || !job.IsPaused)];
+        WaitingAttempt[] waiting = [.. job.Waiting.Where(one => one.IsManual || !job.IsPaused)];
         // A pending run and a scheduled run can both be due. Normally the run with the later due time starts, and the
         // cluster drops the other one unless it is a rerun. With MissedRuns.RunAll, the earlier run starts first.
         WaitingAttempt[] preceding = [.. waiting.Where(one => due is null || (rules.OnMissedRuns == MissedRuns.RunAll ? one.Due <= due : one.Due >= due))];
@@ -42,7 +42,7 @@ internal static class JobPlan
     /// <summary>
     /// Returns the due time of the scheduled run to start now, or <see langword="null"/> if there is none.
     /// </summary>
-    private static DateTimeOffset? FindDue(JobTimeline timeline, PlanRules rules, JobView job, DateTimeOffset now)
+    private static DateTimeOffset? FindDue(JobTimeline timeline, JobPlanRules rules, ClusterJobState job, DateTimeOffset now)
     {
         DateTimeOffset floor = Floor(rules, job);
         if (rules.OnMissedRuns == MissedRuns.RunAll)
@@ -56,7 +56,7 @@ internal static class JobPlan
     /// <summary>
     /// Returns the cutoff time for scheduled runs. A run that was due at or before this time is no longer started.
     /// </summary>
-    private static DateTimeOffset Floor(PlanRules rules, JobView job) =>
+    private static DateTimeOffset Floor(JobPlanRules rules, ClusterJobState job) =>
         rules is { OnMissedRuns: not MissedRuns.RunAll, OnOverlap: Overlap.Skip } ? Later(job.DueAfter, job.FreeSince) : job.DueAfter;
 
     private static DateTimeOffset Later(DateTimeOffset a, DateTimeOffset? b) => b > a ? b.Value : a;
@@ -84,12 +84,12 @@ internal readonly record struct JobStep(DateTimeOffset? Due, DateTimeOffset At, 
     public WaitingAttempt? Waiting { get; init; }
 }
 
-internal readonly record struct PlanRules(MissedRuns OnMissedRuns, Overlap OnOverlap);
+internal readonly record struct JobPlanRules(MissedRuns OnMissedRuns, Overlap OnOverlap);
 
 /// <summary>
 /// The state of a job as reported by the cluster. All times use the estimated clock of the cluster's leader.
 /// </summary>
-internal sealed record JobView
+internal sealed record ClusterJobState
 {
     /// <summary>Whether the cluster uses this instance's schedule for the job.</summary>
     public bool IsInForce { get; init; } = true;
@@ -118,4 +118,4 @@ internal sealed record JobView
 
 /// <summary>An attempt that waits in the cluster for an instance to start it.</summary>
 /// <param name="Failures">The number of earlier attempts that failed or were stopped.</param>
-internal sealed record WaitingAttempt(DateTimeOffset Due, int Attempt, DateTimeOffset NotBefore, bool IsAskedFor, int Failures = 0, bool IsRerun = false);
+internal sealed record WaitingAttempt(DateTimeOffset Due, int Attempt, DateTimeOffset NotBefore, bool IsManual, int Failures = 0, bool IsRerun = false);

@@ -37,7 +37,7 @@ internal sealed class JobSchedule
     public string Text { get; }
 
     /// <summary>The schedule in words, such as "at 02:00 every day (UTC)".</summary>
-    public string Meaning { get; private init; } = "";
+    public string Description { get; private init; } = "";
 
     /// <summary>
     /// An explanation with the unambiguous spelling if the schedule is easily misread, or <see langword="null"/>.
@@ -122,8 +122,8 @@ internal sealed class JobSchedule
         string zoneName = hasZone ? timeZone : defaultZone;
         TimeZoneInfo zone = FindZone(zoneName);
         if (text.Equals(Manual, StringComparison.OrdinalIgnoreCase))
-            return new JobSchedule(Manual, [], null, zone) { Meaning = "only on request" };
-        if (hasZone && ScheduleWording.AsDailyCron(text) is { } daily)
+            return new JobSchedule(Manual, [], null, zone) { Description = "only on request" };
+        if (hasZone && ScheduleDescriber.AsDailyCron(text) is { } daily)
             return OfCron(daily, zoneName, zone, isCrontab, job);
         bool hasEvery = text.StartsWith(Every, StringComparison.OrdinalIgnoreCase);
         string duration = hasEvery ? text[Every.Length..] : text;
@@ -135,13 +135,13 @@ internal sealed class JobSchedule
         }
         if (interval < MinInterval)
         {
-            string hint = ScheduleWording.AsDailyCron(text) is { } midnight ? $" For a daily time, write \"{midnight}\"." : "";
+            string hint = ScheduleDescriber.AsDailyCron(text) is { } midnight ? $" For a daily time, write \"{midnight}\"." : "";
             throw new FormatException($"Schedule \"{text}\" is too short. The minimum interval is 1s.{hint}");
         }
         return new JobSchedule(duration, [], interval, zone)
         {
-            Meaning = ScheduleWording.DescribeInterval(interval),
-            Warning = ScheduleWording.WarnOfInterval(duration, interval, hasEvery, hasZone ? zone : TimeZoneInfo.Utc),
+            Description = ScheduleDescriber.DescribeInterval(interval),
+            Warning = ScheduleDescriber.WarnOfInterval(duration, interval, hasEvery, hasZone ? zone : TimeZoneInfo.Utc),
         };
     }
 
@@ -173,8 +173,8 @@ internal sealed class JobSchedule
         bool isUtc = zone == TimeZoneInfo.Utc;
         return new JobSchedule(isUtc ? text : $"{text} {zoneName}", crons, null, zone)
         {
-            Meaning = $"{ScheduleWording.DescribeCron(fields, isEitherDay)} ({(isUtc ? "UTC" : zoneName)})",
-            Warning = ScheduleWording.WarnOfCron(fields, isDayAmbiguous && !isEitherDay),
+            Description = $"{ScheduleDescriber.DescribeCron(fields, isEitherDay)} ({(isUtc ? "UTC" : zoneName)})",
+            Warning = ScheduleDescriber.WarnOfCron(fields, isDayAmbiguous && !isEitherDay),
         };
     }
 
@@ -199,7 +199,7 @@ internal sealed class JobSchedule
         {
             // Keep only the end of the Cronos message, which names the invalid field and its allowed values.
             string problem = e.Message[(e.Message.IndexOf(". ", StringComparison.Ordinal) + 1)..].Trim();
-            throw new FormatException($"Schedule \"{text}\" is not a valid cron expression. {problem}{ScheduleWording.HintForAws(fields)}", e);
+            throw new FormatException($"Schedule \"{text}\" is not a valid cron expression. {problem}{ScheduleDescriber.HintForAws(fields)}", e);
         }
     }
 

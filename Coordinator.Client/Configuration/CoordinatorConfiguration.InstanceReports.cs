@@ -1,0 +1,44 @@
+using System.Runtime.CompilerServices;
+using Coordinator.Client.Connection;
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
+
+namespace Coordinator.Client;
+
+public partial class CoordinatorConfiguration
+{
+    internal string ClientName => _groups.Options.ClientName;
+
+    internal TimeProvider Time => _groups.Options.TimeProvider;
+
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    internal async Task<int> CountGroupsAsync(CancellationToken cancellationToken) =>
+        await _groups.CountAsync(cancellationToken).ConfigureAwait(false);
+
+    /// <summary>
+    /// Sends a request that either reports the status of an application instance or lists the reports of all instances.
+    /// </summary>
+    /// <param name="prefix">The key prefix that determines which Raft group receives the request.</param>
+    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    internal async Task<InstanceReports> RequestInstancesAsync(string prefix, ClusterRequest request, CancellationToken cancellationToken)
+    {
+        RoutingScope scope = RoutingScope.OfPrefix(prefix);
+        int groups = await _groups.CountAsync(cancellationToken).ConfigureAwait(false);
+        if (scope.In(groups) is not { } group)
+        {
+            (ErrorCode code, string message) = scope.Rejection(groups);
+            throw ErrorMapper.Of(code, message);
+        }
+        request.Group = group;
+        CallResult completion = await _groups.RunOnAnyAsync(new ClusterOperation(request), cancellationToken).ConfigureAwait(false);
+        return ReportsOf(((CallResult.Administered)completion).Response);
+    }
+
+    /// <summary>Extracts the instance reports from a cluster response.</summary>
+    /// <exception cref="CoordinatorException">
+    /// The request was rejected, or the server runs an older version that does not support instance reports.
+    /// </exception>
+    internal static InstanceReports ReportsOf(ClusterAnswer response) => response.Error == ErrorCode.Ok
+        ? response.Instances ?? throw ErrorMapper.Of(ErrorCode.MemberNotUpgraded, "")
+        : throw ErrorMapper.Of(response.Error == ErrorCode.InvalidRequest ? ErrorCode.MemberNotUpgraded : response.Error, response.Message);
+}

@@ -1,0 +1,177 @@
+using System.Diagnostics;
+using System.Runtime.CompilerServices;
+using Coordinator.Client.Machine;
+using Coordinator.Client.Telemetry;
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Connection;
+
+/// <summary>
+/// The part of the client that communicates with one Raft group. It submits requests to the <see cref="ClientLoop"/>
+/// and converts their outcomes into results and exceptions. This class is thread-safe.
+/// </summary>
+internal sealed class GroupClient : IAsyncDisposable
+{
+    private readonly ILocalServer? _localServer;
+    private readonly int _maxOpenCalls;
+    private readonly IClientPlatform? _platform;
+    private int _openCalls;
+
+    public GroupClient(ClientGroupRouter groups, int group)
+    {
+        _localServer = groups.Options.LocalServer;
+        _maxOpenCalls = groups.Options.MaxOpenRequests;
+        _platform = groups.Options.Platform;
+        Loop = new ClientLoop(groups, group, groups.Clock);
+        Loop.Start();
+    }
+
+    public ClientLoop Loop { get; }
+
+    /// <summary>The simulated environment of a test, or <see langword="null"/> in production.</summary>
+    public IClientPlatform? Platform => _platform;
+
+    public long? SessionId => Loop.SessionId;
+
+    /// <summary>Runs an operation.</summary>
+    /// <returns>
+    /// The result, if the cluster responded. A timeout, cancellation or other failure is thrown as an exception.
+    /// </returns>
+    public async Task<CallResult> RunAsync(ClientOperation operation, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        try
+        {
+            // Enforce the limit on open requests here, so that excess calls cannot accumulate in the loop's queue. The
+            // state machine enforces the limit for acquire requests, because only the state machine knows which acquire
+            // requests count toward the limit.
+            if (operation is not AcquireOperation && Interlocked.Increment(ref _openCalls) > _maxOpenCalls && !operation.BypassesRequestLimit)
+                throw TooMany();
+            Activity? span = ClientSpans.Begin(operation);
+            CallResult? completion = null;
+            try
+            {
+                completion = await SubmitAsync(operation, cancellationToken).ConfigureAwait(false);
+            }
+            finally
+            {
+                ClientSpans.End(span, completion);
+            }
+            return Problem(completion, cancellationToken) is { } problem ? throw problem : completion;
+        }
+        finally
+        {
+            if (operation is not AcquireOperation)
+                Interlocked.Decrement(ref _openCalls);
+        }
+    }
+
+    /// <summary>
+    /// Returns the items of a stream and resumes automatically after a lost connection. If the caller cancels or the
+    /// cluster ends the stream, an exception is thrown after the items that were already delivered.
+    /// </summary>
+    public async IAsyncEnumerable<StreamItem> StreamAsync(
+        StreamOperation stream, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        StreamCall call = new(stream);
+        try
+        {
+            if (Interlocked.Increment(ref _openCalls) > _maxOpenCalls)
+                throw TooMany();
+            Loop.Post(new LoopInput(LoopInputKind.Submit, call));
+            using CancellationTokenRegistration registration = RegisterCancel(call, cancellationToken);
+            do
+            {
+                // A stream item counts as consumed only when the consumer requests the next item. After the last
+                // available item, the LoopInputKind.Waits message below reports that item to the client loop.
+                StreamItem? last = null;
+                while (call.TryRead(out StreamItem? item))
+                {
+                    if (last is not null)
+                        Post(call, new LoopInput(LoopInputKind.Taken, call, Items: 1, Bytes: last.Bytes));
+                    cancellationToken.ThrowIfCancellationRequested();
+                    yield return last = item;
+                }
+                Task woken = call.WaitAsync();
+                Post(call, new LoopInput(LoopInputKind.Waits, call, Items: last is null ? 0 : 1, Bytes: last?.Bytes ?? 0));
+                await woken.ConfigureAwait(false);
+            }
+            while (call.HasItems);
+            throw Problem(await call.Task.ConfigureAwait(false), cancellationToken)!;
+        }
+        finally
+        {
+            Post(call, new LoopInput(LoopInputKind.Cancel, call));
+            Interlocked.Decrement(ref _openCalls);
+        }
+    }
+
+    /// <summary>
+    /// Releases a lock or other grant. The task completes when the cluster confirms the release, when no confirmation
+    /// is needed, or when the wait times out.
+    /// </summary>
+    public Task ReleaseAsync(HeldGrant holding, ReleaseMode mode) => FinishAsync(new ReleaseOperation(holding) { Mode = mode });
+
+    /// <summary>
+    /// Waits without a timeout until the cluster has confirmed an earlier release or has ended the session.
+    /// </summary>
+    public Task ReleasedAsync(HeldGrant holding, CancellationToken cancellationToken) =>
+        SubmitAsync(new ReleaseOperation(holding) { WaitsWithoutTimeout = true }, cancellationToken);
+
+    /// <inheritdoc cref="ReleaseAsync(HeldGrant, ReleaseMode)"/>
+    public Task ReleaseAsync(Lease lease) => FinishAsync(new ReleaseLeaseOperation(lease.Name, lease.Id, lease));
+
+    /// <summary>Requests a shutdown and waits until the loop has finished its cleanup.</summary>
+    public ValueTask DisposeAsync()
+    {
+        Loop.Post(new LoopInput(LoopInputKind.Shutdown));
+        return new ValueTask(Loop.Ended);
+    }
+
+    private Task<CallResult> FinishAsync(ClientOperation release) => SubmitAsync(release, CancellationToken.None, isFinishing: true);
+
+    private async Task<CallResult> SubmitAsync(ClientOperation operation, CancellationToken cancellationToken, bool isFinishing = false)
+    {
+        PendingCall call = new(operation) { IsFinishing = isFinishing };
+        Loop.Post(new LoopInput(LoopInputKind.Submit, call));
+        using CancellationTokenRegistration registration = RegisterCancel(call, cancellationToken);
+        return await call.Task.ConfigureAwait(false);
+    }
+
+    private CancellationTokenRegistration RegisterCancel(PendingCall call, CancellationToken cancellationToken) =>
+        cancellationToken.UnsafeRegister(
+            _ =>
+            {
+                call.IsCancelled = true;
+                Post(call, new LoopInput(LoopInputKind.Cancel, call));
+            },
+            null);
+
+    private void Post(PendingCall call, LoopInput input) => (call.ForwardedTo ?? Loop).Post(input);
+
+    /// <summary>
+    /// Returns the exception to throw for a failed operation, or <see langword="null"/> if the operation completed with
+    /// a response from the cluster.
+    /// </summary>
+    private Exception? Problem(CallResult completion, CancellationToken cancellationToken) => completion switch
+    {
+        CallResult.Cancelled => new OperationCanceledException(cancellationToken),
+        CallResult.Stopped => Disposed(),
+        CallResult.TimedOut timedOut => new CoordinatorTimeoutException(timedOut.Message) { Refusal = timedOut.Rejection, WasConnected = timedOut.IsConnected },
+        CallResult.OutcomeUnknown(var message) => new CoordinatorOutcomeUnknownException(message),
+        CallResult.Rejected { Code: ErrorCode.TooManyOpenRequests } => TooMany(),
+        CallResult.Rejected { Code: ErrorCode.GrantsHeldBack } when _localServer?.GracePeriodEnd is { } end => ErrorMapper.Of(
+            ErrorCode.GrantsHeldBack, $"No locks are granted until {end.UtcDateTime:u}, the end of the grace period after a database restore or failover. "
+                + "If all former holders have stopped, run coordctl end-hold-back."),
+        CallResult.Rejected(var code, var message, var quota) => ErrorMapper.Of(code, message, quota: quota),
+        CallResult.StreamEnded(var code, var message, var compactedRevision, var quota) =>
+            ErrorMapper.Of(code, message, compactedRevision, quota),
+        _ => null,
+    };
+
+    private TooManyOpenRequestsException TooMany() =>
+        new($"The client has reached its limit of {_maxOpenCalls} open requests. Reduce the concurrency or increase MaxOpenRequests.");
+
+    private static ObjectDisposedException Disposed() => new(nameof(CoordinatorClient));
+}

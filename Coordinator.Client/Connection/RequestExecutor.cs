@@ -1,0 +1,47 @@
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Connection;
+
+/// <summary>
+/// Runs requests for the public API. An error response is thrown as an exception, unless the caller allows its error
+/// code.
+/// </summary>
+internal static class RequestExecutor
+{
+    public static async Task<CommandResult> ExecuteAsync(
+        this ClientGroupRouter groups, ClientOperation operation, RoutingScope scope, CancellationToken cancellationToken,
+        ErrorCode? allowed = null) =>
+        ResultOf(await groups.RunAsync(operation, scope, cancellationToken).ConfigureAwait(false), allowed);
+
+    public static async Task<CommandResult> ExecuteAsync(
+        this GroupClient runtime, ClientOperation operation, CancellationToken cancellationToken) =>
+        ResultOf(await runtime.RunAsync(operation, cancellationToken).ConfigureAwait(false), null);
+
+    /// <summary>Runs a query and returns its response.</summary>
+    /// <param name="giveUpAt">
+    /// The deadline on the monotonic clock, or <see langword="null"/> to use the request timeout.
+    /// </param>
+    public static async Task<QueryAnswer> ReadAsync(
+        this ClientGroupRouter groups, Query query, RoutingScope scope, CancellationToken cancellationToken,
+        ErrorCode? allowed = null, TimeSpan? giveUpAt = null)
+    {
+        QueryOperation operation = new(query);
+        if (giveUpAt is { } end)
+            operation.Deadline = end;
+        CallResult completion = await groups.RunAsync(operation, scope, cancellationToken).ConfigureAwait(false);
+        QueryAnswer response = ((CallResult.Read)completion).Response;
+        return response.Error == ErrorCode.Ok || response.Error == allowed
+            ? response
+            : throw ErrorMapper.Of(response.Error, response.Message);
+    }
+
+    private static CommandResult ResultOf(CallResult completion, ErrorCode? allowed)
+    {
+        CommandAnswer response = ((CallResult.Responded)completion).Response;
+        CommandResult result = response.Result ?? new CommandResult { Error = ErrorCode.Internal };
+        return result.Error == ErrorCode.Ok || result.Error == allowed
+            ? result
+            : throw ErrorMapper.Of(result.Error, response.Message, quota: result.Quota);
+    }
+}

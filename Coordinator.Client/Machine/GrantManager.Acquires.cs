@@ -1,0 +1,369 @@
+using Coordinator.Contracts;
+using static Coordinator.Client.Machine.ClientMachineClock;
+
+namespace Coordinator.Client.Machine;
+
+/// <summary>
+/// Handles acquire requests, which wait first in the client's local queues and then in the cluster's queue (safety rule
+/// 16).
+/// </summary>
+internal sealed partial class GrantManager
+{
+    private TimeSpan _nextOutageLog = TimeSpan.MinValue;
+
+    public void BeginAcquire(AcquireOperation acquire)
+    {
+        // Set the deadline only once. A request that was forwarded by the state machine of another group keeps its
+        // original deadline.
+        if (acquire.IsBounded && acquire.WaitEnd == TimeSpan.MaxValue)
+        {
+            acquire.WaitEnd = clock.Monotonic + acquire.Wait;
+            acquire.Deadline = UnsentEnd(acquire);
+        }
+        if (!acquire.IsTry)
+            acquire.IsLongAt = clock.Monotonic + options.LongWait;
+        if (acquire.Upgrades is { } shared && RejectionOfUpgrade(shared) is { } rejected)
+        {
+            callers.Complete(acquire, new CallResult.Rejected(rejected, HoldingText.Of(rejected, HoldingKind.Lock, isShared: true)));
+            return;
+        }
+        acquire.Queues = acquire.Upgrades?.Queues ?? _queues.Of(acquire.Request);
+        (acquire.Arrival, acquire.ArrivedAt) = (_queues.NextArrival(), clock.Monotonic);
+        if (acquire.IsTrying)
+        {
+            BeginTry(acquire);
+            return;
+        }
+        if (acquire.Request.Names.Count > 1)
+            ScheduleYield(acquire);
+        if (_queues.CanSend(acquire))
+        {
+            PassOn(acquire);
+        }
+        else if (IsOwnDeadlock(acquire))
+        {
+            callers.Complete(acquire,
+                new CallResult.Rejected(ErrorCode.DeadlockDetected, "This client already holds the lock, so the acquire request would wait for itself."));
+            Serve(acquire.Queues);
+        }
+        else
+        {
+            _queues.CheckForWaiters(acquire.Queues);
+            _queues.Enter(acquire);
+        }
+    }
+
+    private static ErrorCode? RejectionOfUpgrade(HeldGrant holding) =>
+        holding.Node is null ? ErrorCode.LockNotHeld
+        : !holding.IsShared ? ErrorCode.LockAlreadyHeld
+        : holding.Queues[0].IsUpgradeWanted ? ErrorCode.UpgradeInProgress
+        : null;
+
+    /// <summary>
+    /// Sends an acquire request to the cluster, or completes it with a cached lock. It is called when no other caller
+    /// of this client blocks the request anymore.
+    /// </summary>
+    private void PassOn(AcquireOperation acquire)
+    {
+        _queues.TakeSlot(acquire);
+        if (TakeCached(acquire))
+        {
+            _queues.ReleaseSlot(acquire);
+            return;
+        }
+        if (acquire.Upgrades is not { } shared)
+        {
+            open.Enqueue(acquire);
+            return;
+        }
+        AwaitDowngrade(shared);
+        // An upgrade must run in the session that holds the shared lock.
+        open.Assign(acquire, shared.Session);
+        SetWaitLimits(acquire);
+        open.Add(acquire);
+    }
+
+    private void Serve(IReadOnlyList<LocalWaitQueue> queues)
+    {
+        foreach (LocalWaitQueue queue in queues)
+            Serve(queue);
+    }
+
+    /// <summary>
+    /// Sends the next waiting requests in a client-side queue to the cluster. This method is called whenever one of
+    /// this client's grants or requests for the lock ends or changes.
+    /// </summary>
+    private void Serve(LocalWaitQueue queue)
+    {
+        while (_queues.TakeNext(queue) is { } next)
+        {
+            // Start the request timeout now. Until this point, the request was waiting in the client and did not depend
+            // on the cluster.
+            next.Deadline = UnsentEnd(next);
+            PassOn(next);
+        }
+        ServeTries(queue);
+        _queues.RemoveIfIdle(queue);
+    }
+
+    private void OnWaitersChecked(LocalWaitQueue queue, bool isAwaited)
+    {
+        queue.IsCheckingWaiters = false;
+        // Ignore an idle queue, because it might have been replaced by a new queue for the same lock.
+        if (queue.IsIdle)
+            return;
+        queue.IsAwaited &= isAwaited;
+        if (!queue.IsAwaited)
+            Serve(queue);
+        else if (queue.Waiting.Count > 0)
+            _queues.CheckForWaiters([queue]);
+    }
+
+    /// <summary>
+    /// Removes an acquire request from the client-side queues, and lets the requests behind it proceed.
+    /// </summary>
+    private void StopLocalWait(AcquireOperation acquire)
+    {
+        bool wasBlocking = !_queues.CanBePassed(acquire);
+        _queues.Leave(acquire);
+        ServeAfterWaiter(acquire, wasBlocking);
+        UpdateQuorumCheck();
+    }
+
+    /// <summary>Handles a request whose wait time elapsed in the client-side queue.</summary>
+    private void EndLocalWait(AcquireOperation acquire)
+    {
+        bool wasBlocking = !_queues.CanBePassed(acquire);
+        _queues.Leave(acquire);
+        BeginLastTry(acquire);
+        ServeAfterWaiter(acquire, wasBlocking);
+    }
+
+    /// <summary>
+    /// Makes one last attempt without waiting, so that the caller learns whether the lock is free, the lock is held, or
+    /// the cluster is unreachable.
+    /// </summary>
+    private void BeginLastTry(AcquireOperation acquire)
+    {
+        (acquire.IsTrying, acquire.IsLongAt, acquire.YieldAt) = (true, TimeSpan.MaxValue, TimeSpan.MaxValue);
+        acquire.Deadline = UnsentEnd(acquire);
+        BeginTry(acquire);
+    }
+
+    // Reevaluating a queue can examine all of its waiters. Skip that work if the removed request was not blocking them.
+    private void ServeAfterWaiter(AcquireOperation waiter, bool wasBlocking)
+    {
+        foreach (LocalWaitQueue queue in waiter.Queues)
+        {
+            if (wasBlocking)
+                Serve(queue);
+            else
+                _queues.RemoveIfIdle(queue);
+        }
+    }
+
+    /// <summary>
+    /// Removes a request from its client-side queues after the request has ended in the cluster. The request then no
+    /// longer counts toward the limit on requests that wait at the server.
+    /// </summary>
+    public void LeaveQueues(AcquireOperation acquire)
+    {
+        foreach (LocalWaitQueue queue in acquire.Queues)
+            queue.Leave(acquire);
+        _queues.ReleaseSlot(acquire);
+        if (acquire is { ReturnsToQueue: true, Caller: not null })
+            Requeue(acquire);
+        while (_queues.TakeNextForSlot() is { } next)
+            Serve(next.Queues);
+        Serve(acquire.Queues);
+    }
+
+    public void SetWaitLimits(AcquireOperation acquire)
+    {
+        bool isWaiting = acquire.Frame!.Command.AcquireLock.WaitUs > 0;
+        acquire.CancelAt = isWaiting ? acquire.WaitEnd + options.WaitGrace : TimeSpan.MaxValue;
+        // Once sent, a request without a wait limit has no timeout and lasts as long as its session.
+        TimeSpan end = acquire.WaitEnd > clock.Monotonic ? acquire.WaitEnd : clock.Monotonic;
+        // A request that starts a job run also has no timeout. If the client gave up too early, the cluster might grant
+        // a run that is never executed.
+        acquire.Deadline = acquire is { IsBounded: true, Request.Run: null } ? end + options.MaxLastResponse : TimeSpan.MaxValue;
+    }
+
+    /// <summary>
+    /// Returns the time at which an unsent acquire request fails, unless <see cref="AwaitCluster"/> extends it. That is
+    /// when the request timeout expires or shortly after the wait time ends, whichever comes first.
+    /// </summary>
+    private TimeSpan UnsentEnd(AcquireOperation acquire)
+    {
+        TimeSpan usual = clock.Monotonic + options.RequestTimeout;
+        return acquire.IsBounded ? Earlier(usual, Later(acquire.WaitEnd, clock.Monotonic + options.MaxLastResponse)) : usual;
+    }
+
+    /// <summary>Handles the expired timers of an acquire request.</summary>
+    /// <returns><see langword="true"/> if the request needs no further timeout handling.</returns>
+    public bool OnAcquireDue(AcquireOperation acquire)
+    {
+        if (clock.Monotonic >= acquire.IsLongAt)
+        {
+            acquire.IsLongAt = TimeSpan.MaxValue;
+            open.Arm(acquire);
+            DiagnoseLongWait(acquire);
+        }
+        if (clock.Monotonic >= acquire.YieldAt)
+            Yield(acquire);
+        if (acquire is { IsInLocalQueue: true, IsTrying: false })
+        {
+            if (clock.Monotonic >= acquire.WaitEnd)
+                EndLocalWait(acquire);
+            return true;
+        }
+        if (clock.Monotonic >= acquire.Deadline && acquire.HasExplicitWait && CanWait(acquire) && !link.IsProblemPermanent)
+            AwaitCluster(acquire);
+        // The server should have timed out this request by now. Send a cancel request, because the client may report
+        // "not acquired" only after the replicated log has confirmed it.
+        if (acquire.Session is not null && acquire.Cancel is null && clock.Monotonic >= acquire.CancelAt)
+            BeginCancel(acquire, releaseIfGranted: false);
+        return false;
+    }
+
+    /// <summary>Continues an explicit wait during an outage. The cause is logged once per request timeout.</summary>
+    private void AwaitCluster(AcquireOperation acquire)
+    {
+        acquire.Deadline = UnsentEnd(acquire);
+        open.Arm(acquire);
+        if (clock.Monotonic < _nextOutageLog)
+            return;
+        _nextOutageLog = clock.Monotonic + options.RequestTimeout;
+        effects.Log(new ClientEvent.ClusterAwaited(acquire.Request.Names[0], link.Problem));
+    }
+
+    private void OnAcquireResponse(AcquireOperation acquire, CommandAnswer response, CommandResult result)
+    {
+        if (result is { Error: ErrorCode.Ok, Outcome: Outcome.Granted })
+        {
+            OnGranted(acquire, result);
+            return;
+        }
+        if (result.Error == ErrorCode.RequestIdStale && acquire.IsDetached)
+        {
+            if (acquire.Cancel is null)
+                BeginCancel(acquire, releaseIfGranted: acquire.Caller is null);
+            return;
+        }
+        // The leader rejected this retry without writing it to the Raft log. Either the leader runs an older version,
+        // or it has not applied the feature level upgrade yet. Cancel the request, because an earlier attempt might
+        // still be queued or might have been granted.
+        if (result.Error is ErrorCode.MemberNotUpgraded or ErrorCode.InvalidRequest && acquire.Sends > 1)
+        {
+            callers.Complete(acquire, new CallResult.Rejected(result.Error, response.Message));
+            Withdraw(acquire);
+            return;
+        }
+        if (acquire.Cancel is null && CanWait(acquire) && IsOverLimit(acquire, result))
+        {
+            WaitForCapacity(acquire, result.Error);
+            return;
+        }
+        bool isEnd = result.Outcome == Outcome.NotAcquired || result.Error == ErrorCode.LockNotAcquired || IsOverLimit(acquire, result);
+        if (acquire.IsProbe && CanWait(acquire) && (isEnd || result.Error == ErrorCode.GrantsHeldBack))
+        {
+            ResolveAndRequeue(acquire);
+            return;
+        }
+        bool isRepeatable = result.Outcome == Outcome.Cancelled
+            || (result.Error == ErrorCode.LockAlreadyHeld && acquire.Upgrades is null);
+        // A canceled attempt does not show whether the lock is free, so the caller needs another attempt.
+        bool needsAttempt = acquire.Cancel is null
+            ? result.Outcome == Outcome.Cancelled && !CanWait(acquire)
+            : isRepeatable || (isEnd && CanWait(acquire));
+        if (needsAttempt)
+        {
+            ResolveAndRequeue(acquire);
+            return;
+        }
+        // Send a new acquire request if wait time remains and a retry can succeed. A retry can succeed in two cases:
+        // the request was canceled but not by this client, or the request reached the cluster before this client's own
+        // release of the lock did.
+        bool shouldReacquire = !isEnd && isRepeatable && acquire is { Caller: not null, Cancel: null }
+            && (CanWait(acquire) || MetAnotherTry(acquire, result));
+        if (shouldReacquire || MakeRoomFor(acquire, result))
+        {
+            Reacquire(acquire);
+            return;
+        }
+        if (result.Error == ErrorCode.TooManyHoldings && acquire is { Caller: not null, Cancel: null, Upgrades: null } && !options.IsSingleSession)
+        {
+            LeaveFullSession(acquire);
+            return;
+        }
+        if (result.Error == ErrorCode.LockNotHeld && acquire.Upgrades is { Node: not null } gone)
+            Lose(gone, "The cluster ended the grant.", isOverInLog: true);
+        callers.Complete(acquire, isEnd || isRepeatable
+            ? new CallResult.NotAcquired()
+            : new CallResult.Rejected(result.Error, response.Message, result.Quota));
+        Resolve(acquire);
+    }
+
+    public void Reacquire(AcquireOperation acquire)
+    {
+        open.Reissue(acquire);
+        SetWaitLimits(acquire);
+        open.Arm(acquire);
+    }
+
+    /// <summary>
+    /// Moves an acquire request to the next session, because its session has reached the limit on held resources. The
+    /// full session keeps the locks that it already holds.
+    /// </summary>
+    private void LeaveFullSession(AcquireOperation acquire)
+    {
+        // Reentering a lock does not count toward the session's limit. The rejection therefore shows that the session
+        // no longer holds the lock that this request meant to reenter.
+        if (acquire.Joins is { Node: not null } gone)
+            Lose(gone, "The cluster ended the grant.", isOverInLog: true);
+        if (acquire.Session == sessions.Current)
+            DrainCurrent();
+        AcquireInNextSession(acquire);
+    }
+
+    public void AcquireInNextSession(AcquireOperation acquire)
+    {
+        acquire.CancelAt = TimeSpan.MaxValue;
+        acquire.Deadline = UnsentEnd(acquire);
+        open.SendInNextSession(acquire);
+    }
+
+    public void Resolve(AcquireOperation acquire)
+    {
+        acquire.IsResolved = true;
+        open.Close(acquire);
+        // While a cancel request is open, this request keeps blocking the client-side queue, so that the cancellation
+        // cannot affect the next request for the same lock.
+        if (acquire.Cancel is null)
+            LeaveQueues(acquire);
+    }
+
+    public void EndWithSession(AcquireOperation acquire)
+    {
+        if (acquire.Upgrades is not null)
+        {
+            callers.Complete(acquire, new CallResult.Rejected(ErrorCode.SessionNotFound, Session.LossText));
+            Resolve(acquire);
+            return;
+        }
+        if (acquire.Caller is null)
+        {
+            // If the cluster still grants this request, the lock is released when the session ends.
+            Resolve(acquire);
+            return;
+        }
+        TimeSpan deadline = acquire.Deadline;
+        AcquireInNextSession(acquire);
+        // The loss of a session does not extend a wait that has already ended.
+        if (!acquire.IsTry && !CanWait(acquire))
+        {
+            acquire.Deadline = deadline;
+            open.Arm(acquire);
+        }
+    }
+}

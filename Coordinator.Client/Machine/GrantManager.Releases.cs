@@ -1,0 +1,183 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Machine;
+
+/// <summary>
+/// Releases locks, or caches them if they were acquired with <c>KeepAfterRelease</c>. The next caller in this client
+/// gets a cached lock immediately, with the same fencing token. Invariant: after the cluster has requested the release
+/// of a cached lock, the client releases it as soon as no caller is using it.
+/// </summary>
+internal sealed partial class GrantManager
+{
+    public void BeginRelease(ReleaseOperation release)
+    {
+        HeldGrant holding = release.Holding;
+        // A repetition only waits for an earlier release. If that release cached the lock, another caller may hold it.
+        if (holding.Node is null || release.Mode == ReleaseMode.Repeated)
+        {
+            // If the client has already started its own release, the caller waits for that release.
+            if (holding.Releasing.Count > 0)
+            {
+                PassCaller(release, holding.Releasing[0]);
+                open.Repeat(holding.Releasing[0]);
+            }
+            callers.Complete(release, new CallResult.Released());
+            return;
+        }
+        if (Keep(release))
+            return;
+        if (!holding.CanReleaseOrdered)
+            release.Mode = ReleaseMode.Committed;
+        AwaitDowngrade(holding);
+        holding.Releasing.Add(release);
+        for (int part = 1; part < holding.Request.Names.Count; part++)
+            holding.Releasing.Add(new ReleaseOperation(holding, part) { Id = open.NewId() });
+        foreach (ReleaseOperation part in holding.Releasing.ToArray())
+            open.Add(part, holding.Session);
+        // Remove the lock from the client's state only after sending the release, so that the cluster sees the release
+        // before the next queued acquire request.
+        Drop(holding);
+    }
+
+    /// <summary>
+    /// Handles the completed release of one resource. If the handle covers several resources, the caller's task
+    /// completes only after the last one is released.
+    /// </summary>
+    public void EndRelease(ReleaseOperation release)
+    {
+        open.Close(release);
+        List<ReleaseOperation> unfinished = release.Holding.Releasing;
+        unfinished.Remove(release);
+        if (unfinished.Count > 0)
+            PassCaller(release, unfinished[0]);
+        callers.Complete(release, new CallResult.Released());
+    }
+
+    /// <summary>
+    /// Transfers the waiting caller and its timeout from one release operation to another, unless the target operation
+    /// already has a caller.
+    /// </summary>
+    private void PassCaller(ReleaseOperation from, ReleaseOperation to)
+    {
+        if (from.Caller is null || to.Caller is not null)
+            return;
+        (to.Caller, from.Caller) = (from.Caller, null);
+        to.Deadline = from.Deadline;
+        open.Arm(to);
+    }
+
+    /// <summary>Releases a lock on the client's own initiative, with no caller waiting for the result.</summary>
+    private void ReleaseInBackground(HeldGrant holding) => BeginRelease(new ReleaseOperation(holding) { Id = open.NewId() });
+
+    /// <summary>
+    /// Removes a lock from the client's state, and lets the local requests that were waiting for it proceed.
+    /// </summary>
+    public void Drop(HeldGrant holding)
+    {
+        holding.Session.Holdings.Remove(holding.Node!);
+        holding.Node = null;
+        _unused.Remove(holding);
+        _deadlines.Remove(holding);
+        EndUnmeasured(holding);
+        foreach (LocalWaitQueue queue in holding.Queues)
+        {
+            queue.Leave(holding);
+            if (queue.Waiting.First is { Value: var upgrade } && upgrade.Upgrades == holding)
+            {
+                callers.Complete(upgrade,
+                    new CallResult.Rejected(ErrorCode.LockNotHeld, HoldingText.Of(ErrorCode.LockNotHeld, HoldingKind.Lock, isShared: true)));
+                _queues.Leave(upgrade);
+            }
+        }
+        Serve(holding.Queues);
+    }
+
+    /// <summary>Tries to cache a lock instead of releasing it.</summary>
+    /// <returns><see langword="true"/> if the lock was cached, in which case nothing is sent to the cluster.</returns>
+    private bool Keep(ReleaseOperation release)
+    {
+        HeldGrant holding = release.Holding;
+        if (release.Caller is null || !_unused.HasRoom
+            || holding is not { IsCacheable: true, IsReleaseRequested: false, Session: { Phase: SessionPhase.Open, IsUnobserved: false } })
+        {
+            return false;
+        }
+        _unused.Add(holding);
+        // Discard the LostTokenMonitor. The next caller that takes the cached lock gets a new one.
+        holding.Monitor = null;
+        callers.Complete(release, new CallResult.Released());
+        if (_unused.Surplus is { } surplus)
+            ReleaseInBackground(surplus);
+        Serve(holding.Queues);
+        return true;
+    }
+
+    /// <summary>
+    /// Completes an acquire request with a matching cached lock, and returns whether it did. A cached lock whose
+    /// options do not match the request is released.
+    /// </summary>
+    private bool TakeCached(AcquireOperation acquire)
+    {
+        if (FindCached(acquire) is { } kept)
+        {
+            _unused.Remove(kept);
+            kept.Arrival = acquire.Arrival;
+            callers.Complete(acquire, new CallResult.Acquired(kept));
+            return true;
+        }
+        // Add the request to its queues before releasing the cached locks, so that another waiter cannot overtake the
+        // request.
+        foreach (LocalWaitQueue queue in acquire.Queues)
+            queue.Acquires.Add(acquire);
+        foreach (LocalWaitQueue queue in acquire.Queues)
+        {
+            if (queue.Holdings is [{ Unused: not null } other])
+                ReleaseInBackground(other);
+        }
+        return false;
+    }
+
+    /// <summary>
+    /// Finds a cached lock that satisfies the request. The cache is bypassed if the lock's session might have expired,
+    /// because another client might hold the lock by now.
+    /// </summary>
+    private HeldGrant? FindCached(AcquireOperation acquire) =>
+        acquire.Queues is [{ Holdings: [{ Unused: not null } kept] }] && kept.Request.CanServe(acquire.Request) && !IsInDoubt(kept.Session)
+            ? kept
+            : null;
+
+    /// <summary>
+    /// Releases unused cached locks when an acquire request exceeds a quota or the session's limit on held locks. The
+    /// client also caches fewer locks for a while.
+    /// </summary>
+    /// <returns>Whether locks were released after the request was sent, so that a retry can succeed.</returns>
+    private bool MakeRoomFor(AcquireOperation acquire, CommandResult result)
+    {
+        if ((result.Quota is not { Kind: QuotaKind.Holdings } && result.Error != ErrorCode.TooManyHoldings)
+            || acquire is not { Caller: not null, Cancel: null })
+        {
+            return false;
+        }
+        foreach (HeldGrant unused in _unused.MakeRoom())
+            ReleaseInBackground(unused);
+        return acquire.LastSent.Monotonic <= _unused.LastEvictionAt;
+    }
+
+    /// <summary>Releases a session's unused cached locks, so that they do not keep the session open.</summary>
+    private void ReleaseCachedLocks(Session session)
+    {
+        foreach (HeldGrant holding in session.Holdings.Where(holding => holding.Unused is not null).ToArray())
+            ReleaseInBackground(holding);
+    }
+
+    /// <summary>
+    /// Retires the current session, so that new requests use a new session. The old session stays open until its locks
+    /// are released.
+    /// </summary>
+    public void DrainCurrent()
+    {
+        Session full = sessions.Current!;
+        sessions.DrainCurrent();
+        ReleaseCachedLocks(full);
+    }
+}

@@ -1,0 +1,111 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Machine;
+
+/// <summary>
+/// Handles the server's notifications of forced releases and release requests. The client subscribes when a session
+/// acquires its first lock, and again on each new connection. Each notification contains the complete list of the
+/// session's locks, so a missed notification does no harm.
+/// </summary>
+internal sealed partial class GrantManager
+{
+    private void Observe(Session session)
+    {
+        if (session.Observer is not null)
+            return;
+        session.Observer = new SessionStream(session.Id) { Session = session, Id = open.NewId() };
+        open.Add(session.Observer);
+    }
+
+    /// <summary>
+    /// Schedules another attempt to subscribe to a session's notifications after the cluster rejected the subscription,
+    /// for example for lack of capacity. The session's cached locks are released, because this client would not notice
+    /// that another client wants them.
+    /// </summary>
+    public void ObserveLater(Session session, ErrorCode code, string message)
+    {
+        if (!session.IsUnobserved)
+            effects.Log(new ClientEvent.SessionNotObserved(session.Id, code, message));
+        session.IsUnobserved = true;
+        open.RetryLater(session.Observer!);
+        ReleaseCachedLocks(session);
+    }
+
+    public void StopObserving(Session session)
+    {
+        if (session.Observer is not { } observer)
+            return;
+        session.Observer = null;
+        streams.Withdraw(observer);
+    }
+
+    public void OnNotices(Session session, Position? position, SessionNotices notices)
+    {
+        session.IsUnobserved = false;
+        session.Reported = (position?.Index ?? 0, notices.Holdings.ToLookup(one => new ResourceKey(one.Kind, one.Name)));
+        foreach (HeldGrant holding in session.Holdings.ToArray())
+            Compare(holding);
+    }
+
+    /// <summary>
+    /// Checks a lock against the server's latest list of the session's locks, to detect a forced release or a release
+    /// request. A newly granted lock is also checked, because the server might send no further list. For example, the
+    /// list can arrive before the grant response, or a caller can reenter a lock whose release was already requested.
+    /// </summary>
+    private void Compare(HeldGrant holding)
+    {
+        // Skip a lock that the client has already dropped, or that was granted after the server created the list.
+        if (holding.Node is null || holding.Session.Reported is not { } reported || holding.Token > reported.Index)
+            return;
+        SessionHolding?[] found = [.. Enumerable.Range(0, holding.Request.Names.Count).Select(part => Find(reported.Holdings, holding, part))];
+        if (found.Contains(null))
+            Lose(holding, "The cluster ended the grant.", isOverInLog: found.Length == 1);
+        // If the caller has not received the lock yet, the client reports the release request later, when the caller
+        // receives the lock.
+        else if (holding is { IsReleaseRequested: false, Unmeasured: null } && Array.Find(found, one => one!.ReleaseRequested) is { } asked)
+            RequestRelease(holding, asked.ReleaseReason);
+    }
+
+    private void RequestRelease(HeldGrant holding, string reason)
+    {
+        if (holding.Unused is not null)
+        {
+            ReleaseInBackground(holding);
+            return;
+        }
+        // When another client wants a lock that was acquired with KeepAfterRelease, the cluster requests its release
+        // automatically and gives no reason.
+        if (reason.Length == 0 && holding.IsCacheable)
+            reason = "Another client requested the lock.";
+        holding.IsReleaseRequested = true;
+        effects.Add(new ClientEffect.ReleaseRequested(holding, reason));
+        effects.Log(new ClientEvent.ReleaseRequested(holding.Name, holding.Token, reason));
+    }
+
+    private static SessionHolding? Find(ILookup<ResourceKey, SessionHolding> held, HeldGrant holding, int part)
+    {
+        ResourceKey key = holding.Request.KeyOf(part);
+        // During an upgrade, the server's list can contain either the old or the new fencing token. Accept any entry
+        // for this lock, because a session holds a lock only once.
+        bool isUpgrading = holding.Queues.Count == 1 && holding.Queues[0].IsUpgrading;
+        IEnumerable<SessionHolding> alike = held[key].Where(one => isUpgrading || one.Token == holding.Token);
+        return holding.Request.IsCounted ? FindPermits([.. alike], holding, key) : alike.FirstOrDefault();
+    }
+
+    /// <summary>
+    /// Finds a semaphore grant in the server's list of the session's grants. Grants from the same Raft log entry share
+    /// a fencing token. Below feature level 9, releasing one such grant can remove another grant's item from the list.
+    /// A list item whose request ID matches no local grant can therefore represent this grant.
+    /// </summary>
+    private static SessionHolding? FindPermits(SessionHolding[] alike, HeldGrant holding, ResourceKey key)
+    {
+        if (Array.Find(alike, one => one.RequestId == holding.RequestId) is { } own)
+            return own;
+        if (alike.Length == 0)
+            return null;
+        HeldGrant[] held = [.. holding.Session.Holdings.Where(one => one.Request.IsCounted && one.Request.KeyOf(0) == key && one.Token == holding.Token)];
+        SessionHolding[] left = [.. alike.Where(one => !Array.Exists(held, other => other.RequestId == one.RequestId))];
+        int place = Array.IndexOf([.. held.Where(one => !Array.Exists(alike, other => other.RequestId == one.RequestId))], holding);
+        return place >= 0 && place < left.Length ? left[place] : null;
+    }
+}

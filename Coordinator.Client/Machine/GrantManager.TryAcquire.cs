@@ -1,0 +1,120 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Machine;
+
+/// <summary>
+/// Handles try-acquire requests, which do not wait, when another caller of this client already holds or has requested
+/// the lock. Invariant: if a try-acquire request is queued behind a pending acquire request, it can fail only after the
+/// cluster has responded. An outage is therefore never reported as a held lock.
+/// </summary>
+internal sealed partial class GrantManager
+{
+    // A quorum check is a linearizable read that shows that the cluster is reachable. One check serves all try-acquire
+    // requests that started before it was sent. Checks are numbered from 1.
+    private QueryOperation? _quorumCheck;
+    private long _startedChecks;
+    private long _passedCheck;
+
+    private static CallResult.Rejected ReadLockNotHeld => new(ErrorCode.LockNotHeld, HoldingText.Of(ErrorCode.LockNotHeld, HoldingKind.Lock, isShared: true));
+
+    private void BeginTry(AcquireOperation acquire)
+    {
+        acquire.QuorumCheck = _startedChecks + 1;
+        if (Decide(acquire))
+            return;
+        _queues.Enter(acquire);
+        UpdateQuorumCheck();
+    }
+
+    /// <summary>
+    /// Sends a try-acquire request to the cluster or fails the request locally. Does nothing if the result depends on
+    /// another pending request.
+    /// </summary>
+    /// <returns>Whether the request was sent or failed.</returns>
+    private bool Decide(AcquireOperation acquire)
+    {
+        bool canGo = !acquire.HasLostReadLock && _queues.CanSend(acquire);
+        if (!canGo && !acquire.HasLostReadLock && (IsUndecided(acquire) || AwaitsWithdrawals(acquire)))
+            return false;
+        _queues.Leave(acquire);
+        if (canGo)
+            PassOn(acquire);
+        else
+            callers.Complete(acquire, acquire.HasLostReadLock ? ReadLockNotHeld : FailureOfTry(acquire));
+        foreach (LocalWaitQueue queue in acquire.Queues)
+            _queues.RemoveIfIdle(queue);
+        UpdateQuorumCheck();
+        return true;
+    }
+
+    private bool IsUndecided(AcquireOperation acquire) =>
+        !link.IsClusterUnreachable && !acquire.Queues.Any(queue => queue.IsInUse) && acquire.Queues.Any(queue => queue.Acquires.Count > 0)
+        && (acquire.QuorumCheck > _passedCheck || !acquire.Queues.Any(queue => queue.HasRivalOf(acquire)));
+
+    // An upgrade conflicts neither with its own read lock nor with requests whose callers have left.
+    private static bool AwaitsWithdrawals(AcquireOperation acquire) =>
+        acquire is { Upgrades: not null, Queues: [{ Holdings.Count: 1 } queue] } && queue.Acquires.TrueForAll(other => other.Caller is null);
+
+    private CallResult FailureOfTry(AcquireOperation acquire) => link.IsClusterUnreachable && !acquire.Queues.Any(queue => queue.IsInUse)
+        ? new CallResult.TimedOut($"The cluster is unreachable. {link.Problem}", link.Rejection)
+        : new CallResult.NotAcquired();
+
+    private void ServeTries(LocalWaitQueue queue)
+    {
+        for (LinkedListNode<AcquireOperation>? node = queue.Tries.First; node is { Value: var next };)
+        {
+            // Deciding a request can reevaluate this queue recursively and invalidate the node, so restart from the
+            // first node.
+            if (Decide(next))
+                node = queue.Tries.First;
+            // Stop at the first undecided single-lock request. That request depends on a pending acquire request in
+            // this queue, and the queue is reevaluated when the acquire request ends.
+            else
+                node = next.Request.Names.Count == 1 ? null : node.Next;
+        }
+    }
+
+    /// <summary>
+    /// Starts a quorum check if the newest try-acquire request needs one. Cancels the running check if no try-acquire
+    /// requests remain.
+    /// </summary>
+    private void UpdateQuorumCheck()
+    {
+        if (_queues.Tries.Count == 0 && _quorumCheck is { } unneeded)
+        {
+            _quorumCheck = null;
+            open.Withdraw(unneeded);
+        }
+        else if (_quorumCheck is null && _queues.Tries.Last?.Value.QuorumCheck > _startedChecks)
+        {
+            _startedChecks++;
+            // Use a session lookup as the quorum check. It is a small read that every caller is allowed to make,
+            // whether or not session 1 exists.
+            _quorumCheck = new QueryOperation(new Query { GetSession = new GetSession { SessionId = 1 } }) { Id = open.NewId() };
+            open.Add(_quorumCheck);
+        }
+    }
+
+    private void OnQuorumChecked(bool hasQuorum)
+    {
+        _quorumCheck = null;
+        if (hasQuorum)
+            _passedCheck = _startedChecks;
+        foreach (AcquireOperation acquire in _queues.Tries.ToArray())
+        {
+            if (acquire.IsInLocalQueue)
+                Decide(acquire);
+        }
+        UpdateQuorumCheck();
+    }
+
+    /// <summary>
+    /// Returns whether the server rejected a try-acquire request only because the same session already had a pending
+    /// try-acquire request. The pending request was waiting for a cached lock to be released. The rejected request can
+    /// be resent to share the result of the pending request.
+    /// </summary>
+    private bool MetAnotherTry(AcquireOperation acquire, CommandResult result) =>
+        result is { Error: ErrorCode.LockAlreadyHeld, Token: 0 } && acquire is { IsTrying: true, Upgrades: null, Queues: [var queue] }
+        && queue.OccupantCount > 1 && queue.Acquires.TrueForAll(other => other.IsTrying)
+        && clock.Monotonic < acquire.WaitEnd + options.MaxLastResponse;
+}

@@ -1,0 +1,98 @@
+using Coordinator.Contracts;
+using static Coordinator.Client.Machine.ClientMachineClock;
+
+namespace Coordinator.Client.Machine;
+
+/// <summary>
+/// Sends keep-alives and records when each was sent, because the session's deadline is measured from that time (rule
+/// 13).
+/// </summary>
+internal sealed class KeepAliveSender(
+    ClientMachineOptions options, ClientMachineClock clock, EffectList effects, ServerConnection link, QuorumLossDetector quorum,
+    SessionList sessions, PendingOperations open)
+{
+    // The keep-alives that were sent on the current connection and have no response yet.
+    private readonly Dictionary<long, (Session Session, ClientInstant Sent)> _pending = [];
+
+    /// <summary>
+    /// Returns the time until a session's next keep-alive is due. The interval is a third of the session's lifetime,
+    /// measured from the send time of the last confirmed keep-alive. Keep-alives are then repeated until the cluster
+    /// confirms one of them.
+    /// </summary>
+    public static TimeSpan DueIn(Session session, ClientInstant now)
+    {
+        if (session.NeedsKeepAliveAfterJump)
+            return TimeSpan.Zero;
+        TimeSpan untilThird = session.Lifetime!.Validity / 3 - now.Since(session.Lifetime.Start);
+        if (session.KeepAliveSentAt == TimeSpan.MinValue)
+            return untilThird;
+        TimeSpan untilRetry = session.Lifetime.Validity / 9 - (now.Monotonic - session.KeepAliveSentAt);
+        return untilThird > untilRetry ? untilThird : untilRetry;
+    }
+
+    public void SendDue()
+    {
+        foreach (Session session in sessions)
+        {
+            if (!session.IsAlive || DueIn(session, clock.Now) > TimeSpan.Zero)
+                continue;
+            if (session.NeedsKeepAliveAfterJump && session.Lifetime!.IsInDoubt(clock.Now))
+                effects.Log(new ClientEvent.SessionDoubted(session.Id, session.Lifetime.DescribeJump(clock.Now)!));
+            Send(session);
+        }
+    }
+
+    /// <summary>
+    /// Sends a keep-alive for every session on a new connection, because the keep-alives sent on the previous
+    /// connection might have been lost.
+    /// </summary>
+    public void SendAll()
+    {
+        foreach (Session session in sessions)
+        {
+            if (session.IsAlive)
+                Send(session);
+        }
+    }
+
+    public void OnDisconnected() => _pending.Clear();
+
+    /// <summary>Removes the pending keep-alive that a response belongs to.</summary>
+    /// <returns>
+    /// The session and the time at which the keep-alive was sent, or <see langword="null"/> if the ID is unknown or the
+    /// session has ended.
+    /// </returns>
+    public (Session Session, ClientInstant Sent)? TakePending(long correlationId)
+    {
+        if (!_pending.Remove(correlationId, out (Session Session, ClientInstant Sent) asked))
+            return null;
+        link.CancelExpectedResponse();
+        return asked.Session.IsAlive ? asked : null;
+    }
+
+    /// <summary>Extends a session's lifetime after a confirmed keep-alive.</summary>
+    /// <param name="ttlMicroseconds">The TTL that the cluster reported, or 0 if it reported none.</param>
+    public void Extend(Session session, ClientInstant sent, long ttlMicroseconds)
+    {
+        if (sent.Monotonic <= session.Lifetime!.Start.Monotonic)
+            return;
+        if (ttlMicroseconds > 0)
+            session.Ttl = Earlier(session.Ttl, TimeSpan.FromMicroseconds(ttlMicroseconds));
+        session.Lifetime = session.Lifetime.RenewedAt(sent, options.Validity(session.Ttl));
+        effects.Add(new ClientEffect.SessionExtended(session, session.Lifetime));
+    }
+
+    private void Send(Session session)
+    {
+        long id = open.NewId();
+        // Each keep-alive has its own ID, so that the response identifies the exact send time from which the new
+        // deadline is measured.
+        _pending.Add(id, (session, clock.Now));
+        session.KeepAliveSentAt = clock.Monotonic;
+        link.Expect();
+        quorum.Expect();
+        ClientFrame frame = open.NewFrame(id);
+        frame.KeepAlive = new SessionKeepAlive { SessionId = session.Id };
+        link.Send(frame);
+    }
+}

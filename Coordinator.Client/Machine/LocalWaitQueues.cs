@@ -1,0 +1,235 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Machine;
+
+/// <summary>
+/// The client-side queues, one for each resource that the client holds or requests. A multi-lock request waits in the
+/// queue of each of its locks. Other requests can overtake it under the same rules as at the server (safety rule 20).
+/// Invariant: apart from upgrades, at most <see cref="ClientMachineOptions.MaxOpenRequests"/> acquire requests wait at
+/// the server. Each of those requests occupies one wait slot.
+/// </summary>
+internal sealed class LocalWaitQueues(ClientMachineOptions options, ClientMachineClock clock, WaitingCallers callers, PendingOperations open)
+{
+    private static readonly TimeSpan ReservationDelay = TimeSpan.FromMicroseconds(ReservationRules.DelayUs);
+
+    private readonly Dictionary<ResourceKey, LocalWaitQueue> _queues = [];
+    private readonly LinkedList<AcquireOperation> _needSlot = new();
+    private int _usedSlots;
+
+    /// <summary>
+    /// The acquire requests that are waiting in the client. A request appears once for each queue that it is in.
+    /// </summary>
+    public IEnumerable<AcquireOperation> Waiting => _queues.Values.SelectMany(queue => queue.Waiting.Concat(queue.Tries));
+
+    /// <summary>
+    /// The undecided try-acquire requests (<see cref="LocalWaitQueue.Tries"/>) of all queues, in order of arrival.
+    /// </summary>
+    public LinkedList<AcquireOperation> Tries { get; } = new();
+
+    public long LastArrival { get; private set; }
+
+    /// <summary>Whether any acquire request is waiting, in the client or at the server.</summary>
+    public bool HasWaiters => _queues.Values.Any(queue => queue.Acquires.Count > 0 || queue.Waiting.Count > 0);
+
+    public long NextArrival() => ++LastArrival;
+
+    public LocalWaitQueue[] Of(AcquireRequest request)
+    {
+        LocalWaitQueue[] queues = new LocalWaitQueue[request.Names.Count];
+        for (int i = 0; i < queues.Length; i++)
+        {
+            ResourceKey key = request.KeyOf(i);
+            if (!_queues.TryGetValue(key, out LocalWaitQueue? queue))
+                _queues.Add(key, queue = new LocalWaitQueue(key));
+            queues[i] = queue;
+        }
+        return queues;
+    }
+
+    /// <summary>
+    /// Adds an acquire request to the queues of its resources in order of arrival. An upgrade request goes to the head
+    /// of the queue.
+    /// </summary>
+    public void Enter(AcquireOperation acquire)
+    {
+        foreach (LocalWaitQueue queue in acquire.Queues)
+        {
+            acquire.Places.Add(
+                acquire.IsTrying ? queue.Tries.AddLast(acquire)
+                : acquire.Upgrades is not null ? queue.Waiting.AddFirst(acquire)
+                : Insert(queue.Waiting, acquire));
+        }
+        if (acquire.IsTrying)
+            acquire.Places.Add(Tries.AddLast(acquire));
+        open.Arm(acquire);
+    }
+
+    public void Leave(AcquireOperation acquire)
+    {
+        foreach (LinkedListNode<AcquireOperation> place in acquire.Places)
+            place.List!.Remove(place);
+        acquire.Places.Clear();
+        StopWaitingForSlot(acquire);
+        open.Disarm(acquire);
+    }
+
+    /// <summary>
+    /// Returns whether an acquire request can be sent to the cluster now. The request does not have to be in a queue
+    /// yet.
+    /// </summary>
+    public bool CanSend(AcquireOperation acquire) =>
+        acquire.Queues.All(queue => queue.Admits(acquire))
+        && (!NeedsSlot(acquire) || HasSlotFor(acquire) || (acquire.SlotPlace is null && !IsAdditionalWait(acquire)))
+        && acquire.Queues.All(queue => PassesWaiters(queue, acquire));
+
+    /// <summary>
+    /// Returns whether other requests can overtake <paramref name="waiter"/>. Only a multi-lock request that is not
+    /// currently reserving its locks can be overtaken. If an earlier caller of this client blocks the waiter, every
+    /// caller can overtake the waiter, because the client cannot identify which task a request comes from.
+    /// </summary>
+    public bool CanBePassed(AcquireOperation waiter) => waiter.Request.Names.Count > 1
+        && (clock.Monotonic - waiter.ArrivedAt < ReservationDelay || waiter.YieldedAt == clock.Monotonic
+            || waiter.Places.Exists(place => place.Previous is not null)
+            || waiter.Queues.Any(queue => queue.Acquires.Exists(other => other.Arrival < waiter.Arrival)
+                || (queue.IsInUse && queue.Holdings.Exists(held => held.Arrival < waiter.Arrival))));
+
+    /// <summary>
+    /// Removes and returns the first waiting request in the queue that can be sent to the cluster now, or returns
+    /// <see langword="null"/> if there is none.
+    /// </summary>
+    public AcquireOperation? TakeNext(LocalWaitQueue queue)
+    {
+        for (LinkedListNode<AcquireOperation>? node = queue.Waiting.First; node is { Value: var next }; node = node.Next)
+        {
+            if (CanSend(next))
+            {
+                Leave(next);
+                return next;
+            }
+            if (!CanBePassed(next) || queue.IsClosed)
+                break;
+        }
+        return null;
+    }
+
+    /// <summary>
+    /// Assigns the request one of the limited slots for waiting at the server. If no slot is free, the request is sent
+    /// as a single attempt without waiting, so that it still gets a lock that is available.
+    /// </summary>
+    public void TakeSlot(AcquireOperation acquire)
+    {
+        acquire.HasWaitSlot = NeedsSlot(acquire) && HasSlotFor(acquire);
+        acquire.IsProbe = NeedsSlot(acquire) && !acquire.HasWaitSlot;
+        if (acquire.HasWaitSlot)
+            _usedSlots++;
+    }
+
+    public void ReleaseSlot(AcquireOperation acquire)
+    {
+        if (acquire.HasWaitSlot)
+            _usedSlots--;
+        acquire.HasWaitSlot = false;
+    }
+
+    public void WaitForSlot(AcquireOperation acquire) => acquire.SlotPlace = _needSlot.AddLast(acquire);
+
+    public void StopWaitingForSlot(AcquireOperation acquire)
+    {
+        if (acquire.SlotPlace is { } place)
+            _needSlot.Remove(place);
+        acquire.SlotPlace = null;
+    }
+
+    /// <summary>
+    /// Returns the next request that needs a slot for waiting at the server, or <see langword="null"/> if there is no
+    /// such request or no free slot.
+    /// </summary>
+    public AcquireOperation? TakeNextForSlot()
+    {
+        if (_usedSlots >= options.MaxOpenRequests || _needSlot.First is not { Value: var next })
+            return null;
+        StopWaitingForSlot(next);
+        return next;
+    }
+
+    /// <summary>
+    /// Requeues a multi-lock request that was canceled at the server to let other callers go first. The request goes to
+    /// the end of each queue. In each queue, the first single-lock request moves to the head, so that another
+    /// multi-lock request cannot block it again.
+    /// </summary>
+    public void EnterAfterYield(AcquireOperation acquire)
+    {
+        foreach (LocalWaitQueue queue in acquire.Queues)
+        {
+            LinkedListNode<AcquireOperation>? single = queue.Waiting.First;
+            while (single is { Value.Request.Names.Count: > 1 })
+                single = single.Next;
+            if (single is null)
+                continue;
+            queue.Waiting.Remove(single);
+            queue.Waiting.AddFirst(single);
+        }
+        acquire.Arrival = NextArrival();
+        Enter(acquire);
+    }
+
+    public void RemoveIfIdle(LocalWaitQueue queue)
+    {
+        // A late response to a cancel request can refer to a queue that was already removed. Do not remove a newer
+        // queue for the same resource.
+        if (queue.IsIdle && _queues.GetValueOrDefault(queue.Key) == queue)
+            _queues.Remove(queue.Key);
+    }
+
+    /// <summary>
+    /// Schedules a query that checks whether another client is still waiting for a lock. This client delays its new
+    /// readers while another client waits, but is not notified when the other client stops waiting.
+    /// </summary>
+    public void CheckForWaiters(IReadOnlyList<LocalWaitQueue> queues)
+    {
+        foreach (LocalWaitQueue queue in queues)
+        {
+            if (!queue.IsAwaited || queue.IsCheckingWaiters)
+                continue;
+            queue.IsCheckingWaiters = true;
+            Query query = new() { Serializable = true, GetLock = new GetLock { Kind = queue.Key.Kind, Name = queue.Key.Name } };
+            open.AddForLater(
+                new QueryOperation(query) { Id = open.NewId(), CheckedQueue = queue, RetryAt = clock.Monotonic + ClientMachineOptions.PollInterval });
+        }
+    }
+
+    public void Stop()
+    {
+        foreach (AcquireOperation waiting in Waiting)
+        {
+            open.Disarm(waiting);
+            callers.Complete(waiting, new CallResult.Stopped());
+        }
+        _queues.Clear();
+    }
+
+    private static LinkedListNode<AcquireOperation> Insert(LinkedList<AcquireOperation> waiting, AcquireOperation acquire)
+    {
+        LinkedListNode<AcquireOperation>? later = waiting.Last?.Value.Arrival > acquire.Arrival ? waiting.First : null;
+        while (later is not null && (later.Value.Upgrades is not null || later.Value.Arrival < acquire.Arrival))
+            later = later.Next;
+        return later is null ? waiting.AddLast(acquire) : waiting.AddBefore(later, acquire);
+    }
+
+    // An upgrade is exempt from the limit on requests that wait at the server, because those requests might be waiting
+    // for the upgrader's read lock.
+    private static bool NeedsSlot(AcquireOperation acquire) => acquire is { IsTrying: false, Upgrades: null };
+
+    private static bool IsAdditionalWait(AcquireOperation acquire) => acquire.Request.IsCounted && acquire.Queues[0].Acquires.Count > 0;
+
+    // If a semaphore already has a pending request, further requests for that semaphore can use only half of the wait
+    // slots. The other half remains available for other resources.
+    private bool HasSlotFor(AcquireOperation acquire) => _usedSlots < options.MaxOpenRequests / (IsAdditionalWait(acquire) ? 2 : 1);
+
+    private bool PassesWaiters(LocalWaitQueue queue, AcquireOperation acquire) =>
+        // Upgrade and reentry requests overtake all waiters, because the waiters might be waiting for the lock that the
+        // requesting caller already holds.
+        acquire.Upgrades is not null || (acquire.Request.IsReentrant && queue.Holdings.Count > 0)
+        || acquire is { IsTrying: true, Request.IsCounted: true }
+        || queue.Waiting.TakeWhile(ahead => ahead != acquire).All(ahead => CanBePassed(ahead) || queue.AllowsSharing(acquire, ahead));
+}

@@ -1,0 +1,58 @@
+namespace Coordinator.Client.Machine;
+
+/// <summary>
+/// A cache of the locks that the client still holds after their handles were released. Invariant: the size of the cache
+/// is limited. The limit is lowered when the cluster rejects a request because the client holds too many locks. The
+/// limit then gradually returns to its original value.
+/// </summary>
+internal sealed class LockCache(ClientMachineClock clock)
+{
+    private const int MaxCount = 256;
+
+    // A lowered cache size limit grows by one at this interval, as long as the cluster does not reject another request
+    // for holding too many locks.
+    private static readonly TimeSpan RoomGrowsAfter = TimeSpan.FromSeconds(10);
+
+    // Ordered from least to most recently released.
+    private readonly LinkedList<HeldGrant> _holdings = new();
+    private int _maxThen = MaxCount;
+
+    /// <summary>
+    /// The time at which the cached locks were last released because the client held too many locks, or
+    /// <see cref="TimeSpan.MinValue"/> if that never happened.
+    /// </summary>
+    public TimeSpan LastEvictionAt { get; private set; } = TimeSpan.MinValue;
+
+    public bool HasRoom => Max > 0;
+
+    /// <summary>
+    /// The oldest cached lock if the cache exceeds its size limit, or <see langword="null"/> otherwise.
+    /// </summary>
+    public HeldGrant? Surplus => _holdings.Count > Max ? _holdings.First!.Value : null;
+
+    private int Max => LastEvictionAt == TimeSpan.MinValue
+        ? MaxCount
+        : (int)Math.Min(MaxCount, _maxThen + (clock.Monotonic - LastEvictionAt) / RoomGrowsAfter);
+
+    public void Add(HeldGrant holding) => holding.Unused = _holdings.AddLast(holding);
+
+    /// <summary>Removes a lock that is in use again or has ended.</summary>
+    public void Remove(HeldGrant holding)
+    {
+        if (holding.Unused is not { } place)
+            return;
+        _holdings.Remove(place);
+        holding.Unused = null;
+    }
+
+    /// <summary>Temporarily lowers the cache size limit to half of the current size.</summary>
+    /// <returns>All cached locks, which the caller must release.</returns>
+    public HeldGrant[] MakeRoom()
+    {
+        if (_holdings.Count == 0)
+            return [];
+        _maxThen = _holdings.Count / 2;
+        LastEvictionAt = clock.Monotonic;
+        return [.. _holdings];
+    }
+}

@@ -1,0 +1,20 @@
+namespace Coordinator.Client.Partitions;
+
+/// <summary>The content of a member's session-bound key.</summary>
+/// <param name="Id">The ID of this run of the member, which is also the label of its locks.</param>
+/// <param name="Known">The partitions that the member can run.</param>
+/// <param name="Failing">The IDs of the partitions that this member requests to run elsewhere.</param>
+internal sealed record PartitionMemberRecord(string Id, string Name, int MaxPartitions, PartitionSet Known, IReadOnlySet<ulong> Failing)
+{
+    /// <summary>The partitions that this member owns and whose work keeps failing.</summary>
+    public IReadOnlySet<ulong> Unhealthy { get; init; } = Failing;
+
+    /// <summary>The part of <see cref="Failing"/> whose work has lost its lock but has not returned.</summary>
+    public IReadOnlySet<ulong> Blocked { get; init; } = new HashSet<ulong>();
+
+    /// <inheritdoc cref="PartitionSettings.ServiceIndex"/>
+    public int ServiceIndex { get; init; } = -1;
+
+    /// <summary>Whether the member's version reads the keys that hold the changes of names and of the plan.</summary>
+    public bool ReadsChanges { get; init; }
+}

@@ -1,0 +1,160 @@
+using System.IO.Compression;
+
+namespace Coordinator.Client.Partitions;
+
+/// <summary>Encodes member records, plans and names. Readers ignore trailing data, so fields can be added.</summary>
+internal static class PartitionRecordCodec
+{
+    private const int MaxDecodedBytes = 4 * 1024 * 1024;
+    private const int MinItemsPerChange = 20;
+
+    public static byte[] Encode(PartitionMemberRecord member) => Write(writer =>
+    {
+        writer.Write(member.Id);
+        writer.Write(member.Name);
+        writer.Write(member.MaxPartitions);
+        WriteList(writer, member.Known.Names, writer.Write);
+        WriteList(writer, [.. member.Failing.Order()], writer.Write);
+        WriteList(writer, [.. member.Unhealthy.Order()], writer.Write);
+        WriteList(writer, [.. member.Blocked.Order()], writer.Write);
+        writer.Write(member.ServiceIndex);
+    });
+
+    public static byte[] EncodeNames(IEnumerable<string> names) => WriteMarked(writer => WriteNames(writer, names));
+
+    /// <summary>Returns the names, or <see langword="null"/> if the value is unreadable.</summary>
+    public static List<string>? DecodeNames(ReadOnlyMemory<byte> value) => ReadMarked(value, ReadNames);
+
+    /// <summary>Encodes only the added and removed names, so that one name does not rewrite a long list.</summary>
+    /// <returns>Null if the list must be rewritten, because many names have changed.</returns>
+    public static byte[]? EncodeChanges(IReadOnlyCollection<string> written, IReadOnlyCollection<string> current)
+    {
+        string[] added = [.. current.Except(written)], removed = [.. written.Except(current)];
+        return !AreFew(added.Length + removed.Length, written.Count) ? null : WriteMarked(writer =>
+        {
+            WriteNames(writer, added);
+            WriteNames(writer, removed);
+        });
+    }
+
+    /// <summary>Applies changes to the names of a list. Rewriting a list supersedes its changes.</summary>
+    public static List<string> ApplyChanges(List<string> names, ConfigEntry list, ConfigEntry? changes) =>
+        changes?.ModifyRevision > list.ModifyRevision
+            ? ReadMarked<List<string>>(changes.Value, reader => [.. ReadNames(reader).Union(names).Except(ReadNames(reader))]) ?? names
+            : names;
+
+    /// <summary>
+    /// Returns whether changes are stored apart from their record. Each write repeats the earlier changes, so the
+    /// average write is smallest if a record of n items is rewritten after the square root of 2n changes.
+    /// </summary>
+    public static bool AreFew(int changes, int items) => changes * MinItemsPerChange < items && (long)changes * changes < 2L * items;
+
+    public static byte[] Encode(IReadOnlyDictionary<ulong, string> plan) => Write(writer => WritePlan(writer, plan));
+
+    /// <param name="planRevision">The revision of the plan to which the changes apply.</param>
+    public static byte[] EncodePlanChanges(IReadOnlyDictionary<ulong, string> changes, long planRevision) => WriteMarked(writer =>
+    {
+        writer.Write(planRevision);
+        WritePlan(writer, changes);
+    });
+
+    /// <summary>Returns the changes, or none if they are unreadable or apply to another revision of the plan.</summary>
+    public static Dictionary<ulong, string> DecodePlanChanges(ReadOnlyMemory<byte> value, long planRevision) =>
+        ReadMarked(value, reader => reader.ReadInt64() == planRevision ? ReadPlan(reader) : []) ?? [];
+
+    /// <summary>
+    /// Returns the record, or <see langword="null"/> if the key is not a member's. A copied key has no session and
+    /// would be a member that never leaves.
+    /// </summary>
+    public static PartitionMemberRecord? DecodeMember(ConfigEntry entry, ConfigEntry? changes) => entry.SessionId is null ? null : Read(entry.Value, reader =>
+    {
+        PartitionMemberRecord member = new(
+            reader.ReadString(), reader.ReadString(), reader.ReadInt32(),
+            new PartitionSet(ApplyChanges(ReadNames(reader), entry, changes)), ReadIds());
+        return reader.BaseStream.Position == reader.BaseStream.Length
+            ? member
+            : member with { Unhealthy = ReadIds(), Blocked = ReadIds(), ServiceIndex = reader.ReadInt32(), ReadsChanges = true };
+
+        HashSet<ulong> ReadIds() => [.. ReadList(reader, reader.ReadUInt64)];
+    });
+
+    /// <summary>Returns the member ID for each partition ID. An unreadable plan counts as empty.</summary>
+    public static Dictionary<ulong, string> DecodePlan(ReadOnlyMemory<byte> value) => Read(value, ReadPlan) ?? [];
+
+    private static void WritePlan(BinaryWriter writer, IReadOnlyDictionary<ulong, string> plan) =>
+        WriteList(writer, [.. plan.GroupBy(one => one.Value, one => one.Key).OrderBy(share => share.Key, StringComparer.Ordinal)], share =>
+        {
+            writer.Write(share.Key);
+            WriteList(writer, [.. share.Order()], writer.Write);
+        });
+
+    private static Dictionary<ulong, string> ReadPlan(BinaryReader reader)
+    {
+        Dictionary<ulong, string> plan = [];
+        foreach ((string member, List<ulong> ids) in ReadList(reader, () => (reader.ReadString(), ReadList(reader, reader.ReadUInt64))))
+            ids.ForEach(id => plan[id] = member);
+        return plan;
+    }
+
+    private static void WriteNames(BinaryWriter writer, IEnumerable<string> names) =>
+        WriteList(writer, [.. names.Order(StringComparer.Ordinal)], writer.Write);
+
+    private static List<string> ReadNames(BinaryReader reader) => ReadList(reader, reader.ReadString);
+
+    /// <summary>Writes a value that no version reads as a member, because no ID has a negative length.</summary>
+    private static byte[] WriteMarked(Action<BinaryWriter> write) => Write(writer =>
+    {
+        writer.Write7BitEncodedInt(-1);
+        write(writer);
+    });
+
+    private static T? ReadMarked<T>(ReadOnlyMemory<byte> value, Func<BinaryReader, T> read) where T : class =>
+        Read(value, reader => reader.Read7BitEncodedInt() == -1 ? read(reader) : throw new FormatException());
+
+    private static void WriteList<T>(BinaryWriter writer, IReadOnlyList<T> items, Action<T> write)
+    {
+        writer.Write(items.Count);
+        foreach (T item in items)
+            write(item);
+    }
+
+    private static List<T> ReadList<T>(BinaryReader reader, Func<T> read)
+    {
+        List<T> items = [];
+        for (int left = reader.ReadInt32(); left > 0; left--)
+            items.Add(read());
+        return items;
+    }
+
+    private static byte[] Write(Action<BinaryWriter> write)
+    {
+        using MemoryStream plain = new();
+        using BinaryWriter writer = new(plain);
+        write(writer);
+        byte[] packed = new byte[BrotliEncoder.GetMaxCompressedLength((int)plain.Length)];
+        return BrotliEncoder.TryCompress(plain.ToArray(), packed, out int length, quality: 2, window: 22)
+            ? packed[..length]
+            : throw new InvalidOperationException("The partition record could not be compressed.");
+    }
+
+    private static T? Read<T>(ReadOnlyMemory<byte> value, Func<BinaryReader, T> read) where T : class
+    {
+        byte[] plain = System.Buffers.ArrayPool<byte>.Shared.Rent(MaxDecodedBytes);
+        try
+        {
+            if (!BrotliDecoder.TryDecompress(value.Span, plain, out int length))
+                return null;
+            using BinaryReader reader = new(new MemoryStream(plain, 0, length));
+            return read(reader);
+        }
+        // The keys are ordinary configuration keys, so another writer can store anything in them.
+        catch (Exception e) when (e is IOException or FormatException)
+        {
+            return null;
+        }
+        finally
+        {
+            System.Buffers.ArrayPool<byte>.Shared.Return(plain);
+        }
+    }
+}

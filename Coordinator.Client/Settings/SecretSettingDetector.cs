@@ -1,0 +1,54 @@
+using System.Text.RegularExpressions;
+
+namespace Coordinator.Client.Settings;
+
+/// <summary>
+/// Recognizes settings that probably hold a secret, by the name of the key or by the names inside the value. Their
+/// values are hidden in the listings of coordctl and the console, which can end up in build logs or screenshots.
+/// </summary>
+internal static partial class SecretSettingDetector
+{
+    public const string Hidden = "(hidden)";
+
+    public static bool Holds(string key, string? value) =>
+        IsSecret(key) || (value is not null && (Credential().IsMatch(value) || NameInValue().Matches(value).Any(name => IsSecret(name.Value))));
+
+    /// <summary>
+    /// Returns whether a file contains a Kubernetes Secret. Its values are secret whatever their names are, and its
+    /// annotations can repeat them.
+    /// </summary>
+    public static bool HasKubernetesSecret(string file) => SecretKind().IsMatch(file);
+
+    private static bool IsSecret(string name) => Fragment().IsMatch(name) || Word().IsMatch(WordStart().Replace(name, "_"));
+
+    [GeneratedRegex(
+        @"passw|passphrase|passcode|pwd|secret|token|credential|webhook|conn(ection)?[-_.]?str"
+        + @"|(api|access|private|account|shared|encryption|signing|master|licen[cs]e|jwt|auth|hmac)[-_./:]*key|appkey",
+        RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    private static partial Regex Fragment();
+
+    /// <summary>Matches terms that are harmless as part of a longer word, as in "Bypass" or "Hotkey".</summary>
+    [GeneratedRegex(
+        @"(?<![a-z])(pass|pw|psk|salt|pepper|dsn|sas|pfx|pat|pin|sig|signature|auth|authorization|hmac|cookie)\d*$|[-_.]keys?\d*$"
+        + @"|(?-i:(^|[/:])(Key|KEY)$)|[/:]keys[/:]\d+$|otlp\w*[-_./:]headers$|(db|pg|sql|user|admin|root|smtp|mail|redis|store|key)pass$|(?<![a-z])pass[-_.]",
+        RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    private static partial Regex Word();
+
+    [GeneratedRegex(@"""kind""\s*:\s*""Secret(List)?""")]
+    private static partial Regex SecretKind();
+
+    [GeneratedRegex("(?<=[a-z0-9])(?=[A-Z])")]
+    private static partial Regex WordStart();
+
+    /// <summary>Matches the name of a JSON member, a connection string keyword or a URL parameter.</summary>
+    [GeneratedRegex(@"(?<![\w.-])(?>[\w.-]+)(?=\s*=|\\?""\s*:)")]
+    private static partial Regex NameInValue();
+
+    /// <summary>
+    /// Matches a URL with user information, a webhook URL, a private key, a JSON Web Token or an authorization header.
+    /// </summary>
+    [GeneratedRegex(
+        @"://[^/\s@]+@|://[^/\s@:]*:[^\s@\d/][^\s@]*@|://hooks\.|/webhooks?\w*/|[?&](code|key)=|PRIVATE KEY-----|\beyJ[\w-]+\.eyJ|\bBearer\s+\S{16}",
+        RegexOptions.NonBacktracking)]
+    private static partial Regex Credential();
+}

@@ -1,0 +1,120 @@
+using System.Text.Json;
+using System.Text.RegularExpressions;
+using Coordinator.Configuration.Provider;
+using static Coordinator.Configuration.ToolExportReader;
+
+namespace Coordinator.Configuration;
+
+/// <summary>
+/// Reads the settings of Azure App Service and the key-values of Azure App Configuration. Invariant: an item either
+/// becomes the settings that Azure would give an application, or is rejected by name.
+/// </summary>
+internal static partial class AzureExportReader
+{
+    private const string FlagPrefix = ".appconfig.featureflag/";
+
+    /// <exception cref="FormatException">An item cannot be imported.</exception>
+    public static IReadOnlyList<Setting> Read(JsonElement list)
+    {
+        JsonElement[] items = [.. list.EnumerateArray()];
+        string[] labels = [.. items.Select(LabelOf).OfType<string>().Distinct()];
+        if (labels.Length > 1)
+            throw new FormatException($"The export mixes the labels {Quote(labels)}. Export one label at a time, and import each under its own prefix.");
+        // As in an application that selects both, a labeled item overrides the item without a label.
+        HashSet<string> labeled = [.. items.Where(item => LabelOf(item) is not null).Select(KeyOf)];
+        items = Array.FindAll(items, item => LabelOf(item) is not null || !labeled.Contains(KeyOf(item)));
+        RejectReferences(items.Where(IsReference).Select(KeyOf));
+        return [.. items.SelectMany(SettingsOf)];
+    }
+
+    /// <summary>
+    /// Rejects the Key Vault references in an export that has the layout of appsettings.json. That layout has no
+    /// content types, and shows a reference as an object with the single member "uri", or as the text of such an
+    /// object.
+    /// </summary>
+    public static void RejectReferences(JsonElement root) => RejectReferences(ReferencesIn("", root));
+
+    /// <summary>Rejects the references among the variables of a .env file.</summary>
+    public static void RejectReferences(IEnumerable<Setting> variables) =>
+        RejectReferences(variables.Where(variable => IsReference(variable.Value)).Select(variable => variable.Path));
+
+    private static IEnumerable<string> ReferencesIn(string path, JsonElement value) => value.ValueKind switch
+    {
+        JsonValueKind.String => IsReference(value.GetString()!) ? [path] : [],
+        JsonValueKind.Object when TextOf(value, "uri") is not null && SecretReference().IsMatch(value.GetRawText()) => [path],
+        JsonValueKind.Object => value.EnumerateObject().SelectMany(member => ReferencesIn(SettingPath.Join(path, member.Name), member.Value)),
+        _ => [],
+    };
+
+    private static void RejectReferences(IEnumerable<string> names)
+    {
+        if (Quote(names) is { Length: > 0 } quoted)
+        {
+            throw new FormatException(
+                $"The file contains Azure references instead of values for {quoted}, and Coordinator does not resolve references. "
+                + "Export with --resolve-keyvault, or remove these settings and add Key Vault as a configuration source of the application.");
+        }
+    }
+
+    private static bool IsReference(JsonElement item) => ReferenceType().IsMatch(TypeOf(item)) || IsReference(ValueOf(item));
+
+    private static bool IsReference(string value) => SecretReference().IsMatch(value) || AppServiceReference().IsMatch(value);
+
+    private static IEnumerable<Setting> SettingsOf(JsonElement item)
+    {
+        string key = KeyOf(item), value = ValueOf(item), path = SettingPath.Of(key.TrimStart('/'));
+        if (key.StartsWith(FlagPrefix, StringComparison.Ordinal))
+            return JsonSettingsFormat.Spread(OfFlag(key, value));
+        // Azure's provider also treats invalid JSON as text.
+        return StoredSetting.IsJson(TypeOf(item)) && JsonSettingsFormat.Normalize(key, value) is { } json
+            ? JsonSettingsFormat.Spread(new Setting(path, json, IsJson: true))
+            : [new Setting(path, value)];
+    }
+
+    /// <summary>Converts a feature flag to the section that Microsoft.FeatureManagement reads.</summary>
+    private static Setting OfFlag(string key, string value)
+    {
+        using JsonDocument document = JsonDocument.Parse(JsonSettingsFormat.Normalize(key, value) ?? "null");
+        JsonElement flag = document.RootElement;
+        if (Member(flag, "enabled").ValueKind is not (JsonValueKind.True or JsonValueKind.False) || ItemsOf(Member(flag, "variants")).Length > 0)
+        {
+            throw new FormatException(
+                $"The feature flag \"{key}\" cannot be imported because it has variants or an unknown format. "
+                + "Remove it from the file, and define it in the \"feature_management\" section of a JSON file.");
+        }
+        string path = SettingPath.Join("FeatureManagement", TextOf(flag, "id") ?? key[FlagPrefix.Length..]);
+        bool isEnabled = flag.GetProperty("enabled").GetBoolean();
+        JsonElement conditions = Member(flag, "conditions");
+        JsonElement[] filters = ItemsOf(Member(conditions, "client_filters"));
+        if (!isEnabled || filters.Length == 0)
+            return new Setting(path, isEnabled ? "true" : "false", IsJson: true);
+        // Configuration is case-insensitive, so the "name" and "parameters" of each filter need no conversion.
+        string requirement = JsonSettingsFormat.Quote(TextOf(conditions, "requirement_type") ?? "Any");
+        return new Setting(path, $$"""{"RequirementType":{{requirement}},"{{FeatureFlag.Conditions}}":[{{string.Join(',', filters)}}]}""", IsJson: true);
+    }
+
+    private static JsonElement Member(JsonElement item, string name) =>
+        item.ValueKind == JsonValueKind.Object && item.TryGetProperty(name, out JsonElement member) ? member : default;
+
+    private static JsonElement[] ItemsOf(JsonElement list) => list.ValueKind == JsonValueKind.Array ? [.. list.EnumerateArray()] : [];
+
+    // A name that was typed into a web portal may have accidental spaces around it.
+    private static string KeyOf(JsonElement item) => NameOf(item)!.Trim();
+
+    private static string ValueOf(JsonElement item) => TextOf(item, "value") ?? "";
+
+    private static string TypeOf(JsonElement item) => TextOf(item, "content_type") ?? TextOf(item, "contentType") ?? "";
+
+    private static string? LabelOf(JsonElement item) => TextOf(item, "label") is { Length: > 0 } label and not "\0" ? label : null;
+
+    private static string Quote(IEnumerable<string> names) => string.Join(", ", names.Select(name => $"\"{name}\""));
+
+    [GeneratedRegex("""^\s*\{\s*"uri"\s*:\s*"https://[^/"]+\.vault\.[^/"]+/secrets/[^"]+"\s*\}\s*$""")]
+    private static partial Regex SecretReference();
+
+    [GeneratedRegex(@"^\s*@Microsoft\.(KeyVault|AppConfiguration)\(", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    private static partial Regex AppServiceReference();
+
+    [GeneratedRegex("keyvaultref|snapshot-ref", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    private static partial Regex ReferenceType();
+}

@@ -1,0 +1,67 @@
+using System.Collections.Concurrent;
+
+namespace Coordinator.Configuration.Provider;
+
+/// <summary>
+/// Selects the settings that the configuration provider returns to the current caller. Within a scope, the caller sees
+/// one fixed version, such as a draft. All other callers see the application's latest settings.
+/// </summary>
+/// <param name="latest">Returns the application's latest settings.</param>
+internal sealed class ScopedSettingsView(Func<MergedSettings> latest)
+{
+    /// <summary>Limits the memory for applications that derive setting names from requests.</summary>
+    private const int MaxMissingPaths = 10_000;
+
+    private readonly AsyncLocal<Scope?> _scope = new();
+    private readonly ConcurrentDictionary<string, bool> _read = new(StringComparer.OrdinalIgnoreCase);
+    private int _missingCount;
+
+    /// <summary>Shows the given settings to the current caller until the result is disposed.</summary>
+    /// <param name="reads">Records the reads of a validation. If null, the reads count as the application's.</param>
+    public IDisposable Show(MergedSettings settings, SettingReadTracker? reads = null) => _scope.Value = new Scope(this, _scope.Value, settings, reads);
+
+    /// <summary>Returns whether the application has looked up a setting since it started.</summary>
+    public bool WasRead(string path) => _read.ContainsKey(path);
+
+    /// <summary>Shows the application's own settings, even within the scope of a draft.</summary>
+    public IDisposable ShowLatest() => Show(latest());
+
+    public bool TryGet(string path, out string? value)
+    {
+        (MergedSettings settings, SettingReadTracker? reads) = Select();
+        bool exists = settings.TryGetValue(path, out value);
+        if (reads is not null)
+            reads.AddValue(path);
+        else if (!_read.ContainsKey(path) && (exists || _missingCount < MaxMissingPaths) && _read.TryAdd(path, true) && !exists)
+            Interlocked.Increment(ref _missingCount);
+        return exists || settings.IsWhole(SettingPath.ParentOf(path));
+    }
+
+    public IEnumerable<string> ChildKeys(IEnumerable<string> earlierKeys, string? parentPath)
+    {
+        (MergedSettings settings, SettingReadTracker? reads) = Select();
+        reads?.AddSection(parentPath ?? "");
+        List<string> keys = [.. settings.ChildNames(parentPath), .. settings.IsWhole(parentPath) ? [] : earlierKeys];
+        keys.Sort(ConfigurationKeyComparer.Instance);
+        return keys;
+    }
+
+    private (MergedSettings Settings, SettingReadTracker? Reads) Select() =>
+        _scope.Value is { Settings: { } shown } scope ? (shown, scope.Reads) : (latest(), null);
+
+    private sealed class Scope(ScopedSettingsView view, Scope? outer, MergedSettings settings, SettingReadTracker? reads) : IDisposable
+    {
+        private volatile MergedSettings? _settings = settings;
+
+        /// <summary>The settings, or null after the scope has ended. Work that it started can outlive it.</summary>
+        public MergedSettings? Settings => _settings;
+
+        public SettingReadTracker? Reads => reads;
+
+        public void Dispose()
+        {
+            _settings = null;
+            view._scope.Value = outer;
+        }
+    }
+}

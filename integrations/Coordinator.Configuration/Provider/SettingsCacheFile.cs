@@ -1,0 +1,148 @@
+using System.Security.Cryptography;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using Coordinator.Client;
+
+namespace Coordinator.Configuration.Provider;
+
+/// <summary>
+/// The file that caches the latest settings locally, so that the application can start without the cluster. The file is
+/// never left partially written. The whole file is rejected if it was modified or was written for a different key
+/// prefix.
+/// </summary>
+internal sealed class SettingsCacheFile(string file, string prefix)
+{
+    private const string Format = "coordinator-settings-1";
+
+    /// <summary>Writes the file atomically.</summary>
+    /// <param name="rollouts">
+    /// All active rollouts. The file stores every rollout, because instances with different labels may share the file.
+    /// </param>
+    /// <exception cref="IOException">The file cannot be written.</exception>
+    public void Write(string clusterId, long revision, IEnumerable<ConfigEntry> entries, IReadOnlyList<ConfigEntry> rollouts)
+    {
+        entries = [.. entries];
+        Content content = new(Format, prefix, revision, "", [.. entries.Select(ToItem)]);
+        Item[]? rolledOut = rollouts.Count == 0 ? null : [.. rollouts.Select(ToItem)];
+        byte[] text = JsonSerializer.SerializeToUtf8Bytes(content with
+        {
+            Sha256 = Hash(content),
+            Cluster = clusterId,
+            Created = [.. entries.Select(entry => entry.CreateRevision)],
+            Releases = rolledOut,
+            ReleasesSha256 = rolledOut is null ? null : Hash(rolledOut),
+        });
+        string path = Path.GetFullPath(file);
+        // Create the temporary file in the same folder, because a move is atomic only within one file system.
+        string next = $"{path}.{Guid.NewGuid():N}.tmp";
+        try
+        {
+            Directory.CreateDirectory(Path.GetDirectoryName(path)!);
+            using (FileStream stream = new(next, Options()))
+            {
+                stream.Write(text);
+                // Flush before the move, so that a power failure cannot leave an empty file under the final name.
+                stream.Flush(flushToDisk: true);
+            }
+            File.Move(next, path, overwrite: true);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            if (File.Exists(next))
+                File.Delete(next);
+            throw new IOException($"{path}: {e.Message}", e);
+        }
+    }
+
+    /// <summary>Reads and verifies the file.</summary>
+    /// <exception cref="IOException">The file is missing or unreadable.</exception>
+    /// <exception cref="InvalidDataException">The file is corrupt or is not a copy of these settings.</exception>
+    public (ConfigSnapshot Settings, IReadOnlyList<ConfigEntry> Releases) Read()
+    {
+        string path = Path.GetFullPath(file);
+        Content? content;
+        try
+        {
+            content = JsonSerializer.Deserialize<Content>(File.ReadAllBytes(path));
+        }
+        catch (UnauthorizedAccessException e)
+        {
+            throw new IOException(e.Message, e);
+        }
+        catch (JsonException e)
+        {
+            throw new InvalidDataException($"{path} is corrupt or is not a settings copy: {e.Message}", e);
+        }
+        if (content?.Format != Format)
+            throw new InvalidDataException($"{path} is not a settings copy in a format that this version supports.");
+        if (content.Prefix != prefix)
+            throw new InvalidDataException($"{path} is a copy of the settings under \"{content.Prefix}\", but the prefix is \"{prefix}\".");
+        if (content.Items is null || content.Sha256 != Hash(content with
+        {
+            Sha256 = "",
+            Cluster = null,
+            Created = null,
+            Releases = null,
+            ReleasesSha256 = null,
+        })
+            || (content.Releases is { } rolledOut && content.ReleasesSha256 != Hash(rolledOut)))
+        {
+            throw new InvalidDataException($"{path} is corrupt: its checksum does not match.");
+        }
+        IEnumerable<ConfigEntry> entries = content.Items.Select((item, i) => new ConfigEntry
+        {
+            Key = item.Key,
+            CreateRevision = content.Created?.ElementAtOrDefault(i) ?? 0,
+            ModifyRevision = item.Revision,
+            ContentType = item.ContentType,
+            Value = item.Value,
+        });
+        return (
+            new ConfigSnapshot(content.Revision, [.. entries]) { ClusterId = content.Cluster ?? "" },
+            [.. (content.Releases ?? []).Select(item => new ConfigEntry
+            {
+                Key = item.Key,
+                ModifyRevision = item.Revision,
+                ContentType = item.ContentType,
+                Value = item.Value,
+            })]);
+    }
+
+    private static Item ToItem(ConfigEntry entry) => new(entry.Key, entry.ModifyRevision, entry.ContentType, entry.Value.ToArray());
+
+    private static string Hash<T>(T content) =>
+        Convert.ToHexStringLower(SHA256.HashData(JsonSerializer.SerializeToUtf8Bytes(content)));
+
+    private static FileStreamOptions Options()
+    {
+        FileStreamOptions options = new() { Mode = FileMode.CreateNew, Access = FileAccess.Write };
+        // Make the file readable only by its owner, because settings often contain secrets.
+        if (!OperatingSystem.IsWindows())
+            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        return options;
+    }
+
+    private sealed record Content(string? Format, string? Prefix, long Revision, string? Sha256, IReadOnlyList<Item>? Items)
+    {
+        // The following properties are excluded from the Sha256 checksum. Earlier versions of this library may share
+        // the file, and those versions do not recognize these properties.
+        [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+        [JsonPropertyOrder(-1)]
+        public string? Cluster { get; init; }
+
+        /// <summary>The revision that created each item's key.</summary>
+        [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+        [JsonPropertyOrder(-1)]
+        public IReadOnlyList<long>? Created { get; init; }
+
+        [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+        [JsonPropertyOrder(-1)]
+        public IReadOnlyList<Item>? Releases { get; init; }
+
+        [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+        [JsonPropertyOrder(-1)]
+        public string? ReleasesSha256 { get; init; }
+    }
+
+    private sealed record Item(string Key, long Revision, string ContentType, byte[] Value);
+}

@@ -1,0 +1,69 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using Coordinator.Client;
+
+namespace Coordinator.Control;
+
+/// <summary>
+/// The "end-hold-back" command. After a restore, the cluster grants no locks for a grace period, and this command ends
+/// that period early.
+/// </summary>
+internal static class EndGracePeriodCommand
+{
+    private const string Risk =
+        "Clients that held locks before the restore may still be running, and new holders would run concurrently with them. "
+        + "Stop all such clients, or make sure that fenced tables reject them. Then confirm with --former-holders-stopped.";
+
+    /// <summary>Returns the message that explains why a restored cluster grants no locks yet.</summary>
+    public static string Describe(DateTimeOffset until) =>
+        $"The cluster was restored and grants no locks until {TimeText.Format(until)}, because clients that held locks before "
+        + $"the restore may still be running. If all of those clients have stopped, run \"coordctl end-hold-back\" to end this grace period.";
+
+    /// <summary>Reports a grace period that delays an acquire request. Returns no later than that request.</summary>
+    public static async Task ExplainWaitAsync(CoordinatorClient client, string name, Task acquiring)
+    {
+        using CancellationTokenSource finished = new();
+        Task<DateTimeOffset?> reading = ReadEndAsync();
+        await Task.WhenAny(acquiring, reading);
+        await finished.CancelAsync();
+        if (await reading is { } until && !acquiring.IsCompleted)
+            await Console.Error.WriteLineAsync($"coordctl: {Describe(until)}");
+
+        async Task<DateTimeOffset?> ReadEndAsync()
+        {
+            try
+            {
+                await Task.Delay(TimeSpan.FromSeconds(2), finished.Token);
+                return (await client.Cluster.DescribeAsync(await client.Cluster.GroupOfAsync(name, finished.Token), finished.Token)).GrantsHeldBackUntil;
+            }
+            catch (Exception e) when (e is OperationCanceledException or CoordinatorException or TimeoutException)
+            {
+                // The caller might lack permission to read the status. The acquire request reports any other failure.
+                return null;
+            }
+        }
+    }
+
+    public static Command Build()
+    {
+        Option<bool> stopped = new("--former-holders-stopped") { Description = "Confirms that all clients that held locks before the restore have stopped." };
+        Command end = new("end-hold-back",
+            $"Ends the grace period after a restore, so that the cluster grants locks immediately. {Risk}") { ClusterCommands.Group, stopped };
+        end.SetAction(async (parsed, cancelled) =>
+        {
+            if (!parsed.GetValue(stopped))
+                throw new ArgumentException(Risk);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            using ServerHttpApi api = GlobalOptions.OpenHttp(parsed);
+            foreach (GroupInfo group in await ClusterCommands.ReadAsync(client, parsed.GetValue(ClusterCommands.Group), cancelled))
+            {
+                JsonObject response = await api.RequestAsync(
+                    HttpMethod.Post, $"/v1/groups/{group.Group}/end-hold-back",
+                    new JsonObject { ["formerHoldersStopped"] = true }, isRepeatable: true, cancelled);
+                Console.WriteLine(CommandOutput.IsJson(parsed) ? response.ToJsonString() : $"Group {group.Group} is granting locks.");
+            }
+            return ExitCode.Done;
+        });
+        return end;
+    }
+}

@@ -1,0 +1,46 @@
+using System.Text.Json.Nodes;
+
+namespace Coordinator.Control;
+
+/// <summary>Prints the servers from a /v1/status response, with their versions and warnings.</summary>
+internal static class ServerTablePrinter
+{
+    /// <summary>
+    /// The number of characters of a commit hash that are shown, which is enough to identify the commit.
+    /// </summary>
+    private const int MaxCommit = 8;
+
+    public static void Write(JsonObject status)
+    {
+        JsonNode[] silos = [.. status["silos"]?.AsArray().Select(silo => silo!) ?? []];
+        // For a single server, print its version. Earlier server versions do not include it in the status.
+        if (silos.Length == 0 && status["program"] is not null)
+            Console.WriteLine($"version {ProgramOf(status)}");
+        if (silos.Length > 0)
+        {
+            CommandOutput.WriteTable(["silo", "url", "link", "program"],
+                silos.Select(silo => (IReadOnlyList<string>)[$"{silo["silo"]}", $"{silo["url"]}", $"{silo["link"]}", ProgramOf(silo)]));
+        }
+        foreach (string warning in WarningsOf(status))
+            Console.WriteLine(CommandOutput.Printable(warning));
+    }
+
+    /// <summary>
+    /// Returns the warnings of all servers. If the contacted server runs an earlier version, only its own warnings are
+    /// available.
+    /// </summary>
+    internal static IEnumerable<string> WarningsOf(JsonObject status)
+    {
+        JsonNode[] reporting = [.. status["silos"]?.AsArray().Select(silo => silo!).Where(silo => silo["warnings"] is not null) ?? []];
+        return reporting.Length == 0 ? WarningsOf("", status) : reporting.SelectMany(silo => WarningsOf($"{silo["silo"]}: ", silo));
+    }
+
+    private static IEnumerable<string> WarningsOf(string silo, JsonNode reported) =>
+        (reported["warnings"]?.AsArray() ?? []).Select(warning => $"{silo}{warning!["code"]}: {warning["detail"]}");
+
+    private static string ProgramOf(JsonNode reported)
+    {
+        string[] parts = $"{reported["program"]}".Split('+', 2);
+        return parts is [var version, var commit] ? $"{version}+{commit[..Math.Min(MaxCommit, commit.Length)]}" : parts[0];
+    }
+}

@@ -1,0 +1,149 @@
+using System.CommandLine;
+using System.CommandLine.Invocation;
+using System.Runtime.CompilerServices;
+using Coordinator.Client;
+using Coordinator.Client.Connection;
+using Coordinator.Peers.Startup;
+using Coordinator.Server.Access;
+using Coordinator.Server.Instances;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Control;
+
+/// <summary>The global options for the cluster's address and the caller's credentials.</summary>
+internal static class GlobalOptions
+{
+    private static readonly Option<string[]> Endpoints = new("--endpoint", "-e", "--url")
+    {
+        Description =
+            $"A server address. Repeat the option for several servers. The default is {ClientEnvironment.EndpointsVariable} "
+            + $"(comma-separated), or {CoordinatorClientOptions.DefaultEndpoint}.",
+        HelpName = "url",
+        Recursive = true,
+    };
+
+    // The token can be passed only in a file or an environment variable, because command-line arguments are visible to
+    // other users of the machine.
+    private static readonly Option<string?> TokenFile = new("--token-file")
+    {
+        Description = $"A file that contains the access token, read for each connection. The default is the token in {ClientEnvironment.TokenVariable}.",
+        HelpName = "file",
+        Recursive = true,
+    };
+
+    private static readonly Option<string?> Authority = new("--ca")
+    {
+        Description =
+            $"The PEM file of the authority that signed the servers' certificates. "
+            + $"The default is {ClientEnvironment.AuthorityVariable}, or the system trust store.",
+        HelpName = "file",
+        Recursive = true,
+    };
+
+    private static readonly Option<TimeSpan?> WaitTimeout = Durations.Option("--timeout", "How long to wait for a response. The default is 10 seconds.");
+
+    private static readonly ConditionalWeakTable<ParseResult, ToolConnection> Databases = [];
+
+    /// <summary>The option of the "config" commands that replaces the endpoints.</summary>
+    public static Option<string?> Database { get; } = new("--database")
+    {
+        Description = "The PostgreSQL connection string of an application that hosts Coordinator. Works whether or not its instances run. "
+            + "The password can be in PGPASSWORD.",
+        HelpName = "connection string",
+        Recursive = true,
+    };
+
+    public static Option<string?> KeyFile { get; } = new("--key-file")
+    {
+        Description = "The application's encryption keys, one Base64 key per line. Used with --database while no instance runs.",
+        HelpName = "file",
+        Recursive = true,
+    };
+
+    /// <summary>
+    /// Opens the database that --database names, if any. The clients of the command use it until it is disposed.
+    /// </summary>
+    public static async Task<IAsyncDisposable?> OpenDatabaseAsync(ParseResult parsed, CancellationToken cancelled)
+    {
+        if (parsed.Action is not AsynchronousCommandLineAction)
+            return null;
+        if (parsed.GetValue(Database) is not { } connectionString)
+            return parsed.GetValue(KeyFile) is null ? null : throw new ArgumentException("--key-file requires --database. A server uses its own keys.");
+        if (parsed.GetValue(Endpoints) is { Length: > 0 })
+            throw new ArgumentException("--database and --endpoint cannot be combined.");
+        string command = parsed.CommandResult.Command.Name;
+        OfflineSecrets secrets = new(ReadKeys(parsed), CopiesCiphertext: command is "ls" or "history" or "diff" or "rollback" or "retention" or "drop")
+        {
+            ReadsRollouts = command == "drop",
+        };
+        ToolConnection database = await ToolConnection.OpenAsync(
+            connectionString, secrets, warning => Console.Error.WriteLine($"coordctl: {warning}"), cancelled);
+        Databases.Add(parsed, database);
+        return database;
+    }
+
+    /// <summary>Returns whether the command uses --database while no application instance runs.</summary>
+    public static bool IsOffline(ParseResult parsed) => Databases.TryGetValue(parsed, out ToolConnection? database) && database.IsOffline;
+
+    public static void AddOptions(RootCommand root)
+    {
+        WaitTimeout.Recursive = true;
+        root.Add(Endpoints);
+        root.Add(TokenFile);
+        root.Add(Authority);
+        root.Add(WaitTimeout);
+    }
+
+    public static CoordinatorClient Open(ParseResult parsed, TimeSpan? ttl = null, ILoggerFactory? log = null)
+    {
+        CoordinatorClientOptions options = OptionsOf(parsed);
+        options.LoggerFactory = log;
+        options.SessionTtl = ttl ?? options.SessionTtl;
+        // The command that runs under a lock can outlive coordctl.
+        options.ExpiresSessionsOnExit = false;
+        if (Databases.TryGetValue(parsed, out ToolConnection? database))
+            database.Connect(options);
+        return new CoordinatorClient(options);
+    }
+
+    /// <summary>Creates a client for operations that only the HTTP interface provides.</summary>
+    public static ServerHttpApi OpenHttp(ParseResult parsed) => new(OptionsOf(parsed));
+
+    public static CoordinatorClientOptions OptionsOf(ParseResult parsed)
+    {
+        CoordinatorClientOptions options = ClientEnvironment.Read();
+        if (parsed.GetValue(Endpoints) is { Length: > 0 } given)
+        {
+            options.Endpoints.Clear();
+            foreach (string endpoint in given)
+                options.Endpoints.Add(endpoint);
+        }
+        for (int i = 0; i < options.Endpoints.Count; i++)
+            options.Endpoints[i] = ListenAddress.ReachableFromHere(options.Endpoints[i]);
+        options.CertificateAuthority = parsed.GetValue(Authority) ?? options.CertificateAuthority;
+        if (parsed.GetValue(TokenFile) is { } file)
+        {
+            // Read the token file now to report an invalid token immediately. The file is read again for each
+            // connection, because the token may be rotated while a long-running command is active.
+            if (AccessToken.Problem(File.ReadAllText(file)) is { } problem)
+                throw new ArgumentException($"{file}: {problem}");
+            options.Token = null;
+            options.TokenProvider = cancelled => File.ReadAllTextAsync(file, cancelled);
+        }
+        options.ClientName = $"coordctl {Environment.UserName}@{Environment.MachineName}/{Environment.ProcessId}";
+        options.RequestTimeout = parsed.GetValue(WaitTimeout) ?? options.RequestTimeout;
+        return options;
+    }
+
+    private static IReadOnlyList<ReadOnlyMemory<byte>> ReadKeys(ParseResult parsed)
+    {
+        try
+        {
+            return parsed.GetValue(KeyFile) is { } file ? SecretKeyFile.Read(file) : [];
+        }
+        catch (FormatException e)
+        {
+            throw new ArgumentException($"Cannot use --key-file {parsed.GetValue(KeyFile)}: {e.Message}", e);
+        }
+    }
+}

@@ -1,0 +1,71 @@
+using System.Globalization;
+using System.Runtime.InteropServices;
+using Coordinator.Peers;
+
+namespace Coordinator.Control;
+
+/// <summary>
+/// Tracks the descendants of a child process on Linux. It makes coordctl a subreaper, so that orphaned descendants
+/// become children of coordctl and can still be found.
+/// </summary>
+internal sealed class LinuxProcessTree : UnixProcessTree
+{
+    private const int SetChildSubreaper = 36;
+    private const int DoNotWait = 1;
+
+    private const int StateField = 0;
+    private const int ParentField = 1;
+    private const int GroupField = 2;
+    private const int ForegroundField = 5;
+    private const int StartField = 19;
+
+    // The child processes that coordctl had before it started the command. These processes do not belong to the
+    // command. coordctl inherits such processes when a shell starts coordctl with exec.
+    private readonly HashSet<StartedProcess> _before;
+
+    public LinuxProcessTree()
+    {
+        _before = [.. OwnChildren().Select(child => child.Process)];
+        _ = Control(SetChildSubreaper, 1, 0, 0, 0);
+    }
+
+    public override IReadOnlyList<StartedProcess> GetRunning(IReadOnlyCollection<StartedProcess> processes) =>
+        [.. processes.Where(one => LinuxProcess.StartOf(one.Id) == one.Started)];
+
+    public override bool IsInForeground() =>
+        LinuxProcess.Stat(Environment.ProcessId) is { } fields && fields[GroupField] == fields[ForegroundField];
+
+    public override void Reap(int command)
+    {
+        foreach (ListedProcess orphan in OwnChildren().Where(child => IsOrphanOf(command, child)))
+            _ = Wait(orphan.Process.Id, 0, DoNotWait);
+    }
+
+    public override void Dispose() => _ = Control(SetChildSubreaper, 0, 0, 0, 0);
+
+    protected override IReadOnlyList<ListedProcess> List() =>
+    [
+        .. Directory.EnumerateDirectories("/proc")
+            .Select(folder => int.TryParse(Path.GetFileName(folder), NumberStyles.None, CultureInfo.InvariantCulture, out int id) ? id : 0)
+            .Where(id => id > 0)
+            .Select(id => (Id: id, Fields: LinuxProcess.Stat(id)))
+            .Where(one => one.Fields is not null)
+            .Select(one => new ListedProcess(
+                new StartedProcess(one.Id, one.Fields![StartField]),
+                int.Parse(one.Fields[ParentField], CultureInfo.InvariantCulture),
+                one.Fields[StateField] is "Z" or "X")),
+    ];
+
+    protected override bool IsOrphanOf(int command, ListedProcess process) =>
+        process.Parent == Environment.ProcessId && process.Process.Id != command && !_before.Contains(process.Process);
+
+    private IEnumerable<ListedProcess> OwnChildren() => List().Where(one => one.Parent == Environment.ProcessId);
+
+    [DllImport("libc", EntryPoint = "prctl")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static extern int Control(int option, nint value, nint third, nint fourth, nint fifth);
+
+    [DllImport("libc", EntryPoint = "waitpid")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static extern int Wait(int process, nint status, int options);
+}

@@ -1,0 +1,33 @@
+using System.Text.Json.Serialization;
+using System.Text.Unicode;
+using Coordinator.Client;
+using Coordinator.Client.Settings;
+using Coordinator.Server.Access;
+
+namespace Coordinator.Control;
+
+/// <summary>A configuration entry in the format of the HTTP interface, with UTF-8 values as text.</summary>
+internal sealed record ConfigEntryOutput(
+    string Key, string? Value, string? ValueBase64, string ContentType,
+    long Version, long CreateRevision, long ModifyRevision, DateTimeOffset? ModifiedAt, long? SessionId)
+{
+    private const int MaxCharacters = 100;
+
+    /// <summary>The value to show in a listing, shortened or hidden.</summary>
+    [JsonIgnore]
+    public string Listed => SecretSettingDetector.Holds(Key, Value) ? SecretSettingDetector.Hidden : Short;
+
+    [JsonIgnore]
+    public string Short => Shorten(Value ?? (ValueBase64 is null ? "(encrypted)" : $"({Convert.FromBase64String(ValueBase64).Length} bytes)"));
+
+    public static ConfigEntryOutput Of(ConfigEntry entry)
+    {
+        string? text = Utf8.IsValid(entry.Value.Span) ? entry.GetString() : null;
+        bool isBinary = text is null && !SecretKey.IsEncrypted(entry.Value.Span);
+        return new ConfigEntryOutput(
+            entry.Key, text, isBinary ? Convert.ToBase64String(entry.Value.Span) : null, entry.ContentType, entry.Version, entry.CreateRevision,
+            entry.ModifyRevision, entry.ModifiedAt, entry.SessionId);
+    }
+
+    public static string Shorten(string value) => value.Length > MaxCharacters ? string.Concat(value.AsSpan(0, MaxCharacters), "…") : value;
+}

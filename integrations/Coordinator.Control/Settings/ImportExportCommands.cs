@@ -1,0 +1,169 @@
+using System.CommandLine;
+using System.Text;
+using Coordinator.Client;
+using Coordinator.Client.Settings;
+using Coordinator.Configuration;
+
+namespace Coordinator.Control;
+
+/// <summary>The "config import" and "config export" commands, which copy settings from and to files.</summary>
+internal static class ImportExportCommands
+{
+    private static readonly Option<string> Prefix = new("--prefix")
+    {
+        Description = "The key prefix of the settings. With app/, the setting Shop:Currency is stored as app/Shop/Currency.",
+        HelpName = "prefix",
+        Required = true,
+        CompletionSources = { NameCompletion.Keys },
+    };
+
+    public static Command Import()
+    {
+        Argument<string[]> files = new("file")
+        {
+            Description = "An appsettings.json, other JSON or .env file, or - for standard input. Later files override earlier ones.",
+            Arity = ArgumentArity.OneOrMore,
+        };
+        Option<bool> trial = new("--dry-run") { Description = "Shows the changes without applying them." };
+        Option<bool> deletes = new("--delete")
+        {
+            Description = "Also deletes keys under the prefix that are not in any file. The files must contain at least one setting.",
+        };
+        Option<string?> encoding = TextInputReader.EncodingOption();
+        Command import = new("import", "Imports settings from files. Unchanged settings are not rewritten.") { files, Prefix, trial, deletes, encoding };
+        import.SetAction(async (parsed, cancelled) =>
+        {
+            // Read all files before changing anything.
+            (IReadOnlyList<Setting> settings, IReadOnlyList<Setting>? secrets) =
+                await ReadAsync(parsed.GetRequiredValue(files), parsed.GetValue(encoding), cancelled);
+            // Empty input usually means that an earlier command in the pipeline failed.
+            if (parsed.GetValue(deletes) && settings.Count == 0)
+            {
+                throw new ArgumentException(
+                    "The files contain no settings, so --delete would delete every key under the prefix. To delete keys, use \"config rm\".");
+            }
+            ImportOptions options = new() { DeleteOmittedKeys = parsed.GetValue(deletes), DryRun = true };
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            string prefix = parsed.GetRequiredValue(Prefix);
+            ImportResult result = await client.Configuration.ImportAsync(prefix, settings, options, cancelled);
+            await PlaintextWarning.WriteAsync(client, prefix, secrets, cancelled);
+            bool isTrial = parsed.GetValue(trial);
+            if (result.Transactions > 1)
+            {
+                await Console.Error.WriteLineAsync(
+                    $"coordctl: {result.Changes.Count} changes exceed an ordinary transaction, so {(isTrial ? "they would be" : "they are")} "
+                    + $"applied in up to {result.Transactions} consecutive transactions. If the import is interrupted, run it again.");
+            }
+            if (!isTrial)
+                result = await client.Configuration.ImportAsync(prefix, settings, options with { DryRun = false }, cancelled);
+            await ActiveRolloutWarning.WarnOfFolderAsync(client, prefix, cancelled);
+            await ValidationResultPrinter.WarnAsync(result.Check);
+            Write(parsed, result, isTrial, hidesValues: secrets is not null);
+            ValidationResultPrinter.Summarize(parsed, result.Check);
+            return ExitCode.Done;
+        });
+        return import;
+    }
+
+    public static Command Export()
+    {
+        Option<SettingsFormat> format = new("--format") { Description = "The output format: json (like appsettings.json) or env.", HelpName = "json|env" };
+        Option<string?> file = new("--file")
+        {
+            Description = "The output file. The default is standard output. A new file is readable only by you.",
+            HelpName = "file",
+        };
+        Command export = new("export", "Exports settings to a file that can be imported. Exits with code 5 if any key was omitted.") { Prefix, format, file };
+        export.SetAction(async (parsed, cancelled) =>
+        {
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            string prefix = parsed.GetRequiredValue(Prefix);
+            List<string> leftOut = [];
+            IReadOnlyList<Setting> settings = await client.Configuration.ExportAsync(prefix, leftOut.Add, cancelled);
+            foreach (string problem in leftOut)
+                await Console.Error.WriteLineAsync($"coordctl: omitted: {CommandOutput.Printable(problem)}");
+            if (settings.Count == 0 && leftOut.Count == 0)
+            {
+                await Console.Error.WriteLineAsync(
+                    $"coordctl: there are no settings under {prefix}. {await PrefixSuggestions.DescribeAsync(client.Configuration, prefix, cancelled)}");
+            }
+            // Report an incomplete export with its own exit code, because importing that file with --delete would
+            // delete the omitted keys.
+            int code = leftOut.Count == 0 ? ExitCode.Done : ExitCode.Incomplete;
+            byte[] text = Encoding.UTF8.GetBytes(SettingsFile.Format(settings, parsed.GetValue(format)));
+            if (parsed.GetValue(file) is { } path)
+            {
+                FileStreamOptions options = new() { Mode = FileMode.Create, Access = FileAccess.Write };
+                // Make the file readable only by the current user, because settings often contain secrets.
+                if (!OperatingSystem.IsWindows())
+                    options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+                await using FileStream written = new(path, options);
+                await written.WriteAsync(text, cancelled);
+                return code;
+            }
+            await using Stream output = Console.OpenStandardOutput();
+            await output.WriteAsync(text, cancelled);
+            return code;
+        });
+        return export;
+    }
+
+    /// <summary>Reads and merges the files, and prints their warnings.</summary>
+    /// <returns>All settings, and those from Kubernetes Secrets, or null if no file contains a Secret.</returns>
+    public static async Task<(IReadOnlyList<Setting> Settings, IReadOnlyList<Setting>? Secrets)> ReadAsync(
+        string[] files, string? encoding, CancellationToken cancelled)
+    {
+        List<Setting>? secrets = null;
+        List<Setting> settings = [];
+        foreach (string file in files)
+        {
+            byte[] content = await TextInputReader.ReadAsync(file, cancelled);
+            if (encoding is null && TextInputReader.IsInCodePage(content))
+            {
+                throw new FormatException(
+                    $"{file} is not valid UTF-8 or UTF-16 text (line {TextDecoder.LineOfProblem(content)}). "
+                    + $"Save it in one of these encodings, or specify its encoding, for example --encoding windows-1252.");
+            }
+            byte[] text = TextInputReader.Decode(content, encoding);
+            IReadOnlyList<Setting> read = SettingsFile.Parse(text, file == TextInputReader.StandardInputName ? "standard input" : Path.GetFileName(file));
+            // Reject setting names that have an empty segment before the files are merged. Merging would hide the empty
+            // segment and collapse the sibling settings into one setting.
+            if (read.FirstOrDefault(HasEmptySegment) is { } nameless)
+                throw new ArgumentException($"{file}: the setting \"{nameless.Path}\" cannot be stored because a segment of its name is empty.");
+            if (SecretSettingDetector.HasKubernetesSecret(TextDecoder.Decode(text) ?? ""))
+                (secrets ??= []).AddRange(read.Where(setting => setting.IsSecret));
+            foreach (string warning in read.Select(setting => setting.Warning).OfType<string>())
+                await Console.Error.WriteLineAsync(CommandOutput.Printable($"coordctl: {warning}"));
+            if (files.Length == 1)
+                return (read, secrets);
+            settings.AddRange(read);
+        }
+        return (SettingsFileMerger.Merge(settings), secrets);
+    }
+
+    // A JSON object with an empty path holds top-level members such as "//".
+    private static bool HasEmptySegment(Setting setting) =>
+        setting is not { Path: "", IsJson: true } && SettingPath.Split(SettingPath.Of(setting.Path)).Contains("");
+
+    public static void Write(ParseResult parsed, ImportResult result, bool isTrial, bool hidesValues)
+    {
+        if (CommandOutput.IsJson(parsed))
+        {
+            CommandOutput.WriteJson(new { result.Written, result.Deleted, result.Unchanged, result.Transactions });
+            return;
+        }
+        foreach (SettingChange change in isTrial ? result.Changes : [])
+        {
+            if (change.Before is { } before)
+                ConfigChangeOutput.WriteLine('-', change.Key, hidesValues ? SecretSettingDetector.Hidden : ConfigEntryOutput.Of(before).Listed);
+            if (change.After is { } after)
+            {
+                bool isHidden = hidesValues || SecretSettingDetector.Holds(change.Key, after.Value);
+                ConfigChangeOutput.WriteLine('+', change.Key, isHidden ? SecretSettingDetector.Hidden : ConfigEntryOutput.Shorten(after.Value));
+            }
+        }
+        Console.WriteLine(
+            $"{result.Written.Count} {(isTrial ? "to write" : "written")}, {result.Deleted.Count} {(isTrial ? "to delete" : "deleted")}, "
+            + $"{result.Unchanged} unchanged");
+    }
+}

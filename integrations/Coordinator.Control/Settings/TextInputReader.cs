@@ -1,0 +1,59 @@
+using System.CommandLine;
+using System.Text;
+using System.Text.Unicode;
+using Coordinator.Configuration;
+
+namespace Coordinator.Control;
+
+/// <summary>
+/// Reads text from files and standard input. Unicode encodings are detected automatically. A legacy code page must be
+/// specified.
+/// </summary>
+internal static class TextInputReader
+{
+    public const string StandardInputName = "-";
+
+    static TextInputReader() => Encoding.RegisterProvider(CodePagesEncodingProvider.Instance);
+
+    public static Option<string?> EncodingOption() => new("--encoding")
+    {
+        Description = "The encoding of text that is neither UTF-8 nor UTF-16, such as windows-1252.",
+        HelpName = "name",
+    };
+
+    // A read from the console or a pipe cannot be interrupted, so cancellation only ends the wait.
+    public static Task<byte[]> ReadAsync(string file, CancellationToken cancelled) => Task.Run(
+        () =>
+        {
+            using Stream input = file == StandardInputName ? Console.OpenStandardInput() : File.OpenRead(file);
+            return SettingsFileLoader.Read(input, file == StandardInputName ? "The input" : file);
+        },
+        cancelled).WaitAsync(cancelled);
+
+    /// <summary>
+    /// Converts the content to UTF-8 if an encoding is specified, and otherwise returns it unchanged.
+    /// </summary>
+    /// <exception cref="ArgumentException">The encoding is unknown, or the text is invalid in it.</exception>
+    public static byte[] Decode(byte[] content, string? encoding)
+    {
+        if (encoding is null)
+            return content;
+        try
+        {
+            return Encoding.UTF8.GetBytes(
+                Encoding.GetEncoding(encoding, EncoderFallback.ExceptionFallback, DecoderFallback.ExceptionFallback).GetString(content));
+        }
+        catch (DecoderFallbackException e)
+        {
+            throw new ArgumentException($"The text is not valid {encoding}.", e);
+        }
+        catch (ArgumentException e)
+        {
+            throw new ArgumentException($"Unknown encoding \"{encoding}\". Use an encoding name such as windows-1252.", e);
+        }
+    }
+
+    /// <summary>Returns whether the content could be text in a legacy code page.</summary>
+    public static bool IsInCodePage(byte[] content) =>
+        !Utf8.IsValid(content) && !content.Contains((byte)0) && content is not ([0xFF, 0xFE, ..] or [0xFE, 0xFF, ..]);
+}

@@ -1,0 +1,29 @@
+using Coordinator.Client;
+
+namespace Coordinator.DistributedLock;
+
+/// <summary>A handle that exposes its underlying Coordinator handle.</summary>
+internal interface IGrantHandleOwner
+{
+    HoldingHandle Holding { get; }
+}
+
+/// <summary>
+/// Owns the Coordinator handle that a DistributedLock handle wraps, until this object is disposed. DistributedLock
+/// guarantees that the lock of an abandoned handle is released by garbage collection. In this implementation, the lock
+/// is released only after the application has also dropped all references to the Coordinator handle.
+/// </summary>
+internal sealed class OwnedGrantHandle<THolding>(THolding holding) : IAsyncDisposable, IDisposable
+    where THolding : HoldingHandle
+{
+    private THolding? _holding = holding;
+
+    public THolding Holding =>
+        Volatile.Read(ref _holding) ?? throw new ObjectDisposedException("The handle", "The lock has already been released.");
+
+    public void Dispose() => Take()?.Dispose();
+
+    public ValueTask DisposeAsync() => Take()?.DisposeAsync() ?? ValueTask.CompletedTask;
+
+    private THolding? Take() => Interlocked.Exchange(ref _holding, null);
+}

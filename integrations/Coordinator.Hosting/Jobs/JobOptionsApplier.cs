@@ -1,0 +1,69 @@
+using System.Globalization;
+using Coordinator.Hosting.Planning;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+
+namespace Coordinator.Hosting;
+
+/// <summary>
+/// Keeps a job's <see cref="JobState"/> up to date with the job's options and the instance's
+/// <see cref="EffectiveBackgroundWorkOptions"/>, and logs the meaning of each schedule.
+/// </summary>
+internal sealed class JobOptionsApplier : IDisposable
+{
+    private readonly Lock _gate = new();
+    private readonly string _name;
+    private readonly EffectiveBackgroundWorkOptions _work;
+    private readonly TimeProvider _time;
+    private readonly ILogger _log;
+    private readonly ReloadingOptions<ScheduledJobOptions> _options;
+    private JobState? _state;
+
+    public JobOptionsApplier(string name, IServiceProvider services, EffectiveBackgroundWorkOptions work, TimeProvider time, ILogger log)
+    {
+        (_name, _work, _time, _log) = (name, work, time, log);
+        _options = new(services, name, $"job \"{name}\"", Apply, log);
+        work.Changed += ApplyBackgroundWork;
+        ApplyBackgroundWork();
+    }
+
+    public JobState State => _state!;
+
+    public void Dispose()
+    {
+        _work.Changed -= ApplyBackgroundWork;
+        _options.Dispose();
+    }
+
+    private void ApplyBackgroundWork()
+    {
+        lock (_gate)
+            State.AllowBackgroundWork(_work.IsEnabled);
+    }
+
+    private void Apply(ScheduledJobOptions options)
+    {
+        if (_state is not null && options.ClientKey != _state.Options.ClientKey)
+            throw new OptionsValidationException(_name, typeof(ScheduledJobOptions), [$"Changing {nameof(options.ClientKey)} requires a restart."]);
+        JobSchedule schedule = options.ParseSchedule(_name);
+        if (_state is null || _state.Options.Enabled != options.Enabled || (options.Enabled && _state.Schedule.Text != schedule.Text))
+            Log(options, schedule);
+        if (_state is null)
+            _state = new JobState(_name, options, schedule);
+        else
+            _state.Configure(options, schedule);
+    }
+
+    private void Log(ScheduledJobOptions options, JobSchedule schedule)
+    {
+        if (!options.Enabled)
+        {
+            JobLog.Disabled(_log, _name);
+            return;
+        }
+        string nextDue = schedule.After(_time.GetUtcNow())?.ToString("yyyy-MM-dd HH:mm:ss zzz", CultureInfo.InvariantCulture) ?? "none";
+        JobLog.Scheduled(_log, _name, schedule.Description, nextDue);
+        if (schedule.Warning is { } advice)
+            JobLog.AmbiguousSchedule(_log, _name, advice);
+    }
+}

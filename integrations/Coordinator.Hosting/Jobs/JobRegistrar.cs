@@ -1,0 +1,84 @@
+using System.Collections.Concurrent;
+using Coordinator.Client;
+using Coordinator.Contracts;
+using Coordinator.Hosting.Planning;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Hosting;
+
+/// <summary>
+/// Registers jobs with the cluster and tracks their state, with one watch for each session that has registered jobs.
+/// This class is thread-safe.
+/// </summary>
+internal sealed class JobRegistrar(TimeProvider time, ILogger log, JobEventLogger news)
+{
+    /// <summary>Limits concurrent registrations, so that they do not use up the client's open requests.</summary>
+    private readonly ConcurrencyLimit _requests = new(64);
+    private readonly JobSessions _sessions = new();
+    private readonly ConcurrentDictionary<(CoordinatorJobs, int), GroupJobWatcher> _groups = new();
+    private readonly ConcurrentDictionary<JobState, GroupJobWatcher> _ofJobs = new();
+
+    /// <summary>
+    /// Returns whether a job is registered and its state is being watched. Returns <see langword="false"/> if the job
+    /// must be registered again. That is necessary when the job's session has ended or the cluster's state for the job
+    /// must be corrected.
+    /// </summary>
+    public bool IsFollowing(JobState state) =>
+        _ofJobs.TryGetValue(state, out GroupJobWatcher? follower) && follower.IsFollowing(state) && !state.NeedsRegistration(time.GetUtcNow());
+
+    /// <summary>Registers a job and starts watching its state.</summary>
+    /// <param name="stopping">Cancels the registration and also ends the watch.</param>
+    public async Task FollowAsync(CoordinatorJobs ofClient, JobState state, CancellationToken stopping)
+    {
+        using IDisposable slot = await _requests.EnterAsync(stopping);
+        CoordinatorJobs jobs = _sessions.Assign(ofClient, state);
+        int group = await jobs.GroupOfAsync(state.Name, stopping);
+        // The job might have been disabled during the wait, and must then not replace the cluster's schedule.
+        if (!state.IsEnabled)
+            return;
+        GroupJobWatcher follower = _groups.GetOrAdd((jobs, group), _ => new GroupJobWatcher(jobs, group, time, log, news));
+        _ofJobs[state] = follower;
+        state.Use(follower.Clock);
+        follower.Expect(state);
+        JobSchedule schedule = state.Putting(time.GetUtcNow());
+        PutJob put = new()
+        {
+            Name = state.Name,
+            Schedule = schedule.Text,
+            NextDueUnixMs = schedule.After(time.GetUtcNow())?.ToUnixTimeMilliseconds() ?? 0,
+        };
+        try
+        {
+            follower.Follow(state, await jobs.FollowAsync(put, stopping), stopping);
+        }
+        catch
+        {
+            state.PutFailed();
+            throw;
+        }
+    }
+
+    /// <summary>
+    /// Ends a job's registration, if it has one. A registration that remained would keep other instances from returning
+    /// to an earlier schedule.
+    /// </summary>
+    /// <returns><see langword="false"/> if the cluster's feature level does not support unregistering.</returns>
+    public async Task<bool> TryUnregisterAsync(CoordinatorJobs ofClient, JobState state, CancellationToken stopping)
+    {
+        if (!_ofJobs.TryGetValue(state, out GroupJobWatcher? follower))
+        {
+            _sessions.Release(state);
+            return true;
+        }
+        using IDisposable slot = await _requests.EnterAsync(stopping);
+        // A request that fails can still take effect, so the job must be registered again when it is enabled.
+        follower.Expect(state);
+        if (!await _sessions.Assign(ofClient, state).TryUnregisterAsync(state.Name, stopping))
+            return false;
+        _ofJobs.TryRemove(state, out _);
+        follower.Forget(state);
+        _sessions.Release(state);
+        state.Unregistered();
+        return true;
+    }
+}

@@ -1,0 +1,56 @@
+using Coordinator.Client;
+using Coordinator.Hosting;
+using Coordinator.Server.Instances;
+using Coordinator.Server.Orleans;
+using Coordinator.Silo.Http;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+
+namespace Coordinator.InApplication;
+
+/// <summary>The registration that <c>builder.AddCoordinator</c> and <c>silo.UseCoordinator</c> share.</summary>
+internal static class InApplicationRegistration
+{
+    /// <summary>Registers the client, its options, the settings and the services of <c>MapCoordinator</c>.</summary>
+    public static void Add<TSilo>(IServiceCollection services, IConfiguration configuration, InstanceSettings settings)
+        where TSilo : class, ILocalSilo
+    {
+        if (services.Any(service => service.ServiceType == typeof(ILocalSilo)))
+            throw new InvalidOperationException("UseCoordinator or AddCoordinator has already been called. An application can join only one cluster.");
+        if (configuration is IConfigurationBuilder sources)
+            settings.Service.AddTo(sources);
+        services.AddSingleton(settings);
+        services.AddSingleton<OutageSignal>();
+        services.AddSingleton(provider => new InstanceAvailability(provider.GetRequiredService<OutageSignal>(), settings.IsResettable, LogOf(provider))
+        {
+            ProblemBeforeStart = settings.IsInApplicationSilo
+                ? "The Orleans silo that hosts Coordinator has not started yet. Move this work to a startup task that is registered after UseOrleans."
+                : null,
+        });
+        services.AddSingleton<TSilo>();
+        services.AddSingleton<ILocalSilo>(provider => provider.GetRequiredService<TSilo>());
+        // The endpoint of MapCoordinator accepts the host names in the application's own AllowedHosts setting.
+        services.AddInterfaceServices().Configure<IConfiguration>((options, built) => options.AllowedHosts =
+            built["AllowedHosts"]?.Split(';', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) is { Length: > 0 } hosts ? hosts : ["*"]);
+        GrainTypeFilter.HideFromApplication(services);
+        services.AddCoordinatorClient();
+        // Bind first, so that code takes precedence regardless of the order of the calls.
+        services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<CoordinatorClientOptions>>(provider => new ConfigureOptions<CoordinatorClientOptions>(
+            options => new CoordinatorSectionBinder(provider.GetRequiredService<IConfiguration>()).BindClient(options))));
+        services.AddOptions<CoordinatorClientOptions>().PostConfigure<IConfiguration, IServiceProvider>(
+            (options, built, provider) => new CoordinatorSectionBinder(built).ResolveConflicts(options, LogOf(provider)));
+    }
+
+    public static ILogger LogOf(IServiceProvider services) => services.GetRequiredService<ILoggerFactory>().CreateLogger(InstanceLog.Category);
+
+    public static void ReadConnectionString(InstanceOptions options, IConfiguration configuration, string name)
+    {
+        options.ConnectionString = configuration.GetConnectionString(name) ?? "";
+        options.ReadAgain = () => configuration.GetConnectionString(name);
+    }
+
+    public static string DescribeMissingConnectionString(string name) =>
+        $"The connection string \"{name}\" was not found. Set ConnectionStrings:{name} in appsettings.json, or ConnectionStrings__{name} in the environment.";
+}

@@ -1,0 +1,19 @@
+using Coordinator.Providers.Orleans.Keys;
+using Orleans.Runtime;
+
+namespace Coordinator.Providers.Orleans.Clustering;
+
+/// <summary>The configuration keys under which one Orleans membership table is stored.</summary>
+/// <param name="Table">The common prefix of the keys.</param>
+internal sealed record MembershipTableKeys(string Table)
+{
+    public string Version => $"{Table}version";
+
+    public string Rows => $"{Table}silos/";
+
+    public string Heartbeats => $"{Table}alive/";
+
+    public string Row(SiloAddress silo) => Rows + KeySegment.Of(silo.ToParsableString());
+
+    public string Heartbeat(SiloAddress silo) => Heartbeats + KeySegment.Of(silo.ToParsableString());
+}

@@ -1,0 +1,184 @@
+using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
+
+namespace Coordinator.Testing.Clock;
+
+/// <summary>
+/// Counts the work items that one test has queued for other threads, until they start running in the test's execution
+/// context. A pool thread can wait a long time for a CPU after it has dequeued a work item. Without this count,
+/// simulated time would advance before that work item runs. This class is thread-safe.
+/// </summary>
+internal sealed class QueuedWorkCounter
+{
+    /// <summary>The divisor that is applied to a work item timeout each time that the timeout expires.</summary>
+    private const int TimeoutDivisor = 4;
+
+    /// <summary>
+    /// The maximum number of times that the wait for queued work is repeated while the thread pool has no free thread
+    /// to run that work.
+    /// </summary>
+    private const int MaxStarvedWaits = 30;
+
+    private static readonly TimeSpan MinTimeout = TimeSpan.FromMilliseconds(1);
+    private static readonly ConcurrentDictionary<long, Item> InPool = [];
+    private static readonly ConditionalWeakTable<Thread, QueuedWorkCounter> OwnThreads = [];
+
+    /// <summary>
+    /// Detects the end of a work item that runs outside the test's execution context. The thread pool resets the
+    /// thread's context after each work item, which triggers this change handler.
+    /// </summary>
+    private static readonly AsyncLocal<Item?> Running = new(change =>
+    {
+        if (change is { PreviousValue: not null, CurrentValue: null } && TestActivityTracker.OfCaller is null)
+            Arrived();
+    });
+
+    [ThreadStatic]
+    private static Item? _taken;
+
+    [ThreadStatic]
+    private static QueuedWorkCounter? _borrower;
+
+    private readonly object _gate = new();
+    private readonly HashSet<Item> _open = [];
+    private TimeSpan _queuedTimeout = TestActivityTracker.WaitTimeout;
+    private TimeSpan _takenTimeout = TestActivityTracker.WaitTimeout;
+
+    public QueuedWorkCounter() => ThreadPoolEventListener.Listen();
+
+    /// <summary>
+    /// Whether every work item that the test has queued was tracked until it ended. If so, the thread pool itself does
+    /// not have to be inspected.
+    /// </summary>
+    public bool IsComplete =>
+        ThreadPoolEventListener.AreReceived && _queuedTimeout == TestActivityTracker.WaitTimeout && _takenTimeout == TestActivityTracker.WaitTimeout;
+
+    /// <summary>Records that a work item was queued to the thread pool. It is called on the queuing thread.</summary>
+    public static void Enqueued(long id)
+    {
+        QueuedWorkCounter? owner = TestActivityTracker.OfCaller?.Queued ?? _taken?.Owner ?? _borrower;
+        if (owner is null && !OwnThreads.TryGetValue(Thread.CurrentThread, out owner))
+            return;
+        Item item = owner.Add(id);
+        // If the same work item is already in the queue, count it only once.
+        if (!InPool.TryAdd(id, item))
+            item.Dispose();
+    }
+
+    /// <summary>
+    /// Records that a work item was dequeued from the thread pool. It is called on the thread that is about to run the
+    /// work item.
+    /// </summary>
+    public static void Dequeued(long id)
+    {
+        Arrived();
+        if (InPool.TryRemove(id, out Item? item))
+            Take(item);
+    }
+
+    /// <summary>
+    /// Stops counting the calling thread's current work item as pending. Call this method when the work item has ended,
+    /// or when the test's <see cref="TestActivityTracker"/> starts to count the thread instead.
+    /// </summary>
+    public static void Arrived()
+    {
+        _taken?.Dispose();
+        _taken = null;
+    }
+
+    /// <summary>
+    /// Reverses <see cref="BorrowThread"/>. Work that the calling thread queues afterward no longer counts as a test's
+    /// work.
+    /// </summary>
+    public static void ReturnThread() => _borrower = null;
+
+    /// <summary>
+    /// Counts any work that the calling thread queues from now on as this test's work, even though the thread is shared
+    /// by the whole process.
+    /// </summary>
+    public void BorrowThread() => _borrower = this;
+
+    /// <summary>Starts a thread that works only for this test, without flowing the execution context.</summary>
+    public void Start(Thread thread)
+    {
+        OwnThreads.Add(thread, this);
+        thread.UnsafeStart();
+    }
+
+    /// <summary>Counts work that is queued outside the thread pool, until the result is disposed.</summary>
+    public IDisposable Open() => Add(0);
+
+    /// <summary>Counts the calling thread pool thread as pending work until its current work item has ended.</summary>
+    public void CountRest()
+    {
+        Arrived();
+        Take(Add(0));
+    }
+
+    /// <summary>
+    /// Blocks until none of the test's queued work items is pending. The wait has timeouts because two kinds of work
+    /// items are never reported as finished. The first kind is a task that a waiting thread runs inline, so that the
+    /// task is never dequeued. The second kind is a work item whose execution context comes from outside the test. The
+    /// timeout for each kind shrinks whenever it expires.
+    /// </summary>
+    public void WaitUntilIdle()
+    {
+        lock (_gate)
+        {
+            for (int starved = 0; _open.Count > 0;)
+            {
+                Item[] before = [.. _open];
+                int taken = before.Count(item => item.IsTaken);
+                if (Monitor.Wait(_gate, taken > 0 ? _takenTimeout : _queuedTimeout) || !_open.SetEquals(before) || before.Count(item => item.IsTaken) != taken)
+                    continue;
+                if (taken > 0)
+                    GiveUp(item => item.IsTaken, ref _takenTimeout);
+                else if (ThreadPool.PendingWorkItemCount == 0 || ++starved >= MaxStarvedWaits)
+                    GiveUp(_ => true, ref _queuedTimeout);
+            }
+        }
+    }
+
+    private static void Take(Item item)
+    {
+        item.IsTaken = true;
+        Running.Value = item;
+        _taken = item;
+    }
+
+    private Item Add(long id)
+    {
+        Item item = new(this, id);
+        lock (_gate)
+            _open.Add(item);
+        return item;
+    }
+
+    private void GiveUp(Func<Item, bool> isUnheard, ref TimeSpan timeout)
+    {
+        foreach (Item item in _open.Where(isUnheard).ToArray())
+        {
+            InPool.TryRemove(KeyValuePair.Create(item.Id, item));
+            _open.Remove(item);
+        }
+        timeout = timeout / TimeoutDivisor > MinTimeout ? timeout / TimeoutDivisor : MinTimeout;
+    }
+
+    private sealed class Item(QueuedWorkCounter owner, long id) : IDisposable
+    {
+        public volatile bool IsTaken;
+
+        public QueuedWorkCounter Owner => owner;
+
+        public long Id => id;
+
+        public void Dispose()
+        {
+            lock (owner._gate)
+            {
+                if (owner._open.Remove(this) && owner._open.Count == 0)
+                    Monitor.PulseAll(owner._gate);
+            }
+        }
+    }
+}
