@@ -13,13 +13,13 @@ internal static class TestSeeds
     private const int SetSize = 10_000;
 
     // The default set is high enough for the simulator's workloads that begin at seed 1,000,000.
-    private static readonly int Set = RunSize.Of("COORDINATOR_SEED_SET", everyday: 814) % SetSize;
+    private static readonly int Set = TestRunSize.Of("COORDINATOR_SEED_SET", everyday: 814) % SetSize;
 
     /// <summary>
     /// Whether the full set of seeds runs, as opposed to a single replayed seed. Assertions about coverage across all
     /// seeds apply only to the full set.
     /// </summary>
-    public static bool AreAll => RunSize.Find(Variable) is null;
+    public static bool AreAll => TestRunSize.Find(Variable) is null;
 
     /// <summary>Returns seeds of the selected set.</summary>
     public static IEnumerable<int> FromSet(int first, int count) => Enumerable.Range((Set * SetSize) + first, count);
@@ -29,7 +29,7 @@ internal static class TestSeeds
     public static void Run(
         int first, int count, Action<int> test, [CallerFilePath] string file = "")
     {
-        IEnumerable<int> seeds = RunSize.Find(Variable) is { } only ? [only]
+        IEnumerable<int> seeds = TestRunSize.Find(Variable) is { } only ? [only]
             : Enumerable.Range(first, count).Select(seed => seed % 4 == 0 ? FromSet(seed, 1).Single() : seed);
         foreach (int seed in seeds)
         {

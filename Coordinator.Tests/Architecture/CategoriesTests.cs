@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Architecture;
 public sealed class CategoriesTests
 {
     private static readonly string[] OfProcesses =
-        [SiloProcesses.Name, SiloProcessesOfClusters.Name, SiloProcessesOfTwoReleases.Name, RunningSiloCollection.Name];
+        [SiloProcesses.Name, ClusterProcessCollection.Name, MixedVersionCollection.Name, RunningSiloCollection.Name];
 
     private static readonly Type[] Classes = [.. typeof(CategoriesTests).Assembly.GetTypes().Where(type => type.IsClass)];
 

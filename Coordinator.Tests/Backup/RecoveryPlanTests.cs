@@ -182,7 +182,7 @@ public sealed class RecoveryPlanTests
     private static Survivor Peer(long id, long index, long commit, Term term, PeerId[]? voters = null)
     {
         voters ??= Five;
-        GroupMembership membership = Group.Membership() with
+        GroupMembership membership = StateGroup.Membership() with
         {
             ConfState = new ConfState { Voters = voters },
             Peers = [.. voters.Select(voter => new PeerRecord(voter, StorageOf(voter), $"silo{voter}"))],

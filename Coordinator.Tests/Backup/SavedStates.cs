@@ -21,8 +21,8 @@ internal static class SavedStates
     /// <summary>Returns the state of a group with one key, one session and one lock.</summary>
     public static SavedState Small()
     {
-        var group = new Group(CoordinationState.Create(
-            StateSettings.Default, Group.Membership(), 1000, new Term(3), baseRevision: 500));
+        var group = new StateGroup(CoordinationState.Create(
+            StateSettings.Default, StateGroup.Membership(), 1000, new Term(3), baseRevision: 500));
         long session = group.Create(stamp: 2_000_000);
         group.Put("colour", "blue");
         group.Acquire(session, "lock");
@@ -33,8 +33,8 @@ internal static class SavedStates
     /// <param name="isHeld">Whether a session with a TTL of ten seconds holds a lock.</param>
     public static SnapshotFile FileOf(int group, Guid cluster, string key, string value = "blue", bool isHeld = false)
     {
-        var made = new Group(CoordinationState.Create(
-            StateSettings.Default, Group.Membership() with { ClusterId = cluster, Group = group }, 1000, new Term(3),
+        var made = new StateGroup(CoordinationState.Create(
+            StateSettings.Default, StateGroup.Membership() with { ClusterId = cluster, Group = group }, 1000, new Term(3),
             baseRevision: 500 + group));
         made.Put(key, value);
         if (isHeld)
@@ -45,7 +45,7 @@ internal static class SavedStates
     /// <summary>
     /// Returns a key that maps to <paramref name="group"/> in a cluster with the given number of groups.
     /// </summary>
-    public static string KeyOf(int group, int groups) => GroupNames.In(group, groups) + "/colour";
+    public static string KeyOf(int group, int groups) => NamespacesByGroup.In(group, groups) + "/colour";
 
     public static byte[] FileOf(SavedState state) => [.. SnapshotFile.PiecesOf(state).SelectMany(piece => piece.ToArray())];
 }

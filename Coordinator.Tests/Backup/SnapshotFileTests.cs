@@ -47,7 +47,7 @@ public sealed class SnapshotFileTests
     [Fact]
     public void A_snapshot_file_that_is_written_in_several_chunks_round_trips()
     {
-        var group = new State.Group();
+        var group = new State.StateGroup();
         for (int i = 0; i < 20; i++)
             group.Put($"key-{i}", new string('x', 10_000));
         SavedState saved = SavedStates.Of(group.State);

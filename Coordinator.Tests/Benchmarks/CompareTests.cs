@@ -32,8 +32,8 @@ public sealed class CompareTests
     public void The_reported_throughput_ratio_is_the_median_of_the_ratios_of_all_rounds()
     {
         // Background load slowed both systems in the second round.
-        RowResult result = RowResult.OfContenders(
-            new Row("lock", 100), "orleans", [(Rate(2000), Rate(1000)), (Rate(300), Rate(150)), (Rate(1900), Rate(1000))]);
+        BenchmarkCaseResult result = BenchmarkCaseResult.OfContenders(
+            new BenchmarkCase("lock", 100), "orleans", [(Rate(2000), Rate(1000)), (Rate(300), Rate(150)), (Rate(1900), Rate(1000))]);
 
         using JsonDocument json = JsonDocument.Parse(JsonReport.Of([result]));
         JsonElement row = json.RootElement[0];
@@ -47,14 +47,14 @@ public sealed class CompareTests
     [Fact]
     public void A_plot_has_two_lines_for_each_compared_system()
     {
-        RowResult few = RowResult.OfContenders(new Row("lock", 1), "orleans", [(Rate(20), Rate(10))]);
-        RowResult many = RowResult.OfContenders(new Row("lock", 100), "orleans", [(Rate(2000), Rate(1000))]);
+        BenchmarkCaseResult few = BenchmarkCaseResult.OfContenders(new BenchmarkCase("lock", 1), "orleans", [(Rate(20), Rate(10))]);
+        BenchmarkCaseResult many = BenchmarkCaseResult.OfContenders(new BenchmarkCase("lock", 100), "orleans", [(Rate(2000), Rate(1000))]);
 
-        XElement svg = XElement.Parse(Plots.Draw("lock", [few, many]));
+        XElement svg = XElement.Parse(LatencyPlots.Draw("lock", [few, many]));
         Assert.Equal(4, svg.Elements().Count(element => element.Attribute("fill")?.Value == "none"));
     }
 
-    private static Figures Rate(double opsPerSecond) => new()
+    private static BenchmarkResults Rate(double opsPerSecond) => new()
     {
         OpsPerSecond = opsPerSecond,
         P50Ms = 1,

@@ -358,7 +358,7 @@ public sealed class CoordinatorClientTests
     [InlineData(false)]
     public async Task After_a_wall_clock_jump_IsHeld_returns_what_the_cluster_confirms(bool isKept)
     {
-        ManualTime time = new();
+        OffsetTimeProvider time = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = Connect(silo, options => options.TimeProvider = time);
         LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
@@ -387,7 +387,7 @@ public sealed class CoordinatorClientTests
     [Fact]
     public async Task ThrowIfLost_detects_a_lost_lock_immediately_after_a_process_pause()
     {
-        StoppedTime time = new();
+        FrozenTimeProvider time = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = Connect(silo, options => options.TimeProvider = time);
         silo.Intercept = (frame, writer) => frame.Command?.AcquireLease is not null && writer.TryWrite(new ServerFrame
@@ -540,7 +540,7 @@ public sealed class CoordinatorClientTests
     [InlineData(Timeout.Infinite)]
     public async Task Acquiring_fails_with_an_explanation_if_MaxHold_repeatedly_expires_before_the_grant_arrives(int waitMs)
     {
-        StoppedTime time = new();
+        FrozenTimeProvider time = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
         // These clock drift margins reduce a MaxHold of one second to less than 100 ms of usable time.
         await using CoordinatorClient client = Connect(silo, options =>

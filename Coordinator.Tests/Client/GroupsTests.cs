@@ -133,7 +133,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
             return frame.Watch is not null && responses.TryWrite(new ServerFrame
             {
                 CorrelationId = frame.CorrelationId,
-                WatchPage = StreamHost.PageOf(1, 8, StreamHost.Put(5, "orders/a"), StreamHost.Put(7, "orders/b")),
+                WatchPage = WatchStreamHost.PageOf(1, 8, WatchStreamHost.Put(5, "orders/a"), WatchStreamHost.Put(7, "orders/b")),
             });
         };
         List<string> reported = [];

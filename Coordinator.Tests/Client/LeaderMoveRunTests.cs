@@ -15,7 +15,7 @@ public sealed class LeaderMoveRunTests
     [Fact]
     public async Task A_busy_client_moves_to_the_leader_server_and_keeps_its_locks()
     {
-        StoppedTime time = new();
+        FrozenTimeProvider time = new();
         FakeCluster[] cluster = [new()];
         await using FakeSilo leader = await FakeSilo.StartAsync(cluster);
         await using FakeSilo other = await FakeSilo.StartAsync(cluster);

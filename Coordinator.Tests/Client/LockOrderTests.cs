@@ -11,8 +11,8 @@ public sealed class LockOrderTests
 {
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(10);
 
-    private readonly MachinesOnState _cluster = new(FeatureLevels.Known);
-    private readonly MachineHost[] _clients;
+    private readonly ClientsOnReplicatedState _cluster = new(FeatureLevels.Known);
+    private readonly ClientMachineHost[] _clients;
 
     public LockOrderTests() => _clients = [.. Enumerable.Range(0, 3).Select(_ => LocalWaitQueueTests.Connect(_cluster))];
 
@@ -115,8 +115,8 @@ public sealed class LockOrderTests
         // machine load.
         long BytesPerWaiter(int count)
         {
-            MachinesOnState cluster = new(FeatureLevels.Known);
-            MachineHost client = LocalWaitQueueTests.Connect(cluster);
+            ClientsOnReplicatedState cluster = new(FeatureLevels.Known);
+            ClientMachineHost client = LocalWaitQueueTests.Connect(cluster);
             LocalWaitQueueTests.Take(cluster, client, new AcquireRequest { Names = ["held"] });
             TimeSpan wait = action == "expire" ? Step : Timeout.InfiniteTimeSpan;
             List<AcquireOperation> waiters =
@@ -151,7 +151,7 @@ public sealed class LockOrderTests
     /// Simulates a task that runs in rounds. In each round, the task acquires locks in the order that
     /// <paramref name="plan"/> returns, holds the locks for a while, and releases them.
     /// </summary>
-    private sealed class Worker(MachineHost client, Func<string[][]> plan, Func<int> holdSteps, int rounds = int.MaxValue)
+    private sealed class Worker(ClientMachineHost client, Func<string[][]> plan, Func<int> holdSteps, int rounds = int.MaxValue)
     {
         private Queue<string[]> _acquires = new(plan());
         private object? _caller;
@@ -162,7 +162,7 @@ public sealed class LockOrderTests
 
         public bool IsDone => _roundsLeft == 0;
 
-        public void Advance(MachinesOnState cluster)
+        public void Advance(ClientsOnReplicatedState cluster)
         {
             if (IsDone || (_caller is not null && !client.Completed.ContainsKey(_caller)))
                 return;

@@ -11,11 +11,11 @@ public sealed class SlowConsumerTests
     [Fact]
     public void Too_many_buffered_revisions_suspend_the_watch_until_they_are_consumed()
     {
-        StreamHost watch = new(from: 1);
-        watch.Receive(StreamHost.Page(4098, [.. Enumerable.Range(1, 4097).Select(i => StreamHost.Put(i))]));
+        WatchStreamHost watch = new(from: 1);
+        watch.Receive(WatchStreamHost.Page(4098, [.. Enumerable.Range(1, 4097).Select(i => WatchStreamHost.Put(i))]));
 
         Assert.Equal(watch.Asked.CorrelationId, watch.Host.Take().CorrelationId);
-        watch.Receive(StreamHost.Page(4099, StreamHost.Put(4098)));
+        watch.Receive(WatchStreamHost.Page(4099, WatchStreamHost.Put(4098)));
         Assert.Equal(4097, watch.Items.Count);
 
         long bytes = watch.Items.Take(3073).Sum(item => item.Bytes);
@@ -24,19 +24,19 @@ public sealed class SlowConsumerTests
         watch.Take(73, bytes - 3000 * watch.Items[0].Bytes);
 
         Assert.Equal(4098, watch.TakeWatch().Watch.Config.FromRevision);
-        watch.Receive(StreamHost.Page(4099, StreamHost.Put(4098)));
+        watch.Receive(WatchStreamHost.Page(4099, WatchStreamHost.Put(4098)));
         Assert.Equal(Enumerable.Range(1, 4098).Select(i => (long)i), watch.Delivered);
     }
 
     [Fact]
     public void A_watch_is_suspended_when_too_many_bytes_are_buffered()
     {
-        StreamHost watch = new(from: 1);
+        WatchStreamHost watch = new(from: 1);
         const int Megabyte = 1024 * 1024;
         for (int revision = 1; revision <= 3; revision++)
-            watch.Receive(StreamHost.Page(revision + 1, StreamHost.Put(revision, bytes: Megabyte)));
+            watch.Receive(WatchStreamHost.Page(revision + 1, WatchStreamHost.Put(revision, bytes: Megabyte)));
         Assert.Empty(watch.Host.Sent);
-        WatchPage page = StreamHost.Page(5, StreamHost.Put(4, bytes: Megabyte), StreamHost.Put(5));
+        WatchPage page = WatchStreamHost.Page(5, WatchStreamHost.Put(4, bytes: Megabyte), WatchStreamHost.Put(5));
         page.Continues = true;
         watch.Receive(page);
         Assert.NotNull(watch.Host.Take().Abandon);
@@ -44,7 +44,7 @@ public sealed class SlowConsumerTests
         watch.Take(4, watch.Items.Sum(item => item.Bytes));
 
         Assert.Equal(5, watch.TakeWatch().Watch.Config.FromRevision);
-        watch.Receive(StreamHost.Page(6, StreamHost.Put(5), StreamHost.Put(5, "app/b")));
+        watch.Receive(WatchStreamHost.Page(6, WatchStreamHost.Put(5), WatchStreamHost.Put(5, "app/b")));
         Assert.Equal([1, 2, 3, 4, 5], watch.Delivered);
         Assert.Equal(2, watch.Items[^1].Events.Count);
     }
@@ -52,7 +52,7 @@ public sealed class SlowConsumerTests
     [Fact]
     public void A_suspended_watch_is_not_resent_on_a_new_connection()
     {
-        StreamHost watch = PutOff();
+        WatchStreamHost watch = PutOff();
         watch.Host.Submit(new SessionStream(7));
         Assert.NotNull(watch.Host.Take().Watch.Session);
         watch.Host.Disconnect();
@@ -68,7 +68,7 @@ public sealed class SlowConsumerTests
     [Fact]
     public void A_suspended_watch_ends_with_Compacted_if_its_next_revision_was_compacted_in_the_meantime()
     {
-        StreamHost watch = PutOff();
+        WatchStreamHost watch = PutOff();
         watch.Take(4097, watch.Items.Sum(item => item.Bytes));
         watch.TakeWatch();
 
@@ -80,7 +80,7 @@ public sealed class SlowConsumerTests
     [Fact]
     public void A_watch_canceled_while_suspended_is_not_resumed()
     {
-        StreamHost watch = PutOff();
+        WatchStreamHost watch = PutOff();
 
         watch.Host.Cancel(watch.Stream);
         watch.Take(4097, watch.Items.Sum(item => item.Bytes));
@@ -92,7 +92,7 @@ public sealed class SlowConsumerTests
     [Fact]
     public void A_suspended_watch_ends_when_the_client_shuts_down()
     {
-        StreamHost watch = PutOff();
+        WatchStreamHost watch = PutOff();
 
         watch.Host.Shutdown();
 
@@ -103,7 +103,7 @@ public sealed class SlowConsumerTests
     [Fact]
     public void Consuming_items_after_shutdown_does_not_resume_the_watch()
     {
-        StreamHost watch = PutOff();
+        WatchStreamHost watch = PutOff();
         watch.Host.AcquireNow();
         watch.Host.Shutdown();
         Assert.False(watch.Host.IsStopped);
@@ -114,10 +114,10 @@ public sealed class SlowConsumerTests
         Assert.Empty(watch.Host.Sent);
     }
 
-    private static StreamHost PutOff()
+    private static WatchStreamHost PutOff()
     {
-        StreamHost watch = new(from: 1);
-        watch.Receive(StreamHost.Page(4098, [.. Enumerable.Range(1, 4097).Select(i => StreamHost.Put(i))]));
+        WatchStreamHost watch = new(from: 1);
+        watch.Receive(WatchStreamHost.Page(4098, [.. Enumerable.Range(1, 4097).Select(i => WatchStreamHost.Put(i))]));
         Assert.NotNull(watch.Host.Take().Abandon);
         return watch;
     }

@@ -26,7 +26,7 @@ public sealed class StreamPropertyTests
     {
         ConfigEvent[] log = [.. History(random)];
         int pace = random.Next(5, 200);
-        StreamHost watch = new(from: 1);
+        WatchStreamHost watch = new(from: 1);
         int at = 0;
         int taken = 0;
         int steps = 0;
@@ -49,7 +49,7 @@ public sealed class StreamPropertyTests
                 (int link, long id) = (watch.Host.Link, watch.Asked.CorrelationId);
                 at = Position(log, watch.Reconnect());
                 // Deliver a batch of watch events that was still in flight on the old connection.
-                watch.Receive(link, id, StreamHost.Page(Revisions + 1, StreamHost.Put(Revisions)));
+                watch.Receive(link, id, WatchStreamHost.Page(Revisions + 1, WatchStreamHost.Put(Revisions)));
             }
             else if (random.Next(40) == 0)
             {
@@ -74,13 +74,13 @@ public sealed class StreamPropertyTests
         {
             int keys = random.Next(1, 5);
             for (int key = 0; key < keys; key++)
-                yield return StreamHost.Put(revision, $"app/{key}", random.Next(60_000));
+                yield return WatchStreamHost.Put(revision, $"app/{key}", random.Next(60_000));
         }
     }
 
     /// <summary>Sends a batch of watch events of random length.</summary>
     /// <returns>The index in <paramref name="log"/> at which the next batch starts.</returns>
-    private static int SendPage(Random random, StreamHost watch, ConfigEvent[] log, int at)
+    private static int SendPage(Random random, WatchStreamHost watch, ConfigEvent[] log, int at)
     {
         int end = Math.Min(log.Length, at + random.Next(6));
         bool continues = end > at && end < log.Length
@@ -91,7 +91,7 @@ public sealed class StreamPropertyTests
             return at;
         // A server can repeat whole revisions that it has already sent.
         int begin = random.Next(4) == 0 && !IsWithin(log, at) ? Start(log, Math.Max(0, at - 3)) : at;
-        WatchPage page = StreamHost.Page(continues ? last : last + 1, log[begin..end]);
+        WatchPage page = WatchStreamHost.Page(continues ? last : last + 1, log[begin..end]);
         page.Continues = continues;
         watch.Receive(page);
         return end;
@@ -113,7 +113,7 @@ public sealed class StreamPropertyTests
         return at < 0 ? log.Length : at;
     }
 
-    private static bool TakeAbandon(StreamHost watch)
+    private static bool TakeAbandon(WatchStreamHost watch)
     {
         if (!watch.Host.Sent.TryPeek(out ClientFrame? frame) || frame.Abandon is null)
             return false;

@@ -11,10 +11,10 @@ public sealed class StreamTests
     [Fact]
     public void A_watch_is_sent_once_and_delivers_each_revision_as_one_item()
     {
-        StreamHost watch = new();
+        WatchStreamHost watch = new();
 
-        watch.Receive(StreamHost.Page(8,
-            StreamHost.Put(5), StreamHost.Put(5, "app/b"), StreamHost.Put(7)));
+        watch.Receive(WatchStreamHost.Page(8,
+            WatchStreamHost.Put(5), WatchStreamHost.Put(5, "app/b"), WatchStreamHost.Put(7)));
 
         Assert.Equal(5, watch.AskedFrom);
         Assert.True(watch.Asked.Watch.Config.IsPrefix);
@@ -26,14 +26,14 @@ public sealed class StreamTests
     [Fact]
     public void A_watch_resumes_from_its_next_revision_after_a_reconnect()
     {
-        StreamHost watch = new();
-        watch.Receive(StreamHost.Page(8, StreamHost.Put(5)));
+        WatchStreamHost watch = new();
+        watch.Receive(WatchStreamHost.Page(8, WatchStreamHost.Put(5)));
 
         ClientFrame again = watch.Reconnect();
 
         Assert.Equal(8, again.Watch.Config.FromRevision);
         Assert.Equal(80, again.Watch.SeenIndex);
-        watch.Receive(StreamHost.Page(9, StreamHost.Put(8)));
+        watch.Receive(WatchStreamHost.Page(9, WatchStreamHost.Put(8)));
         Assert.Equal([5, 8], watch.Delivered);
     }
 
@@ -42,13 +42,13 @@ public sealed class StreamTests
     [InlineData(true)]
     public void Connecting_to_a_different_cluster_ends_the_watch_and_resets_the_highest_log_index_seen(bool isPaused)
     {
-        StreamHost watch = new();
+        WatchStreamHost watch = new();
         watch.Host.Disconnect();
         watch.Host.ClusterId = "first";
         watch.Reconnect();
-        watch.Receive(StreamHost.Page(8, StreamHost.Put(5)));
+        watch.Receive(WatchStreamHost.Page(8, WatchStreamHost.Put(5)));
         if (isPaused)
-            watch.Receive(StreamHost.Page(9, StreamHost.Put(8, bytes: 5 * 1024 * 1024)));
+            watch.Receive(WatchStreamHost.Page(9, WatchStreamHost.Put(8, bytes: 5 * 1024 * 1024)));
         Query read = new() { GetConfig = new GetConfig { Key = "app/a" } };
         watch.Host.Submit(new QueryOperation(read));
         Assert.NotEqual(0, read.SeenIndex);
@@ -69,9 +69,9 @@ public sealed class StreamTests
     [Fact]
     public void A_watch_without_a_start_revision_resumes_from_the_revision_that_the_cluster_assigned()
     {
-        StreamHost watch = new(from: 0);
+        WatchStreamHost watch = new(from: 0);
         Assert.Equal(0, watch.AskedFrom);
-        watch.Receive(StreamHost.Page(12));
+        watch.Receive(WatchStreamHost.Page(12));
 
         Assert.Equal(12, watch.Reconnect().Watch.Config.FromRevision);
         Assert.Empty(watch.Delivered);
@@ -80,13 +80,13 @@ public sealed class StreamTests
     [Fact]
     public void A_partially_received_revision_is_discarded_on_disconnect_and_requested_again()
     {
-        StreamHost watch = new();
-        watch.Receive(Half(6, StreamHost.Put(5), StreamHost.Put(6)));
+        WatchStreamHost watch = new();
+        watch.Receive(Half(6, WatchStreamHost.Put(5), WatchStreamHost.Put(6)));
         Assert.Equal([5], watch.Delivered);
 
         Assert.Equal(6, watch.Reconnect().Watch.Config.FromRevision);
-        watch.Receive(Half(6, StreamHost.Put(6)));
-        watch.Receive(StreamHost.Page(7, StreamHost.Put(6, "app/b")));
+        watch.Receive(Half(6, WatchStreamHost.Put(6)));
+        watch.Receive(WatchStreamHost.Page(7, WatchStreamHost.Put(6, "app/b")));
 
         Assert.Equal([5, 6], watch.Delivered);
         Assert.Equal(2, watch.Items[1].Events.Count);
@@ -95,8 +95,8 @@ public sealed class StreamTests
     [Fact]
     public void A_watch_skips_no_events_when_a_revision_is_split_across_batches()
     {
-        StreamHost watch = new();
-        watch.Receive(Half(7, StreamHost.Put(6)));
+        WatchStreamHost watch = new();
+        watch.Receive(Half(7, WatchStreamHost.Put(6)));
 
         Assert.Equal(6, watch.Reconnect().Watch.Config.FromRevision);
     }
@@ -104,10 +104,10 @@ public sealed class StreamTests
     [Fact]
     public void Revisions_that_were_already_delivered_are_not_delivered_again()
     {
-        StreamHost watch = new();
-        watch.Receive(StreamHost.Page(7, StreamHost.Put(5), StreamHost.Put(6)));
+        WatchStreamHost watch = new();
+        watch.Receive(WatchStreamHost.Page(7, WatchStreamHost.Put(5), WatchStreamHost.Put(6)));
 
-        watch.Receive(StreamHost.Page(8, StreamHost.Put(5), StreamHost.Put(6), StreamHost.Put(7)));
+        watch.Receive(WatchStreamHost.Page(8, WatchStreamHost.Put(5), WatchStreamHost.Put(6), WatchStreamHost.Put(7)));
 
         Assert.Equal([5, 6, 7], watch.Delivered);
     }
@@ -115,12 +115,12 @@ public sealed class StreamTests
     [Fact]
     public void Watch_events_from_a_previous_connection_or_request_are_ignored()
     {
-        StreamHost watch = new();
+        WatchStreamHost watch = new();
         (int link, long id) = (watch.Host.Link, watch.Asked.CorrelationId);
         watch.Reconnect();
 
-        watch.Receive(link, watch.Asked.CorrelationId, StreamHost.Page(9, StreamHost.Put(8)));
-        watch.Receive(watch.Host.Link, id, StreamHost.Page(9, StreamHost.Put(8)));
+        watch.Receive(link, watch.Asked.CorrelationId, WatchStreamHost.Page(9, WatchStreamHost.Put(8)));
+        watch.Receive(watch.Host.Link, id, WatchStreamHost.Page(9, WatchStreamHost.Put(8)));
 
         Assert.NotEqual(id, watch.Asked.CorrelationId);
         Assert.Empty(watch.Delivered);
@@ -129,8 +129,8 @@ public sealed class StreamTests
     [Fact]
     public void A_Goodbye_frame_moves_the_watch_to_the_next_server()
     {
-        StreamHost watch = new(endpoints: ["http://one", "http://two"]);
-        watch.Receive(StreamHost.Page(6, StreamHost.Put(5)));
+        WatchStreamHost watch = new(endpoints: ["http://one", "http://two"]);
+        watch.Receive(WatchStreamHost.Page(6, WatchStreamHost.Put(5)));
 
         watch.Host.Receive(new ServerFrame { Goodbye = new Goodbye { Reason = "stopping" } });
         watch.Host.Connect();
@@ -150,8 +150,8 @@ public sealed class StreamTests
     [InlineData(ErrorCode.QuotaExceeded)]
     public void After_a_transient_error_the_watch_waits_and_resumes_from_its_position(ErrorCode error)
     {
-        StreamHost watch = new();
-        watch.Receive(StreamHost.Page(6, StreamHost.Put(5)));
+        WatchStreamHost watch = new();
+        watch.Receive(WatchStreamHost.Page(6, WatchStreamHost.Put(5)));
 
         watch.Reject(error);
         Assert.Empty(watch.Host.Sent);
@@ -159,7 +159,7 @@ public sealed class StreamTests
 
         Assert.Equal(6, watch.TakeWatch().Watch.Config.FromRevision);
         Assert.Null(watch.End);
-        watch.Receive(StreamHost.Page(7, StreamHost.Put(6)));
+        watch.Receive(WatchStreamHost.Page(7, WatchStreamHost.Put(6)));
         Assert.Equal([5, 6], watch.Delivered);
     }
 
@@ -174,7 +174,7 @@ public sealed class StreamTests
     [InlineData(ErrorCode.Internal)]
     public void A_permanent_error_ends_the_watch_with_its_error_code(ErrorCode error)
     {
-        StreamHost watch = new();
+        WatchStreamHost watch = new();
 
         watch.Reject(error);
 
@@ -186,8 +186,8 @@ public sealed class StreamTests
     [Fact]
     public void A_resumed_watch_ends_if_its_quota_stays_exceeded()
     {
-        StreamHost watch = new();
-        watch.Receive(StreamHost.Page(6, StreamHost.Put(5)));
+        WatchStreamHost watch = new();
+        watch.Receive(WatchStreamHost.Page(6, WatchStreamHost.Put(5)));
 
         int tries = 1;
         for (watch.Reject(ErrorCode.QuotaExceeded); watch.End is null && tries < 100; tries++)
@@ -204,7 +204,7 @@ public sealed class StreamTests
     [Fact]
     public void A_watch_ends_if_the_server_does_not_support_watches()
     {
-        StreamHost watch = new();
+        WatchStreamHost watch = new();
 
         watch.Host.Receive(new ServerFrame
         {
@@ -218,7 +218,7 @@ public sealed class StreamTests
     [Fact]
     public void A_watch_waits_indefinitely_for_an_unavailable_cluster()
     {
-        StreamHost watch = new();
+        WatchStreamHost watch = new();
         watch.Host.Disconnect();
         watch.Host.PassTicking(TimeSpan.FromHours(1));
         int connects = watch.Host.Connects.Count;
@@ -233,7 +233,7 @@ public sealed class StreamTests
     [Fact]
     public void An_idle_watch_is_not_mistaken_for_a_dead_connection()
     {
-        StreamHost watch = new();
+        WatchStreamHost watch = new();
 
         watch.Host.PassTicking(TimeSpan.FromHours(1));
 
@@ -244,21 +244,21 @@ public sealed class StreamTests
     [Fact]
     public void A_canceled_watch_is_stopped_on_the_server_and_its_later_events_are_ignored()
     {
-        StreamHost watch = new();
+        WatchStreamHost watch = new();
 
         watch.Host.Cancel(watch.Stream);
 
         Assert.Equal(watch.Asked.CorrelationId, Assert.Single(watch.Host.Sent).CorrelationId);
         Assert.NotNull(watch.Host.Take().Abandon);
         Assert.IsType<CallResult.Cancelled>(watch.End);
-        watch.Receive(StreamHost.Page(6, StreamHost.Put(5)));
+        watch.Receive(WatchStreamHost.Page(6, WatchStreamHost.Put(5)));
         Assert.Empty(watch.Delivered);
     }
 
     [Fact]
     public void A_watch_canceled_while_disconnected_is_not_resent()
     {
-        StreamHost watch = new();
+        WatchStreamHost watch = new();
         watch.Host.Disconnect();
 
         watch.Host.Cancel(watch.Stream);
@@ -273,13 +273,13 @@ public sealed class StreamTests
     [Fact]
     public void Progress_is_reported_only_to_consumers_that_request_it()
     {
-        StreamHost quiet = new();
-        StreamHost reported = new(reportProgress: true);
-        foreach (StreamHost watch in new[] { quiet, reported })
+        WatchStreamHost quiet = new();
+        WatchStreamHost reported = new(reportProgress: true);
+        foreach (WatchStreamHost watch in new[] { quiet, reported })
         {
-            watch.Receive(StreamHost.Page(9));
-            watch.Receive(StreamHost.Page(9));
-            watch.Receive(StreamHost.Page(10, StreamHost.Put(9)));
+            watch.Receive(WatchStreamHost.Page(9));
+            watch.Receive(WatchStreamHost.Page(9));
+            watch.Receive(WatchStreamHost.Page(10, WatchStreamHost.Put(9)));
         }
 
         Assert.Equal([9], quiet.Delivered);
@@ -290,12 +290,12 @@ public sealed class StreamTests
     [Fact]
     public void Several_watches_share_a_connection_and_all_resume_after_a_reconnect()
     {
-        StreamHost watch = new();
+        WatchStreamHost watch = new();
         ElectionStream election = new("leader");
         object observer = watch.Host.Submit(election);
         long id = watch.Host.Take().CorrelationId;
         ElectionState state = new() { Token = 7, SessionId = 3, Value = "a" };
-        watch.Receive(StreamHost.Page(6, StreamHost.Put(5)));
+        watch.Receive(WatchStreamHost.Page(6, WatchStreamHost.Put(5)));
         watch.Receive(watch.Host.Link, id, new WatchPage { Election = state });
 
         watch.Host.Disconnect();
@@ -311,7 +311,7 @@ public sealed class StreamTests
     [Fact]
     public void A_session_watch_ignores_outdated_notifications_after_a_reconnect()
     {
-        MachineHost host = new() { ShowsObservers = true };
+        ClientMachineHost host = new() { ShowsObservers = true };
         host.Submit(new SessionStream(7));
         host.Connect();
         Report(host, host.Take(), 20);
@@ -325,7 +325,7 @@ public sealed class StreamTests
         Assert.Equal([20, 20], host.Arrived.Select(arrived => ((StreamItem.Session)arrived.Item).Notices.Notice));
     }
 
-    private static void Report(MachineHost host, ClientFrame asked, long notice) => host.Receive(new ServerFrame
+    private static void Report(ClientMachineHost host, ClientFrame asked, long notice) => host.Receive(new ServerFrame
     {
         CorrelationId = asked.CorrelationId,
         WatchPage = new WatchPage { Session = new SessionNotices { SessionId = 7, Notice = notice } },
@@ -333,7 +333,7 @@ public sealed class StreamTests
 
     private static WatchPage Half(long next, params ConfigEvent[] events)
     {
-        WatchPage page = StreamHost.Page(next, events);
+        WatchPage page = WatchStreamHost.Page(next, events);
         page.Continues = true;
         return page;
     }

@@ -26,9 +26,9 @@ public sealed class WatchClientTests
         ConfigEvent deletion = new()
         {
             Entry = new Coordinator.Contracts.ConfigEntry { Key = "app/b", ModifyRevision = 5 },
-            Previous = StreamHost.Put(4, "app/b").Entry,
+            Previous = WatchStreamHost.Put(4, "app/b").Entry,
         };
-        responses.TryWrite(Respond(frame, StreamHost.Page(6, StreamHost.Put(5), deletion)));
+        responses.TryWrite(Respond(frame, WatchStreamHost.Page(6, WatchStreamHost.Put(5), deletion)));
         Assert.True(await next.WaitAsync(WaitTimeout));
         Assert.Equal(5, watch.Current.Revision);
         Assert.Equal(
@@ -40,7 +40,7 @@ public sealed class WatchClientTests
         silo.Break();
         (frame, responses) = await NextAsync(asked);
         Assert.Equal(6, frame.Watch.Config.FromRevision);
-        responses.TryWrite(Respond(frame, StreamHost.Page(8, StreamHost.Put(7))));
+        responses.TryWrite(Respond(frame, WatchStreamHost.Page(8, WatchStreamHost.Put(7))));
         Assert.True(await next.WaitAsync(WaitTimeout));
         Assert.Equal(7, watch.Current.Revision);
     }
@@ -56,7 +56,7 @@ public sealed class WatchClientTests
         Task<bool> next = watch.MoveNextAsync().AsTask();
         (ClientFrame frame, ChannelWriter<ServerFrame> responses) = await NextAsync(asked);
 
-        responses.TryWrite(Respond(frame, StreamHost.Page(6, StreamHost.Put(5))));
+        responses.TryWrite(Respond(frame, WatchStreamHost.Page(6, WatchStreamHost.Put(5))));
         responses.TryWrite(Respond(frame, new WatchPage { Error = ErrorCode.Compacted, CompactedRevision = 40 }));
 
         Assert.True(await next.WaitAsync(WaitTimeout));
@@ -82,7 +82,7 @@ public sealed class WatchClientTests
 
         Task breaking = BreakOffAsync(client);
         (ClientFrame frame, ChannelWriter<ServerFrame> responses) = await NextAsync(asked);
-        responses.TryWrite(Respond(frame, StreamHost.Page(6, StreamHost.Put(5))));
+        responses.TryWrite(Respond(frame, WatchStreamHost.Page(6, WatchStreamHost.Put(5))));
         await breaking.WaitAsync(WaitTimeout);
         ClientFrame abandon = (await NextAsync(asked)).Frame;
         Assert.NotNull(abandon.Abandon);

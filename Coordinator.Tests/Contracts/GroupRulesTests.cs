@@ -5,7 +5,7 @@ namespace Coordinator.Tests.Contracts;
 public sealed class GroupRulesTests
 {
     private const int Groups = 4;
-    private static readonly string[] In = [.. Enumerable.Range(0, Groups).Select(group => GroupNames.In(group, Groups))];
+    private static readonly string[] In = [.. Enumerable.Range(0, Groups).Select(group => NamespacesByGroup.In(group, Groups))];
 
     [Fact]
     public void A_request_without_a_group_number_is_routed_by_its_resource_name()

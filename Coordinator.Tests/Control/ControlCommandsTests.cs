@@ -21,11 +21,11 @@ namespace Coordinator.Tests.Control;
 /// <summary>Tests the coordctl commands for settings files, operator tasks and shell integration.</summary>
 [Trait("Category", "Slow")]
 [LinuxOnly]
-public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<ServedGroup>, IDisposable
+public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>, IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("coordctl-").FullName;
 
-    private ControlProgram Program => new(group.Address);
+    private CoordctlRunner Program => new(group.Address);
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
@@ -36,7 +36,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         string env = FileOf(".env", "export Shop__Currency='CHF'\r\nName=Süd\r\n", new UTF8Encoding(encoderShouldEmitUTF8Identifier: true));
         string[] import = ["config", "import", json, env, "--prefix", "files/"];
 
-        ControlResult trial = await Program.AskAsync([.. import, "--dry-run"]);
+        CoordctlResult trial = await Program.AskAsync([.. import, "--dry-run"]);
         Assert.Equal(
             "+ files/Name = Süd\n+ files/Shop/Currency = CHF\n+ files/Shop/Sizes = [\"S\",\"M\"]\n3 to write, 0 to delete, 0 unchanged\n", trial.Output);
         Assert.Equal(0, await group.Client.Configuration.CountAsync("files/"));
@@ -60,7 +60,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         string last =
             FileOf("last.json", """{ "Shop": { "Currency": "CHF", "/api": "v1" }, "Sizes": ["L"], "Empty": ["x"], "None": { "a//b": 1 } }""", Encoding.UTF8);
 
-        ControlResult trial = await Program.AskAsync("config", "import", first, env, last, "--prefix", "joined/", "--dry-run");
+        CoordctlResult trial = await Program.AskAsync("config", "import", first, env, last, "--prefix", "joined/", "--dry-run");
 
         Assert.Equal(
             """
@@ -84,7 +84,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         string env = FileOf("sinks.env", "Sinks__0__Path=/x\nRABBITMQ_DEFAULT_PASS=hunter2\nBroker=amqp://shop:hunter2@rabbit\n", Encoding.UTF8);
         string consul = FileOf("consul.json", """[{ "key": "nodes/10.0.0.7:8080", "flags": 0, "value": "eyJ1cCI6MX0=" }]""", Encoding.UTF8);
 
-        ControlResult trial = await Program.AskAsync("config", "import", json, env, consul, "--prefix", "sinks/", "--dry-run");
+        CoordctlResult trial = await Program.AskAsync("config", "import", json, env, consul, "--prefix", "sinks/", "--dry-run");
 
         Assert.Equal(
             """
@@ -104,7 +104,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     {
         string good = FileOf("good.json", "{ \"a\": 1 }", Encoding.UTF8), bad = FileOf("bad.json", "{\n  \"a\": 1,\n  \"b\" 2\n}", Encoding.UTF8);
 
-        ControlResult rejected = await Program.AskAsync("config", "import", good, bad, "--prefix", "bad/");
+        CoordctlResult rejected = await Program.AskAsync("config", "import", good, bad, "--prefix", "bad/");
 
         Assert.Equal(2, rejected.Code);
         Assert.Contains("bad.json cannot be parsed.", rejected.Error, StringComparison.Ordinal);
@@ -119,7 +119,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         string good = FileOf("shop.json", """{ "Shop": { "Currency": "EUR" } }""", Encoding.UTF8),
             bad = FileOf("slip.env", "Shop____Theme=dark\n", Encoding.UTF8);
 
-        ControlResult rejected = await Program.AskAsync("config", "import", good, bad, "--prefix", "slip/");
+        CoordctlResult rejected = await Program.AskAsync("config", "import", good, bad, "--prefix", "slip/");
 
         Assert.Equal(2, rejected.Code);
         Assert.Contains("slip.env", rejected.Error, StringComparison.Ordinal);
@@ -137,7 +137,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         while ((await leader.Elections.DescribeAsync("standby/election"))!.Waiters.Count == 0)
             await Task.Delay(10);
 
-        ControlResult why = await Program.AskAsync("why", "standby/lock");
+        CoordctlResult why = await Program.AskAsync("why", "standby/lock");
 
         Assert.Contains("standby/lock (lock)", why.Output, StringComparison.Ordinal);
         Assert.DoesNotContain("standby/election", why.Output, StringComparison.Ordinal);
@@ -225,9 +225,9 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     {
         await using FakeSilo silo = await FakeSilo.StartAsync([new FakeCluster(0), new FakeCluster(1)]);
 
-        ControlResult result = await new ControlProgram(silo.Address).AskAsync("config", "diff", "shop", "1");
+        CoordctlResult result = await new CoordctlRunner(silo.Address).AskAsync("config", "diff", "shop", "1");
 
-        Assert.Equal(new ControlResult(1, "", ""), result);
+        Assert.Equal(new CoordctlResult(1, "", ""), result);
     }
 
     [Fact]
@@ -292,7 +292,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         File.WriteAllBytes(file, Encoding.Latin1.GetBytes("City=Zürich\n"));
         File.WriteAllBytes(value, Encoding.Latin1.GetBytes("Zürich"));
 
-        ControlResult rejected = await Program.AskAsync("config", "import", file, "--prefix", "old/");
+        CoordctlResult rejected = await Program.AskAsync("config", "import", file, "--prefix", "old/");
         Assert.Equal(2, rejected.Code);
         Assert.Contains("--encoding windows-1252", rejected.Error, StringComparison.Ordinal);
         Assert.Equal(0, await Program.RunHereAsync("config", "import", file, "--prefix", "old/", "--encoding", "windows-1252"));
@@ -315,7 +315,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal(0, await Program.RunHereAsync("config", "put", "whole/Line", "--file", line, "--text"));
         Assert.Equal("\"secret\"", (await group.Client.Configuration.GetAsync("whole/Line"))!.GetString());
 
-        ControlResult broken = await Program.AskAsync("config", "put", "whole/Shop", "{\"Max\":20");
+        CoordctlResult broken = await Program.AskAsync("config", "put", "whole/Shop", "{\"Max\":20");
         Assert.Equal(0, broken.Code);
         Assert.Contains("looks like JSON but is invalid", broken.Error, StringComparison.Ordinal);
     }
@@ -325,7 +325,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     {
         await group.Client.Configuration.PutAsync("exists/a", "1");
 
-        ControlResult empty = await Program.RunAsync("config", "export", "--prefix", "Exists");
+        CoordctlResult empty = await Program.RunAsync("config", "export", "--prefix", "Exists");
 
         Assert.Contains("Keys exist under \"exists/\"", empty.Error, StringComparison.Ordinal);
         Assert.Contains("Keys exist under \"exists/\"", (await Program.AskAsync("config", "ls", "Exists/")).Error, StringComparison.Ordinal);
@@ -344,7 +344,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     {
         await group.Client.Configuration.PutAsync("put/a", "1");
 
-        ControlResult rejected = await Program.AskAsync("config", "put", "put/a", "--timeout=5s");
+        CoordctlResult rejected = await Program.AskAsync("config", "put", "put/a", "--timeout=5s");
 
         Assert.Equal(2, rejected.Code);
         Assert.Contains("after --", rejected.Error, StringComparison.Ordinal);
@@ -360,7 +360,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     {
         using TcpListener unresponsive = new(IPAddress.Loopback, 0);
         unresponsive.Start();
-        ControlProgram asking = new($"http://{unresponsive.LocalEndpoint}");
+        CoordctlRunner asking = new($"http://{unresponsive.LocalEndpoint}");
         int code = -1;
         // Retry, because the four-second timeout is occasionally too short on a busy machine.
         for (int tries = 0; tries < 5 && code != 0; tries++)
@@ -375,8 +375,8 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         unresponsive.Start();
 
         Assert.Equal(
-            4, await new ControlProgram($"http://{unresponsive.LocalEndpoint}").RunHereAsync("lease", "acquire", "a", "--ttl", "5m", "--timeout", "3s"));
-        Assert.Equal(3, await new ControlProgram("http://127.0.0.1:1").RunHereAsync("lease", "acquire", "a", "--ttl", "5m", "--timeout", "1s"));
+            4, await new CoordctlRunner($"http://{unresponsive.LocalEndpoint}").RunHereAsync("lease", "acquire", "a", "--ttl", "5m", "--timeout", "3s"));
+        Assert.Equal(3, await new CoordctlRunner("http://127.0.0.1:1").RunHereAsync("lease", "acquire", "a", "--ttl", "5m", "--timeout", "1s"));
     }
 
     [Fact]
@@ -402,7 +402,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
             await configuration.PutAsync("times/a", "2");
         string at = then.ToString("yyyy-MM-dd HH:mm:ss.fff", CultureInfo.InvariantCulture) + " UTC";
 
-        ControlResult got = await Program.RunAsync("config", "get", "times/a", "--at", at);
+        CoordctlResult got = await Program.RunAsync("config", "get", "times/a", "--at", at);
         Assert.Equal(("1", 0), (got.Output.Trim(), got.Code));
         Assert.Contains($"--at is {then:yyyy-MM-dd HH:mm:ss} +00:00", got.Error, StringComparison.Ordinal);
         Assert.Contains(TimeText.Format(then), (await Program.RunAsync("config", "history", "times/a", "--at", at)).Output, StringComparison.Ordinal);
@@ -417,7 +417,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         await using LockHandle held = await group.Client.Locks.AcquireAsync("times/lock", new() { Label = "at night" });
         // Accept either date, because midnight may have passed while the lock was acquired.
         string[] days = [.. new[] { before, DateTimeOffset.Now }.Select(time => TimeText.Format(time)[..10])];
-        ControlResult past = await Program.RunAsync("held", "times/lock", "--since", at);
+        CoordctlResult past = await Program.RunAsync("held", "times/lock", "--since", at);
         Assert.Contains("at night", past.Output, StringComparison.Ordinal);
         Assert.Contains("still held", past.Output, StringComparison.Ordinal);
         Assert.Contains(days, day => past.Output.Contains(day, StringComparison.Ordinal));
@@ -439,7 +439,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         await configuration.DeleteAsync("history/a");
         await configuration.PutAsync("history/a", "3");
 
-        ControlResult history = await Program.AskAsync("config", "history", "history/a", "--json");
+        CoordctlResult history = await Program.AskAsync("config", "history", "history/a", "--json");
 
         Assert.Equal(["2", null, "3"], history.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line =>
             JsonDocument.Parse(line).RootElement.TryGetProperty("now", out JsonElement now) ? now.GetProperty("value").GetString() : null));
@@ -483,7 +483,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         ProgramOf(Path.Combine(path, "which-one"), "the one in PATH");
         foreach (string name in new[] { "which-one", "env", "setpriv", "true" })
             ProgramOf(Path.Combine(_folder, name), "the one that is here");
-        ControlProgram program = new(group.Address)
+        CoordctlRunner program = new(group.Address)
         {
             Folder = _folder,
             Variables = new Dictionary<string, string> { ["PATH"] = hasOthers ? $"{path}:{Environment.GetEnvironmentVariable("PATH")}" : path },
@@ -530,8 +530,8 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
             await Task.Delay(20);
         // Cron emails any output, so a skipped run must be silent.
         string[] passing = ["job", "run", "reports/nightly", "--schedule", schedule];
-        Assert.Equal(new ControlResult(0, "", ""), await Program.RunAsync([.. passing, "--", "false"]));
-        ControlResult reported = await Program.RunAsync([.. passing, "--verbose", "--", "false"]);
+        Assert.Equal(new CoordctlResult(0, "", ""), await Program.RunAsync([.. passing, "--", "false"]));
+        CoordctlResult reported = await Program.RunAsync([.. passing, "--verbose", "--", "false"]);
         Assert.Equal((0, ""), (reported.Code, reported.Output));
         Assert.Contains($"/{first.Id} has been running the job for", reported.Error, StringComparison.Ordinal);
 
@@ -580,12 +580,12 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Fact]
     public async Task A_lease_acquired_with_coordctl_stays_held_after_the_process_exits()
     {
-        ControlResult taken = await Program.AskAsync("lease", "acquire", "leases/a b", "--ttl", "5m", "--owner", "a test");
+        CoordctlResult taken = await Program.AskAsync("lease", "acquire", "leases/a b", "--ttl", "5m", "--owner", "a test");
 
         long token = long.Parse(taken.Output, System.Globalization.CultureInfo.InvariantCulture);
         Assert.Equal([token], (await group.Client.Leases.DescribeAsync("leases/a b"))!.Holders.Select(holder => holder.FencingToken));
         Assert.Equal(1, await Program.RunHereAsync("lease", "acquire", "leases/a b", "--ttl", "5m"));
-        ControlResult other = await Program.AskAsync("force-release", "leases/a b", "--reason", "a test", "--token", $"{token + 1}");
+        CoordctlResult other = await Program.AskAsync("force-release", "leases/a b", "--reason", "a test", "--token", $"{token + 1}");
         Assert.Equal((1, $"coordctl: leases/a b is not held with token {token + 1}.\n"), (other.Code, other.Error));
         Assert.Equal(0, await Program.RunHereAsync("lease", "release", "leases/a b", taken.Output.Trim()));
         Assert.Null(await group.Client.Leases.DescribeAsync("leases/a b"));
@@ -598,15 +598,15 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
             """{ "enabled": false, "roles": [{ "name": "Käufer", "grants": [{ "permissions": ["read"], "prefix": "" }] }], "bindings": [] }""", Encoding.UTF8);
         Assert.Equal(0, await Program.RunHereAsync("access", "put", policy));
 
-        ControlResult got = await Program.AskAsync("access", "get");
+        CoordctlResult got = await Program.AskAsync("access", "get");
         Assert.Contains("Käufer", got.Output, StringComparison.Ordinal);
         string read = FileOf("read.json", got.Output, Encoding.UTF8);
 
-        ControlResult put = await Program.AskAsync("access", "put", read, "--json");
+        CoordctlResult put = await Program.AskAsync("access", "put", read, "--json");
         Assert.Equal(0, put.Code);
         Assert.False(JsonDocument.Parse(put.Output).RootElement.GetProperty("enabled").GetBoolean());
         Assert.Contains("not enforced", put.Error, StringComparison.Ordinal);
-        ControlResult late = await Program.AskAsync("access", "put", read);
+        CoordctlResult late = await Program.AskAsync("access", "put", read);
         Assert.Equal(1, late.Code);
         Assert.Contains("ConditionFailed", late.Error, StringComparison.Ordinal);
     }
@@ -629,7 +629,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal(0, await Program.RunHereAsync("access", "put", policy));
         try
         {
-            ControlResult why = await Program.AskAsync("why", "rights/a");
+            CoordctlResult why = await Program.AskAsync("why", "rights/a");
 
             Assert.Equal(0, why.Code);
             Assert.Contains("rights/b (lock)", why.Output, StringComparison.Ordinal);
@@ -664,7 +664,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal(0, await Program.RunHereAsync("access", "put", policy));
         try
         {
-            ControlResult rejected = await Program.AskAsync("config", "import", file, "--prefix", folder);
+            CoordctlResult rejected = await Program.AskAsync("config", "import", file, "--prefix", folder);
 
             Assert.Equal(1, rejected.Code);
             Assert.Contains($"\"{folder}/Other\" was rejected", rejected.Error, StringComparison.Ordinal);
@@ -706,11 +706,11 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         };
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(leaderless);
 
-        using CancellationTokenSource timeout = new(ServedGroup.WaitTimeout);
-        ControlResult rejected;
+        using CancellationTokenSource timeout = new(InProcessGroupFixture.WaitTimeout);
+        CoordctlResult rejected;
         // On a busy machine, the response may not arrive within one second.
         do
-            rejected = await new ControlProgram(silo.Address.ToString()).AskAsync([.. words, "--timeout", "1s"]);
+            rejected = await new CoordctlRunner(silo.Address.ToString()).AskAsync([.. words, "--timeout", "1s"]);
         while (!rejected.Error.Contains("NoQuorum", StringComparison.Ordinal) && !timeout.IsCancellationRequested);
 
         Assert.Equal(3, rejected.Code);
@@ -724,11 +724,11 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         TaskCompletionSource<Coordinator.Contracts.QueryAnswer> response = new();
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(new HttpMemoryGateway { Querying = _ => response.Task });
 
-        using CancellationTokenSource timeout = new(ServedGroup.WaitTimeout);
-        ControlResult timedOut;
+        using CancellationTokenSource timeout = new(InProcessGroupFixture.WaitTimeout);
+        CoordctlResult timedOut;
         // On a busy machine, the client may not connect within one second.
         do
-            timedOut = await new ControlProgram(silo.Address.ToString()).AskAsync("config", "get", "a", "--timeout", "1s");
+            timedOut = await new CoordctlRunner(silo.Address.ToString()).AskAsync("config", "get", "a", "--timeout", "1s");
         while (timedOut.Error.Contains("--endpoint", StringComparison.Ordinal) && !timeout.IsCancellationRequested);
         response.SetResult(new());
 
@@ -739,7 +739,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Fact]
     public async Task Ending_the_grace_period_of_a_restored_cluster_requires_acknowledging_the_risk()
     {
-        ControlResult rejected = await Program.AskAsync("end-hold-back");
+        CoordctlResult rejected = await Program.AskAsync("end-hold-back");
         Assert.Equal(2, rejected.Code);
         Assert.Contains("may still be running", rejected.Error, StringComparison.Ordinal);
         Assert.Equal("Group 0 is granting locks.\n", (await Program.AskAsync("end-hold-back", "--former-holders-stopped")).Output);
@@ -748,7 +748,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Fact]
     public async Task An_access_token_can_be_created_listed_and_revoked()
     {
-        ControlResult made = await Program.AskAsync("token", "create", "shop-api", "--member-of", "services", "--expires", "30d");
+        CoordctlResult made = await Program.AskAsync("token", "create", "shop-api", "--member-of", "services", "--expires", "30d");
         Assert.Matches(@"^\S{20,}\n$", made.Output);
 
         string listed = (await Program.AskAsync("token", "ls", "--json")).Output;
@@ -766,13 +766,13 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     public async Task A_running_command_survives_token_revocation_only_if_its_token_file_has_a_new_token(bool isReplaced)
     {
         const string Operator = "crd_operator-of-this-test";
-        await using StateGateway state = new();
+        await using StateMachineGateway state = new();
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(
             [state], options => (options.RequireAuthentication, options.OperatorToken) = (true, Operator),
-            new HurriedTime(only: Coordinator.Server.Access.Caller.PollInterval));
+            new AcceleratedTimeProvider(only: Coordinator.Server.Access.Caller.PollInterval));
         (string id, string token) = await MakeTokenAsync();
         string file = FileOf("batch.token", token, new UTF8Encoding(false)), begun = Path.Combine(_folder, "begun"), end = Path.Combine(_folder, "end");
-        using Process held = new ControlProgram(silo.Address.ToString()).Start(
+        using Process held = new CoordctlRunner(silo.Address.ToString()).Start(
             "lock", "nightly", "--ttl", "5s", "--token-file", file, "--", "sh", "-c", $"touch {begun}; while [ ! -e {end} ]; do sleep 0.1; done");
         while (!File.Exists(begun) && !held.HasExited)
             await Task.Delay(20);
@@ -857,7 +857,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     public async Task A_piped_table_is_plain_text_even_in_a_CI_build(string name, string value)
     {
         await group.Client.Configuration.PutAsync("plain/a", "1");
-        ControlProgram building = new(group.Address) { Variables = new Dictionary<string, string> { [name] = value } };
+        CoordctlRunner building = new(group.Address) { Variables = new Dictionary<string, string> { [name] = value } };
 
         string table = (await building.RunAsync("config", "ls", "plain/")).Output;
 
@@ -870,8 +870,8 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     {
         string file = Path.Combine(_folder, "a.snapshot"), certificates = Path.Combine(_folder, "certificates");
 
-        ControlResult saved = await Program.AskAsync("snapshot", "save", file, "--json");
-        ControlResult made = await Program.AskAsync("certificates", certificates, "--json");
+        CoordctlResult saved = await Program.AskAsync("snapshot", "save", file, "--json");
+        CoordctlResult made = await Program.AskAsync("certificates", certificates, "--json");
 
         JsonElement snapshot = JsonDocument.Parse(saved.Output).RootElement;
         Assert.Equal((file, 0), (snapshot.GetProperty("file").GetString(), snapshot.GetProperty("group").GetInt32()));
@@ -883,14 +883,14 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     public async Task Snapshot_save_exits_with_the_unreachable_code_and_writes_no_file_if_no_server_responds()
     {
         string file = Path.Combine(_folder, "none.snapshot");
-        Assert.Equal(3, await new ControlProgram("http://127.0.0.1:1").RunHereAsync("snapshot", "save", file, "--endpoint", "http://127.0.0.1:2"));
+        Assert.Equal(3, await new CoordctlRunner("http://127.0.0.1:1").RunHereAsync("snapshot", "save", file, "--endpoint", "http://127.0.0.1:2"));
         Assert.False(File.Exists(file));
     }
 
     [Fact]
     public async Task A_usage_error_prints_one_line_that_points_to_the_help()
     {
-        ControlResult rejected = await Program.AskAsync("config", "import", "a.json");
+        CoordctlResult rejected = await Program.AskAsync("config", "import", "a.json");
 
         Assert.Equal(2, rejected.Code);
         Assert.Equal("coordctl: Option '--prefix' is required. Run \"coordctl config import --help\" for usage.\n", rejected.Error);
@@ -902,11 +902,11 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     public async Task Status_accepts_a_wildcard_listen_address_as_the_URL()
     {
         string listen = $"http://*:{new Uri(group.Address).Port}";
-        using CancellationTokenSource timeout = new(ServedGroup.WaitTimeout);
-        ControlResult status;
+        using CancellationTokenSource timeout = new(InProcessGroupFixture.WaitTimeout);
+        CoordctlResult status;
         // Exit code 1 means that the server responded but the group has no leader at the moment.
         do
-            status = await new ControlProgram("http://127.0.0.1:1").RunAsync("status", "--url", listen);
+            status = await new CoordctlRunner("http://127.0.0.1:1").RunAsync("status", "--url", listen);
         while (status.Code == 1 && !timeout.IsCancellationRequested);
 
         Assert.Equal(0, status.Code);

@@ -21,7 +21,7 @@ public sealed class ImportWarningsTests : IDisposable
             options => (options.SecretPrefixes, options.SecretKeys) = (["vault/"], [new byte[32]]));
         await File.WriteAllTextAsync(_file, Secret);
 
-        ControlResult result = await new ControlProgram(server.Address).AskAsync("config", "import", _file, "--prefix", prefix, "--timeout", "60s");
+        CoordctlResult result = await new CoordctlRunner(server.Address).AskAsync("config", "import", _file, "--prefix", prefix, "--timeout", "60s");
 
         Assert.Equal((0, warns), (result.Code, result.Error.Contains("unencrypted", StringComparison.Ordinal)));
         Assert.Equal([new Setting("A", "text"), new Setting("Db:Url", "new")], await server.Operator.ExportAsync(prefix));

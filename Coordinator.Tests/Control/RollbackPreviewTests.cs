@@ -4,25 +4,25 @@ using Coordinator.Tests.Integrations;
 
 namespace Coordinator.Tests.Control;
 
-public sealed class RollbackPreviewTests(ServedGroup group) : IClassFixture<ServedGroup>
+public sealed class RollbackPreviewTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>
 {
     private CoordinatorConfiguration Stored => group.Client.Configuration;
 
     [Fact]
     public async Task Rollback_lists_its_changes_with_secrets_masked_and_a_dry_run_applies_none()
     {
-        ControlProgram program = new(group.Address);
+        CoordctlRunner program = new(group.Address);
         string then = $"{(await Stored.PutAsync("list/password", "old-secret")).Revision}";
         await Stored.PutAsync("list/password", "new-secret");
         await Stored.PutAsync("list/added", "1");
 
-        ControlResult dry = await program.AskAsync("config", "rollback", "list/", then, "--dry-run");
+        CoordctlResult dry = await program.AskAsync("config", "rollback", "list/", then, "--dry-run");
         Assert.Equal(0, dry.Code);
         Assert.All(["- list/added = 1", "+ list/password = ", "1 to write, 1 to delete"], line => Assert.Contains(line, dry.Output, StringComparison.Ordinal));
         Assert.DoesNotContain("-secret", dry.Output, StringComparison.Ordinal);
         Assert.NotNull(await Stored.GetAsync("list/added"));
 
-        ControlResult applied = await program.AskAsync("config", "rollback", "list/", then, "--yes");
+        CoordctlResult applied = await program.AskAsync("config", "rollback", "list/", then, "--yes");
         Assert.Equal((0, dry.Output), (applied.Code, applied.Error));
         Assert.DoesNotContain("list/", applied.Output, StringComparison.Ordinal);
         Assert.Null(await Stored.GetAsync("list/added"));
@@ -39,7 +39,7 @@ public sealed class RollbackPreviewTests(ServedGroup group) : IClassFixture<Serv
         string then = $"{(await Stored.PutAsync($"{folder}/kept", "1")).Revision}";
         await Stored.PutAsync($"{folder}/added", "1");
         // The script command runs coordctl on a pseudoterminal.
-        ControlProgram program = new(group.Address) { Launcher = ["sh", "-c", "TERM=dumb exec script -qec \"dotnet '$0' $*\" /dev/null"] };
+        CoordctlRunner program = new(group.Address) { Launcher = ["sh", "-c", "TERM=dumb exec script -qec \"dotnet '$0' $*\" /dev/null"] };
         using Process running = program.Start("config", "rollback", $"{folder}/", then);
         using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(1));
         while (await running.StandardOutput.ReadLineAsync(timeout.Token) is { } line && !line.Contains("1 to delete", StringComparison.Ordinal))

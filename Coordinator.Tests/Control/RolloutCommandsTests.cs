@@ -5,11 +5,11 @@ namespace Coordinator.Tests.Control;
 
 /// <summary>Tests the coordctl commands for settings rollouts.</summary>
 [Trait("Category", "Long")]
-public sealed class RolloutCommandsTests(ServedGroup group) : IClassFixture<ServedGroup>, IDisposable
+public sealed class RolloutCommandsTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>, IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("coordctl-").FullName;
 
-    private ControlProgram Program => new(group.Address);
+    private CoordctlRunner Program => new(group.Address);
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
@@ -19,11 +19,11 @@ public sealed class RolloutCommandsTests(ServedGroup group) : IClassFixture<Serv
         await group.Client.Configuration.PutAsync("shell/Shop/Items", "5");
         await using ShopApplication canary = await ShopApplication.StartAsync("shell", group.Address, "canary", max: 10);
 
-        ControlResult rejected = await RunAsync("config", "release", "shell/", "--file", FileOf("11"));
+        CoordctlResult rejected = await RunAsync("config", "release", "shell/", "--file", FileOf("11"));
         Assert.Equal((1, ""), (rejected.Code, rejected.Output));
         Assert.Contains($"{canary.Name}: ShopOptions: At most 10 items.", rejected.Error, StringComparison.Ordinal);
 
-        ControlResult released = await RunAsync("config", "rollout", "shell/", "--file", FileOf("6"), "--canary", "canary");
+        CoordctlResult released = await RunAsync("config", "rollout", "shell/", "--file", FileOf("6"), "--canary", "canary");
         Assert.StartsWith("1 setting was changed for instances with the label canary (release ", released.Output, StringComparison.Ordinal);
         Assert.EndsWith($"Checked by 1 instance ({canary.Name}).\n", released.Output, StringComparison.Ordinal);
         Assert.Equal("5", (await group.Client.Configuration.GetAsync("shell/Shop/Items"))!.GetString());
@@ -33,7 +33,7 @@ public sealed class RolloutCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal("6", (await group.Client.Configuration.GetAsync("shell/Shop/Items"))!.GetString());
         Assert.Equal("Nothing was changed. The settings already have these values.\n",
             (await RunAsync("config", "release", "shell/", "--file", FileOf("6"))).Output);
-        using CancellationTokenSource timeout = new(ServedGroup.WaitTimeout);
+        using CancellationTokenSource timeout = new(InProcessGroupFixture.WaitTimeout);
         string instances;
         // Retry, because after a leader change the new leader learns about an application instance only from the
         // instance's next report.
@@ -51,14 +51,14 @@ public sealed class RolloutCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal("5", (await group.Client.Configuration.GetAsync("shell/Shop/Items"))!.GetString());
         Assert.StartsWith("Nothing was changed", (await RunAsync("config", "drop", "shell/")).Output, StringComparison.Ordinal);
 
-        ControlResult mistyped = await RunAsync("config", "release", "shell/", "--file", FileOf("7"), "--first", "canry");
+        CoordctlResult mistyped = await RunAsync("config", "release", "shell/", "--file", FileOf("7"), "--first", "canry");
         Assert.Equal((0, ""), (mistyped.Code, released.Error));
         Assert.Contains("has the label canry, so the rollout has no effect until one starts. Labels in use: canary.", mistyped.Error, StringComparison.Ordinal);
         Assert.Equal(1, await Program.RunHereAsync("config", "drop", "none/"));
     }
 
     /// <summary>Runs coordctl with a timeout that is long enough for a busy machine.</summary>
-    private Task<ControlResult> RunAsync(params string[] words) => Program.RunAsync([.. words, "--timeout", "60s"]);
+    private Task<CoordctlResult> RunAsync(params string[] words) => Program.RunAsync([.. words, "--timeout", "60s"]);
 
     private string FileOf(string items)
     {

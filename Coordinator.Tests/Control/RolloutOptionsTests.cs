@@ -30,7 +30,7 @@ public sealed class RolloutOptionsTests : IAsyncLifetime
     public async Task A_rollout_can_delete_settings_and_a_dry_run_only_shows_the_changes()
     {
         string[] release = ["release", "app/", "--unchecked", "--delete", "--file", FileOf("""{"Shop":{"Items":6},"Mail":{"Host":"smtp"}}""")];
-        ControlResult shown = await RunAsync([.. release, "--dry-run"]);
+        CoordctlResult shown = await RunAsync([.. release, "--dry-run"]);
         Assert.EndsWith("1 to write, 1 to delete, 1 unchanged\n", shown.Output, StringComparison.Ordinal);
         Assert.Equal("smtp 5 old", await ValuesAsync());
         Assert.Null(await Stored.FindRolloutAsync("app/"));
@@ -50,7 +50,7 @@ public sealed class RolloutOptionsTests : IAsyncLifetime
             .AddInMemoryCollection([new("Coordinator:Endpoints", _server.Address), new("Coordinator:ClientName", "tool")])
             .AddCoordinator("app/", options => options.StartTimeout = TimeSpan.FromMinutes(1)).Build());
 
-        ControlResult result = await RunAsync("release", "app/", "--unset", "Mail", "--dry-run", "--json");
+        CoordctlResult result = await RunAsync("release", "app/", "--unset", "Mail", "--dry-run", "--json");
 
         using JsonDocument json = JsonDocument.Parse(result.Output);
         Assert.Equal("app/Mail/Host", json.RootElement.GetProperty("deleted")[0].GetString());
@@ -65,7 +65,7 @@ public sealed class RolloutOptionsTests : IAsyncLifetime
     {
         await Stored.PutAsync("app/Limits", """{"Daily":1}""", new PutOptions { ContentType = "application/json" });
 
-        ControlResult result = await RunAsync("release", "app/", "--unchecked", "--file", FileOf(file), option);
+        CoordctlResult result = await RunAsync("release", "app/", "--unchecked", "--file", FileOf(file), option);
 
         Assert.Equal(2, result.Code);
         Assert.Contains(cause, result.Error, StringComparison.Ordinal);
@@ -75,7 +75,7 @@ public sealed class RolloutOptionsTests : IAsyncLifetime
     [Fact]
     public async Task The_wait_for_canaries_can_time_out()
     {
-        ControlResult result = await RunAsync("release", "app/", "--unchecked", "--unset", "Mail", "--first", "canary", "--wait-timeout", "200ms");
+        CoordctlResult result = await RunAsync("release", "app/", "--unchecked", "--unset", "Mail", "--first", "canary", "--wait-timeout", "200ms");
 
         Assert.Equal(124, result.Code);
         Assert.Contains("The rollout is still active.", result.Error, StringComparison.Ordinal);
@@ -89,7 +89,7 @@ public sealed class RolloutOptionsTests : IAsyncLifetime
     {
         await Stored.ReleaseAsync("app/", [new("Shop:Items", "13")], "canary", RolloutServer.Unchecked);
 
-        ControlResult result = await RunAsync("release", prefix, "--unchecked", "--file", FileOf(file));
+        CoordctlResult result = await RunAsync("release", prefix, "--unchecked", "--file", FileOf(file));
 
         Assert.Equal((1, ""), (result.Code, result.Output));
         Assert.Contains("coordctl config drop app/", result.Error, StringComparison.Ordinal);
@@ -108,7 +108,7 @@ public sealed class RolloutOptionsTests : IAsyncLifetime
 
         foreach (string[] write in writes)
         {
-            ControlResult result = await RunAsync(write);
+            CoordctlResult result = await RunAsync(write);
             Assert.Equal(0, result.Code);
             Assert.Contains("instances with the label canary still use release", result.Error, StringComparison.Ordinal);
         }
@@ -117,7 +117,7 @@ public sealed class RolloutOptionsTests : IAsyncLifetime
 
     private async Task<string> ValuesAsync() => string.Join(' ', (await Stored.SnapshotAsync("app/")).Entries.Select(entry => entry.GetString()));
 
-    private Task<ControlResult> RunAsync(params string[] words) => new ControlProgram(_server.Address).AskAsync(["config", .. words, "--timeout", "60s"]);
+    private Task<CoordctlResult> RunAsync(params string[] words) => new CoordctlRunner(_server.Address).AskAsync(["config", .. words, "--timeout", "60s"]);
 
     private string FileOf(string json)
     {

@@ -11,7 +11,7 @@ public sealed class UndoCommandsTests : IAsyncLifetime
 {
     private HttpTestSilo _silo = null!;
 
-    private StateGateway Group { get; } = new(new() { HistoryRevisions = 2 }) { Instances = new() };
+    private StateMachineGateway Group { get; } = new(new() { HistoryRevisions = 2 }) { Instances = new() };
 
     private CoordinatorClient Client { get; set; } = null!;
 
@@ -82,7 +82,7 @@ public sealed class UndoCommandsTests : IAsyncLifetime
 
     private async Task<string> RunAsync(int code, params string[] words)
     {
-        ControlResult result = await new ControlProgram(Address).AskAsync([.. words, "--timeout", "1m"]);
+        CoordctlResult result = await new CoordctlRunner(Address).AskAsync([.. words, "--timeout", "1m"]);
         Assert.True(result.Code == code, result.ToString());
         return result.Output + result.Error;
     }

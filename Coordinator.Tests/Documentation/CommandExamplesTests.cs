@@ -8,7 +8,7 @@ using Coordinator.Tests.Integrations;
 namespace Coordinator.Tests.Documentation;
 
 /// <summary>Parses every coordctl command in the documentation, and runs the self-contained ones.</summary>
-public sealed partial class CommandExamplesTests(ServedGroup group) : IClassFixture<ServedGroup>
+public sealed partial class CommandExamplesTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>
 {
     private static readonly Page[] Pages = [.. Page.Paths.Select(path => new Page(path))];
 
@@ -43,11 +43,11 @@ public sealed partial class CommandExamplesTests(ServedGroup group) : IClassFixt
     {
         string[] commands = [.. Scripts.Where(command => SelfContained().IsMatch(command) && !NeedsMore().IsMatch(command))];
         Assert.InRange(commands.Length, 5, 1000);
-        ControlProgram program = new(group.Address);
+        CoordctlRunner program = new(group.Address);
 
         foreach (string command in commands)
         {
-            ControlResult result = await program.AskAsync(WordsOf(command));
+            CoordctlResult result = await program.AskAsync(WordsOf(command));
             // The keys, locks and jobs that an example names might not exist on this server.
             Assert.True(result.Code is ExitCode.Done or ExitCode.No, $"coordctl {command} exited with code {result.Code}: {result.Error}");
         }

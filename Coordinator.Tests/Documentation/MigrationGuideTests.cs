@@ -7,7 +7,7 @@ using Coordinator.Tests.Raft;
 namespace Coordinator.Tests.Documentation;
 
 /// <summary>Checks that the examples in docs/guides/migrating.md behave as the page describes.</summary>
-public sealed partial class MigrationGuideTests(ServedGroup group) : IClassFixture<ServedGroup>
+public sealed partial class MigrationGuideTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>
 {
     [Fact]
     public async Task All_calls_and_commands_on_the_page_succeed()
@@ -21,7 +21,7 @@ public sealed partial class MigrationGuideTests(ServedGroup group) : IClassFixtu
         Assert.Null(await group.Client.Locks.TryAcquireAsync("jobs/nightly"));
         string[] commands = [.. Command().Matches(ProjectFiles.Read("docs/guides/migrating.md")).Select(match => match.Groups[1].Value)];
         Assert.InRange(commands.Length, 10, 50);
-        ControlProgram program = new(group.Address);
+        CoordctlRunner program = new(group.Address);
         foreach (string command in commands)
         {
             string[] words = [.. Word().Matches(command).Select(match => match.Value.Trim('"')).Select(word => word switch

@@ -20,12 +20,12 @@ public sealed class AutomaticOrleansTlsTests
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
     private static readonly IPAddress Address = FactWithNetworkAttribute.Address;
-    private static readonly SiloStart SharedPostgres = new() { SharesPostgres = true };
+    private static readonly SiloStartOptions SharedPostgres = new() { SharesPostgres = true };
 
     [FactWithNetwork]
     public async Task A_new_cluster_starts_and_admits_only_its_own_servers_and_local_clients()
     {
-        using SiloHome home = new(), secondHome = new();
+        using TestSiloFolder home = new(), secondHome = new();
         await using SiloProcess first = SiloProcess.Start(home, SharedPostgres, "--Coordinator:Orleans:Endpoint", Address.ToString());
         await first.ReadyAsync();
         int[] ports = [.. File.ReadAllText(Path.Combine(home.DataFolder, "orleans.ports")).Split(' ').Select(port => int.Parse(port, null))];

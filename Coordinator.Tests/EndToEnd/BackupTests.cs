@@ -19,7 +19,7 @@ public sealed class BackupTests
     [Fact]
     public async Task A_snapshot_saved_from_one_server_can_be_restored_on_a_new_server()
     {
-        using SiloHome before = new();
+        using TestSiloFolder before = new();
         string file = Path.Combine(before.Folder, "group.snapshot");
         await using (SiloProcess silo = SiloProcess.Start(before))
         {
@@ -35,7 +35,7 @@ public sealed class BackupTests
         }
         Assert.Contains(": valid", await RunAsync(ExitCode.Stopped, "snapshot", "show", file), StringComparison.Ordinal);
 
-        using SiloHome after = new();
+        using TestSiloFolder after = new();
         await using SiloProcess restored = SiloProcess.Start(after, "--restore", file, "--hold-back", "1s");
         await restored.ReadyAsync();
         Assert.Equal("blue", await Http.GetStringAsync(new Uri(after.Address, "/v1/config/app/colour")));
@@ -50,9 +50,9 @@ public sealed class BackupTests
     [Fact]
     public async Task All_groups_can_be_saved_restored_and_rebuilt_together()
     {
-        using SiloHome before = new();
+        using TestSiloFolder before = new();
         string folder = Path.Combine(before.Folder, "all");
-        string[] keys = [.. Enumerable.Range(0, 2).Select(group => GroupNames.In(group, 2) + "/colour")];
+        string[] keys = [.. Enumerable.Range(0, 2).Select(group => NamespacesByGroup.In(group, 2) + "/colour")];
         await using (SiloProcess silo = SiloProcess.Start(before, "--Coordinator:Groups=2"))
         {
             await silo.ReadyAsync();
@@ -68,7 +68,7 @@ public sealed class BackupTests
         }
         Assert.Equal(2, (await RunAsync(ExitCode.Stopped, "snapshot", "show", folder)).Split(": valid").Length - 1);
 
-        using SiloHome after = new();
+        using TestSiloFolder after = new();
         await using (SiloProcess fewer = SiloProcess.Start(after, "--restore", folder))
         {
             Assert.Equal((int)ExitCode.BadSnapshot, await fewer.ExitAsync());
@@ -97,7 +97,7 @@ public sealed class BackupTests
     [Fact]
     public async Task A_corrupt_snapshot_file_is_rejected_with_the_reason_and_creates_no_group()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         string file = Path.Combine(home.Folder, "group.snapshot");
         await File.WriteAllTextAsync(file, new string('x', 500));
         Assert.Contains("signature of a snapshot file", await RunAsync(ExitCode.BadSnapshot, "snapshot", "show", file), StringComparison.Ordinal);
@@ -111,7 +111,7 @@ public sealed class BackupTests
     [Fact]
     public async Task A_stopped_server_that_lost_two_of_its_peers_is_rebuilt_from_its_data_directory()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         await using (SiloProcess silo = SiloProcess.Start(home))
         {
             await silo.ReadyAsync();
@@ -129,7 +129,7 @@ public sealed class BackupTests
         Assert.Contains("1 of 3 voters remain", plan, StringComparison.Ordinal);
         Assert.Contains("unknown: any later entries on peers", plan, StringComparison.Ordinal);
         string cluster = plan.Split(' ', ',')[1];
-        ControlResult reported = await new ControlProgram("").RunAsync("recover", "plan", "--data", home.DataFolder, "--json");
+        CoordctlResult reported = await new CoordctlRunner("").RunAsync("recover", "plan", "--data", home.DataFolder, "--json");
         JsonElement json = JsonDocument.Parse(reported.Output).RootElement;
         Assert.Equal(
             (cluster, false, "[2,3]", 1),
@@ -142,7 +142,7 @@ public sealed class BackupTests
         Assert.Contains($"cluster        {cluster}", await RunAsync(ExitCode.Stopped, "snapshot", "show", file), StringComparison.Ordinal);
 
         File.Delete(file);
-        reported = await new ControlProgram("").RunAsync("recover", "rebuild", file, "--data", home.DataFolder, "--yes", cluster, "--json");
+        reported = await new CoordctlRunner("").RunAsync("recover", "rebuild", file, "--data", home.DataFolder, "--yes", cluster, "--json");
         Assert.Equal(file, JsonDocument.Parse(reported.Output).RootElement.GetProperty("file").GetString());
     }
 
@@ -164,7 +164,7 @@ public sealed class BackupTests
     [InlineData("recover", "rebuild", "file", "--all", "--data", "a", "--data")]
     public async Task Coordctl_rejects_a_repeated_recover_option_without_a_value(params string[] words)
     {
-        ControlResult result = await new ControlProgram("").RunAsync(words);
+        CoordctlResult result = await new CoordctlRunner("").RunAsync(words);
 
         Assert.Equal(2, result.Code);
         Assert.Contains("--data requires a value", result.Error, StringComparison.Ordinal);
@@ -172,7 +172,7 @@ public sealed class BackupTests
 
     // Deletes two of the three peers from the database, as a lost disk would. The server is stopped, so this method
     // starts its private PostgreSQL temporarily.
-    private static async Task LosePeersAsync(SiloHome home)
+    private static async Task LosePeersAsync(TestSiloFolder home)
     {
         using PrivatePostgres postgres = PrivateServer.Of(home);
         try

@@ -20,7 +20,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
     [Fact]
     public async Task The_session_of_a_dead_client_expires_and_its_lock_goes_to_the_next_waiter()
     {
-        SiloHome home = running.Home;
+        TestSiloFolder home = running.Home;
         HttpResponseMessage granted;
         do
         {
@@ -42,7 +42,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
     [Fact]
     public async Task A_caller_that_disconnects_while_waiting_is_removed_from_the_queue()
     {
-        SiloHome home = running.Home;
+        TestSiloFolder home = running.Home;
         await using CoordinatorClient holder = ClientOf(home);
         await using LockHandle handle = await holder.Locks.AcquireAsync("line", TimeSpan.FromSeconds(5));
         string session = (await PostJsonAsync(home, "/v1/sessions", new { ttlSeconds = 60 }))["sessionId"]!.GetValue<string>();
@@ -61,7 +61,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
     [Fact]
     public async Task Killing_the_database_under_load_loses_no_acknowledged_write_and_the_peers_recover()
     {
-        SiloHome home = running.Home;
+        TestSiloFolder home = running.Home;
         await using CoordinatorClient client = ClientOf(home);
         for (int round = 1; round <= 3; round++)
         {
@@ -88,7 +88,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
     [Fact]
     public async Task Terminating_PostgreSQL_backends_under_load_loses_no_acknowledged_write()
     {
-        SiloHome home = running.Home;
+        TestSiloFolder home = running.Home;
         await using CoordinatorClient client = ClientOf(home);
         using var stopping = new CancellationTokenSource();
         Task<int> writing = WriteUntilAsync(client, "terminated", stopping.Token);
@@ -111,7 +111,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
     [Fact]
     public async Task Pausing_PostgreSQL_backends_beyond_the_watchdog_timeout_delays_requests_but_loses_no_write()
     {
-        SiloHome home = running.Home;
+        TestSiloFolder home = running.Home;
         await using CoordinatorClient client = ClientOf(home);
         using var stopping = new CancellationTokenSource();
         Task<int> writing = WriteUntilAsync(client, "still", stopping.Token);
@@ -148,7 +148,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
         Assert.InRange(int.Parse(entry.GetString()), acknowledged, acknowledged + 1);
     }
 
-    private static async Task<int[]> BackendsAsync(SiloHome home)
+    private static async Task<int[]> BackendsAsync(TestSiloFolder home)
     {
         await using Npgsql.NpgsqlConnection admin = await home.ConnectAsync();
         await using var list = new Npgsql.NpgsqlCommand(
@@ -157,7 +157,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
         return (int[])(await list.ExecuteScalarAsync())!;
     }
 
-    private static CoordinatorClient ClientOf(SiloHome home) => new(new CoordinatorClientOptions
+    private static CoordinatorClient ClientOf(TestSiloFolder home) => new(new CoordinatorClientOptions
     {
         Endpoints = [home.Address.ToString()],
         SessionTtl = TimeSpan.FromMinutes(2),
@@ -176,14 +176,14 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
         return value;
     }
 
-    private static async Task<JsonNode> GetJsonAsync(SiloHome home, string path)
+    private static async Task<JsonNode> GetJsonAsync(TestSiloFolder home, string path)
     {
         using HttpResponseMessage response = await Http.GetAsync(new Uri(home.Address, path));
         return (await response.Content.ReadFromJsonAsync<JsonNode>())!;
     }
 
     private static async Task<JsonNode> PostJsonAsync(
-        SiloHome home, string path, object body, CancellationToken cancellationToken = default)
+        TestSiloFolder home, string path, object body, CancellationToken cancellationToken = default)
     {
         using HttpResponseMessage response =
             await Http.PostAsJsonAsync(new Uri(home.Address, path), body, cancellationToken);

@@ -13,7 +13,7 @@ public sealed class ClusterScriptTests : IDisposable
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(120);
     private static readonly HttpClient Http = new();
 
-    private readonly SiloHome _home = new();
+    private readonly TestSiloFolder _home = new();
 
     public void Dispose() => _home.Dispose();
 

@@ -12,7 +12,7 @@ namespace Coordinator.Tests.EndToEnd;
 public sealed partial class ClusterTests
 {
     private readonly FencedLedger _ledger = new();
-    private readonly WriteGaps _gaps = new();
+    private readonly WriteGapMeter _gaps = new();
 
     [Fact]
     [Trait("Category", "Long")]
@@ -22,7 +22,7 @@ public sealed partial class ClusterTests
         await using var writing = new Writing(client, _ledger, _gaps);
         await _gaps.ProgressAsync(50, WaitTimeout);
         _gaps.Begin();
-        await LostDatabase.IsMadeUpForAsync(new PeersOfSilos(cluster, client), isAsked: true);
+        await LostDatabaseScenario.IsMadeUpForAsync(new PeerLossInjector(cluster, client), isAsked: true);
         await _gaps.ProgressAsync(50, WaitTimeout);
         await writing.EndAsync();
         await CheckAsync();
@@ -38,7 +38,7 @@ public sealed partial class ClusterTests
         await _gaps.ProgressAsync(50, WaitTimeout);
         _gaps.Begin();
         await cluster.ExtendAsync(2);
-        long[] added = [await PeersOfSilos.AddAsync(client, Guid.NewGuid(), silo: "d"), await PeersOfSilos.AddAsync(client, Guid.NewGuid(), silo: "e")];
+        long[] added = [await PeerLossInjector.AddAsync(client, Guid.NewGuid(), silo: "d"), await PeerLossInjector.AddAsync(client, Guid.NewGuid(), silo: "e")];
         await cluster.AwaitVotersAsync(5, 2, "a", "b", "c", "d", "e");
         await Task.WhenAll(cluster.KillAsync(0), cluster.KillAsync(1));
         await _gaps.ProgressAsync(50, WaitTimeout);
@@ -91,7 +91,7 @@ public sealed partial class ClusterTests
         private readonly CancellationTokenSource _stopping = new();
         private readonly Task[] _writers;
 
-        public Writing(CoordinatorClient client, FencedLedger ledger, WriteGaps gaps) =>
+        public Writing(CoordinatorClient client, FencedLedger ledger, WriteGapMeter gaps) =>
             _writers = [.. Enumerable.Range(0, 3).Select(writer =>
                 Task.Run(() => WriteAsync(client, $"members/{Guid.NewGuid():N}/{writer}", ledger, gaps)))];
 
@@ -108,7 +108,7 @@ public sealed partial class ClusterTests
             _stopping.Dispose();
         }
 
-        private async Task WriteAsync(CoordinatorClient client, string key, FencedLedger ledger, WriteGaps gaps)
+        private async Task WriteAsync(CoordinatorClient client, string key, FencedLedger ledger, WriteGapMeter gaps)
         {
             for (long value = 1; !_stopping.IsCancellationRequested; value++)
             {

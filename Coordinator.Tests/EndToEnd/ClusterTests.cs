@@ -10,7 +10,7 @@ namespace Coordinator.Tests.EndToEnd;
 /// Tests that share one cluster. Each test must leave servers a, b and c with one running peer each. It may leave
 /// additional servers.
 /// </summary>
-[Collection(SiloProcessesOfClusters.Name)]
+[Collection(ClusterProcessCollection.Name)]
 [Trait("Category", "Processes")]
 public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelper output)
     : ServingSilosScenario(output), IClassFixture<RunningCluster>
@@ -82,7 +82,7 @@ public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelp
     [Trait("Category", "Long")]
     public async Task A_second_process_with_the_id_of_a_live_server_is_rejected_and_exits()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         await using SiloProcess second = await cluster.StartAsAsync(1, home, "a secret that only this test knows");
         Assert.Equal(7, await second.ExitAsync());
         Assert.Contains("process is already running as server b", second.Output, StringComparison.Ordinal);
@@ -93,7 +93,7 @@ public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelp
     [Trait("Category", "Long")]
     public async Task A_server_with_the_wrong_secret_is_rejected_by_all_servers_and_never_becomes_ready()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         await using SiloProcess stranger = await cluster.StartAsAsync(0, home, "a secret that is not the cluster's");
         await stranger.WroteAsync("WrongSecret");
         await stranger.WroteAsync("Waiting for: b, c");

@@ -131,7 +131,7 @@ public sealed class ConfigurationTests(RunningSilo running)
         Assert.Equal(2, await configuration.CountAsync("p/", fromTheMiddle));
     }
 
-    private static async Task BoundKeysAsync(SiloHome home, CoordinatorConfiguration configuration)
+    private static async Task BoundKeysAsync(TestSiloFolder home, CoordinatorConfiguration configuration)
     {
         await using (CoordinatorClient node = new(home.Address.ToString()))
         {

@@ -15,9 +15,9 @@ public sealed class ControlTests : IDisposable
     private const string Unusual = "60793";
 
     private readonly string _folder = Directory.CreateTempSubdirectory("coordctl-").FullName;
-    private readonly SiloHome _home = new();
+    private readonly TestSiloFolder _home = new();
 
-    private ControlProgram Program => new(_home.Address.ToString());
+    private CoordctlRunner Program => new(_home.Address.ToString());
 
     public void Dispose()
     {
@@ -105,7 +105,7 @@ public sealed class ControlTests : IDisposable
     private async Task<(int Code, string Output)> AfterPutAsync(string value)
     {
         Assert.Equal(0, (await Program.RunAsync("config", "put", "app/colour", value)).Code);
-        ControlResult got = await Program.RunAsync("config", "get", "app/colour");
+        CoordctlResult got = await Program.RunAsync("config", "get", "app/colour");
         return (got.Code, got.Output);
     }
 }

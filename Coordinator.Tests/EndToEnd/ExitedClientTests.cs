@@ -13,7 +13,7 @@ public sealed class ExitedClientTests : IDisposable
 {
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
 
-    private readonly SiloHome _home = new();
+    private readonly TestSiloFolder _home = new();
     private readonly List<int> _children = [];
 
     public void Dispose()

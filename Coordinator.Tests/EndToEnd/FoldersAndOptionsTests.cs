@@ -17,8 +17,8 @@ public sealed class FoldersAndOptionsTests
         // When the tests run as root, PostgreSQL runs as a different user that cannot access this folder. The
         // PostgreSQL data is then stored elsewhere. When the tests do not run as root, the data is stored in this
         // folder.
-        using SiloHome home = new(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
-        SiloStart start = new()
+        using TestSiloFolder home = new(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        SiloStartOptions start = new()
         {
             // Use the default data directory, which is relative to the working directory.
             WithoutDefaultArgs = true,
@@ -56,7 +56,7 @@ public sealed class FoldersAndOptionsTests
     [FactAsRoot]
     public async Task Files_that_a_power_failure_left_empty_are_written_again()
     {
-        using SiloHome home = new(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        using TestSiloFolder home = new(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         await using SiloProcess first = SiloProcess.Start(home);
         await first.ReadyAsync();
         await first.StopAsync();
@@ -77,7 +77,7 @@ public sealed class FoldersAndOptionsTests
     [Trait("Category", "Long")]
     public async Task Deleting_the_data_of_a_running_PostgreSQL_is_logged_and_the_next_start_recreates_it()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         Directory.CreateDirectory(home.DataFolder);
         RecordedLog log = new();
         using (PrivatePostgres first = PrivateServer.Of(home, log))
@@ -104,13 +104,13 @@ public sealed class FoldersAndOptionsTests
     [Trait("Category", "Long")]
     public async Task A_long_data_directory_path_with_special_characters_can_be_set_in_appsettings_json()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         string copy = CopyProgram(Path.Combine(home.Folder, "program"));
         string data = Path.Combine("it's $HOME \"q\" ü", new string('x', 120));
         await File.WriteAllTextAsync(Path.Combine(copy, "appsettings.json"), JsonSerializer.Serialize(
             new { Coordinator = new { Listen = home.Address, DataFolder = $"./{data}" } }));
 
-        SiloStart start = new() { ProgramFolder = copy, WithoutDefaultArgs = true };
+        SiloStartOptions start = new() { ProgramFolder = copy, WithoutDefaultArgs = true };
         await using SiloProcess silo = SiloProcess.Start(home, start);
         await silo.ReadyAsync();
         Assert.Equal(HttpStatusCode.OK, await silo.GetStatusAsync("/health/live"));

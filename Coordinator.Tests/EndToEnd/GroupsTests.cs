@@ -4,7 +4,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>Tests the client against real servers with three groups, killing a server during each test.</summary>
-[Collection(SiloProcessesOfClusters.Name)]
+[Collection(ClusterProcessCollection.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class GroupsTests
@@ -16,7 +16,7 @@ public sealed class GroupsTests
     [Fact]
     public async Task Locks_elections_settings_and_watches_of_three_groups_survive_a_server_kill()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         await using CoordinatorClient client = new(new CoordinatorClientOptions
         {
             Endpoints = [home.Address.ToString()],

@@ -18,7 +18,7 @@ public sealed class HttpPageTests
     [Trait("Category", "Long")]
     public async Task Every_example_returns_the_response_shown_on_the_page()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         await using SiloProcess silo = SiloProcess.Start(home);
         await silo.ReadyAsync();
         HttpPageExample[] examples = HttpPageExample.AllOf(Page);

@@ -10,7 +10,7 @@ namespace Coordinator.Tests.EndToEnd;
 /// Tests growing a cluster by starting more servers that join the first server on the same machine and share its
 /// PostgreSQL.
 /// </summary>
-[Collection(SiloProcessesOfClusters.Name)]
+[Collection(ClusterProcessCollection.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed partial class JoiningSilosTests : IAsyncLifetime
@@ -18,7 +18,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     private const int Workers = 4;
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
-    private readonly List<SiloHome> _homes = [];
+    private readonly List<TestSiloFolder> _homes = [];
     private readonly List<SiloProcess> _silos = [];
 
     public Task InitializeAsync() => Task.CompletedTask;
@@ -27,7 +27,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     {
         foreach (SiloProcess silo in _silos)
             await silo.DisposeAsync();
-        foreach (SiloHome home in _homes)
+        foreach (TestSiloFolder home in _homes)
             home.Dispose();
         _silos.Clear();
         _homes.Clear();
@@ -36,8 +36,8 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     [Fact]
     public async Task No_request_fails_while_servers_join_and_leave_the_cluster()
     {
-        SiloHome home = NewHome(), third = NewHome();
-        SiloProcess a = Start(home, new SiloStart { SharesPostgres = true });
+        TestSiloFolder home = NewHome(), third = NewHome();
+        SiloProcess a = Start(home, new SiloStartOptions { SharesPostgres = true });
         await a.ReadyAsync();
         await using CoordinatorClient client = new(new CoordinatorClientOptions
         {
@@ -52,9 +52,9 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         // automatically.
         await a.WroteAsync("--join ");
         Assert.Contains($"--join {home.DataFolder}", a.Output, StringComparison.Ordinal);
-        SiloStart asPrinted = new() { WithoutDefaultArgs = true, SharesPostgres = true };
+        SiloStartOptions asPrinted = new() { WithoutDefaultArgs = true, SharesPostgres = true };
         SiloProcess b = Start(home, asPrinted, "--join", home.DataFolder);
-        SiloProcess c = Start(third, new SiloStart { SharesPostgres = true }, "--join", home.DataFolder);
+        SiloProcess c = Start(third, new SiloStartOptions { SharesPostgres = true }, "--join", home.DataFolder);
         await b.WroteAsync("Coordinator is ready at");
         await client.Configuration.PutAsync("orders/currency", "EUR");
         await using (CoordinatorClient through = new(ReadyAt().Match(b.Output).Groups[1].Value))
@@ -77,9 +77,9 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     [Fact]
     public async Task Killed_servers_do_not_delay_the_next_start()
     {
-        SiloHome home = NewHome(), second = NewHome(), third = NewHome();
+        TestSiloFolder home = NewHome(), second = NewHome(), third = NewHome();
         // Use ports that no other test's server will take after these servers are killed.
-        SiloStart atPort() => new() { Environment = new() { ["Coordinator__Orleans__Endpoint"] = $"127.0.0.1:{FreePort.Find()}" } };
+        SiloStartOptions atPort() => new() { Environment = new() { ["Coordinator__Orleans__Endpoint"] = $"127.0.0.1:{FreePort.Find()}" } };
         SiloProcess first = Start(home, atPort());
         await first.ReadyAsync();
         SiloProcess b = Start(second, atPort(), "--join", home.DataFolder), c = Start(third, atPort(), "--join", home.DataFolder);
@@ -87,7 +87,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         // Pause all servers first, so that none can mark another as dead before it is killed too.
         _silos.ForEach(silo => silo.Signal(UnixSignal.Stop));
         await Task.WhenAll(first.KillAsync(), b.KillAsync(), c.KillAsync());
-        SiloProcess alone = Start(home, new SiloStart());
+        SiloProcess alone = Start(home, new SiloStartOptions());
         await alone.ReadyAsync();
         // The server must detect that the killed processes have exited. Otherwise, Orleans would probe the dead silos
         // for a minute.
@@ -98,17 +98,17 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     [FactWithContainers]
     public async Task A_second_silo_that_cannot_reach_the_shared_PostgreSQL_fails_and_the_first_keeps_serving()
     {
-        using SiloHome home = new(), second = new();
+        using TestSiloFolder home = new(), second = new();
         string temporary = Directory.CreateDirectory(Path.Combine(home.Folder, "tmp")).FullName;
         Dictionary<string, string> environment = new() { ["TMPDIR"] = temporary };
-        await using SiloProcess first = SiloProcess.Start(home, new SiloStart { Environment = environment, SharesPostgres = true });
+        await using SiloProcess first = SiloProcess.Start(home, new SiloStartOptions { Environment = environment, SharesPostgres = true });
         await first.ReadyAsync();
         using Postmaster postgres = home.FindPostmaster()!;
 
         // Run the second server in its own Linux namespaces, first like a sandboxed service and then like a container.
         foreach (string[] apart in (string[][])[["--mount"], ["--mount", "--pid", "--ipc", "--fork", "--kill-child", "--mount-proc"]])
         {
-            SiloStart start = new()
+            SiloStartOptions start = new()
             {
                 Environment = environment,
                 Launcher = ["unshare", .. apart, "sh", "-c", $"mount -t tmpfs none {temporary} && exec \"$0\" \"$@\""],
@@ -127,7 +127,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     [Fact]
     public async Task Joining_a_folder_that_does_not_exist_fails_and_names_the_folder()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         await using SiloProcess silo = SiloProcess.Start(home, "--join", "/no/such/folder");
         Assert.Equal((int)ExitCode.BadOptions, await silo.ExitAsync());
         Assert.Contains("The folder /no/such/folder", silo.Output, StringComparison.Ordinal);
@@ -136,13 +136,13 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     [GeneratedRegex("Coordinator is ready at (\\S+)")]
     private static partial Regex ReadyAt();
 
-    private SiloHome NewHome()
+    private TestSiloFolder NewHome()
     {
-        _homes.Add(new SiloHome());
+        _homes.Add(new TestSiloFolder());
         return _homes[^1];
     }
 
-    private SiloProcess Start(SiloHome home, SiloStart start, params string[] args)
+    private SiloProcess Start(TestSiloFolder home, SiloStartOptions start, params string[] args)
     {
         _silos.Add(SiloProcess.Start(home, start, args));
         return _silos[^1];
@@ -162,7 +162,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         return writes;
     }
 
-    private static async Task<string?[]> SilosOfPeersAsync(SiloHome asked)
+    private static async Task<string?[]> SilosOfPeersAsync(TestSiloFolder asked)
     {
         using HttpClient http = new();
         try

@@ -39,10 +39,10 @@ public sealed class KillLoopTests(ITestOutputHelper output)
 
     private async Task KillRepeatedlyAsync(params string[] args)
     {
-        int kills = RunSize.Of("COORDINATOR_KILLS", 1);
+        int kills = TestRunSize.Of("COORDINATOR_KILLS", 1);
         int seed = TestSeeds.FromSet(0, 1).Single();
         var random = new Random(seed);
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         SiloProcess silo = SiloProcess.Start(home, args);
         try
         {
@@ -72,7 +72,7 @@ public sealed class KillLoopTests(ITestOutputHelper output)
         }
     }
 
-    private static CoordinatorClient ClientOf(SiloHome home) => new(new CoordinatorClientOptions
+    private static CoordinatorClient ClientOf(TestSiloFolder home) => new(new CoordinatorClientOptions
     {
         Endpoints = [home.Address.ToString()],
         RequestTimeout = TimeSpan.FromSeconds(60),

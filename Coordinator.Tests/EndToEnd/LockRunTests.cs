@@ -21,7 +21,7 @@ public sealed class LockRunTests(ITestOutputHelper output)
     private const int Clients = 10;
     private const int WorkersPerClient = 20;
     private const int Names = 20;
-    private static readonly TimeSpan KillInterval = TimeSpan.FromSeconds(RunSize.Find("COORDINATOR_LOCK_RUN_SECONDS") is null ? 2 : 5);
+    private static readonly TimeSpan KillInterval = TimeSpan.FromSeconds(TestRunSize.Find("COORDINATOR_LOCK_RUN_SECONDS") is null ? 2 : 5);
     private static readonly TimeSpan HangAfter = TimeSpan.FromSeconds(60);
 
     private readonly OperationRecorder<LockInput, LockOutput> _recorder = new(TimeProvider.System);
@@ -34,9 +34,9 @@ public sealed class LockRunTests(ITestOutputHelper output)
     [Fact]
     public async Task Locks_stay_exclusive_while_the_leader_is_killed_repeatedly()
     {
-        TimeSpan length = TimeSpan.FromSeconds(RunSize.Of("COORDINATOR_LOCK_RUN_SECONDS", 5));
+        TimeSpan length = TimeSpan.FromSeconds(TestRunSize.Of("COORDINATOR_LOCK_RUN_SECONDS", 5));
         int seed = TestSeeds.FromSet(0, 1).Single();
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         CoordinatorClient[] clients = [.. Enumerable.Range(0, Clients).Select(_ => NewClient(home))];
         SiloProcess silo = SiloProcess.Start(home);
         try
@@ -69,7 +69,7 @@ public sealed class LockRunTests(ITestOutputHelper output)
         }
     }
 
-    private static CoordinatorClient NewClient(SiloHome home) => new(new CoordinatorClientOptions
+    private static CoordinatorClient NewClient(TestSiloFolder home) => new(new CoordinatorClientOptions
     {
         Endpoints = [home.Address.ToString()],
         RequestTimeout = HangAfter,
@@ -77,7 +77,7 @@ public sealed class LockRunTests(ITestOutputHelper output)
 
     private async Task WorkAsync(CoordinatorClient client, int worker, Random random, CancellationToken stopping)
     {
-        var locks = new RecordedLocks(_recorder);
+        var locks = new RecordingLockClient(_recorder);
         while (!stopping.IsCancellationRequested)
         {
             FencedResource resource = _resources[random.Next(Names)];
@@ -88,7 +88,7 @@ public sealed class LockRunTests(ITestOutputHelper output)
                 _ => TimeSpan.FromMilliseconds(random.Next(1, 5_000)),
             };
             TimeSpan timeout = random.Next(16) == 0 ? TimeSpan.FromMilliseconds(random.Next(50)) : HangAfter;
-            RecordedHolding? held = await locks.AcquireAsync(client, worker, resource.Name, wait, timeout);
+            RecordingLockHandle? held = await locks.AcquireAsync(client, worker, resource.Name, wait, timeout);
             if (held is null)
             {
                 Interlocked.Increment(ref _notAcquired);

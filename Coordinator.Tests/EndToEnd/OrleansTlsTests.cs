@@ -26,7 +26,7 @@ public sealed class OrleansTlsTests : IDisposable
     public async Task A_silo_that_requires_TLS_rejects_callers_without_a_certificate_from_its_authority()
     {
         string own = await CreateAsync("own"), other = await CreateAsync("other");
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         await using SiloProcess silo = SiloProcess.Start(
             home, "--certificate", Path.Combine(own, "silo.pem"), "--Coordinator:Certificate:AcceptPlaintext", "true",
             "--Coordinator:Orleans:Tls", "require");
@@ -56,8 +56,8 @@ public sealed class OrleansTlsTests : IDisposable
             "--certificate", own, "--Coordinator:Certificate:AcceptPlaintext", "true", "--Coordinator:Orleans:Tls", "Require",
             "--Coordinator:Orleans:CertificateAuthority", authority, "--Coordinator:Orleans:CertificateNames", "127.0.0.1",
         ];
-        using SiloHome home = new(), second = new();
-        SiloStart beside = new() { SharesPostgres = true };
+        using TestSiloFolder home = new(), second = new();
+        SiloStartOptions beside = new() { SharesPostgres = true };
         await using SiloProcess first = SiloProcess.Start(home, beside, options);
         await first.ReadyAsync();
         await using SiloProcess other = SiloProcess.Start(second, beside, [.. options, "--join", home.DataFolder]);

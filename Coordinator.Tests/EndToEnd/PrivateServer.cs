@@ -11,7 +11,7 @@ namespace Coordinator.Tests.EndToEnd;
 /// </summary>
 internal static class PrivateServer
 {
-    public static PrivatePostgres Of(SiloHome home, ILogger? logger = null)
+    public static PrivatePostgres Of(TestSiloFolder home, ILogger? logger = null)
     {
         PostgresOptions options = OptionsReader.Read(SiloConfiguration.Load(["--data", home.DataFolder])).Postgres;
         return new PrivatePostgres(home.DataFolder, options, logger ?? NullLogger.Instance, TimeProvider.System);

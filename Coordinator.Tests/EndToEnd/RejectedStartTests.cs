@@ -16,7 +16,7 @@ public sealed class RejectedStartTests
     [Fact]
     public async Task A_second_server_on_the_same_data_directory_is_rejected_and_the_first_keeps_running()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         await using SiloProcess first = SiloProcess.Start(home);
         await first.ReadyAsync();
 
@@ -30,7 +30,7 @@ public sealed class RejectedStartTests
     [Fact]
     public async Task A_port_in_use_is_reported_before_PostgreSQL_is_started()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         using TcpListener other = new(IPAddress.Loopback, home.Port);
         other.Start();
 
@@ -43,7 +43,7 @@ public sealed class RejectedStartTests
     [Fact]
     public async Task The_error_for_missing_PostgreSQL_binaries_explains_what_to_install_or_configure()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         string empty = Directory.CreateDirectory(Path.Combine(home.Folder, "no-programs")).FullName;
 
         await using SiloProcess silo = SiloProcess.Start(home, "--postgres", empty);
@@ -54,8 +54,8 @@ public sealed class RejectedStartTests
     [Fact]
     public async Task An_unreachable_database_fails_the_start_without_falling_back_to_a_private_PostgreSQL()
     {
-        using SiloHome home = new();
-        SiloStart start = new()
+        using TestSiloFolder home = new();
+        SiloStartOptions start = new()
         {
             Environment = { ["ConnectionStrings__Coordinator"] = "Host=127.0.0.1;Port=1;Username=u;Password=hidden;Database=d" },
         };
@@ -70,7 +70,7 @@ public sealed class RejectedStartTests
     [Fact]
     public async Task An_insecure_non_loopback_address_is_rejected_unless_explicitly_allowed()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         await using SiloProcess rejected = SiloProcess.Start(home, "--listen", $"http://0.0.0.0:{home.Port}");
         await RejectsAsync(rejected, ExitCode.BadOptions, $"0.0.0.0:{home.Port}", "AllowInsecure");
 
@@ -87,7 +87,7 @@ public sealed class RejectedStartTests
     [InlineData("Coordinator:Listen", "https://127.0.0.1:7400")]
     public async Task An_invalid_option_is_rejected_and_named_in_the_error(string name, string value)
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         await using SiloProcess silo = SiloProcess.Start(home, $"--{name}", value);
         await RejectsAsync(silo, ExitCode.BadOptions, name);
         Assert.False(Directory.Exists(home.DataFolder));
@@ -96,7 +96,7 @@ public sealed class RejectedStartTests
     [Fact]
     public async Task A_file_that_cannot_be_written_is_named_in_the_error()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         string address = Directory.CreateDirectory(Path.Combine(home.DataFolder, "silo.url")).FullName;
         await using SiloProcess silo = SiloProcess.Start(home);
         await RejectsAsync(silo, ExitCode.Failed, address);

@@ -7,7 +7,7 @@ using Npgsql;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>Saves a two-group cluster and restores it onto three new servers, all as real processes.</summary>
-[Collection(SiloProcessesOfClusters.Name)]
+[Collection(ClusterProcessCollection.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Extended")]
 [Trait("Category", "Processes")]
@@ -15,9 +15,9 @@ public sealed class RestoredClusterTests : IDisposable
 {
     private const int Groups = 2;
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
-    private static readonly string[] Spaces = [.. Enumerable.Range(0, Groups).Select(group => GroupNames.In(group, Groups))];
+    private static readonly string[] Spaces = [.. Enumerable.Range(0, Groups).Select(group => NamespacesByGroup.In(group, Groups))];
 
-    private readonly SiloHome _files = new();
+    private readonly TestSiloFolder _files = new();
 
     private string Early => Path.Combine(_files.Folder, "early");
 

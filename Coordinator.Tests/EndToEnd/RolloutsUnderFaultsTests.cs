@@ -9,7 +9,7 @@ namespace Coordinator.Tests.EndToEnd;
 /// Rolls out settings to fifty application instances while group leaders are killed. Each rollout must be published
 /// exactly once or be dropped.
 /// </summary>
-[Collection(SiloProcessesOfClusters.Name)]
+[Collection(ClusterProcessCollection.Name)]
 [Trait("Category", "Processes")]
 [Trait("Category", "Long")]
 public sealed class RolloutsUnderFaultsTests(RunningCluster cluster, ITestOutputHelper output) : IClassFixture<RunningCluster>

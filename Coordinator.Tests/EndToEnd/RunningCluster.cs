@@ -15,7 +15,7 @@ public sealed class RunningCluster : IAsyncLifetime
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
     private static readonly HttpClient Http = new();
 
-    private readonly List<SiloHome> _homes = [.. Enumerable.Range(0, Count).Select(_ => new SiloHome())];
+    private readonly List<TestSiloFolder> _homes = [.. Enumerable.Range(0, Count).Select(_ => new TestSiloFolder())];
     private readonly List<int> _linkPorts = [.. Enumerable.Range(0, Count).Select(_ => FreePort.Find())];
     private readonly Dictionary<int, SiloProcess> _silos = [];
 
@@ -51,7 +51,7 @@ public sealed class RunningCluster : IAsyncLifetime
     {
         foreach (SiloProcess silo in _silos.Values)
             await silo.DisposeAsync();
-        foreach (SiloHome home in _homes)
+        foreach (TestSiloFolder home in _homes)
             home.Dispose();
     }
 
@@ -59,7 +59,7 @@ public sealed class RunningCluster : IAsyncLifetime
 
     internal static string IdOf(int silo) => ((char)('a' + silo)).ToString();
 
-    internal SiloHome Home(int silo) => _homes[silo];
+    internal TestSiloFolder Home(int silo) => _homes[silo];
 
     internal SiloProcess Start(int silo)
     {
@@ -68,7 +68,7 @@ public sealed class RunningCluster : IAsyncLifetime
             string[] joins = silo == 0 ? [] : ["--join", _homes[0].DataFolder];
             return _silos[silo] = SiloProcess.Start(
                 _homes[silo],
-                new SiloStart { SharesPostgres = true, ProgramFolder = ProgramFolder },
+                new SiloStartOptions { SharesPostgres = true, ProgramFolder = ProgramFolder },
                 [
                     "--Coordinator:Host", "Orleans", "--Coordinator:Orleans:SiloName", IdOf(silo),
                     "--Coordinator:Orleans:PrivateDatabases", $"{Count}", .. joins, .. Args(silo),
@@ -77,7 +77,7 @@ public sealed class RunningCluster : IAsyncLifetime
         string config = Path.Combine(_homes[silo].Folder, "silo.json");
         WriteConfig(config, silo, _linkPorts[silo], "a secret that only this test knows");
         return _silos[silo] = SiloProcess.Start(
-            _homes[silo], new SiloStart { ProgramFolder = ProgramFolder }, ["--config", config, .. Args(silo)]);
+            _homes[silo], new SiloStartOptions { ProgramFolder = ProgramFolder }, ["--config", config, .. Args(silo)]);
     }
 
     /// <summary>
@@ -89,7 +89,7 @@ public sealed class RunningCluster : IAsyncLifetime
         int[] before = [.. Everyone];
         for (int i = 0; i < more; i++)
         {
-            _homes.Add(new SiloHome());
+            _homes.Add(new TestSiloFolder());
             _linkPorts.Add(FreePort.Find());
         }
         foreach (int silo in before)
@@ -124,7 +124,7 @@ public sealed class RunningCluster : IAsyncLifetime
     /// Starts a second process with the same server id as server <paramref name="silo"/>. The process has its own
     /// folder and an empty database.
     /// </summary>
-    internal async Task<SiloProcess> StartAsAsync(int silo, SiloHome home, string secret)
+    internal async Task<SiloProcess> StartAsAsync(int silo, TestSiloFolder home, string secret)
     {
         string database = $"stranger_{Guid.NewGuid():N}";
         await using (NpgsqlConnection connection = await _homes[^1].ConnectAsync())

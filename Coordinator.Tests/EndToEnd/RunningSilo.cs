@@ -15,7 +15,7 @@ public sealed class RunningSilo : IAsyncLifetime
 {
     private SiloProcess? _process;
 
-    internal SiloHome Home { get; } = new();
+    internal TestSiloFolder Home { get; } = new();
 
     internal SiloProcess Process => _process ?? throw new InvalidOperationException("It has not started yet.");
 

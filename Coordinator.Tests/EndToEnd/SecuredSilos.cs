@@ -18,7 +18,7 @@ internal sealed class SecuredSilos(string authority, Func<string, string> operat
     public const int Count = 3;
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
-    private readonly SiloHome[] _homes = [.. Enumerable.Range(0, Count).Select(_ => new SiloHome())];
+    private readonly TestSiloFolder[] _homes = [.. Enumerable.Range(0, Count).Select(_ => new TestSiloFolder())];
     private readonly int[] _linkPorts = [.. Enumerable.Range(0, Count).Select(_ => FreePort.Find())];
     private readonly SiloProcess[] _silos = new SiloProcess[Count];
     private readonly HttpClient _http = new(new SocketsHttpHandler
@@ -77,7 +77,7 @@ internal sealed class SecuredSilos(string authority, Func<string, string> operat
     {
         foreach (SiloProcess silo in _silos.OfType<SiloProcess>())
             await silo.DisposeAsync();
-        foreach (SiloHome home in _homes)
+        foreach (TestSiloFolder home in _homes)
             home.Dispose();
         _http.Dispose();
     }
@@ -98,7 +98,7 @@ internal sealed class SecuredSilos(string authority, Func<string, string> operat
             .. options,
         ];
         string scheme = options.Contains("--certificate") ? "https" : "http";
-        _silos[silo] = SiloProcess.Start(_homes[silo], new SiloStart { Http = _http, Address = new Uri(Urls(scheme)[silo]) }, all);
+        _silos[silo] = SiloProcess.Start(_homes[silo], new SiloStartOptions { Http = _http, Address = new Uri(Urls(scheme)[silo]) }, all);
     }
 
     /// <summary>

@@ -21,7 +21,7 @@ public sealed class ServiceTests
     [Fact]
     public async Task A_server_that_runs_as_a_Windows_service_shuts_down_gracefully_when_the_service_stops()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         using UserProcess service = UserProcess.Start("service", $"{home.Address} {home.DataFolder}");
         while (!(await service.ReadAsync()).Contains("Coordinator is ready", StringComparison.Ordinal))
             continue;
@@ -38,14 +38,14 @@ public sealed class ServiceTests
     [Fact]
     public async Task The_server_notifies_the_service_manager_and_sends_metrics_traces_and_logs_to_the_collector()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         string path = Path.Combine(home.Folder, "notify");
         using Socket manager = new(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
         manager.Bind(new UnixDomainSocketEndPoint(path));
         using HttpListener collector = Listen(out string address);
         ConcurrentDictionary<string, string> received = new();
         Task collecting = CollectAsync(collector, received);
-        SiloStart start = new()
+        SiloStartOptions start = new()
         {
             Environment =
             {
@@ -80,7 +80,7 @@ public sealed class ServiceTests
     [Fact]
     public async Task Automatic_backups_are_created_and_can_be_restored_directly()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         string folder = Path.Combine(home.Folder, "backups");
         string[] options = ["--Coordinator:Groups", "2", "--Coordinator:Backup:Folder", folder, "--Coordinator:Backup:Every", "7d"];
         await using (SiloProcess silo = SiloProcess.Start(home, options))
@@ -99,7 +99,7 @@ public sealed class ServiceTests
 
         // The restarted server finds the existing backup and does not create another. The server also runs even though
         // the service manager is missing.
-        SiloStart unmanaged = new() { Environment = { ["NOTIFY_SOCKET"] = Path.Combine(home.Folder, "nobody") } };
+        SiloStartOptions unmanaged = new() { Environment = { ["NOTIFY_SOCKET"] = Path.Combine(home.Folder, "nobody") } };
         await using (SiloProcess silo = SiloProcess.Start(home, unmanaged, options))
         {
             await silo.ReadyAsync();
@@ -108,7 +108,7 @@ public sealed class ServiceTests
         }
         string backup = Assert.Single(Directory.GetFileSystemEntries(folder));
         await SnapshotShowCommand.RunAsync(backup);
-        using SiloHome other = new();
+        using TestSiloFolder other = new();
         await using SiloProcess restored = SiloProcess.Start(other, "--Coordinator:Groups", "2", "--restore", backup, "--hold-back", "0s");
         await restored.ReadyAsync();
         await restored.StopAsync();

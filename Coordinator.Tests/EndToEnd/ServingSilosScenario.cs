@@ -78,7 +78,7 @@ public abstract class ServingSilosScenario(ITestOutputHelper output)
 
     private protected async Task LoseLeadersAsync(string space, Func<SiloProcess, Task> strike)
     {
-        int losses = RunSize.Of(LossesVariable, 1);
+        int losses = TestRunSize.Of(LossesVariable, 1);
         await using CoordinatorClient client = Connect();
         await using ChaosLoad load = new(() => Connect(), seed: 1, space);
         await load.StartAsync();

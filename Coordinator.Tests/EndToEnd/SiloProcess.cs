@@ -8,7 +8,7 @@ namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
 /// Runs the built server as a real process in its own process group. Disposing this object kills the process. The
-/// <see cref="SiloHome"/> of the server removes any files and processes that remain.
+/// <see cref="TestSiloFolder"/> of the server removes any files and processes that remain.
 /// </summary>
 internal sealed class SiloProcess : IAsyncDisposable
 {
@@ -24,7 +24,7 @@ internal sealed class SiloProcess : IAsyncDisposable
     private readonly StringBuilder _output = new();
     private readonly List<(string Text, int Lines, TaskCompletionSource Seen)> _awaited = [];
 
-    private SiloProcess(SiloHome home, SiloStart start, Process process)
+    private SiloProcess(TestSiloFolder home, SiloStartOptions start, Process process)
     {
         Home = home;
         _http = start.Http ?? Http;
@@ -35,7 +35,7 @@ internal sealed class SiloProcess : IAsyncDisposable
         process.ErrorDataReceived += (_, line) => OnLine(line.Data);
     }
 
-    public SiloHome Home { get; }
+    public TestSiloFolder Home { get; }
 
     /// <summary>
     /// Whether other servers also use this server's PostgreSQL. A shared PostgreSQL keeps running until the last of
@@ -77,13 +77,13 @@ internal sealed class SiloProcess : IAsyncDisposable
         return Path.Combine(own.Parent!.Parent!.FullName, project, own.Name);
     }
 
-    public static SiloProcess Start(SiloHome home, params string[] args) => Start(home, new SiloStart(), args);
+    public static SiloProcess Start(TestSiloFolder home, params string[] args) => Start(home, new SiloStartOptions(), args);
 
     /// <summary>
     /// Starts a server that uses the port and data directory of <paramref name="home"/>, unless <paramref name="args"/>
     /// override them.
     /// </summary>
-    public static SiloProcess Start(SiloHome home, SiloStart start, params string[] args)
+    public static SiloProcess Start(TestSiloFolder home, SiloStartOptions start, params string[] args)
     {
         string program = Path.Combine(start.ProgramFolder ?? ProgramFolder, "Coordinator.Silo.dll");
         List<string> words = [.. start.Launcher, "dotnet", program, .. start.DefaultArgs(home), .. args];

@@ -16,14 +16,14 @@ public sealed class SiloProcesses
 /// after all others had finished.
 /// </summary>
 [CollectionDefinition(Name)]
-public sealed class SiloProcessesOfClusters
+public sealed class ClusterProcessCollection
 {
     public const string Name = "Silo processes of clusters";
 }
 
-/// <inheritdoc cref="SiloProcessesOfClusters"/>
+/// <inheritdoc cref="ClusterProcessCollection"/>
 [CollectionDefinition(Name)]
-public sealed class SiloProcessesOfTwoReleases
+public sealed class MixedVersionCollection
 {
     public const string Name = "Silo processes of two releases";
 }

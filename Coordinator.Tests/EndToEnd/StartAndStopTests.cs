@@ -18,7 +18,7 @@ public sealed class StartAndStopTests
     [Fact]
     public async Task Ctrl_C_stops_a_server_gracefully_and_a_second_Ctrl_C_forces_it_to_exit()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         await using (SiloProcess first = SiloProcess.Start(home))
         {
             await first.ReadyAsync();
@@ -54,7 +54,7 @@ public sealed class StartAndStopTests
     [Fact]
     public async Task The_server_tolerates_a_killed_or_unresponsive_PostgreSQL()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         await using SiloProcess first = SiloProcess.Start(home);
         await first.ReadyAsync();
         await first.KillAsync();
@@ -112,7 +112,7 @@ public sealed class StartAndStopTests
     [Fact]
     public async Task The_next_start_succeeds_after_a_start_is_interrupted_at_any_stage()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         int runs = 0;
         do
         {
@@ -148,9 +148,9 @@ public sealed class StartAndStopTests
     [FactWithContainers]
     public async Task A_second_PostgreSQL_does_not_start_while_one_still_runs_in_another_container()
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         string kill = Path.Combine(home.Folder, "kill"), killed = Path.Combine(home.Folder, "killed");
-        SiloStart contained = new()
+        SiloStartOptions contained = new()
         {
             // The server is not the container's init process, so its children keep running after it is killed.
             Launcher =
@@ -175,7 +175,7 @@ public sealed class StartAndStopTests
         await next.StopAsync();
     }
 
-    private static async Task ExecuteAsync(SiloHome home, string sql)
+    private static async Task ExecuteAsync(TestSiloFolder home, string sql)
     {
         await using NpgsqlConnection connection = await home.ConnectAsync();
         await using NpgsqlCommand command = new(sql, connection);

@@ -32,9 +32,9 @@ public sealed class WatchRunTests(ITestOutputHelper output)
     [Fact]
     public async Task Watchers_receive_every_revision_once_and_in_order_while_the_leader_changes()
     {
-        int changes = RunSize.Of("COORDINATOR_WATCH_RUN_CHANGES", 3000);
+        int changes = TestRunSize.Of("COORDINATOR_WATCH_RUN_CHANGES", 3000);
         int seed = TestSeeds.FromSet(0, 1).Single();
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         CoordinatorClient[] clients = [.. Enumerable.Range(0, Clients + 1).Select(_ => NewClient(home))];
         SiloProcess silo = SiloProcess.Start(home);
         try
@@ -76,7 +76,7 @@ public sealed class WatchRunTests(ITestOutputHelper output)
         }
     }
 
-    private static CoordinatorClient NewClient(SiloHome home) => new(new CoordinatorClientOptions
+    private static CoordinatorClient NewClient(TestSiloFolder home) => new(new CoordinatorClientOptions
     {
         Endpoints = [home.Address.ToString()],
         RequestTimeout = HangAfter,

@@ -12,7 +12,7 @@ namespace Coordinator.Tests.EndToEnd;
 [Trait("Category", "Processes")]
 public sealed class WatchStreamTests : IDisposable
 {
-    private readonly SiloHome _home = new();
+    private readonly TestSiloFolder _home = new();
     private readonly HttpClient _http;
 
     public WatchStreamTests() => _http = new HttpClient { BaseAddress = _home.Address };

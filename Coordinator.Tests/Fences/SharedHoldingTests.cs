@@ -20,7 +20,7 @@ public sealed class SharedHoldingTests(PostgresServer server) : FenceTest(server
     {
         await using TestCluster cluster = new();
         SemaphoreHandle earlier = await AcquireAsync(cluster);
-        SemaphoreHandle former = new UnknowingSemaphoreHandle(await AcquireAsync(cluster));
+        SemaphoreHandle former = new UnawareSemaphoreHandle(await AcquireAsync(cluster));
         await ShipAsync(earlier, "earlier", isAsync: isAsync);
         await ShipAsync(former, "in time", isAsync: isAsync);
 

@@ -60,7 +60,7 @@ public sealed class TwoClustersTests(PostgresServer server) : FenceTest(server),
     public async Task A_former_holder_from_the_older_cluster_is_rejected_before_it_notices_the_lost_lock(bool isAsync)
     {
         CoordinatorClient other = _older.CreateClient("other");
-        LockHandle former = new UnknowingLockHandle(await _older.CreateClient("former").Locks.AcquireAsync(Name));
+        LockHandle former = new UnawareLockHandle(await _older.CreateClient("former").Locks.AcquireAsync(Name));
         await ShipAsync(await _newer.CreateClient().Locks.AcquireAsync(Name), "newer");
         await ShipAsync(former, "in time", isAsync: isAsync);
         await other.Locks.ForceReleaseAsync(Name, "a test");

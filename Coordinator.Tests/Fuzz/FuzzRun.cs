@@ -39,15 +39,15 @@ internal sealed class FuzzRun(FuzzTarget target, IReadOnlyList<HttpRoute> routes
     public async Task ReplayAsync(int number, bool wire)
     {
         await target.RenewSessionsAsync();
-        using HttpLane http = new(target);
-        using WireLane frames = new(target);
+        using HttpFuzzClient http = new(target);
+        using WireFuzzClient frames = new(target);
         await TryAsync(number, wire, http, frames);
     }
 
     private async Task RunLaneAsync(bool wire)
     {
-        HttpLane http = new(target);
-        WireLane frames = new(target);
+        HttpFuzzClient http = new(target);
+        WireFuzzClient frames = new(target);
         for (int number; (number = Interlocked.Increment(ref _number)) < _end && _findings.Count < MaxFindings;)
         {
             if (number % SessionsAge == 0)
@@ -56,17 +56,17 @@ internal sealed class FuzzRun(FuzzTarget target, IReadOnlyList<HttpRoute> routes
                 continue;
             http.Dispose();
             frames.Dispose();
-            (http, frames) = (new HttpLane(target), new WireLane(target));
+            (http, frames) = (new HttpFuzzClient(target), new WireFuzzClient(target));
         }
         http.Dispose();
         frames.Dispose();
     }
 
-    private async Task<bool> TryAsync(int number, bool wire, HttpLane http, WireLane frames)
+    private async Task<bool> TryAsync(int number, bool wire, HttpFuzzClient http, WireFuzzClient frames)
     {
         Random random = new(unchecked((seed * 1_000_003) + number));
-        HttpCase? request = wire ? null : new HttpCaseSource(random, target, routes).Draw();
-        WireCase? messages = wire ? new WireCaseSource(random, target).Draw(frames.NextId) : null;
+        HttpCase? request = wire ? null : new HttpCaseGenerator(random, target, routes).Draw();
+        WireCase? messages = wire ? new WireCaseGenerator(random, target).Draw(frames.NextId) : null;
         try
         {
             await (wire ? frames.RunAsync(messages!, Counts) : http.RunAsync(request!, Counts));

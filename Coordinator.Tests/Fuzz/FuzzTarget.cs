@@ -8,8 +8,8 @@ namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
 /// Describes the server under test to the fuzzing clients. It provides the server address and a few live sessions to
-/// use in requests. It also knows the session of the well-behaved <see cref="Bystander"/> client, which fuzzed requests
-/// must never name.
+/// use in requests. It also knows the session of the well-behaved <see cref="WellBehavedClient"/> client, which fuzzed
+/// requests must never name.
 /// </summary>
 internal sealed class FuzzTarget(Uri address, long sparedSession)
 {
@@ -23,7 +23,8 @@ internal sealed class FuzzTarget(Uri address, long sparedSession)
     public int Port => address.Port;
 
     /// <summary>
-    /// Returns true if the text of a fuzz case does not contain the session id of the <see cref="Bystander"/> client.
+    /// Returns true if the text of a fuzz case does not contain the session id of the <see cref="WellBehavedClient"/>
+    /// client.
     /// </summary>
     public bool Spares(string text) => sparedSession == 0 || !_spared.IsMatch(text);
 

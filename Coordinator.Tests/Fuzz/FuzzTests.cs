@@ -32,13 +32,13 @@ public sealed class FuzzTests(ITestOutputHelper output)
     [Trait("Category", "Long")]
     public async Task Any_input_gets_a_well_formed_response_and_other_clients_are_still_served()
     {
-        int? longRun = RunSize.Find("COORDINATOR_FUZZ");
+        int? longRun = TestRunSize.Find("COORDINATOR_FUZZ");
         int cases = longRun ?? EverydayCases;
-        int seed = RunSize.Of("COORDINATOR_FUZZ_SEED", longRun is null ? EverydaySeed : Random.Shared.Next(1_000_000));
-        using SiloHome home = new();
+        int seed = TestRunSize.Of("COORDINATOR_FUZZ_SEED", longRun is null ? EverydaySeed : Random.Shared.Next(1_000_000));
+        using TestSiloFolder home = new();
         await using SiloProcess silo = SiloProcess.Start(home);
         await silo.ReadyAsync();
-        await using Bystander bystander = await Bystander.StartAsync(home.Address);
+        await using WellBehavedClient bystander = await WellBehavedClient.StartAsync(home.Address);
         await using CoordinatorClient operating = new(home.Address.ToString());
         VoterRestorer restorer = new(operating);
         FuzzRun run = new(new FuzzTarget(home.Address, bystander.SessionId), Routes(), seed);
@@ -49,7 +49,7 @@ public sealed class FuzzTests(ITestOutputHelper output)
             return;
         }
 
-        SiloUse before = SiloUse.Of(silo.Pid);
+        SiloResourceUsage before = SiloResourceUsage.Of(silo.Pid);
         long startedAt = Stopwatch.GetTimestamp();
         using CancellationTokenSource keeping = new();
         Task kept = Task.Run(() => restorer.RunAsync(keeping.Token));
@@ -61,7 +61,7 @@ public sealed class FuzzTests(ITestOutputHelper output)
         output.WriteLine($"seed {seed}: {cases} cases in {took.TotalSeconds:F0} s, {cases / took.TotalSeconds:F0}/s: {run.Counts}");
         AssertNothingFound(run);
         await restorer.RestoreAsync(MaxSettle);
-        SiloUse after = await SettledAsync(silo.Pid, before);
+        SiloResourceUsage after = await SettledAsync(silo.Pid, before);
         output.WriteLine(
             $"bystander: {requests} requests, p99 {p99.TotalMilliseconds:F0} ms; resident {before.ResidentBytes >> 20} MiB before, "
             + $"{after.ResidentBytes >> 20} MiB after; {before.Sockets} sockets before, {after.Sockets} after; "
@@ -123,12 +123,12 @@ public sealed class FuzzTests(ITestOutputHelper output)
     // The routes come from the real router. Its gateway is never called.
     private static IReadOnlyList<HttpRoute> Routes() => HttpTestSilo.CreateRouter().Routes;
 
-    private static async Task<SiloUse> SettledAsync(int pid, SiloUse before)
+    private static async Task<SiloResourceUsage> SettledAsync(int pid, SiloResourceUsage before)
     {
         long from = Stopwatch.GetTimestamp();
         while (true)
         {
-            SiloUse now = SiloUse.Of(pid);
+            SiloResourceUsage now = SiloResourceUsage.Of(pid);
             bool settled = now.Sockets <= before.Sockets + MaxDatabaseSockets && now.ResidentBytes - before.ResidentBytes <= MaxGrowthBytes;
             if (settled || Stopwatch.GetElapsedTime(from) > MaxSettle)
                 return now;

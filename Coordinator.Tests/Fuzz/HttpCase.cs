@@ -27,9 +27,9 @@ internal sealed record HttpCase(byte[] Bytes, bool Framed, bool Stalls)
 /// Generates HTTP requests from the list of routes, and then alters them to violate the rules of HTTP, JSON and the
 /// Coordinator API.
 /// </summary>
-internal sealed class HttpCaseSource(Random random, FuzzTarget target, IReadOnlyList<HttpRoute> routes)
+internal sealed class HttpCaseGenerator(Random random, FuzzTarget target, IReadOnlyList<HttpRoute> routes)
 {
-    private readonly JsonSource _json = new(random, target.Sessions);
+    private readonly JsonGenerator _json = new(random, target.Sessions);
 
     public HttpCase Draw()
     {

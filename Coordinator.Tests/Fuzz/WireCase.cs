@@ -29,9 +29,9 @@ internal sealed record WireCase(
 /// Generates messages of the client protocol, and then mutates them to violate the rules for frames, fragments and
 /// WebSocket messages.
 /// </summary>
-internal sealed class WireCaseSource(Random random, FuzzTarget target)
+internal sealed class WireCaseGenerator(Random random, FuzzTarget target)
 {
-    private readonly MessageSource _messages = new(random, target.Sessions);
+    private readonly ProtobufGenerator _messages = new(random, target.Sessions);
 
     /// <summary>Generates one fuzz case.</summary>
     /// <param name="nextId">

@@ -4,7 +4,7 @@ using Coordinator.Tests.EndToEnd;
 namespace Coordinator.Tests.Guarantees;
 
 /// <summary>Checks the guarantees in each host of the standalone server, while all servers are killed.</summary>
-[Collection(SiloProcessesOfClusters.Name)]
+[Collection(ClusterProcessCollection.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class ServerGuaranteesTests
@@ -14,7 +14,7 @@ public sealed class ServerGuaranteesTests
     [InlineData("Orleans")]
     public async Task The_guarantees_hold_when_a_single_server_is_killed(string host)
     {
-        using SiloHome home = new();
+        using TestSiloFolder home = new();
         SiloProcess silo = SiloProcess.Start(home, "--Coordinator:Host", host);
         try
         {

@@ -25,7 +25,7 @@ public sealed class BackgroundWorkPropertyTests : JobTest
     private Func<int, string, bool> _fails = (_, _) => false;
     private int _signUps;
 
-    public static TheoryData<int> Seeds => [.. TestSeeds.FromSet(0, RunSize.Of("COORDINATOR_WORK_SEEDS", everyday: 1))];
+    public static TheoryData<int> Seeds => [.. TestSeeds.FromSet(0, TestRunSize.Of("COORDINATOR_WORK_SEEDS", everyday: 1))];
 
     [Theory]
     [MemberData(nameof(Seeds))]

@@ -6,7 +6,7 @@ namespace Coordinator.Tests.Integrations;
 /// <summary>Tests that a rollout is dropped if the process of a restarted canary fails, and only then.</summary>
 [Trait("Category", "Slow")]
 [Trait("Category", "Processes")]
-public sealed class CanaryExitTests(ServedGroup group) : IClassFixture<ServedGroup>
+public sealed class CanaryExitTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>
 {
     [Theory]
     [InlineData("error", "exited with code 1")]
@@ -16,7 +16,7 @@ public sealed class CanaryExitTests(ServedGroup group) : IClassFixture<ServedGro
         await group.Client.Configuration.ReleaseAsync($"{end}/", [new("End", end)], "canary", new ReleaseOptions { SkipValidation = true });
 
         using (UserProcess canary = UserProcess.Start("canary", $"{group.Address}\n{end}/"))
-            await canary.FollowAsync(_ => { }).WaitAsync(ServedGroup.WaitTimeout);
+            await canary.FollowAsync(_ => { }).WaitAsync(InProcessGroupFixture.WaitTimeout);
 
         SettingsRelease rollout = (await group.Client.Configuration.FindRolloutAsync($"{end}/"))!;
         Assert.Equal(reason is not null, rollout.IsDropped);

@@ -13,7 +13,7 @@ namespace Coordinator.Tests.Integrations;
 /// read only a part of the checked prefix.
 /// </summary>
 [Trait("Category", "Slow")]
-public sealed class CheckedPrefixesTests(ServedGroup group) : IClassFixture<ServedGroup>
+public sealed class CheckedPrefixesTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>
 {
     private const string OperatorToken = "the-operator-of-this-test";
     private const string Items = "app/web/Shop/Items";
@@ -36,11 +36,11 @@ public sealed class CheckedPrefixesTests(ServedGroup group) : IClassFixture<Serv
         {
             Endpoints = [strict.Address.ToString()],
             Token = OperatorToken,
-            RequestTimeout = ServedGroup.WaitTimeout,
+            RequestTimeout = InProcessGroupFixture.WaitTimeout,
         });
         CoordinatorConfiguration stored = client.Configuration;
         using IHost application = await StartAsync();
-        using CancellationTokenSource timeout = new(ServedGroup.WaitTimeout);
+        using CancellationTokenSource timeout = new(InProcessGroupFixture.WaitTimeout);
         while ((await stored.FindInstancesAsync("app/")).Count == 0)
             await Task.Delay(20, timeout.Token);
         Step invalid = Step.Put(Items, "11");
@@ -93,7 +93,7 @@ public sealed class CheckedPrefixesTests(ServedGroup group) : IClassFixture<Serv
     {
         HostApplicationBuilder builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { DisableDefaults = true });
         builder.Configuration.AddInMemoryCollection([new("Coordinator:Endpoints", group.Address)]);
-        await Task.Run(() => builder.Configuration.AddCoordinator("app/web/", options => options.StartTimeout = ServedGroup.WaitTimeout));
+        await Task.Run(() => builder.Configuration.AddCoordinator("app/web/", options => options.StartTimeout = InProcessGroupFixture.WaitTimeout));
         builder.Services.AddOptions<ShopOptions>().BindConfiguration("Shop").Validate(shop => shop.Items is >= 2 and <= 10, "From 2 to 10 items.");
         IHost host = builder.Build();
         await host.StartAsync();

@@ -23,9 +23,9 @@ namespace Coordinator.Tests.Integrations;
 /// <summary>
 /// Tests the configuration provider that loads application settings from a cluster and follows their changes.
 /// </summary>
-public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFixture<ServedGroup>, IDisposable
+public sealed class CoordinatorConfigurationTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>, IDisposable
 {
-    private static readonly TimeSpan WaitTimeout = ServedGroup.WaitTimeout;
+    private static readonly TimeSpan WaitTimeout = InProcessGroupFixture.WaitTimeout;
     private static readonly TimeSpan Short = TimeSpan.FromMilliseconds(500);
 
     private readonly RecordedLog _log = new();
@@ -170,7 +170,8 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     public async Task The_last_valid_JSON_value_of_a_key_is_found_without_a_quorum()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
-        await using (CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = { silo.Address }, RequestTimeout = ServedGroup.WaitTimeout }))
+        await using (CoordinatorClient client =
+            new(new CoordinatorClientOptions { Endpoints = { silo.Address }, RequestTimeout = InProcessGroupFixture.WaitTimeout }))
         {
             await client.Configuration.PutAsync("alone/Other", "1");
             await client.Configuration.PutAsync("alone/Shop", """{"Max":10}""");
@@ -320,16 +321,16 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     public async Task An_empty_cluster_at_the_same_address_does_not_remove_settings()
     {
         string copy = Path.Combine(_folder.FullName, "copy.json");
-        ServedGroup other = new();
+        InProcessGroupFixture other = new();
         await other.InitializeAsync();
         await using LinkRelay relay = group.Relay();
         await Stored.PutAsync("moved/a", "1");
         await Stored.PutAsync("moved/b", "1");
-        using Built running = Build("moved", ServedGroup.AddressOf(relay), options => options.CacheFile = copy);
+        using Built running = Build("moved", InProcessGroupFixture.AddressOf(relay), options => options.CacheFile = copy);
 
         Turn(other);
         await UntilAsync(() => _log.Lines.Any(line => line.Id == 4305));
-        using (Built started = Build("moved", ServedGroup.AddressOf(relay), options => options.CacheFile = copy))
+        using (Built started = Build("moved", InProcessGroupFixture.AddressOf(relay), options => options.CacheFile = copy))
             Assert.Equal(("1", "1"), (started["a"], started["b"]));
         Assert.Equal(("1", "1"), (running["a"], running["b"]));
         Assert.Contains("moved/b", File.ReadAllText(copy), StringComparison.Ordinal);
@@ -348,7 +349,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         await UntilAsync(() => running["b"] is null);
         await other.DisposeAsync();
 
-        void Turn(ServedGroup to)
+        void Turn(InProcessGroupFixture to)
         {
             relay.Target = to.Listener;
             relay.Cut();
@@ -485,7 +486,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     {
         await using LinkRelay relay = group.Relay(isUp: false);
         await Stored.PutAsync("optional/a", "1");
-        using Built configuration = Build("optional", ServedGroup.AddressOf(relay), options =>
+        using Built configuration = Build("optional", InProcessGroupFixture.AddressOf(relay), options =>
         {
             options.StartTimeout = Short;
             options.Optional = true;
@@ -521,7 +522,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         await using LinkRelay relay = group.Relay();
         await Stored.PutAsync("compacted/a", "1");
         await Stored.PutAsync("compacted/b", "1");
-        using Built configuration = Build("compacted", ServedGroup.AddressOf(relay));
+        using Built configuration = Build("compacted", InProcessGroupFixture.AddressOf(relay));
         relay.Target = null;
         relay.Cut();
 
@@ -554,7 +555,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         Assert.Single(Directory.GetFiles(Path.GetDirectoryName(copy)!));
 
         await using LinkRelay relay = group.Relay(isUp: false);
-        using Built second = Build("copied", ServedGroup.AddressOf(relay), options => options.CacheFile = copy);
+        using Built second = Build("copied", InProcessGroupFixture.AddressOf(relay), options => options.CacheFile = copy);
 
         Assert.Equal(("1", "2"), (second["a"], second["b:0"]));
         Assert.Contains(_log.Lines, line => line.Id == 4302);

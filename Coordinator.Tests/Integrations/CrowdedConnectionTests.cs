@@ -5,9 +5,9 @@ namespace Coordinator.Tests.Integrations;
 
 /// <summary>Tests that a client at its limit of concurrent requests still receives its grants and responses.</summary>
 [Trait("Category", "Long")]
-public sealed class CrowdedConnectionTests(ServedGroup group) : IClassFixture<ServedGroup>
+public sealed class CrowdedConnectionTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>
 {
-    private static readonly TimeSpan WaitTimeout = ServedGroup.WaitTimeout;
+    private static readonly TimeSpan WaitTimeout = InProcessGroupFixture.WaitTimeout;
 
     [Fact]
     public async Task Queued_acquire_requests_succeed_when_the_client_is_at_its_limit_of_waiting_requests()

@@ -37,12 +37,12 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
         IHost instance = await StartAsync(ConnectionString, logs, connections, environment);
         await PutAsync(instance, "kept");
         await using (NpgsqlConnection connection = await Server.ConnectAsync(Database))
-            await RowsPutBack.KeepAsync(connection, "before");
+            await PeerRowRollback.KeepAsync(connection, "before");
         LockHandle held = await Of(instance).Locks.AcquireAsync("orders/42", WaitTimeout);
         await PutAsync(instance, "lost");
 
         await using (NpgsqlConnection connection = await Server.ConnectAsync(Database))
-            await RowsPutBack.PutBackAsync(connection, "before");
+            await PeerRowRollback.PutBackAsync(connection, "before");
 
         Assert.Contains("was rolled back", await logs.FirstAsync(Renewed).WaitAsync(WaitTimeout), StringComparison.Ordinal);
         await Task.Delay(WaitTimeout, held.LostToken).ConfigureAwait(

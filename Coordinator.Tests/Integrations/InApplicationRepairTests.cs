@@ -47,7 +47,7 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
 
         async Task ExpectAsync(int code, string text, params string[] words)
         {
-            ControlResult result = await ConfigAsync(words);
+            CoordctlResult result = await ConfigAsync(words);
             Assert.True(result.Code == code && (result.Output + result.Error).Contains(text, StringComparison.Ordinal), $"{words[0]}: {result}");
         }
     }
@@ -66,7 +66,7 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
     [Fact]
     public async Task Settings_are_imported_and_repaired_while_no_instance_runs()
     {
-        ControlResult missing = await ConfigAsync("get", "app/Currency");
+        CoordctlResult missing = await ConfigAsync("get", "app/Currency");
         Assert.Equal(1, missing.Code);
         Assert.Contains("contains no Coordinator cluster", (await ConfigAsync("history", "app/Currency")).Error, StringComparison.Ordinal);
         Assert.Contains("requires a running application instance", (await ConfigAsync("watch")).Error, StringComparison.Ordinal);
@@ -74,13 +74,13 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
         string file = Path.Combine(Folder, "settings.json");
         await File.WriteAllTextAsync(file, """{ "Currency": "SEK" }""");
 
-        ControlResult imported = await ConfigAsync("import", file, "--prefix", "app/");
+        CoordctlResult imported = await ConfigAsync("import", file, "--prefix", "app/");
         Assert.True(imported.Code == 0, imported.Error);
         Assert.Contains("No application instance is running", imported.Error, StringComparison.Ordinal);
         Assert.Contains("This command creates one", imported.Error, StringComparison.Ordinal);
         Assert.Equal("SEK", await StartAndReadCurrencyAsync());
 
-        ControlResult repaired = await ConfigAsync("put", "app/Currency", "EUR");
+        CoordctlResult repaired = await ConfigAsync("put", "app/Currency", "EUR");
         Assert.True(repaired.Code == 0, repaired.Error);
         Assert.Equal("EUR", await StartAndReadCurrencyAsync());
     }
@@ -97,8 +97,8 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
         await Of(instance).Configuration.PutAsync("app/Password", "first");
         object? epoch = await ReadAsync("SELECT max(epoch) FROM coordinator.peer");
 
-        ControlResult read = await ConfigAsync("get", "app/Password");
-        ControlResult written = await ConfigAsync("put", "app/Password", "second");
+        CoordctlResult read = await ConfigAsync("get", "app/Password");
+        CoordctlResult written = await ConfigAsync("put", "app/Password", "second");
 
         Assert.Equal((0, "first", ""), (read.Code, read.Output.TrimEnd(), read.Error));
         Assert.Equal((0, ""), (written.Code, written.Error));
@@ -114,7 +114,7 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
         await ExecuteAsync("UPDATE coordinator_orleans.member SET status = 3, alive_at = now()");
 
         // Simulate the restarts: each one lists a new generation, which accepts no invitation.
-        Task<ControlResult> repair = ConfigAsync("put", "app/Currency", "EUR");
+        Task<CoordctlResult> repair = ConfigAsync("put", "app/Currency", "EUR");
         while (await Task.WhenAny(repair, Task.Delay(TimeSpan.FromSeconds(1))) != repair)
             await ExecuteAsync("UPDATE coordinator_orleans.member SET generation = generation + 1, alive_at = now()");
 
@@ -156,7 +156,7 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
         Assert.Equal(0, (await ConfigAsync("put", "app/Currency", "SEK")).Code);
         await ExecuteAsync("DROP SCHEMA coordinator_orleans CASCADE");
 
-        ControlResult rejected = await ConfigAsync("put", "app/Currency", "EUR");
+        CoordctlResult rejected = await ConfigAsync("put", "app/Currency", "EUR");
 
         Assert.Equal(1, rejected.Code);
         Assert.Contains("belongs to a standalone server", rejected.Error, StringComparison.Ordinal);
@@ -171,7 +171,7 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
     }
 
     // The tool runs as a process, which shows that it needs no ASP.NET Core assemblies.
-    private Task<ControlResult> ConfigAsync(params string[] words) => new ControlProgram("").RunAsync(["config", .. words, "--database", ConnectionString]);
+    private Task<CoordctlResult> ConfigAsync(params string[] words) => new CoordctlRunner("").RunAsync(["config", .. words, "--database", ConnectionString]);
 
     private async Task<string?> StartAndReadCurrencyAsync()
     {

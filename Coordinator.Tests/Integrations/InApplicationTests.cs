@@ -87,7 +87,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     [Fact]
     public async Task A_running_instance_is_reported_after_it_has_been_unreachable_for_six_seconds()
     {
-        StoppedTime time = new();
+        FrozenTimeProvider time = new();
         IPEndPoint lives = new(IPAddress.Loopback, 1), ended = new(IPAddress.Loopback, 2), reached = new(IPAddress.Loopback, 3);
         bool isDatabaseAway = false;
         UnreachableInstanceDetector reach = new(

@@ -11,9 +11,9 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>Tests leader services on several hosts that act as the instances of an application.</summary>
-public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<ServedGroup>
+public sealed class LeaderServiceTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>
 {
-    private static readonly TimeSpan WaitTimeout = ServedGroup.WaitTimeout;
+    private static readonly TimeSpan WaitTimeout = InProcessGroupFixture.WaitTimeout;
 
     // The session TTL is so long that no session expires during a test. A leader change therefore proves that
     // leadership was released explicitly.
@@ -79,7 +79,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
             Begun = _ => wasValid = led!.Leadership.IsHeld || !led.Stopping.WaitHandle.WaitOne(WaitTimeout),
         };
         TimeSpan ttl = TimeSpan.FromSeconds(2);
-        using IHost one = await StartAsync("cut", cutOff, address: ServedGroup.AddressOf(relay), ttl: ttl);
+        using IHost one = await StartAsync("cut", cutOff, address: InProcessGroupFixture.AddressOf(relay), ttl: ttl);
         led = await cutOff.NextAsync();
         using IHost other = await StartAsync("cut", second, ttl: ttl);
 

@@ -80,7 +80,7 @@ internal sealed class OrleansApplication : IAsyncDisposable
     private static async Task<OrleansApplication> StartAsync(HostApplicationBuilder builder)
     {
         IHost host = builder.Build();
-        await host.StartAsync().WaitAsync(ServedGroup.WaitTimeout);
+        await host.StartAsync().WaitAsync(InProcessGroupFixture.WaitTimeout);
         return new OrleansApplication(host);
     }
 
@@ -121,13 +121,13 @@ public sealed class WhereaboutsGrain(IServiceProvider services) : Grain, IWherea
 
     public Task ReceiveReminder(string reminderName, TickStatus status)
     {
-        services.GetService<ReminderNote>()?.Received.TrySetResult(reminderName);
+        services.GetService<ReminderSignal>()?.Received.TrySetResult(reminderName);
         return Task.CompletedTask;
     }
 }
 
 /// <summary>A service through which the grain notifies the test that a reminder has fired in this silo.</summary>
-public sealed class ReminderNote
+public sealed class ReminderSignal
 {
     public TaskCompletionSource<string> Received { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 }

@@ -5,9 +5,9 @@ using Orleans.Runtime;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>Tests real application silos that use a Coordinator cluster as their only shared storage.</summary>
-public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<ServedGroup>
+public sealed class OrleansProvidersTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>
 {
-    private static readonly TimeSpan WaitTimeout = ServedGroup.WaitTimeout;
+    private static readonly TimeSpan WaitTimeout = InProcessGroupFixture.WaitTimeout;
 
     [Fact]
     public async Task The_grains_of_a_dead_silo_move_to_another_silo()
@@ -38,7 +38,7 @@ public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<Ser
         await using (OrleansApplication first = await OrleansApplication.StartSiloAsync(group.Address, "clock"))
             await first.Grains.GetGrain<IWhereaboutsGrain>("a").RemindAsync(TimeSpan.FromSeconds(1)).WaitAsync(WaitTimeout);
 
-        ReminderNote note = new();
+        ReminderSignal note = new();
         await using OrleansApplication next =
             await OrleansApplication.StartSiloAsync(group.Address, "clock", services => services.AddSingleton(note));
 
@@ -50,7 +50,7 @@ public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<Ser
     public async Task A_silo_keeps_working_while_Coordinator_is_unavailable_and_then_catches_up()
     {
         await using LinkRelay relay = group.Relay();
-        await using OrleansApplication first = await OrleansApplication.StartSiloAsync(ServedGroup.AddressOf(relay), "island");
+        await using OrleansApplication first = await OrleansApplication.StartSiloAsync(InProcessGroupFixture.AddressOf(relay), "island");
         IWhereaboutsGrain grain = first.Grains.GetGrain<IWhereaboutsGrain>("a");
         await grain.WhereAsync().WaitAsync(WaitTimeout);
         relay.Target = null;

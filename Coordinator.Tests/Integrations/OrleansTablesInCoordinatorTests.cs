@@ -14,7 +14,7 @@ namespace Coordinator.Tests.Integrations;
 /// never started.
 /// </summary>
 [Trait("Category", "Slow")]
-public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassFixture<ServedGroup>, IAsyncLifetime
+public sealed class OrleansTablesInCoordinatorTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>, IAsyncLifetime
 {
     private static readonly DateTime Noon = new(2026, 5, 4, 12, 0, 0, DateTimeKind.Utc);
 

@@ -11,7 +11,7 @@ namespace Coordinator.Tests.Integrations;
 
 /// <summary>Tests how HTTP and coordctl show a partitioned service that runs against a real server.</summary>
 [Trait("Category", "Slow")]
-public sealed class PartitionToolsTests(ServedGroup group) : IClassFixture<ServedGroup>
+public sealed class PartitionToolsTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>
 {
     [Fact]
     public async Task HTTP_and_coordctl_show_the_members_and_owners_of_more_partitions_than_one_page_holds()
@@ -22,7 +22,7 @@ public sealed class PartitionToolsTests(ServedGroup group) : IClassFixture<Serve
         builder.Services.AddCoordinatorClient(options =>
         {
             options.Endpoints.Add(group.Address);
-            (options.ClientName, options.SessionTtl) = ("one", ServedGroup.WaitTimeout);
+            (options.ClientName, options.SessionTtl) = ("one", InProcessGroupFixture.WaitTimeout);
         });
         builder.Services.AddSingleton<Func<PartitionHandle, CancellationToken, Task>>((_, _) => Task.FromResult(started.Release()));
         builder.Services.AddPartitionedService<PartitionedServiceTests.Working>(
@@ -35,7 +35,7 @@ public sealed class PartitionToolsTests(ServedGroup group) : IClassFixture<Serve
         using IHost host = builder.Build();
         await host.StartAsync();
         for (int i = 0; i < Owned; i++)
-            Assert.True(await started.WaitAsync(ServedGroup.WaitTimeout));
+            Assert.True(await started.WaitAsync(InProcessGroupFixture.WaitTimeout));
         using HttpClient http = new() { BaseAddress = new Uri(group.Address) };
 
         JsonNode listed = Assert.Single((await GetAsync("?prefix=orders/"))["services"]!.AsArray())!;
@@ -49,14 +49,14 @@ public sealed class PartitionToolsTests(ServedGroup group) : IClassFixture<Serve
         using HttpResponseMessage missing = await http.GetAsync(new Uri("/v1/partitions/orders", UriKind.Relative));
         Assert.Equal(HttpStatusCode.NotFound, missing.StatusCode);
 
-        ControlProgram program = new(group.Address);
+        CoordctlRunner program = new(group.Address);
         Assert.Matches(@"orders/views\W+1\W+1007\W+1005\W+2", (await program.AskAsync("partitions")).Output);
         Assert.Contains("907 more partitions are not shown", (await program.AskAsync("partition", "show", "orders/views")).Output, StringComparison.Ordinal);
-        ControlResult unowned = await program.AskAsync("partition", "show", "orders/views", "--unowned", "--json");
+        CoordctlResult unowned = await program.AskAsync("partition", "show", "orders/views", "--unowned", "--json");
         Assert.Equal(2, JsonNode.Parse(unowned.Output)!["partitions"]!.AsArray().Count);
         Assert.Equal(1, (await program.AskAsync("partition", "show", "orders")).Code);
         Assert.Equal(1, (await program.AskAsync("partition", "remove", "orders/views")).Code);
-        using CancellationTokenSource timeout = new(ServedGroup.WaitTimeout);
+        using CancellationTokenSource timeout = new(InProcessGroupFixture.WaitTimeout);
         while (await group.Client.Jobs.ListAsync("orders/billing/").CountAsync() < 2)
             await Task.Delay(10, timeout.Token);
         Assert.Equal(0, (await program.AskAsync("job", "pause", "orders/billing", "--partitions")).Code);

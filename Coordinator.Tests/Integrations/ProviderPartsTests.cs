@@ -27,7 +27,7 @@ public sealed class ProviderPartsTests
         {
             Thread building = new(() => observer.OnNext(second));
             building.Start();
-            isAnnounced = building.Join(ServedGroup.WaitTimeout);
+            isAnnounced = building.Join(InProcessGroupFixture.WaitTimeout);
         }
     }
 

@@ -16,9 +16,9 @@ namespace Coordinator.Tests.Integrations;
 
 /// <summary>Tests that a rollout reports success only for the instances and options that were really checked.</summary>
 [Trait("Category", "Slow")]
-public sealed class RolloutCheckTests(ServedGroup group) : IClassFixture<ServedGroup>
+public sealed class RolloutCheckTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>
 {
-    private static readonly TimeSpan WaitTimeout = ServedGroup.WaitTimeout;
+    private static readonly TimeSpan WaitTimeout = InProcessGroupFixture.WaitTimeout;
     private static readonly ReleaseOptions Unchecked = new() { SkipValidation = true };
 
     private CoordinatorConfiguration Stored => group.Client.Configuration;

@@ -18,9 +18,9 @@ namespace Coordinator.Tests.Integrations;
 /// to the canaries, which are the instances with a given label. If a canary becomes unhealthy, the rollout is dropped.
 /// </summary>
 [Trait("Category", "Slow")]
-public sealed class SettingsRolloutTests(ServedGroup group, ITestOutputHelper output) : IClassFixture<ServedGroup>, IDisposable
+public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutputHelper output) : IClassFixture<InProcessGroupFixture>, IDisposable
 {
-    private static readonly TimeSpan WaitTimeout = ServedGroup.WaitTimeout;
+    private static readonly TimeSpan WaitTimeout = InProcessGroupFixture.WaitTimeout;
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("release-test-");
 
@@ -390,7 +390,7 @@ public sealed class SettingsRolloutTests(ServedGroup group, ITestOutputHelper ou
         await Stored.PutAsync("away/Shop/Items", "5");
         string copy = Path.Combine(_folder.FullName, "copy.json");
         await using LinkRelay relay = group.Relay();
-        await using (ShopApplication canary = await StartAsync("away", "canary", copy: copy, address: ServedGroup.AddressOf(relay)))
+        await using (ShopApplication canary = await StartAsync("away", "canary", copy: copy, address: InProcessGroupFixture.AddressOf(relay)))
         {
             await Stored.ReleaseAsync("away/", [new("Shop:Items", "6")], first: "canary");
             await UntilAsync(() => canary.Shop.Items == 6 && File.ReadAllText(copy).Contains("Releases", StringComparison.Ordinal));

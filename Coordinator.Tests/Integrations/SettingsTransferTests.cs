@@ -6,7 +6,7 @@ using Microsoft.Extensions.Configuration;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>Tests importing settings into a cluster and exporting them again.</summary>
-public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<ServedGroup>
+public sealed class SettingsTransferTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>
 {
     private static readonly Setting[] File =
     [

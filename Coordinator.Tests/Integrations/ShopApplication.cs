@@ -50,7 +50,7 @@ internal sealed class ShopApplication : IAsyncDisposable
         string name = $"{prefix}-{Guid.NewGuid():N}";
         builder.Configuration.AddInMemoryCollection(
             [new("Coordinator:Endpoints", addresses), new("Coordinator:Labels", labels), new("Coordinator:ClientName", name)]);
-        TimeSpan timeout = File.Exists(copy) ? TimeSpan.FromSeconds(2) : ServedGroup.WaitTimeout;
+        TimeSpan timeout = File.Exists(copy) ? TimeSpan.FromSeconds(2) : InProcessGroupFixture.WaitTimeout;
         await Task.Run(() => builder.Configuration.AddCoordinator(prefix, options => (options.CacheFile, options.StartTimeout) = (copy, timeout)));
         builder.Services.AddOptions<ShopOptions>().BindConfiguration("Shop").ValidateDataAnnotations()
             .Validate(shop => shop.Items <= max, $"At most {max} items.");

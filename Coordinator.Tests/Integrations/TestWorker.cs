@@ -20,7 +20,7 @@ internal sealed class WorkerScript(Func<HoldingHandle, CancellationToken, Task>?
         Task.Delay(Timeout.InfiniteTimeSpan, stopping);
 
     /// <summary>Waits for the host's next leadership term.</summary>
-    public Task<Term> NextAsync() => _terms.Reader.ReadAsync().AsTask().WaitAsync(ServedGroup.WaitTimeout);
+    public Task<Term> NextAsync() => _terms.Reader.ReadAsync().AsTask().WaitAsync(InProcessGroupFixture.WaitTimeout);
 
     public async Task RunAsync(HoldingHandle leadership, CancellationToken stopping)
     {
@@ -45,7 +45,7 @@ internal sealed record Term(HoldingHandle Leadership, CancellationToken Stopping
 
     public long Token => Leadership.FencingToken;
 
-    public Task EndedAsync() => Ended.Task.WaitAsync(ServedGroup.WaitTimeout);
+    public Task EndedAsync() => Ended.Task.WaitAsync(InProcessGroupFixture.WaitTimeout);
 }
 
 /// <summary>The leader service under test. It checks that each term gets its own scoped service.</summary>

@@ -24,7 +24,7 @@ public sealed class ConfigModelTests
         Run(Delete, new ConfigOutput.Deleted(8));
         Run(Delete, new ConfigOutput.NotFound());
         Run(PutIf(new ConfigExpectation.RevisionIs(0), "d"), new ConfigOutput.Stored(1, 9));
-        Expect(Verdict.Linearizable);
+        Expect(LinearizabilityVerdict.Linearizable);
     }
 
     [Fact]
@@ -33,7 +33,7 @@ public sealed class ConfigModelTests
         Run(Put("a"), new ConfigOutput.Stored(1, 1));
         Run(Put("b"), new ConfigOutput.Stored(2, 2));
         Run(Get, new ConfigOutput.Found("a", 1, 1));
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Theory]
@@ -45,7 +45,7 @@ public sealed class ConfigModelTests
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 5));
         Run(Put("b"), new ConfigOutput.Stored(version, revision));
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -53,7 +53,7 @@ public sealed class ConfigModelTests
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 1));
         Run(Get, new ConfigOutput.NotFound());
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -64,7 +64,7 @@ public sealed class ConfigModelTests
         int second = recorder.Invoke(2, PutIf(new ConfigExpectation.VersionIs(1), "c"));
         recorder.Return(first, new ConfigOutput.Stored(2, 2));
         recorder.Return(second, new ConfigOutput.Stored(3, 3));
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -75,7 +75,7 @@ public sealed class ConfigModelTests
         int second = recorder.Invoke(2, PutIf(new ConfigExpectation.RevisionIs(1), "c"));
         recorder.Return(first, new ConfigOutput.Deleted(2));
         recorder.Return(second, new ConfigOutput.Stored(2, 3));
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Theory]
@@ -87,7 +87,7 @@ public sealed class ConfigModelTests
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 1));
         Run(PutOrDelete("a", "b"), new ConfigOutput.Transacted(isThen, revision, Reported: null));
-        Expect(isLinearizable ? Verdict.Linearizable : Verdict.NotLinearizable);
+        Expect(isLinearizable ? LinearizabilityVerdict.Linearizable : LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -98,7 +98,7 @@ public sealed class ConfigModelTests
         int second = recorder.Invoke(2, PutOrDelete("a", "c"));
         recorder.Return(first, new ConfigOutput.Transacted(true, 2, new ConfigOutput.Stored(2, 2)));
         recorder.Return(second, new ConfigOutput.Transacted(true, 3, new ConfigOutput.Stored(3, 3)));
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -107,7 +107,7 @@ public sealed class ConfigModelTests
         Run(Put("a"), new ConfigOutput.Stored(1, 1));
         Run(PutOrDelete("b", "c"), new ConfigOutput.Transacted(false, 2, new ConfigOutput.Deleted(2)));
         Run(Get, new ConfigOutput.Found("c", 2, 2));
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -117,7 +117,7 @@ public sealed class ConfigModelTests
         recorder.GiveUp(recorder.Invoke(1, PutOrDelete("a", "b")));
         Run(Get, new ConfigOutput.Found("b", 2, 9));
         Run(PutOrDelete("a", "c"), new ConfigOutput.Transacted(true, 10, Reported: null));
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -128,7 +128,7 @@ public sealed class ConfigModelTests
         Run(look, new ConfigOutput.Transacted(true, 8, new ConfigOutput.Found("a", 1, 5)));
         Run(Get, new ConfigOutput.Found("a", 1, 5));
         Run(Put("b"), new ConfigOutput.Stored(2, 9));
-        Expect(Verdict.Linearizable);
+        Expect(LinearizabilityVerdict.Linearizable);
     }
 
     [Fact]
@@ -138,7 +138,7 @@ public sealed class ConfigModelTests
         recorder.GiveUp(recorder.Invoke(1, Put("b")));
         Run(Get, new ConfigOutput.Found("b", 2, 9));
         Run(Put("c"), new ConfigOutput.Stored(3, 10));
-        Expect(Verdict.Linearizable);
+        Expect(LinearizabilityVerdict.Linearizable);
     }
 
     [Fact]
@@ -147,7 +147,7 @@ public sealed class ConfigModelTests
         recorder.GiveUp(recorder.Invoke(1, Put("b")));
         Run(Get, new ConfigOutput.Found("b", 1, 9));
         Run(Get, new ConfigOutput.Found("b", 1, 8));
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -155,7 +155,7 @@ public sealed class ConfigModelTests
     {
         recorder.GiveUp(recorder.Invoke(1, Put("b")));
         Run(Get, new ConfigOutput.Found("b", 2, 9));
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Theory]
@@ -165,7 +165,7 @@ public sealed class ConfigModelTests
     {
         recorder.GiveUp(recorder.Invoke(1, Put("b")));
         Run(PutIf(new ConfigExpectation.RevisionIs(reported), "c"), new ConfigOutput.Stored(2, next));
-        Expect(legal ? Verdict.Linearizable : Verdict.NotLinearizable);
+        Expect(legal ? LinearizabilityVerdict.Linearizable : LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -177,7 +177,7 @@ public sealed class ConfigModelTests
         Run(Get, new ConfigOutput.Found("b20", 3, 9));
         Run(Put("c"), new ConfigOutput.Stored(4, 10));
         CheckResult result = LinearizabilityChecker.Check(new ConfigModel(), recorder.History());
-        Assert.Equal(Verdict.Linearizable, result.Verdict);
+        Assert.Equal(LinearizabilityVerdict.Linearizable, result.Verdict);
         Assert.InRange(result.Steps, 1, 100);
     }
 
@@ -188,7 +188,7 @@ public sealed class ConfigModelTests
         Run(Get, new ConfigOutput.Found("a", 1, 1));
         Run(Put("b"), new ConfigOutput.Stored(2, 2));
         Run(Get, new ConfigOutput.Found("a", 3, 3));
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -198,7 +198,7 @@ public sealed class ConfigModelTests
         Run(Get, new ConfigOutput.Found("…", 1, 1));
         recorder.GiveUp(recorder.Invoke(1, Put("a")));
         Run(Get, new ConfigOutput.Found("…", 2, 2));
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     private static ConfigInput.Put Put(string value) => new("k", value);
@@ -208,6 +208,6 @@ public sealed class ConfigModelTests
 
     private void Run(ConfigInput input, ConfigOutput output) => recorder.Return(recorder.Invoke(0, input), output);
 
-    private void Expect(Verdict verdict) =>
+    private void Expect(LinearizabilityVerdict verdict) =>
         Assert.Equal(verdict, LinearizabilityChecker.Check(new ConfigModel(), recorder.History()).Verdict);
 }

@@ -12,7 +12,7 @@ public sealed class HistoryFileTests
         ConfigModel model = new();
         for (int seed = 0; seed < 200; seed++)
         {
-            TrueConfig truth = new(new Random(seed));
+            ReferenceConfigKey truth = new(new Random(seed));
             IReadOnlyList<HistoryEvent<ConfigInput, ConfigOutput>> history =
                 RandomHistory.Create<ConfigInput, ConfigOutput>(
                     new Random(seed), truth.Ask, truth.Apply, (_, _) => new ConfigOutput.NotFound());
@@ -63,12 +63,12 @@ public sealed class HistoryFileTests
             {"id":1,"atUs":30,"client":2,"invoke":{"op":"acquire","name":"l","session":2}}
             {"id":1,"atUs":40,"return":{"outcome":"granted","token":5}}
             """;
-        Assert.Equal(Verdict.NotLinearizable, HistoryFile.Check(new StringReader(Text)).Verdict);
-        Assert.Equal(Verdict.Undecided, HistoryFile.Check(new StringReader(Text), maxSteps: 1).Verdict);
+        Assert.Equal(LinearizabilityVerdict.NotLinearizable, HistoryFile.Check(new StringReader(Text)).Verdict);
+        Assert.Equal(LinearizabilityVerdict.Undecided, HistoryFile.Check(new StringReader(Text), maxSteps: 1).Verdict);
         OperationRecorder<ConfigInput, ConfigOutput> config = new(new ManualTime());
         config.Return(config.Invoke(1, new ConfigInput.Get("k")), new ConfigOutput.NotFound());
         string dumped = Write(new ConfigModel(), config.History());
-        Assert.Equal(Verdict.Linearizable, HistoryFile.Check(new StringReader(dumped)).Verdict);
+        Assert.Equal(LinearizabilityVerdict.Linearizable, HistoryFile.Check(new StringReader(dumped)).Verdict);
     }
 
     [Theory]
@@ -90,7 +90,7 @@ public sealed class HistoryFileTests
     }
 
     private static string Write<TInput, TOutput, TState>(
-        Model<TInput, TOutput, TState> model, IReadOnlyList<HistoryEvent<TInput, TOutput>> history)
+        SequentialModel<TInput, TOutput, TState> model, IReadOnlyList<HistoryEvent<TInput, TOutput>> history)
         where TInput : class
         where TOutput : class
     {

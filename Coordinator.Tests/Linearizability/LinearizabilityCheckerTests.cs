@@ -10,14 +10,14 @@ public sealed class LinearizabilityCheckerTests
     public LinearizabilityCheckerTests() => recorder = new(time);
 
     [Fact]
-    public void An_empty_history_is_linearizable() => Assert.Equal(Verdict.Linearizable, Check().Verdict);
+    public void An_empty_history_is_linearizable() => Assert.Equal(LinearizabilityVerdict.Linearizable, Check().Verdict);
 
     [Fact]
     public void A_read_that_sees_the_preceding_write_is_linearizable()
     {
         Write(1);
         Read(1);
-        Assert.Equal(Verdict.Linearizable, Check().Verdict);
+        Assert.Equal(LinearizabilityVerdict.Linearizable, Check().Verdict);
     }
 
     [Fact]
@@ -26,7 +26,7 @@ public sealed class LinearizabilityCheckerTests
         Write(1);
         Write(2);
         Read(1);
-        Assert.Equal(Verdict.NotLinearizable, Check().Verdict);
+        Assert.Equal(LinearizabilityVerdict.NotLinearizable, Check().Verdict);
     }
 
     [Theory]
@@ -40,7 +40,7 @@ public sealed class LinearizabilityCheckerTests
         Read(first);
         Read(second);
         recorder.Return(write, new RegisterOutput.Written());
-        Assert.Equal(legal ? Verdict.Linearizable : Verdict.NotLinearizable, Check().Verdict);
+        Assert.Equal(legal ? LinearizabilityVerdict.Linearizable : LinearizabilityVerdict.NotLinearizable, Check().Verdict);
     }
 
     [Fact]
@@ -51,7 +51,7 @@ public sealed class LinearizabilityCheckerTests
         int second = recorder.Invoke(2, new RegisterInput.CompareAndSet(1, 3));
         recorder.Return(first, new RegisterOutput.Compared(true));
         recorder.Return(second, new RegisterOutput.Compared(true));
-        Assert.Equal(Verdict.NotLinearizable, Check().Verdict);
+        Assert.Equal(LinearizabilityVerdict.NotLinearizable, Check().Verdict);
     }
 
     [Fact]
@@ -61,7 +61,7 @@ public sealed class LinearizabilityCheckerTests
         Write(1);
         Read(1);
         Read(7);
-        Assert.Equal(Verdict.Linearizable, Check().Verdict);
+        Assert.Equal(LinearizabilityVerdict.Linearizable, Check().Verdict);
     }
 
     [Fact]
@@ -70,7 +70,7 @@ public sealed class LinearizabilityCheckerTests
         Write(1);
         recorder.GiveUp(recorder.Invoke(1, new RegisterInput.Write(7)));
         Read(1);
-        Assert.Equal(Verdict.Linearizable, Check().Verdict);
+        Assert.Equal(LinearizabilityVerdict.Linearizable, Check().Verdict);
     }
 
     [Fact]
@@ -80,7 +80,7 @@ public sealed class LinearizabilityCheckerTests
         Read(7);
         Write(1);
         Read(7);
-        Assert.Equal(Verdict.NotLinearizable, Check().Verdict);
+        Assert.Equal(LinearizabilityVerdict.NotLinearizable, Check().Verdict);
     }
 
     [Fact]
@@ -91,7 +91,7 @@ public sealed class LinearizabilityCheckerTests
         Read(7);
         Write(1);
         Read(7);
-        Assert.Equal(Verdict.Linearizable, Check().Verdict);
+        Assert.Equal(LinearizabilityVerdict.Linearizable, Check().Verdict);
     }
 
     [Fact]
@@ -99,7 +99,7 @@ public sealed class LinearizabilityCheckerTests
     {
         Read(7);
         recorder.GiveUp(recorder.Invoke(1, new RegisterInput.Write(7)));
-        Assert.Equal(Verdict.NotLinearizable, Check().Verdict);
+        Assert.Equal(LinearizabilityVerdict.NotLinearizable, Check().Verdict);
     }
 
     [Fact]
@@ -107,7 +107,7 @@ public sealed class LinearizabilityCheckerTests
     {
         recorder.Invoke(1, new RegisterInput.Write(7));
         Read(7);
-        Assert.Equal(Verdict.Linearizable, Check().Verdict);
+        Assert.Equal(LinearizabilityVerdict.Linearizable, Check().Verdict);
     }
 
     [Fact]
@@ -115,7 +115,7 @@ public sealed class LinearizabilityCheckerTests
     {
         recorder.HadNoEffect(recorder.Invoke(1, new RegisterInput.Write(7)));
         Read(7);
-        Assert.Equal(Verdict.NotLinearizable, Check().Verdict);
+        Assert.Equal(LinearizabilityVerdict.NotLinearizable, Check().Verdict);
     }
 
     [Fact]
@@ -126,9 +126,9 @@ public sealed class LinearizabilityCheckerTests
         Read(1);
         Read(9);
         long needed = Check().Steps;
-        Assert.Equal(Verdict.NotLinearizable, Check(needed).Verdict);
+        Assert.Equal(LinearizabilityVerdict.NotLinearizable, Check(needed).Verdict);
         CheckResult undecided = Check(needed - 1);
-        Assert.Equal(Verdict.Undecided, undecided.Verdict);
+        Assert.Equal(LinearizabilityVerdict.Undecided, undecided.Verdict);
         Assert.Single(undecided.Failing);
         Assert.StartsWith("Undecided", undecided.ToString(), StringComparison.Ordinal);
     }
@@ -147,7 +147,7 @@ public sealed class LinearizabilityCheckerTests
             recorder.Return(read, new RegisterOutput.Value(i));
         }
         CheckResult result = Check();
-        Assert.Equal(Verdict.Linearizable, result.Verdict);
+        Assert.Equal(LinearizabilityVerdict.Linearizable, result.Verdict);
         Assert.InRange(result.Steps, 2 * Rounds, 4 * Rounds);
     }
 
@@ -160,7 +160,7 @@ public sealed class LinearizabilityCheckerTests
         Read(1);
         recorder.Return(during, new RegisterOutput.Written());
         Read(3);
-        PartitionResult failing = Assert.Single(Check().Failing);
+        KeyCheckResult failing = Assert.Single(Check().Failing);
         Assert.Equal([0, 1], failing.Order.Select(o => o.Id));
         Assert.Equal([3, 2], failing.Stuck.Select(o => o.Id));
         Assert.Equal(
@@ -186,7 +186,7 @@ public sealed class LinearizabilityCheckerTests
         keys.Return(keys.Invoke(1, new KeyValueInput.Get("a")), new KeyValueOutput.Value("x"));
         keys.Return(keys.Invoke(1, new KeyValueInput.Get("b")), new KeyValueOutput.Value("x"));
         CheckResult result = LinearizabilityChecker.Check(new KeyValueModel(), keys.History());
-        Assert.Equal(Verdict.NotLinearizable, result.Verdict);
+        Assert.Equal(LinearizabilityVerdict.NotLinearizable, result.Verdict);
         Assert.Equal(["a", "b"], result.Partitions.Select(p => p.Key));
         Assert.Equal("b", Assert.Single(result.Failing).Key);
     }

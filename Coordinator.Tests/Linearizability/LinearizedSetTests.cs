@@ -23,7 +23,7 @@ public sealed class LinearizedSetTests
                 // the bit set then fill up and become empty again.
                 int at = random.Next(20) == 0 ? random.Next(Known + Unknown)
                     : Math.Clamp(model.Count + random.Next(-3, 3), 0, Known + Unknown - 1);
-                Candidate candidate = at < Known ? new(false, at) : new(true, at - Known);
+                CandidateOperation candidate = at < Known ? new(false, at) : new(true, at - Known);
                 if (model.Remove(at))
                     set.Remove(candidate);
                 else if (model.Add(at))

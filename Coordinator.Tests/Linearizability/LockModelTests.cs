@@ -19,7 +19,7 @@ public sealed class LockModelTests
         Run(Release(1, 4), new LockOutput.NotHeld());
         Run(Release(2, 0), new LockOutput.Released());
         Run(Check, new LockOutput.Free());
-        Expect(Verdict.Linearizable);
+        Expect(LinearizabilityVerdict.Linearizable);
     }
 
     [Fact]
@@ -28,7 +28,7 @@ public sealed class LockModelTests
         Run(Acquire(1), new LockOutput.Granted(4));
         Run(Acquire(2), new LockOutput.Granted(6));
         Run(Release(1, 4), new LockOutput.Released());
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Theory]
@@ -39,7 +39,7 @@ public sealed class LockModelTests
         Run(Acquire(1), new LockOutput.Granted(4));
         Run(Release(1, 4), new LockOutput.Released());
         Run(Acquire(2), new LockOutput.Granted(token));
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -48,7 +48,7 @@ public sealed class LockModelTests
         Run(Acquire(1), new LockOutput.Granted(4));
         Run(Release(1, 4), new LockOutput.Released());
         Run(Acquire(2), new LockOutput.NotAcquired());
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -58,7 +58,7 @@ public sealed class LockModelTests
         Run(Release(1, 4), new LockOutput.Released());
         Run(Acquire(1), new LockOutput.Granted(5));
         Run(Release(1, 4), new LockOutput.Released());
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -68,7 +68,7 @@ public sealed class LockModelTests
         recorder.Invoke(1, new LockInput.EndSession(1));
         Run(Check, new LockOutput.Holder(1, 4));
         Run(Acquire(2), new LockOutput.Granted(6));
-        Expect(Verdict.Linearizable);
+        Expect(LinearizabilityVerdict.Linearizable);
     }
 
     [Fact]
@@ -77,7 +77,7 @@ public sealed class LockModelTests
         Run(Acquire(1), new LockOutput.Granted(4));
         Run(new LockInput.EndSession(3), new LockOutput.Ended());
         Run(Acquire(2), new LockOutput.Granted(6));
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -88,7 +88,7 @@ public sealed class LockModelTests
         Run(new LockInput.EndSession(1), new LockOutput.Ended());
         foreach (string name in (string[])["a", "b"])
             Run(new LockInput.Look(name), new LockOutput.Free());
-        Expect(Verdict.Linearizable);
+        Expect(LinearizabilityVerdict.Linearizable);
     }
 
     [Fact]
@@ -101,7 +101,7 @@ public sealed class LockModelTests
         Run(Check, new LockOutput.Holder(2, 7));
         recorder.GiveUp(recorder.Invoke(2, Release(2, 0)));
         Run(Acquire(3), new LockOutput.Granted(8));
-        Expect(Verdict.Linearizable);
+        Expect(LinearizabilityVerdict.Linearizable);
     }
 
     [Fact]
@@ -113,7 +113,7 @@ public sealed class LockModelTests
         Run(Acquire(3), new LockOutput.NotAcquired());
         Run(Release(2, 0), new LockOutput.Released());
         Run(Acquire(3), new LockOutput.Granted(5));
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -124,7 +124,7 @@ public sealed class LockModelTests
         Run(Check, new LockOutput.Free());
         Run(Acquire(2), new LockOutput.Granted(6));
         recorder.Return(acquire, new LockOutput.Granted(8));
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -136,7 +136,7 @@ public sealed class LockModelTests
         Run(Acquire(2), new LockOutput.Granted(6));
         Run(Release(2, 6), new LockOutput.Released(6));
         Run(Acquire(3), new LockOutput.NotAcquired());
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -145,7 +145,7 @@ public sealed class LockModelTests
         Run(new LockInput.Acquire("l", 1, Request: 3), new LockOutput.Granted(4));
         Run(new LockInput.Withdraw("l", 1, Request: 3), new LockOutput.Released(4));
         Run(Acquire(2), new LockOutput.Granted(6));
-        Expect(Verdict.Linearizable);
+        Expect(LinearizabilityVerdict.Linearizable);
     }
 
     [Fact]
@@ -154,7 +154,7 @@ public sealed class LockModelTests
         recorder.GiveUp(recorder.Invoke(1, new LockInput.Withdraw("l", 1, Request: 3)));
         Run(new LockInput.Acquire("l", 1, Request: 4), new LockOutput.Granted(4));
         Run(Acquire(2), new LockOutput.Granted(6));
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -164,9 +164,9 @@ public sealed class LockModelTests
         int release = recorder.Invoke(1, Release(1, 0));
         Run(Acquire(1), new LockOutput.AlreadyHeld(4));
         recorder.Return(release, new LockOutput.Released(4));
-        Expect(Verdict.Linearizable);
+        Expect(LinearizabilityVerdict.Linearizable);
         Run(Acquire(1), new LockOutput.AlreadyHeld(4));
-        Expect(Verdict.NotLinearizable);
+        Expect(LinearizabilityVerdict.NotLinearizable);
     }
 
     [Fact]
@@ -177,7 +177,7 @@ public sealed class LockModelTests
         Run(Release(30, 0), new LockOutput.Released(7));
         Run(Check, new LockOutput.Free());
         CheckResult result = LinearizabilityChecker.Check(new LockModel(), recorder.History());
-        Assert.Equal(Verdict.Linearizable, result.Verdict);
+        Assert.Equal(LinearizabilityVerdict.Linearizable, result.Verdict);
         Assert.InRange(result.Steps, 1, unheard.Length);
     }
 
@@ -189,6 +189,6 @@ public sealed class LockModelTests
 
     private void Run(LockInput input, LockOutput output) => recorder.Return(recorder.Invoke(0, input), output);
 
-    private void Expect(Verdict verdict) =>
+    private void Expect(LinearizabilityVerdict verdict) =>
         Assert.Equal(verdict, LinearizabilityChecker.Check(new LockModel(), recorder.History()).Verdict);
 }

@@ -33,7 +33,7 @@ public sealed class OperationRecorderTests
         Assert.Equal(history.Select(e => e.AtUs).Order(), history.Select(e => e.AtUs));
         Assert.Equal(2 * ((Clients * Rounds) + token), history.Count);
         CheckResult result = LinearizabilityChecker.Check(new LockModel(), history);
-        Assert.True(result.Verdict == Verdict.Linearizable, result.ToString());
+        Assert.True(result.Verdict == LinearizabilityVerdict.Linearizable, result.ToString());
     }
 
     [Fact]

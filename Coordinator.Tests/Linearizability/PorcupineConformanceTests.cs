@@ -64,10 +64,10 @@ public sealed class PorcupineConformanceTests(ITestOutputHelper output)
         File.ReadLines(Path.Combine(ConformanceFolder.Of(Folder), "verdicts.tsv"))
             .Where(line => line.Length > 0).Select(line => line.Split('\t')).ToList();
 
-    private static string Word(Verdict verdict) => verdict switch
+    private static string Word(LinearizabilityVerdict verdict) => verdict switch
     {
-        Verdict.Linearizable => "linearizable",
-        Verdict.NotLinearizable => "not-linearizable",
+        LinearizabilityVerdict.Linearizable => "linearizable",
+        LinearizabilityVerdict.NotLinearizable => "not-linearizable",
         _ => "undecided",
     };
 }

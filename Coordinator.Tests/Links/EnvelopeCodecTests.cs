@@ -8,7 +8,7 @@ namespace Coordinator.Tests.Links;
 
 public sealed class EnvelopeCodecTests
 {
-    public static TheoryData<MessageType> Types => [.. EnvelopeSource.Types];
+    public static TheoryData<MessageType> Types => [.. EnvelopeGenerator.Types];
 
     public static TheoryData<MessageType> LocalTypes => [.. Enum.GetValues<MessageType>().Where(type => type.IsLocal())];
 
@@ -20,10 +20,10 @@ public sealed class EnvelopeCodecTests
         Random random = new((int)type);
         for (int i = 0; i < 300; i++)
         {
-            Envelope sent = EnvelopeSource.Next(random, type);
+            Envelope sent = EnvelopeGenerator.Next(random, type);
             Envelope? received = EnvelopeCodec.Decode(EnvelopeCodec.Encode(sent), out string? problem);
             Assert.Null(problem);
-            Assert.Equal(EnvelopeSource.Describe(sent), EnvelopeSource.Describe(received));
+            Assert.Equal(EnvelopeGenerator.Describe(sent), EnvelopeGenerator.Describe(received));
         }
     }
 
@@ -34,8 +34,8 @@ public sealed class EnvelopeCodecTests
         Dictionary<string, HashSet<string>> values = [];
         for (int i = 0; i < 2000; i++)
         {
-            Envelope envelope = EnvelopeSource.Next(random, EnvelopeSource.Types[i % EnvelopeSource.Types.Length]);
-            foreach ((string path, string value) in EnvelopeSource.Describe(envelope))
+            Envelope envelope = EnvelopeGenerator.Next(random, EnvelopeGenerator.Types[i % EnvelopeGenerator.Types.Length]);
+            foreach ((string path, string value) in EnvelopeGenerator.Describe(envelope))
                 (values.TryGetValue(path, out HashSet<string>? seen) ? seen : values[path] = []).Add(value);
         }
         // Only these fields are allowed to be constant. An absent Snapshot or StorageAnswer is always null. Only local
@@ -48,7 +48,7 @@ public sealed class EnvelopeCodecTests
     [MemberData(nameof(LocalTypes))]
     public void Local_message_types_are_neither_encoded_nor_decoded(MessageType type)
     {
-        Assert.Throws<ArgumentException>(() => EnvelopeCodec.Encode(EnvelopeSource.Small(0, 1, type)));
+        Assert.Throws<ArgumentException>(() => EnvelopeCodec.Encode(EnvelopeGenerator.Small(0, 1, type)));
         PeerEnvelope wire = Wire();
         wire.Message.Type = (int)type;
         AssertRejected(wire, type.ToString());
@@ -58,7 +58,7 @@ public sealed class EnvelopeCodecTests
     [MemberData(nameof(Types))]
     public void An_envelope_truncated_at_any_length_is_rejected(MessageType type)
     {
-        byte[] bytes = EnvelopeCodec.Encode(EnvelopeSource.Next(new Random(9), type));
+        byte[] bytes = EnvelopeCodec.Encode(EnvelopeGenerator.Next(new Random(9), type));
         for (int length = 0; length < bytes.Length; length++)
         {
             Assert.Null(EnvelopeCodec.Decode(bytes.AsSpan(0, length), out string? problem));
@@ -75,7 +75,7 @@ public sealed class EnvelopeCodecTests
         int rejected = 0;
         for (int i = 0; i < 2000; i++)
         {
-            byte[] bytes = EnvelopeCodec.Encode(EnvelopeSource.Next(random, type));
+            byte[] bytes = EnvelopeCodec.Encode(EnvelopeGenerator.Next(random, type));
             for (int flips = random.Next(4); flips >= 0; flips--)
                 bytes[random.Next(bytes.Length)] ^= (byte)(1 << random.Next(8));
             Envelope? read = EnvelopeCodec.Decode(bytes, out string? problem);
@@ -86,8 +86,8 @@ public sealed class EnvelopeCodecTests
             }
             else
             {
-                Assert.Equal(EnvelopeSource.Describe(read),
-                    EnvelopeSource.Describe(EnvelopeCodec.Decode(EnvelopeCodec.Encode(read), out _)));
+                Assert.Equal(EnvelopeGenerator.Describe(read),
+                    EnvelopeGenerator.Describe(EnvelopeCodec.Decode(EnvelopeCodec.Encode(read), out _)));
             }
         }
         Assert.InRange(rejected, 1, 2000);
@@ -113,7 +113,7 @@ public sealed class EnvelopeCodecTests
         AssertRejected(Changed(wire => wire.Message.Type = (int)MessageType.Snap), "not allowed in any other message");
     }
 
-    private static PeerEnvelope Wire() => PeerEnvelope.Parser.ParseFrom(EnvelopeCodec.Encode(EnvelopeSource.Append(1, 5, 10)));
+    private static PeerEnvelope Wire() => PeerEnvelope.Parser.ParseFrom(EnvelopeCodec.Encode(EnvelopeGenerator.Append(1, 5, 10)));
 
     private static PeerEnvelope Changed(Action<PeerEnvelope> change)
     {

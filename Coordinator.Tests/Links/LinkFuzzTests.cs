@@ -30,7 +30,7 @@ public sealed class LinkFuzzTests
             Assert.True(response?.Verdict is { Refusal: not LinkRefusal.Accepted } || response?.Challenge is not null
                 || (isText && response is null), $"{i}: {response}");
         }
-        silos[0].Links.Send("b", EnvelopeSource.Small(1, 5));
+        silos[0].Links.Send("b", EnvelopeGenerator.Small(1, 5));
         await UntilAsync(() => silos[1].Received.Count == 1);
         Assert.Equal(["up a"], silos[1].Events);
         Assert.DoesNotContain(silos[1].Log, line => line.Contains("failed with an internal error", StringComparison.Ordinal));
@@ -56,7 +56,7 @@ public sealed class LinkFuzzTests
         long index = 0;
         await UntilAsync(() =>
         {
-            silos[0].Links.Send("b", EnvelopeSource.Append(1, ++index, 500));
+            silos[0].Links.Send("b", EnvelopeGenerator.Append(1, ++index, 500));
             return Volatile.Read(ref changed) >= 20 && silos[1].Events.Count > 10;
         });
         cluster.Relay("a", "b").Tamper = null;
@@ -64,12 +64,12 @@ public sealed class LinkFuzzTests
         long last = index;
         await UntilAsync(() =>
         {
-            silos[0].Links.Send("b", EnvelopeSource.Append(1, ++index, 500));
+            silos[0].Links.Send("b", EnvelopeGenerator.Append(1, ++index, 500));
             return silos[1].Received.LastOrDefault().Envelope?.Message.Index > last;
         });
         Assert.All(silos[1].Received, item => Assert.Equal(
-            EnvelopeSource.Describe(EnvelopeSource.Append(1, item.Envelope.Message.Index, 500)),
-            EnvelopeSource.Describe(item.Envelope)));
+            EnvelopeGenerator.Describe(EnvelopeGenerator.Append(1, item.Envelope.Message.Index, 500)),
+            EnvelopeGenerator.Describe(item.Envelope)));
         await silos[1].LoggedAsync("failed HMAC verification");
     }
 

@@ -53,14 +53,14 @@ public sealed class LinkSendQueuesTests
     [Fact]
     public void A_heartbeat_is_sent_in_the_next_message_regardless_of_other_pending_data()
     {
-        _lanes.Add(EnvelopeSource.Snapshot(1, new byte[8 << 20]));
+        _lanes.Add(EnvelopeGenerator.Snapshot(1, new byte[8 << 20]));
         for (int i = 0; i < 20; i++)
-            Add(EnvelopeSource.Append(1, i, 1 << 20));
+            Add(EnvelopeGenerator.Append(1, i, 1 << 20));
         Add(Bulky(1, 1 << 20));
         List<string> received = [];
         for (long beat = 1; beat <= 50; beat++)
         {
-            Add(EnvelopeSource.Small(1, beat));
+            Add(EnvelopeGenerator.Small(1, beat));
             Receive(received);
             Assert.Contains($"small {beat}", received);
         }
@@ -69,8 +69,8 @@ public sealed class LinkSendQueuesTests
     [Fact]
     public void Snapshots_log_appends_and_large_requests_share_the_link_fairly()
     {
-        _lanes.Add(EnvelopeSource.Snapshot(1, new byte[1 << 20]));
-        Add(EnvelopeSource.Append(1, 1, 1 << 20));
+        _lanes.Add(EnvelopeGenerator.Snapshot(1, new byte[1 << 20]));
+        Add(EnvelopeGenerator.Append(1, 1, 1 << 20));
         Add(Bulky(1, 1 << 20));
         List<string> received = [];
         int messages = 0;
@@ -86,7 +86,7 @@ public sealed class LinkSendQueuesTests
     public void Many_small_frames_are_batched_into_few_wire_messages()
     {
         for (int i = 0; i < 5000; i++)
-            Add(EnvelopeSource.Small(i % 16, i));
+            Add(EnvelopeGenerator.Small(i % 16, i));
         long bytes = _pendingBytes + (5000 * FrameLimits.HeaderBytes);
         List<string> received = [];
         int messages = 0;
@@ -99,10 +99,10 @@ public sealed class LinkSendQueuesTests
     [Fact]
     public void A_snapshot_in_transit_is_replaced_only_by_a_snapshot_from_a_later_term()
     {
-        Envelope first = EnvelopeSource.Snapshot(1, new byte[1 << 20]);
-        Envelope again = EnvelopeSource.Snapshot(1, new byte[1 << 20]);
-        Envelope other = EnvelopeSource.Snapshot(2, new byte[10]);
-        Envelope later = EnvelopeSource.Snapshot(1, new byte[100], term: 2);
+        Envelope first = EnvelopeGenerator.Snapshot(1, new byte[1 << 20]);
+        Envelope again = EnvelopeGenerator.Snapshot(1, new byte[1 << 20]);
+        Envelope other = EnvelopeGenerator.Snapshot(2, new byte[10]);
+        Envelope later = EnvelopeGenerator.Snapshot(1, new byte[100], term: 2);
         Assert.Null(_lanes.Add(first));
         Receive([]);
         Assert.Same(again, _lanes.Add(again));
@@ -118,7 +118,7 @@ public sealed class LinkSendQueuesTests
     [Fact]
     public void An_oversized_or_malformed_snapshot_or_a_mismatched_chunk_is_rejected()
     {
-        PeerEnvelope header = EnvelopeCodec.ToWire(EnvelopeSource.Snapshot(1, [1]), withSnapshotData: false);
+        PeerEnvelope header = EnvelopeCodec.ToWire(EnvelopeGenerator.Snapshot(1, [1]), withSnapshotData: false);
         AssertRejected(new SnapshotBegin { Id = 1, Bytes = (1 << 24) + 1, Envelope = header }, "limit");
         AssertRejected(new SnapshotBegin { Id = 1, Bytes = -1, Envelope = header }, "limit");
         AssertRejected(new SnapshotBegin { Id = 1, Bytes = 10 }, "without a valid envelope");
@@ -126,7 +126,7 @@ public sealed class LinkSendQueuesTests
         {
             Id = 1,
             Bytes = 10,
-            Envelope = EnvelopeCodec.ToWire(EnvelopeSource.Small(1, 1)),
+            Envelope = EnvelopeCodec.ToWire(EnvelopeGenerator.Small(1, 1)),
         }, "a snapshot without data");
 
         Assert.Null(_assembler.Begin(new SnapshotBegin { Id = 2, Bytes = 4, Envelope = header }, out string? problem));
@@ -151,16 +151,16 @@ public sealed class LinkSendQueuesTests
         switch (random.Next(6))
         {
             case 0 or 1:
-                Add(EnvelopeSource.Append(1, step, size));
+                Add(EnvelopeGenerator.Append(1, step, size));
                 return $"append {step}";
             case 2:
                 Add(Bulky(step, 40_000 + size));
                 return $"bulky {step}";
             case 3:
-                _lanes.Add(EnvelopeSource.Snapshot(step, new byte[size]));
+                _lanes.Add(EnvelopeGenerator.Snapshot(step, new byte[size]));
                 return $"snapshot {size}";
             default:
-                Add(EnvelopeSource.Small(1, step));
+                Add(EnvelopeGenerator.Small(1, step));
                 return $"small {step}";
         }
     }

@@ -36,7 +36,7 @@ public sealed class OpenLinkTests : IAsyncLifetime
         await a.SendSealedAsync(await OpenAsync(a), frames);
         await UntilAsync(() => _b.Events.Contains("lost a"));
         await _b.LoggedAsync(because);
-        _b.Links.Send("c", EnvelopeSource.Small(1, 1));
+        _b.Links.Send("c", EnvelopeGenerator.Small(1, 1));
         await UntilAsync(() => _c.Received.Count == 1);
         Assert.DoesNotContain("lost c", _b.Events);
     }
@@ -46,7 +46,7 @@ public sealed class OpenLinkTests : IAsyncLifetime
     {
         using RawLink a = await RawLink.ConnectAsync(_b.Links.Address);
         LinkHmac seal = await OpenAsync(a);
-        LinkFrame frame = new() { Envelope = EnvelopeCodec.ToWire(EnvelopeSource.Small(1, 7)) };
+        LinkFrame frame = new() { Envelope = EnvelopeCodec.ToWire(EnvelopeGenerator.Small(1, 7)) };
         byte[] message = new byte[FrameSendQueue.WriteFrame(frame, frame.CalculateSize(), new byte[1000]) + LinkHmac.Bytes];
         FrameSendQueue.WriteFrame(frame, frame.CalculateSize(), message);
         seal.Write(message.AsSpan(0, message.Length - LinkHmac.Bytes), message.AsSpan(message.Length - LinkHmac.Bytes));

@@ -27,8 +27,8 @@ public sealed class SecuredLinksTests : IDisposable
 
         for (int i = 1; i <= 100; i++)
         {
-            a.Links.Send("b", EnvelopeSource.Append(2, i, 20_000));
-            c.Links.Send("b", EnvelopeSource.Small(2, i));
+            a.Links.Send("b", EnvelopeGenerator.Append(2, i, 20_000));
+            c.Links.Send("b", EnvelopeGenerator.Small(2, i));
         }
         await UntilAsync(() => b.Received.Count == 200);
     }

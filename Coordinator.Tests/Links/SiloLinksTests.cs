@@ -13,8 +13,8 @@ public sealed class SiloLinksTests
         LinkedSilo[] silos = await cluster.StartAllAsync();
         for (int i = 1; i <= 2000; i++)
         {
-            silos[1].Links.Send("a", EnvelopeSource.Small(1, i));
-            silos[1].Links.Send("c", EnvelopeSource.Append(2, i, i % 100 == 0 ? 200_000 : 20));
+            silos[1].Links.Send("a", EnvelopeGenerator.Small(1, i));
+            silos[1].Links.Send("c", EnvelopeGenerator.Append(2, i, i % 100 == 0 ? 200_000 : 20));
         }
         await UntilAsync(() => silos[0].Received.Count == 2000 && silos[2].Received.Count == 2000);
         Assert.Equal(Enumerable.Range(1, 2000).Select(i => ("b", (long)i)),
@@ -28,7 +28,7 @@ public sealed class SiloLinksTests
     public async Task A_silo_detects_the_clock_offset_of_a_linked_silo()
     {
         await using LinkedCluster cluster = new("a", "b");
-        Client.ManualTime ahead = new();
+        Client.OffsetTimeProvider ahead = new();
         ahead.JumpWall(TimeSpan.FromHours(1));
         LinkedSilo[] silos = [await cluster.StartAsync("a"), await cluster.StartAsync("b", time: ahead)];
         await LinkedCluster.UntilLinkedAsync(silos);
@@ -44,9 +44,9 @@ public sealed class SiloLinksTests
         long before = silos[0].Links.StatusOf("b").MessagesSent;
         // Stall the network and send a large snapshot, so that the following messages queue up behind it.
         cluster.Relay("a", "b").StopResponding();
-        silos[0].Links.Send("b", EnvelopeSource.Snapshot(1, new byte[32 << 20]));
+        silos[0].Links.Send("b", EnvelopeGenerator.Snapshot(1, new byte[32 << 20]));
         for (int i = 1; i <= 10_000; i++)
-            silos[0].Links.Send("b", EnvelopeSource.Small(1, i));
+            silos[0].Links.Send("b", EnvelopeGenerator.Small(1, i));
         cluster.Relay("a", "b").Speak();
         await UntilAsync(() => silos[1].Received.Count == 10_001);
         Assert.InRange(silos[0].Links.StatusOf("b").MessagesSent - before, 1, 2_500);
@@ -67,7 +67,7 @@ public sealed class SiloLinksTests
             if (envelope.Message.Type == MessageType.Snap)
                 (arrived, beatsBefore) = (envelope, beats);
             else
-                silos[1].Links.Send("a", EnvelopeSource.Small(1, ++beats, MessageType.HeartbeatResp));
+                silos[1].Links.Send("a", EnvelopeGenerator.Small(1, ++beats, MessageType.HeartbeatResp));
             // After each of the first few heartbeats, pause reading the snapshot until the sender has queued its next
             // heartbeat. This makes the test independent of network latency.
             if (arrived is null && beats < 3)
@@ -75,12 +75,12 @@ public sealed class SiloLinksTests
         };
         silos[0].OnReceived = (_, envelope) =>
         {
-            silos[0].Links.Send("b", EnvelopeSource.Small(1, envelope.Message.Index + 1));
+            silos[0].Links.Send("b", EnvelopeGenerator.Small(1, envelope.Message.Index + 1));
             Interlocked.Increment(ref responded);
         };
 
-        silos[0].Links.Send("b", EnvelopeSource.Snapshot(1, data));
-        silos[0].Links.Send("b", EnvelopeSource.Small(1, 1));
+        silos[0].Links.Send("b", EnvelopeGenerator.Snapshot(1, data));
+        silos[0].Links.Send("b", EnvelopeGenerator.Small(1, 1));
 
         await UntilAsync(() => Volatile.Read(ref arrived) is not null);
         Assert.Equal(data, arrived!.Message.Snapshot!.Data.ToArray());
@@ -101,13 +101,13 @@ public sealed class SiloLinksTests
         });
         cluster.Relay("a", "b").StopResponding();
         for (int i = 0; i < 400; i++)
-            silos[0].Links.Send("b", EnvelopeSource.Append(1, i, 100_000));
+            silos[0].Links.Send("b", EnvelopeGenerator.Append(1, i, 100_000));
         Assert.NotEmpty(silos[0].Unreachable);
         Assert.InRange(silos[0].Links.StatusOf("b").PeerMessagesDropped, 1, 400);
 
         cluster.Relay("a", "b").Speak();
         await UntilAsync(() => silos[1].Received.Count + silos[0].Links.StatusOf("b").PeerMessagesDropped == 400);
-        silos[0].Links.Send("b", EnvelopeSource.Small(1, 999));
+        silos[0].Links.Send("b", EnvelopeGenerator.Small(1, 999));
         await UntilAsync(() => silos[1].Received.Any(item => item.Envelope.Message.Index == 999));
     }
 
@@ -118,7 +118,7 @@ public sealed class SiloLinksTests
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with { OutgoingMessagesMax = 100 });
         cluster.Relay("a", "b").StopResponding();
         for (int i = 0; i < 100_000; i++)
-            silos[0].Links.Send("b", EnvelopeSource.Small(1, i));
+            silos[0].Links.Send("b", EnvelopeGenerator.Small(1, i));
         Assert.InRange(silos[0].Links.StatusOf("b").PeerMessagesDropped, 1, 100_000);
         Assert.NotEmpty(silos[0].Unreachable);
     }
@@ -135,9 +135,9 @@ public sealed class SiloLinksTests
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo silo = await cluster.StartAsync("a");
-        silo.Links.Send(other, EnvelopeSource.Small(1, 1));
-        silo.Links.Send(other, EnvelopeSource.Small(1, 2));
-        silo.Links.Send(other, EnvelopeSource.Snapshot(1, [1]));
+        silo.Links.Send(other, EnvelopeGenerator.Small(1, 1));
+        silo.Links.Send(other, EnvelopeGenerator.Small(1, 2));
+        silo.Links.Send(other, EnvelopeGenerator.Snapshot(1, [1]));
         Assert.Equal(other, silo.Unreachable.First());
         Assert.Equal(3, silo.Links.StatusOf(other).PeerMessagesDropped);
         Assert.Single(silo.SnapshotsFailed);
@@ -152,7 +152,7 @@ public sealed class SiloLinksTests
         LinkedSilo b = await cluster.StartAsync("b");
         await LinkedCluster.UntilLinkedAsync(a, b);
 
-        a.Links.Send("b", EnvelopeSource.Snapshot(1, new byte[1001]));
+        a.Links.Send("b", EnvelopeGenerator.Snapshot(1, new byte[1001]));
 
         await UntilAsync(() => a.SnapshotsFailed.Count == 1);
         await a.LoggedAsync("exceeds the limit of 1000");
@@ -167,14 +167,14 @@ public sealed class SiloLinksTests
         LinkedSilo[] silos = await cluster.StartAllAsync();
         LinkedSilo sender = silos.Single(silo => silo.Id == from), receiver = silos.Single(silo => silo.Id == to);
         cluster.Relay("a", "b").StopResponding();
-        sender.Links.Send(to, EnvelopeSource.Snapshot(1, new byte[32 << 20]));
-        sender.Links.Send(to, EnvelopeSource.Snapshot(2, new byte[10]));
+        sender.Links.Send(to, EnvelopeGenerator.Snapshot(1, new byte[32 << 20]));
+        sender.Links.Send(to, EnvelopeGenerator.Snapshot(2, new byte[10]));
         cluster.Relay("a", "b").Cut();
         await UntilAsync(() => sender.SnapshotsFailed.Count == 2);
 
         cluster.Relay("a", "b").Speak();
         await UntilAsync(() => sender.Events.Count(happened => happened == $"up {to}") == 2);
-        sender.Links.Send(to, EnvelopeSource.Snapshot(1, new byte[1000]));
+        sender.Links.Send(to, EnvelopeGenerator.Snapshot(1, new byte[1000]));
         await UntilAsync(() => !receiver.Received.IsEmpty);
         Assert.Equal(1000, Assert.Single(receiver.Received).Envelope.Message.Snapshot!.Data.Length);
     }
@@ -188,7 +188,7 @@ public sealed class SiloLinksTests
         await UntilAsync(() => silos.All(silo => silo.Events.Count == 3));
         Assert.Equal(["up b", "lost b", "up b"], silos[0].Events);
         Assert.Equal(["up a", "lost a", "up a"], silos[1].Events);
-        silos[1].Links.Send("a", EnvelopeSource.Small(1, 5));
+        silos[1].Links.Send("a", EnvelopeGenerator.Small(1, 5));
         await UntilAsync(() => silos[0].Received.Count == 1);
     }
 
@@ -204,8 +204,8 @@ public sealed class SiloLinksTests
         await UntilAsync(() =>
         {
             // Send repeatedly, because on a busy machine the links of silo c may also have timed out.
-            silos[2].Links.Send("a", EnvelopeSource.Small(1, 1));
-            silos[2].Links.Send("b", EnvelopeSource.Small(1, 1));
+            silos[2].Links.Send("a", EnvelopeGenerator.Small(1, 1));
+            silos[2].Links.Send("b", EnvelopeGenerator.Small(1, 1));
             return !silos[0].Received.IsEmpty && !silos[1].Received.IsEmpty;
         });
         cluster.Relay("a", "b").Speak();
@@ -219,7 +219,7 @@ public sealed class SiloLinksTests
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with { DeadAfter = TimeSpan.FromMinutes(5) });
         for (int i = 1; i <= 100; i++)
-            silos[1].Links.Send("a", EnvelopeSource.Small(1, i));
+            silos[1].Links.Send("a", EnvelopeGenerator.Small(1, i));
         await silos[1].Links.StopAsync();
         await UntilAsync(() => silos[0].Events.Contains("lost b"));
         Assert.Equal(100, silos[0].Received.Count);
@@ -244,9 +244,9 @@ public sealed class SiloLinksTests
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
-        Envelope bad = EnvelopeSource.Small(1, 1) with { Epoch = -1 };
+        Envelope bad = EnvelopeGenerator.Small(1, 1) with { Epoch = -1 };
         silos[0].Links.Send("b", bad);
-        silos[0].Links.Send("b", EnvelopeSource.Small(1, 2));
+        silos[0].Links.Send("b", EnvelopeGenerator.Small(1, 2));
         await UntilAsync(() => silos[1].Received.Count == 1);
         Assert.Equal(2, silos[1].Received.Single().Envelope.Message.Index);
         await silos[1].LoggedAsync("negative number");

@@ -42,7 +42,7 @@ public sealed class DatabaseOwnershipTests(PostgresServer server) : SiloScenario
         string connectionString = Server.ConnectionString(await CreateDatabaseAsync());
         await using NpgsqlDataSource tables = OrleansTables.Source(connectionString, application: null);
         await OrleansTables.InstallAsync(tables, CancellationToken.None);
-        StoppedTime time = new();
+        FrozenTimeProvider time = new();
         ISiloStatusOracle silos = Running[0].Get<ISiloStatusOracle>();
         DatabaseOwnership Create(string cluster) => new(new(tables, cluster, silos.SiloAddress), Options(), silos, NullLogger.Instance) { Time = time };
         DatabaseOwnership blue = Create("blue"), green = Create("green");

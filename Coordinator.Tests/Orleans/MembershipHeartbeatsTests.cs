@@ -25,7 +25,7 @@ public sealed class MembershipHeartbeatsTests
     private static readonly SiloAddress Other = SiloAddress.New(new IPEndPoint(IPAddress.Loopback, 2), 1);
     private static readonly TimeSpan Sign = TimeSpan.FromSeconds(5);
 
-    private readonly StoppedTime _time = new();
+    private readonly FrozenTimeProvider _time = new();
     private readonly MembershipHeartbeats _signs;
     private DateTime _stamp;
 

@@ -15,19 +15,19 @@ public sealed class OrleansBackupTests : IAsyncLifetime
 {
     private const int Groups = 2;
     private static readonly HttpClient Http = new();
-    private static readonly string[] Keys = [.. Enumerable.Range(0, Groups).Select(group => GroupNames.In(group, Groups) + "/colour")];
+    private static readonly string[] Keys = [.. Enumerable.Range(0, Groups).Select(group => NamespacesByGroup.In(group, Groups) + "/colour")];
 
     private readonly PostgresServer _server = new();
-    // The first SiloHome provides the silo's folder and HTTP port. The other two only reserve its Orleans ports.
-    private readonly SiloHome[] _homes = [new(), new(), new()];
+    // The first TestSiloFolder provides the silo's folder and HTTP port. The other two only reserve its Orleans ports.
+    private readonly TestSiloFolder[] _homes = [new(), new(), new()];
 
-    private SiloHome Home => _homes[0];
+    private TestSiloFolder Home => _homes[0];
 
     public Task InitializeAsync() => _server.InitializeAsync();
 
     public async Task DisposeAsync()
     {
-        foreach (SiloHome home in _homes)
+        foreach (TestSiloFolder home in _homes)
             home.Dispose();
         await _server.DisposeAsync();
     }
@@ -89,7 +89,7 @@ public sealed class OrleansBackupTests : IAsyncLifetime
 
     private SiloProcess Start(string database, params string[] args) => SiloProcess.Start(
         Home,
-        new SiloStart
+        new SiloStartOptions
         {
             Environment = new()
             {

@@ -13,7 +13,7 @@ namespace Coordinator.Tests.Orleans;
 /// <summary>
 /// Tests three silo processes with the Orleans host on one PostgreSQL server. Each test must leave the silos running.
 /// </summary>
-[Collection(SiloProcessesOfClusters.Name)]
+[Collection(ClusterProcessCollection.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class OrleansClusterTests(OrleansCluster cluster, ITestOutputHelper output)
@@ -129,8 +129,8 @@ public class OrleansCluster : IAsyncLifetime
     private static readonly HttpClient Http = new();
 
     private readonly PostgresServer _server = new();
-    private readonly SiloHome[] _homes = [.. Enumerable.Range(0, Count).Select(_ => new SiloHome())];
-    private readonly SiloHome[] _ports = [.. Enumerable.Range(0, 2 * Count).Select(_ => new SiloHome())];
+    private readonly TestSiloFolder[] _homes = [.. Enumerable.Range(0, Count).Select(_ => new TestSiloFolder())];
+    private readonly TestSiloFolder[] _ports = [.. Enumerable.Range(0, 2 * Count).Select(_ => new TestSiloFolder())];
     private readonly SiloProcess?[] _silos = new SiloProcess?[Count];
     private readonly List<SiloProcess> _started = [];
     private string _database = "";
@@ -164,7 +164,7 @@ public class OrleansCluster : IAsyncLifetime
     {
         foreach (SiloProcess? silo in _silos)
             await (silo?.DisposeAsync() ?? ValueTask.CompletedTask);
-        foreach (SiloHome home in _homes.Concat(_ports))
+        foreach (TestSiloFolder home in _homes.Concat(_ports))
             home.Dispose();
         await _server.DisposeAsync();
     }
@@ -179,7 +179,7 @@ public class OrleansCluster : IAsyncLifetime
 
     private SiloProcess Launch(int silo) => SiloProcess.Start(
         _homes[silo],
-        new SiloStart
+        new SiloStartOptions
         {
             ProgramFolder = ProgramFolder,
             Environment = new()

@@ -33,7 +33,7 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
             await UntilAsync(() => embedded[0].Peers.All(peer => peer.Status.IsQuiesced), "the group rests");
             await using NpgsqlConnection connection = await ConnectAsync();
             if (start == 0)
-                await RowsPutBack.KeepAsync(connection, "before");
+                await PeerRowRollback.KeepAsync(connection, "before");
         }
         await PutBackAsync();
         await StartAsync();
@@ -53,7 +53,7 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
         await using (NpgsqlConnection connection = await ConnectAsync())
         {
             for (int peer = 1; peer <= 3; peer++)
-                await RowsPutBack.PutBackAsync(connection, "before", peer);
+                await PeerRowRollback.PutBackAsync(connection, "before", peer);
         }
         _silo = await StartAsync(markerFolder: null, trustStorage: false);
         await UntilAllAreAsync(ServiceState.Quarantined);

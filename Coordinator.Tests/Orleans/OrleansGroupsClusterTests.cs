@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Orleans;
 /// <summary>
 /// Tests several groups on three silo processes with the Orleans host. Each test must leave the silos running.
 /// </summary>
-[Collection(SiloProcessesOfClusters.Name)]
+[Collection(ClusterProcessCollection.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class OrleansGroupsClusterTests(OrleansGroupsCluster cluster, ITestOutputHelper output)

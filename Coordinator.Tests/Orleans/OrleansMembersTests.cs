@@ -12,7 +12,7 @@ namespace Coordinator.Tests.Orleans;
 /// <summary>
 /// Tests adding, removing and replacing peers, with one database per peer and with a shared database.
 /// </summary>
-public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(server), IPeersApart
+public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(server), ISeparateDatabasePeers
 {
     private static readonly string[] Places = ["east", "north", "west"];
 
@@ -36,7 +36,7 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
         _silos = isAsked ? 2 : 1;
         await StartAllAsync();
         await UntilWholeAsync(Running[0], (1, "east"), (2, "north"), (3, "west"));
-        await LostDatabase.IsMadeUpForAsync(this, isAsked);
+        await LostDatabaseScenario.IsMadeUpForAsync(this, isAsked);
     }
 
     [Fact]
@@ -149,7 +149,7 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
     /// <summary>
     /// Empties a peer's database while no silo is running. No silo then has the peer's state in memory.
     /// </summary>
-    async Task<long> IPeersApart.LoseAsync()
+    async Task<long> ISeparateDatabasePeers.LoseAsync()
     {
         string place = Places[_lost.Count];
         long lost = await PeerInAsync(place);
@@ -161,9 +161,9 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
         return lost;
     }
 
-    Task<long> IPeersApart.ReplaceAsync(long lost, Guid nonce) => AddAsync(Running[_asked++ % _silos], nonce, replaces: lost);
+    Task<long> ISeparateDatabasePeers.ReplaceAsync(long lost, Guid nonce) => AddAsync(Running[_asked++ % _silos], nonce, replaces: lost);
 
-    async Task<long> IPeersApart.ReplacedAsync(long lost)
+    async Task<long> ISeparateDatabasePeers.ReplacedAsync(long lost)
     {
         long successor = lost;
         await UntilAsync(async () => (successor = await PeerInAsync(_lost[lost])) != lost, $"a peer in the place of {lost}");
@@ -175,9 +175,9 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
         return successor;
     }
 
-    Task IPeersApart.PutAsync(string value) => PutAsync(Running[0], value);
+    Task ISeparateDatabasePeers.PutAsync(string value) => PutAsync(Running[0], value);
 
-    Task<string?> IPeersApart.GetAsync() => GetAsync(Running[^1]);
+    Task<string?> ISeparateDatabasePeers.GetAsync() => GetAsync(Running[^1]);
 
     private Task<TestSilo[]> StartAllAsync() => Task.WhenAll(Enumerable.Range(0, _silos).Select(_ => StartAsync(_options)));
 

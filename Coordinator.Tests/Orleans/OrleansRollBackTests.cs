@@ -305,13 +305,13 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
     private async Task KeepAsync(OrleansGroupOptions options, string place)
     {
         await using NpgsqlConnection connection = await ConnectAsync(options.Databases[place]);
-        await RowsPutBack.KeepAsync(connection, "before");
+        await PeerRowRollback.KeepAsync(connection, "before");
     }
 
     private async Task PutBackAsync(OrleansGroupOptions options, string place)
     {
         await using NpgsqlConnection connection = await ConnectAsync(options.Databases[place]);
-        await RowsPutBack.PutBackAsync(connection, "before");
+        await PeerRowRollback.PutBackAsync(connection, "before");
     }
 
     private static async Task ForgetAsync(OrleansGroupOptions options)

@@ -16,10 +16,10 @@ public sealed partial class OrleansSiloLogTests
     {
         PostgresServer server = new();
         await server.InitializeAsync();
-        using SiloHome home = new(), silos = new(), gateway = new();
+        using TestSiloFolder home = new(), silos = new(), gateway = new();
         try
         {
-            await using SiloProcess silo = SiloProcess.Start(home, new SiloStart
+            await using SiloProcess silo = SiloProcess.Start(home, new SiloStartOptions
             {
                 Environment = new()
                 {

@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Orleans;
 /// <summary>
 /// Tests silos on two machines that share one database. Separate network and PID namespaces simulate the machines.
 /// </summary>
-[Collection(SiloProcessesOfClusters.Name)]
+[Collection(ClusterProcessCollection.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class OtherMachineTests : IAsyncLifetime
@@ -23,16 +23,16 @@ public sealed class OtherMachineTests : IAsyncLifetime
     [FactWithContainers]
     public async Task A_silo_that_is_reachable_only_from_its_own_machine_is_not_declared_dead_by_another_machine()
     {
-        using SiloHome home = new(), other = new();
+        using TestSiloFolder home = new(), other = new();
         Dictionary<string, string> environment = new()
         {
             ["ConnectionStrings__Coordinator"] = _server.ConnectionString(await _server.CreateDatabaseAsync()),
         };
-        await using SiloProcess first = SiloProcess.Start(home, new SiloStart { Environment = environment });
+        await using SiloProcess first = SiloProcess.Start(home, new SiloStartOptions { Environment = environment });
         await first.ReadyAsync();
         await using SiloProcess second = SiloProcess.Start(
             other,
-            new SiloStart
+            new SiloStartOptions
             {
                 Environment = environment,
                 WithoutDefaultArgs = true,

@@ -16,7 +16,8 @@ namespace Coordinator.Tests.PackageRuns;
 /// <remarks>COORDINATOR_JOBS_RUN sets the number of pauses (scripts/stress/package-runs).</remarks>
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
-public sealed class JobRunTests(PostgresServer server, ServedGroup group, ITestOutputHelper output) : FenceTest(server), IClassFixture<ServedGroup>
+public sealed class JobRunTests(PostgresServer server, InProcessGroupFixture group, ITestOutputHelper output)
+    : FenceTest(server), IClassFixture<InProcessGroupFixture>
 {
     // The trigger runs while the order is locked, so the numbers reflect the order of the commits.
     private const string Tables = """
@@ -36,7 +37,7 @@ public sealed class JobRunTests(PostgresServer server, ServedGroup group, ITestO
     [Fact]
     public async Task Paused_job_runners_never_write_late_and_no_run_is_lost()
     {
-        int pauses = RunSize.Of("COORDINATOR_JOBS_RUN", 2);
+        int pauses = TestRunSize.Of("COORDINATOR_JOBS_RUN", 2);
         await ExecuteAsync(Tables);
         using UserProcess one = UserProcess.Start("jobs", $"{group.Address}\n{ConnectionString}");
         using UserProcess two = UserProcess.Start("jobs", $"{group.Address}\n{ConnectionString}");

@@ -26,7 +26,7 @@ public sealed class LeaderRunTests(ITestOutputHelper output) : IAsyncLifetime, I
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly PostgresServer _server = new();
-    private readonly SiloHome _home = new();
+    private readonly TestSiloFolder _home = new();
     private readonly List<UserProcess> _workers = [];
     private readonly BlockingCollection<Event> _events = [];
     private readonly Dictionary<string, int> _seen = [];
@@ -34,7 +34,7 @@ public sealed class LeaderRunTests(ITestOutputHelper output) : IAsyncLifetime, I
 
     public async Task InitializeAsync()
     {
-        if (RunSize.Find("COORDINATOR_LEADER_RUN") is null)
+        if (TestRunSize.Find("COORDINATOR_LEADER_RUN") is null)
             return;
         await _server.InitializeAsync();
         _database = _server.ConnectionString(await _server.CreateDatabaseAsync());
@@ -61,7 +61,7 @@ public sealed class LeaderRunTests(ITestOutputHelper output) : IAsyncLifetime, I
     [LongRunFact("COORDINATOR_LEADER_RUN", "scripts/stress/package-runs leader")]
     public async Task Writes_of_two_leaders_never_interleave_and_the_next_leader_takes_over_in_time()
     {
-        int times = RunSize.Of("COORDINATOR_LEADER_RUN", 20);
+        int times = TestRunSize.Of("COORDINATOR_LEADER_RUN", 20);
         await using SiloProcess silo = SiloProcess.Start(_home);
         await silo.ReadyAsync();
         for (int worker = 0; worker < Workers; worker++)

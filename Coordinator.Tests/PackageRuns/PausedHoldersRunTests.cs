@@ -19,12 +19,12 @@ public sealed class PausedHoldersRunTests(ITestOutputHelper output)
     [LongRunFact("COORDINATOR_HOLDERS_RUN", "scripts/stress/package-runs holders")]
     public async Task Every_fencing_technique_rejects_writes_from_a_holder_that_was_paused_past_its_TTL()
     {
-        int count = RunSize.Of("COORDINATOR_HOLDERS_RUN", 10_000);
+        int count = TestRunSize.Of("COORDINATOR_HOLDERS_RUN", 10_000);
         PostgresServer server = new();
         await server.InitializeAsync();
         try
         {
-            using SiloHome home = new();
+            using TestSiloFolder home = new();
             await using SiloProcess silo = SiloProcess.Start(home);
             await silo.ReadyAsync();
             string database = server.ConnectionString(await server.CreateDatabaseAsync());

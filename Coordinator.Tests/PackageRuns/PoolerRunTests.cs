@@ -32,7 +32,7 @@ public sealed class PoolerRunTests(PostgresServer server, ITestOutputHelper outp
     private readonly ConcurrentQueue<(int Pid, long Token, long At)> _reports = [];
     private readonly ConcurrentDictionary<int, long> _lastReportAt = [];
 
-    public static TheoryData<InstanceConnections> Modes => RunSize.Find(Variable) is null
+    public static TheoryData<InstanceConnections> Modes => TestRunSize.Find(Variable) is null
         ? new(InstanceConnections.Direct)
         : new(InstanceConnections.Direct, InstanceConnections.ThroughDatabase);
 
@@ -46,7 +46,7 @@ public sealed class PoolerRunTests(PostgresServer server, ITestOutputHelper outp
     [MemberData(nameof(Modes))]
     public async Task Deployments_and_kills_cause_no_overlapping_holders_and_no_repeated_token(InstanceConnections connections)
     {
-        int? deployments = RunSize.Find(Variable);
+        int? deployments = TestRunSize.Find(Variable);
         string database = await server.CreateDatabaseAsync();
         await using PgBouncer pooler = await PgBouncer.StartAsync(server, settings: $"default_pool_size = 4\n{PgBouncer.Forgetful}");
         await using NpgsqlConnection admin = await server.ConnectAsync(database);

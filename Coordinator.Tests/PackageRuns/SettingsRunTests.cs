@@ -34,8 +34,8 @@ public sealed class SettingsRunTests(ITestOutputHelper output) : IDisposable
     [LongRunFact("COORDINATOR_SETTINGS_RUN", "scripts/stress/package-runs settings")]
     public async Task A_change_reaches_all_processes_within_a_second_and_values_survive_an_outage()
     {
-        int changes = RunSize.Of("COORDINATOR_SETTINGS_RUN", 50);
-        using SiloHome home = new();
+        int changes = TestRunSize.Of("COORDINATOR_SETTINGS_RUN", 50);
+        using TestSiloFolder home = new();
         SiloProcess silo = SiloProcess.Start(home);
         try
         {
@@ -82,7 +82,7 @@ public sealed class SettingsRunTests(ITestOutputHelper output) : IDisposable
         }
     }
 
-    private async Task StartAllAsync(SiloHome home, string expected, TimeSpan? startTimeout)
+    private async Task StartAllAsync(TestSiloFolder home, string expected, TimeSpan? startTimeout)
     {
         for (int process = 0; process < Processes; process++)
             _followers.Add(SettingsFollower.Start(home.Address.ToString(), Path.Combine(_copies, $"{process}.json"), startTimeout));

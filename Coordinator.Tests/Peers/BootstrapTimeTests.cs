@@ -20,7 +20,7 @@ public sealed class BootstrapTimeTests(PostgresServer server) : IClassFixture<Po
     public async Task New_group_starts_at_the_later_of_the_silo_clock_and_the_database_clock(int hours, int expected)
     {
         string name = await server.CreateDatabaseAsync();
-        ManualTime time = new();
+        OffsetTimeProvider time = new();
         time.JumpWall(TimeSpan.FromHours(hours));
         DateTimeOffset before = DateTimeOffset.UtcNow.AddHours(expected);
         var options = new SiloGroupOptions

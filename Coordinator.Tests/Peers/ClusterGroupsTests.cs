@@ -240,6 +240,6 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
 
     private static Command Put(int group, string value) => new()
     {
-        PutConfig = new PutConfig { Key = GroupNames.In(group, Groups), Value = ByteString.CopyFromUtf8(value) },
+        PutConfig = new PutConfig { Key = NamespacesByGroup.In(group, Groups), Value = ByteString.CopyFromUtf8(value) },
     };
 }

@@ -112,7 +112,7 @@ public sealed class EmbeddedGroupsTests(PostgresServer server) : EmbeddedGroupSc
         Assert.Equal(0, await CountAsync("SELECT count(*) FROM coordinator.peer WHERE peer_id = 4 AND group_id <> 1"));
     }
 
-    private static string KeyOf(int group) => $"{GroupNames.In(group, 4)}/key";
+    private static string KeyOf(int group) => $"{NamespacesByGroup.In(group, 4)}/key";
 
     private static Command Put(int group, string value) =>
         new() { PutConfig = new PutConfig { Key = KeyOf(group), Value = ByteString.CopyFromUtf8(value) } };

@@ -61,7 +61,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
     [Trait("Category", "Slow")]
     public async Task Database_rollback_is_detected_by_the_marker_or_the_peers_and_no_acknowledged_write_is_lost()
     {
-        int rollBacks = RunSize.Of(RollBacksVariable, RollBacksByDefault);
+        int rollBacks = TestRunSize.Of(RollBacksVariable, RollBacksByDefault);
         var random = new Random(1);
         for (int i = 0; i < rollBacks; i++)
         {
@@ -271,12 +271,12 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
     private async Task KeepAsync(string silo, string name)
     {
         await using NpgsqlConnection connection = await server.ConnectAsync(await _silos.DatabaseOfAsync(silo));
-        await RowsPutBack.KeepAsync(connection, name);
+        await PeerRowRollback.KeepAsync(connection, name);
     }
 
     private async Task PutBackAsync(string silo, string name)
     {
         await using NpgsqlConnection connection = await server.ConnectAsync(await _silos.DatabaseOfAsync(silo));
-        await RowsPutBack.PutBackAsync(connection, name);
+        await PeerRowRollback.PutBackAsync(connection, name);
     }
 }

@@ -99,7 +99,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
         await RestAsync();
         await StopAsync();
         await using (NpgsqlConnection connection = await ConnectAsync())
-            await RowsPutBack.PutBackAsync(connection, "before", peer: 2);
+            await PeerRowRollback.PutBackAsync(connection, "before", peer: 2);
         await StartAsync();
         await UntilVotersAreAsync(1, 3, 4);
         Assert.Contains(Log.Alarms, alarm => alarm.StartsWith("The database of peer 0/2 was rolled back", StringComparison.Ordinal));
@@ -150,13 +150,13 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
     {
         await RestAsync();
         await using NpgsqlConnection connection = await ConnectAsync();
-        await RowsPutBack.KeepAsync(connection, "before");
+        await PeerRowRollback.KeepAsync(connection, "before");
     }
 
     protected async Task PutBackAsync()
     {
         await using NpgsqlConnection connection = await ConnectAsync();
-        await RowsPutBack.PutBackAsync(connection, "before");
+        await PeerRowRollback.PutBackAsync(connection, "before");
     }
 
     /// <summary>Writes a new key whose value is its own name, and returns the key.</summary>

@@ -9,7 +9,7 @@ using Npgsql;
 namespace Coordinator.Tests.Peers;
 
 /// <summary>Provides a cluster of silos and helper methods for membership change tests.</summary>
-public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime, IPeersApart
+public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime, ISeparateDatabasePeers
 {
     protected static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
     protected static readonly string[] Five = ["a", "b", "c", "d", "e"];
@@ -24,7 +24,7 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
 
     public virtual Task DisposeAsync() => Silos.EndAsync();
 
-    async Task<long> IPeersApart.LoseAsync()
+    async Task<long> ISeparateDatabasePeers.LoseAsync()
     {
         string silo = SilosInMemory.Ids[_lost.Count];
         long lost = PeerOf(silo).Peer.Value;
@@ -35,10 +35,10 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
         return lost;
     }
 
-    Task<long> IPeersApart.ReplaceAsync(long lost, Guid nonce) =>
+    Task<long> ISeparateDatabasePeers.ReplaceAsync(long lost, Guid nonce) =>
         AddAsync(SilosInMemory.Ids[_asked++ % SilosInMemory.Ids.Length], silo: "", replaces: lost, nonce);
 
-    async Task<long> IPeersApart.ReplacedAsync(long lost)
+    async Task<long> ISeparateDatabasePeers.ReplacedAsync(long lost)
     {
         await UntilAsync(() => Task.FromResult(Silos[_lost[lost]].Peers.Any()), () => $"a peer in the place of {lost}");
         await UntilVotersAreAsync([.. SilosInMemory.Ids.Select(silo => (silo, PeerOf(silo).Peer.Value))]);
@@ -46,9 +46,9 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
         return PeerOf(_lost[lost]).Peer.Value;
     }
 
-    Task IPeersApart.PutAsync(string value) => PutAsync("c", value);
+    Task ISeparateDatabasePeers.PutAsync(string value) => PutAsync("c", value);
 
-    async Task<string?> IPeersApart.GetAsync() => (await SilosInMemory.QueryAsync(
+    async Task<string?> ISeparateDatabasePeers.GetAsync() => (await SilosInMemory.QueryAsync(
         Silos["c"].Gateway, new Query { GetConfig = new GetConfig { Key = "key" } })).Entries.SingleOrDefault()?.Value.ToStringUtf8();
 
     private protected async Task FoundAsync()

@@ -11,7 +11,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     [Fact]
     public async Task A_silo_that_lost_its_database_gets_a_new_peer_with_one_command()
     {
-        await LostDatabase.IsMadeUpForAsync(this, isAsked: true);
+        await LostDatabaseScenario.IsMadeUpForAsync(this, isAsked: true);
         Assert.Equal(ErrorCode.PeerNotFound, (await RequestAsync("c", Add("", replaces: 1, Guid.NewGuid()))).Error);
 
         // Verify that the new peers are full members. Two of them must form a quorum, even after one of the two has

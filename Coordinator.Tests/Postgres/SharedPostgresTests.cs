@@ -20,7 +20,7 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
     private const int NotRestartedEvent = 1024;
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
 
-    private readonly SiloHome _home;
+    private readonly TestSiloFolder _home;
     private readonly CancellationTokenSource _timeout = new(WaitTimeout);
 
     public SharedPostgresTests(DataFolder folder) => _home = folder.Home;
@@ -148,7 +148,7 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
             await original.StopAsync();
         }
 
-        using SiloHome copy = new();
+        using TestSiloFolder copy = new();
         using (Process copying = Process.Start("cp", ["-a", _home.DataFolder, copy.DataFolder]))
         {
             await copying.WaitForExitAsync(_timeout.Token);
@@ -237,7 +237,7 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
     {
         public DataFolder() => Directory.CreateDirectory(Home.DataFolder);
 
-        internal SiloHome Home { get; } = new();
+        internal TestSiloFolder Home { get; } = new();
 
         public void Dispose() => Home.Dispose();
     }

@@ -119,7 +119,7 @@ public sealed class JobWatchTests
         const int changes = 50_000;
         int reported = 0;
 
-        TimeSpan spent = ThreadTime.Of(() =>
+        TimeSpan spent = ThreadCpuTime.Of(() =>
         {
             for (int i = 0; i < changes; i++)
             {

@@ -38,15 +38,15 @@ public sealed class ClientHistoryTests
             NoticedBy = ["linearizable histories"],
             Seed = seed,
         };
-        Assert.NotNull(PlantedProgram.With(bug).Hunt(MaxSeeds).Seed);
+        Assert.NotNull(PlantedBugBuild.With(bug).Hunt(MaxSeeds).Seed);
     }
 
     [Fact]
     [Trait("Category", "Slow")]
     public void A_simulation_run_checks_the_operation_histories_of_its_clients()
     {
-        Happenings happenings = SimulationRun.Run(1, PlantedBug.None).Happenings;
-        Assert.InRange(happenings[Happening.HistoryChecked], 2, long.MaxValue);
-        Assert.InRange(happenings[Happening.HistoryOperationChecked], 100, long.MaxValue);
+        CoverageCounter happenings = SimulationRun.Run(1, PlantedBug.None).Happenings;
+        Assert.InRange(happenings[CoverageEvent.HistoryChecked], 2, long.MaxValue);
+        Assert.InRange(happenings[CoverageEvent.HistoryOperationChecked], 100, long.MaxValue);
     }
 }

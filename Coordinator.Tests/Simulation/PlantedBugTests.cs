@@ -58,7 +58,7 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
     private void AssertNoticed(string name)
     {
         PlantedBug bug = PlantedBugs.Named(name);
-        (ulong? seed, string others) = PlantedProgram.With(bug).Hunt(MaxSeeds);
+        (ulong? seed, string others) = PlantedBugBuild.With(bug).Hunt(MaxSeeds);
         Assert.True(seed is not null, $"""
             "{name}" is no longer noticed by {string.Join(" or ", bug.NoticedBy)}: not at seed {bug.Seed}, nor at 1 to {MaxSeeds}, where only this was violated: {others}.
             Look for another seed, and put it into the bug's page in tools/Coordinator.Simulation/Bugs:

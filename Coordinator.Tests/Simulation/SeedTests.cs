@@ -21,12 +21,13 @@ public sealed class SeedTests
     private const ulong OrderedCount = 12;
 
     /// <summary>Simulation events that are too rare to be expected within the few seeds that these tests run.</summary>
-    private static readonly Happening[] Rare =
+    private static readonly CoverageEvent[] Rare =
     [
-        Happening.StateAheadOfStoredLog, Happening.LateWriteLanded, Happening.ChunkWriteFailed, Happening.WriteBusy,
-        Happening.Quarantined, Happening.ActivationAnswerLost, Happening.SnapshotOutlivedItsLeader,
-        Happening.SleepOutlivedSession, Happening.DivergenceFound, Happening.FeatureLevelRaised, Happening.DeadlockRefused, Happening.HandedOver,
-        Happening.UpgradeGranted, Happening.MessageClogged, Happening.TransactionRepeatedInLaterTerm,
+        CoverageEvent.StateAheadOfStoredLog, CoverageEvent.LateWriteLanded, CoverageEvent.ChunkWriteFailed, CoverageEvent.WriteBusy,
+        CoverageEvent.Quarantined, CoverageEvent.ActivationAnswerLost, CoverageEvent.SnapshotOutlivedItsLeader,
+        CoverageEvent.SleepOutlivedSession, CoverageEvent.DivergenceFound, CoverageEvent.FeatureLevelRaised,
+        CoverageEvent.DeadlockRefused, CoverageEvent.HandedOver,
+        CoverageEvent.UpgradeGranted, CoverageEvent.MessageClogged, CoverageEvent.TransactionRepeatedInLaterTerm,
     ];
 
     private static readonly FaultKind[] RareFaults = [FaultKind.DatabaseEmptied, FaultKind.DatabaseRolledBack, FaultKind.RowAltered];
@@ -35,8 +36,9 @@ public sealed class SeedTests
     /// The simulation events that must each occur at least once. These events show that the regular test run exercises
     /// settings rollouts even though it uses few seeds.
     /// </summary>
-    private static readonly Happening[] OfEachRollout =
-        [Happening.RolloutPublishedDirectly, Happening.RolloutStarted, Happening.RolloutPublished, Happening.RolloutDropped, Happening.InstanceUsedRollout];
+    private static readonly CoverageEvent[] OfEachRollout =
+        [CoverageEvent.RolloutPublishedDirectly, CoverageEvent.RolloutStarted, CoverageEvent.RolloutPublished, CoverageEvent.RolloutDropped,
+            CoverageEvent.InstanceUsedRollout];
 
     [Fact]
     public void Simulated_clusters_keep_all_invariants_under_faults_and_recover_afterward() => RunAll(First, EverydayCount);
@@ -45,7 +47,7 @@ public sealed class SeedTests
     [Trait("Category", "Long")]
     public void Simulated_clusters_keep_all_invariants_in_a_longer_run_that_covers_every_common_fault()
     {
-        Happenings total = RunAll(First, Count);
+        CoverageCounter total = RunAll(First, Count);
         Assert.Empty(total.Missing().Except(Rare));
         Assert.Empty(total.MissingFaults().Except(RareFaults));
     }
@@ -59,7 +61,7 @@ public sealed class SeedTests
     [Fact]
     public void Each_application_instance_always_has_a_complete_version_of_the_rolled_out_settings()
     {
-        Happenings total = RunAll(RolloutWorkload.FirstSeed, EverydayReleasesCount);
+        CoverageCounter total = RunAll(RolloutWorkload.FirstSeed, EverydayReleasesCount);
         Assert.DoesNotContain(0, OfEachRollout.Select(happening => total[happening]));
     }
 
@@ -74,16 +76,16 @@ public sealed class SeedTests
     [Fact]
     public void Ordered_releases_take_effect_under_faults()
     {
-        Happenings total = RunAll(Scenario.OrderedReleasesFrom, EverydayOrderedCount);
-        Assert.NotEqual(0, total[Happening.ReleaseOrdered]);
+        CoverageCounter total = RunAll(Scenario.OrderedReleasesFrom, EverydayOrderedCount);
+        Assert.NotEqual(0, total[CoverageEvent.ReleaseOrdered]);
     }
 
     [Fact]
     [Trait("Category", "Long")]
     public void Ordered_releases_take_effect_over_more_seeds()
     {
-        Happenings total = RunAll(Scenario.OrderedReleasesFrom, OrderedCount);
-        Assert.DoesNotContain(0, Happenings.OfOrderedReleases.Select(happening => total[happening]));
+        CoverageCounter total = RunAll(Scenario.OrderedReleasesFrom, OrderedCount);
+        Assert.DoesNotContain(0, CoverageCounter.OfOrderedReleases.Select(happening => total[happening]));
         Assert.All(TestSeeds.FromSet(first: 0, count: 3), seed => Run(Scenario.OrderedReleasesFrom + (ulong)seed));
     }
 
@@ -91,23 +93,23 @@ public sealed class SeedTests
     [Trait("Category", "Slow")]
     public void Replicas_agree_on_the_archive_and_its_reads_are_exact_or_rejected()
     {
-        Happenings total = RunAll(Scenario.ArchiveFrom, 6);
-        Assert.DoesNotContain(0, Happenings.OfArchive.Append(Happening.RolledBack).Select(happening => total[happening]));
+        CoverageCounter total = RunAll(Scenario.ArchiveFrom, 6);
+        Assert.DoesNotContain(0, CoverageCounter.OfArchive.Append(CoverageEvent.RolledBack).Select(happening => total[happening]));
     }
 
     [Fact]
     public void Partitions_never_have_two_owners_and_are_spread_evenly_after_faults() => RunAll(PartitionWorkload.FirstSeed, 2);
 
-    private static Happenings RunAll(ulong first, ulong count)
+    private static CoverageCounter RunAll(ulong first, ulong count)
     {
-        var total = new Happenings();
+        var total = new CoverageCounter();
         for (ulong seed = first; seed < first + count; seed++)
             total.Add(Run(seed));
-        Assert.Equal((long)count, total[Happening.Converged]);
+        Assert.Equal((long)count, total[CoverageEvent.Converged]);
         return total;
     }
 
-    private static Happenings Run(ulong seed)
+    private static CoverageCounter Run(ulong seed)
     {
         try
         {
@@ -115,7 +117,7 @@ public sealed class SeedTests
         }
         catch (InvariantViolation violation)
         {
-            throw new XunitException($"{violation.Message}\n{FailureReport.ReplayCommand(seed, PlantedBug.None, Reduction.None)}\n{violation}");
+            throw new XunitException($"{violation.Message}\n{FailureReport.ReplayCommand(seed, PlantedBug.None, RunReduction.None)}\n{violation}");
         }
     }
 

@@ -24,7 +24,7 @@ public sealed class ShrinkerTests
     private static void Shrinks(string name)
     {
         PlantedBug bug = PlantedBugs.Named(name);
-        ulong seed = BugHunt.Hunt(bug, MaxSeeds).Seed!.Value;
+        ulong seed = PlantedBugSearch.Hunt(bug, MaxSeeds).Seed!.Value;
 
         ShrunkRun shrunk = Assert.IsType<ShrunkRun>(new Shrinker(seed, bug, MaxRuns).Shrink());
 
@@ -43,7 +43,7 @@ public sealed class ShrinkerTests
         PlantedBug bug = PlantedBugs.Named("a write is acknowledged before it is durable");
         // Every seed exposes this bug, but some need network disturbance or a fault to expose it in time.
         ShrunkRun[] shrunk = [.. Enumerable.Range(1, 6).Select(seed => new Shrinker((ulong)seed, bug, MaxRuns).Shrink()).OfType<ShrunkRun>()];
-        ShrunkRun least = Assert.Single(shrunk.Where(run => run.Faults.Count == 0 && run.Smallest.IsCalm).Take(1));
+        ShrunkRun least = Assert.Single(shrunk.Where(run => run.Faults.Count == 0 && run.Smallest.IsNetworkReliable).Take(1));
         Assert.True(least.Clients < least.Scenario.Clients || least.Scenario.Clients == 2);
     }
 
@@ -52,7 +52,7 @@ public sealed class ShrinkerTests
     [Trait("Category", "Extended")]
     public void Replay_command_that_the_shrinker_prints_reproduces_the_violation()
     {
-        PlantedProgram program = PlantedProgram.With(PlantedBugs.Named("a fencing token is reused"));
+        PlantedBugBuild program = PlantedBugBuild.With(PlantedBugs.Named("a fencing token is reused"));
         ulong seed = program.Hunt(MaxSeeds).Seed!.Value;
         using var shrinking = new StringWriter();
         Assert.Equal(1, program.Run(["--shrink", $"{seed}", "--only", "a fencing token is reused", "--limit", "40"], shrinking, TextWriter.Null));
@@ -85,7 +85,7 @@ public sealed class ShrinkerTests
         using var whole = new StringWriter();
         using var reduced = new StringWriter();
         SimulationRun.Run(Seed, PlantedBug.None, whole);
-        SimulationRun.Run(Seed, PlantedBug.None, reduced, reduction: new Reduction { Faults = kept });
+        SimulationRun.Run(Seed, PlantedBug.None, reduced, reduction: new RunReduction { Faults = kept });
 
         string[] before = whole.ToString().Split('\n')
             .TakeWhile(line => !line.EndsWith($"fault {left.Number}: {left.Kind}", StringComparison.Ordinal)).ToArray();

@@ -15,7 +15,7 @@ public sealed class SimulatedDatabaseTests
     private static readonly PeerKey Key = new(0, new PeerId(1));
 
     private readonly EventQueue _events = new();
-    private readonly Happenings _happenings = new();
+    private readonly CoverageCounter _happenings = new();
     private readonly SimulatedDatabase _database;
 
     public SimulatedDatabaseTests()
@@ -75,8 +75,8 @@ public sealed class SimulatedDatabaseTests
         LoadedPeer loaded = Assert.IsType<ActivationResponse.Activated>(response).Peer;
         bool landedFirst = loaded.Entries.Count == 1;
         Assert.Equal(landedFirst ? 11 : 10, _database.Find(Key)!.LastIndex);
-        Assert.Equal(1, _happenings[Happening.LateWriteLanded] + _happenings[Happening.LateWriteFenced]);
-        Assert.Equal(landedFirst ? 1 : 0, _happenings[Happening.LateWriteLanded]);
+        Assert.Equal(1, _happenings[CoverageEvent.LateWriteLanded] + _happenings[CoverageEvent.LateWriteFenced]);
+        Assert.Equal(landedFirst ? 1 : 0, _happenings[CoverageEvent.LateWriteLanded]);
     }
 
     [Fact]
@@ -119,7 +119,7 @@ public sealed class SimulatedDatabaseTests
         _database.TakeBackup();
         Assert.Equal(WriteOutcome.Committed, Write(Entries(1, 1, 11)));
         _database.Restore();
-        Assert.IsType<ActivationResponse.WentBack>(Reactivate(1, _database.NewMark(), [], acknowledged: 1));
+        Assert.IsType<ActivationResponse.RolledBack>(Reactivate(1, _database.NewMark(), [], acknowledged: 1));
         _database.Empty();
         Assert.IsType<ActivationResponse.Missing>(Reactivate(1, _database.NewMark(), []));
         Assert.Equal(WriteOutcome.Missing, Write(Entries(1, 2, 12)));
@@ -142,9 +142,9 @@ public sealed class SimulatedDatabaseTests
         Activate();
         WriteOutcome? outcome = null;
         _database.Write(Entries(1, 1, 11), given => outcome = given);
-        _database.GoDown();
+        _database.Stop();
         _events.RunUntil(_events.NowUs + 1_000_000);
-        _database.ComeUp();
+        _database.Start();
         Assert.Equal(WriteOutcome.Unknown, outcome);
         Assert.Equal(10, _database.Find(Key)!.LastIndex);
     }

@@ -42,13 +42,13 @@ internal sealed class AccessFixture
             Create(InSession(holder, new AcquireLock { Name = name }));
             Create(InSession(holder, new AcquireLock { Kind = HoldingKind.Semaphore, Name = name, Permits = 1, Limit = Limit }));
             Create(InSession(holder, new AcquireLock { Kind = HoldingKind.Election, Name = name }));
-            _leases[name] = Create(new Command { AcquireLease = new AcquireLease { Name = name, TtlUs = Group.Second } });
+            _leases[name] = Create(new Command { AcquireLease = new AcquireLease { Name = name, TtlUs = StateGroup.Second } });
         }
-        Create(InSession(OthersSession, new AcquireLock { Name = Names[0], WaitUs = Group.Unbounded }, WaitingRequest));
+        Create(InSession(OthersSession, new AcquireLock { Name = Names[0], WaitUs = StateGroup.Unbounded }, WaitingRequest));
         Create(new Command { CreateAccessToken = new CreateAccessToken { Hash = TokenHash, Identity = "x" } });
     }
 
-    public Group Group { get; } = new();
+    public StateGroup Group { get; } = new();
 
     /// <summary>The ID of a session that belongs to the operator and has a waiting acquire request.</summary>
     public long OthersSession { get; }
@@ -75,7 +75,7 @@ internal sealed class AccessFixture
         return Group.LastIndex;
     }
 
-    private static Command NewSession() => new() { CreateSession = new CreateSession { TtlUs = 60 * Group.Second } };
+    private static Command NewSession() => new() { CreateSession = new CreateSession { TtlUs = 60 * StateGroup.Second } };
 
     private static Command InSession(long session, AcquireLock acquire, long request = 0) =>
         new() { SessionId = session, RequestId = request, AcquireLock = acquire };

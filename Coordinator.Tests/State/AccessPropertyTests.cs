@@ -12,7 +12,7 @@ public sealed class AccessPropertyTests
 {
     private const int CasesPerPolicy = 100;
 
-    private static readonly int Cases = RunSize.Of("COORDINATOR_ACCESS_CASES", 10_000);
+    private static readonly int Cases = TestRunSize.Of("COORDINATOR_ACCESS_CASES", 10_000);
 
     private readonly HashSet<Enum> _rejected = [];
     private readonly HashSet<Enum> _allowed = [];
@@ -49,12 +49,12 @@ public sealed class AccessPropertyTests
     private void Run(int seed)
     {
         var random = new Random(seed);
-        var source = new AccessCaseSource(random);
+        var source = new AccessCaseGenerator(random);
         AccessPolicy policy = source.Policy();
         var there = new AccessFixture(policy, areThere: true);
         var missing = new AccessFixture(policy, areThere: false);
         var used = new AccessFixture(policy, areThere: true);
-        var rights = new NaiveRights(policy, there);
+        var rights = new ReferencePermissions(policy, there);
         byte[] before = there.Group.SnapshotContents();
         for (int i = 0; i < CasesPerPolicy; i++)
         {
@@ -90,7 +90,7 @@ public sealed class AccessPropertyTests
         Assert.Equal(before, there.Group.SnapshotContents());
     }
 
-    private void Check(AccessFixture there, AccessFixture missing, NaiveRights rights, Identity who, Query query)
+    private void Check(AccessFixture there, AccessFixture missing, ReferencePermissions rights, Identity who, Query query)
     {
         query.Identity = who;
         ErrorCode expected = rights.Of(who, query);
@@ -107,7 +107,7 @@ public sealed class AccessPropertyTests
         }
     }
 
-    private void Check(AccessFixture there, AccessFixture missing, NaiveRights rights, Identity who, Watch watch)
+    private void Check(AccessFixture there, AccessFixture missing, ReferencePermissions rights, Identity who, Watch watch)
     {
         watch.Identity = who;
         ErrorCode expected = rights.Of(who, watch);

@@ -16,7 +16,7 @@ public sealed class AccessTests
     private static readonly Identity Other = new() { Name = "other" };
     private static readonly Identity Nobody = new();
 
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
 
     [Fact]
     public void Without_a_policy_all_callers_have_all_permissions()
@@ -30,7 +30,7 @@ public sealed class AccessTests
     public void Without_a_policy_only_the_operator_can_administer_if_silos_require_authentication()
     {
         Identity admitted = new() { Name = "shop", Admitted = true };
-        Group made = new(StateSettings.Default with { OperatorsAdminister = true });
+        StateGroup made = new(StateSettings.Default with { OperatorsAdminister = true });
         Command[] changes =
         [
             new() { CompactConfig = new CompactConfig { Revision = 1 } }, new() { PutAccessPolicy = new PutAccessPolicy { Policy = new AccessPolicy() } },
@@ -42,10 +42,10 @@ public sealed class AccessTests
             new() { GetAccessPolicy = new GetAccessPolicy() }, new() { ListAccessTokens = new ListAccessTokens() }, new() { ListAudit = new ListAudit() },
             new() { ListQuotas = new ListQuotas() }, new() { CheckAccess = new CheckAccess { Permission = Permission.Administer } },
         ];
-        ErrorCode Do(Group group, Command change, Identity who) => group.Apply(new Command(change) { Identity = who }).Result.Error;
-        ErrorCode Find(Group group, Query question, Identity who) => group.State.Query(new Query(question) { Identity = who }).Error;
+        ErrorCode Do(StateGroup group, Command change, Identity who) => group.Apply(new Command(change) { Identity = who }).Result.Error;
+        ErrorCode Find(StateGroup group, Query question, Identity who) => group.State.Query(new Query(question) { Identity = who }).Error;
 
-        foreach (Group group in (Group[])[made, made.Copy()])
+        foreach (StateGroup group in (StateGroup[])[made, made.Copy()])
         {
             Assert.All(changes, change => Assert.Equal(ErrorCode.PermissionDenied, Do(group, change, admitted)));
             Assert.All(questions, question => Assert.Equal(ErrorCode.PermissionDenied, Find(group, question, admitted)));
@@ -67,7 +67,7 @@ public sealed class AccessTests
     public void Caller_cannot_disable_the_policy_without_permission_to_enable_the_policy_again(bool operatorsAdminister, ErrorCode expected)
     {
         Identity admitted = new() { Name = "shop", Admitted = true };
-        Group group = new(StateSettings.Default with { OperatorsAdminister = operatorsAdminister });
+        StateGroup group = new(StateSettings.Default with { OperatorsAdminister = operatorsAdminister });
         AccessPolicy policy = new()
         {
             Enabled = true,
@@ -91,7 +91,7 @@ public sealed class AccessTests
     [InlineData(FeatureLevels.OperatorsToldApart - 1, "operator")]
     public void Audit_log_distinguishes_the_real_operator_from_a_user_with_the_name_operator(int level, string expected)
     {
-        Group group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: level));
+        StateGroup group = new(CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: level));
         AccessPolicy policy = new()
         {
             Enabled = true,
@@ -110,7 +110,7 @@ public sealed class AccessTests
     [InlineData(FeatureLevels.Releases - 1, ErrorCode.PermissionDenied)]
     public void Permissions_for_settings_also_apply_to_the_keys_that_store_their_rollouts(int level, ErrorCode expected)
     {
-        Group group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: level));
+        StateGroup group = new(CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: level));
         AccessPolicy policy = new()
         {
             Enabled = true,
@@ -212,7 +212,7 @@ public sealed class AccessTests
     public void Lease_can_be_renewed_or_released_only_by_its_owner()
     {
         SetPolicy(Grant("", Permission.Hold), identities: ["shop", "other"]);
-        long lease = Apply(new Command { AcquireLease = new AcquireLease { Name = "x", TtlUs = 60 * Group.Second } }, Shop).Token;
+        long lease = Apply(new Command { AcquireLease = new AcquireLease { Name = "x", TtlUs = 60 * StateGroup.Second } }, Shop).Token;
         Command Renew() => new() { RenewLease = new RenewLease { Name = "x", LeaseId = lease } };
 
         Assert.Equal(ErrorCode.LeaseNotFound, Apply(Renew(), Other).Error);
@@ -227,9 +227,9 @@ public sealed class AccessTests
         long shop = CreateSession(Shop), other = CreateSession(Other);
         Acquire(shop, Shop, "shop/a");
         Acquire(shop, Shop, "b");
-        Acquire(other, Other, "b", wait: Group.Unbounded);
-        Acquire(other, Other, "shop/a", wait: Group.Unbounded);
-        Apply(new Command { AcquireLease = new AcquireLease { Name = "x", TtlUs = 60 * Group.Second } }, Other);
+        Acquire(other, Other, "b", wait: StateGroup.Unbounded);
+        Acquire(other, Other, "shop/a", wait: StateGroup.Unbounded);
+        Apply(new Command { AcquireLease = new AcquireLease { Name = "x", TtlUs = 60 * StateGroup.Second } }, Other);
 
         SetPolicy(Grant("shop/", Permission.Hold));
 
@@ -342,7 +342,7 @@ public sealed class AccessTests
     {
         SetPolicy(Grant("", Permission.Hold, Permission.Write));
         long session = CreateSession(Shop);
-        Apply(new Command { AcquireLease = new AcquireLease { Name = "x", TtlUs = 60 * Group.Second } }, Shop);
+        Apply(new Command { AcquireLease = new AcquireLease { Name = "x", TtlUs = 60 * StateGroup.Second } }, Shop);
         Apply(new Command { CreateAccessToken = new CreateAccessToken { Hash = ByteString.CopyFrom(new byte[32]), Identity = "shop" } }, Operator);
         Put("a", Shop);
 
@@ -361,7 +361,7 @@ public sealed class AccessTests
         SetPolicy(Grant("shop/", Permission.Write));
         Apply(new Command { CreateAccessToken = new CreateAccessToken { Hash = ByteString.CopyFrom(new byte[32]), Identity = "shop" } }, Operator);
 
-        CoordinationState restored = RestoredState.Of(_group.State, Group.Membership(), 1_000, new Term(1), holdBackUs: 0);
+        CoordinationState restored = RestoredState.Of(_group.State, StateGroup.Membership(), 1_000, new Term(1), holdBackUs: 0);
 
         Assert.Equal(_group.State.Access.Policy, restored.Access.Policy);
         Assert.NotNull(restored.AccessTokens.Find(ByteString.CopyFrom(new byte[32])));
@@ -370,8 +370,8 @@ public sealed class AccessTests
     [Fact]
     public void Group_at_an_earlier_feature_level_rejects_a_policy()
     {
-        var group = new Group(CoordinationState.Create(
-            StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.KeptLocks));
+        var group = new StateGroup(CoordinationState.Create(
+            StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: FeatureLevels.KeptLocks));
 
         ApplyResult rejected = group.Apply(new Command
         {
@@ -441,7 +441,7 @@ public sealed class AccessTests
     {
         SetPolicy(Grant("", Permission.Hold), identities: ["shop", "other"]);
         ByteString nonce = ByteString.CopyFrom(new byte[16]);
-        Command Create() => new() { CreateSession = new CreateSession { TtlUs = 60 * Group.Second, Nonce = nonce } };
+        Command Create() => new() { CreateSession = new CreateSession { TtlUs = 60 * StateGroup.Second, Nonce = nonce } };
         long session = Apply(Create(), Shop).SessionId;
         long lease = AcquireLease(Shop, nonce).Token;
 
@@ -457,10 +457,10 @@ public sealed class AccessTests
     [Fact]
     public void Lease_acquired_before_the_access_control_feature_level_has_no_owner_on_any_replica()
     {
-        var group = new Group(CoordinationState.Create(
-            StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.KeptLocks));
-        group.Apply(new Command { Identity = Shop, Caller = "shop", AcquireLease = new AcquireLease { Name = "x", TtlUs = 60 * Group.Second } });
-        Group copy = group.Copy();
+        var group = new StateGroup(CoordinationState.Create(
+            StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: FeatureLevels.KeptLocks));
+        group.Apply(new Command { Identity = Shop, Caller = "shop", AcquireLease = new AcquireLease { Name = "x", TtlUs = 60 * StateGroup.Second } });
+        StateGroup copy = group.Copy();
         var raise = new Command { RaiseFeatureLevel = new RaiseFeatureLevel { Level = FeatureLevels.AccessRights } };
 
         group.Apply(raise);
@@ -476,8 +476,8 @@ public sealed class AccessTests
     [Fact]
     public void Identity_is_not_validated_below_the_access_control_feature_level()
     {
-        var group = new Group(CoordinationState.Create(
-            StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.KeptLocks));
+        var group = new StateGroup(CoordinationState.Create(
+            StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: FeatureLevels.KeptLocks));
 
         ApplyResult put = group.Apply(new Command { Identity = new Identity { Name = "a\nb" }, PutConfig = new PutConfig { Key = "a" } });
 
@@ -512,7 +512,7 @@ public sealed class AccessTests
         new() { SessionId = session, RequestId = request, PutConfig = new PutConfig { Key = "a" } };
 
     private CommandResult AcquireLease(Identity who, ByteString? nonce = null) => Apply(
-        new Command { AcquireLease = new AcquireLease { Name = "x", TtlUs = 60 * Group.Second, Nonce = nonce ?? ByteString.Empty } }, who);
+        new Command { AcquireLease = new AcquireLease { Name = "x", TtlUs = 60 * StateGroup.Second, Nonce = nonce ?? ByteString.Empty } }, who);
 
     private static AccessGrant Grant(string prefix, params Permission[] permissions) =>
         new() { Prefix = prefix, Permissions = { permissions } };
@@ -544,7 +544,7 @@ public sealed class AccessTests
     private CommandResult Put(string key, Identity? who) => Apply(new Command { PutConfig = new PutConfig { Key = key } }, who);
 
     private long CreateSession(Identity who) =>
-        Apply(new Command { CreateSession = new CreateSession { TtlUs = 60 * Group.Second } }, who).SessionId;
+        Apply(new Command { CreateSession = new CreateSession { TtlUs = 60 * StateGroup.Second } }, who).SessionId;
 
     private CommandResult Acquire(long session, Identity who, string name, long wait = 0, string? also = null)
     {

@@ -11,7 +11,7 @@ public sealed class ArchiveTests
 {
     private const long Day = TimeSpan.MicrosecondsPerDay;
 
-    private Group _group = new(new Group().State.WithDefaultRetention());
+    private StateGroup _group = new(new StateGroup().State.WithDefaultRetention());
     private long _nowUs = Day;
 
     private ConfigArchive Archive => _group.State.Config.Archive;
@@ -23,7 +23,7 @@ public sealed class ArchiveTests
         Put("busy/quiet", "1");
         Put("shop/changed", "1");
         long good = Put("shop/deleted", "1"), thenUs = _nowUs;
-        _nowUs += Group.Second;
+        _nowUs += StateGroup.Second;
         Put("busy/quiet", "2");
         Put("shop/changed", "2");
         Put("shop/added", "2");
@@ -78,7 +78,7 @@ public sealed class ArchiveTests
         Advance(2 * Day);
         long third = Put("a", "3");
 
-        _group = new Group(RestoredState.Of(_group.State, Group.Membership(), start: 1000, new Term(1), holdBackUs: 0)).Copy();
+        _group = new StateGroup(RestoredState.Of(_group.State, StateGroup.Membership(), start: 1000, new Term(1), holdBackUs: 0)).Copy();
 
         Assert.Equal(["a=1", "a=2", "a=3", null, "a=3"], new[] { first, second, third, third + 1, 1000 }.Select(revision => List("", revision)));
         RollBack("", FindRevision(thenUs).Revision);
@@ -91,7 +91,7 @@ public sealed class ArchiveTests
     [InlineData(FeatureLevels.SettingsArchive, 2, "new")]
     public void A_rollback_skips_partition_records_after_the_upgrade(int level, int days, string expected)
     {
-        _group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: level).WithDefaultRetention());
+        _group = new(CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: level).WithDefaultRetention());
         string member = PartitionKeys.MembersOf("shop") + "~source", plan = PartitionKeys.PlanOf("shop");
         Put(member, "old");
         long first = Put(plan, "old");
@@ -109,11 +109,11 @@ public sealed class ArchiveTests
     [Fact]
     public void An_upgraded_group_archives_its_earlier_changes_once_the_retention_is_set()
     {
-        _group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.SettingsArchive - 1));
+        _group = new(CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: FeatureLevels.SettingsArchive - 1));
         Command retention = new() { CompactConfig = new() { RetentionUs = 30 * Day } };
         long first = Put("a", "1");
         Apply(new() { DeleteConfig = new() { Key = "a" }, SecretPrefixes = new() { Prefixes = { "a" } } });
-        Group.IsRejected(Apply(retention), ErrorCode.InvalidRequest);
+        StateGroup.IsRejected(Apply(retention), ErrorCode.InvalidRequest);
 
         Apply(new() { RaiseFeatureLevel = new() { Level = FeatureLevels.SettingsArchive } });
         Apply(retention);
@@ -131,10 +131,10 @@ public sealed class ArchiveTests
     {
         Random random = new(seed);
         string[] prefixes = ["", "a/", "a/x/", "ab/", "s/"];
-        _group = new(new Group(new StateSettings { HistoryRevisions = 2 }).State.WithDefaultRetention());
+        _group = new(new StateGroup(new StateSettings { HistoryRevisions = 2 }).State.WithDefaultRetention());
         (Archive.MaxBytes, Archive.RetentionUs) = (maxBytes, 10 * Day);
         Put("a/0", "");
-        Group replica = _group.Copy();
+        StateGroup replica = _group.Copy();
         List<(long Revision, long Us, string?[] Lists)> past = [];
         int exact = 0;
         for (int step = 0; step < 600; step++)
@@ -155,7 +155,7 @@ public sealed class ArchiveTests
                 < 35 => new() { DeleteConfig = new() { Key = key }, SecretPrefixes = step > 200 ? new() { Prefixes = { "s/" } } : null },
                 _ => new() { PutConfig = new() { Key = key, Value = ByteString.CopyFromUtf8($"{step}") } },
             };
-            _nowUs += random.NextInt64(Group.Second, Day / 3);
+            _nowUs += random.NextInt64(StateGroup.Second, Day / 3);
             Assert.Equal(Apply(command).Result, replica.Apply(command, _nowUs).Result);
             if (command.RollBackConfig is not null)
                 Assert.Equal(read ?? past[^1].Lists[p], List(prefixes[p]));

@@ -7,7 +7,7 @@ namespace Coordinator.Tests.State;
 
 public sealed class ConfigTests
 {
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
 
     [Fact]
     public void Each_change_increments_the_revision_and_the_version_of_its_key()
@@ -42,7 +42,7 @@ public sealed class ConfigTests
     {
         Put("a");
 
-        Group.IsRejected(_group.Delete("b"), ErrorCode.KeyNotFound);
+        StateGroup.IsRejected(_group.Delete("b"), ErrorCode.KeyNotFound);
         Assert.Equal(1, _group.State.Revision);
     }
 
@@ -69,8 +69,8 @@ public sealed class ConfigTests
     [Fact]
     public void Rebuilt_group_continues_from_its_base_revision()
     {
-        var rebuilt = new Group(
-            CoordinationState.Create(StateSettings.Default, Group.Membership(), 500, new Term(9), baseRevision: 100));
+        var rebuilt = new StateGroup(
+            CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 500, new Term(9), baseRevision: 100));
 
         Assert.Equal(101, rebuilt.Put("a", "1").Result.Revision);
         Assert.Equal(501, rebuilt.LastIndex);

@@ -18,9 +18,9 @@ public sealed class ContentsHashTests
     public void The_incremental_hash_matches_the_hash_computed_from_scratch_after_random_commands(int seed)
     {
         var random = new Random(seed);
-        var source = new CommandSource(random);
-        var group = new Group();
-        var other = new Group();
+        var source = new CommandGenerator(random);
+        var group = new StateGroup();
+        var other = new StateGroup();
         for (int step = 0; step < 400; step++)
         {
             Command command = random.Next(3) == 0 ? ChangeOfConfig(random) : source.Next(group.State.LogTimeUs, group.State.Revision);
@@ -39,7 +39,7 @@ public sealed class ContentsHashTests
     [Fact]
     public void An_emptied_configuration_has_the_same_hash_as_one_that_was_always_empty()
     {
-        var group = new Group();
+        var group = new StateGroup();
         group.Put("a", "1");
         group.Put("b", "2");
         group.Put("a", "3");
@@ -52,7 +52,7 @@ public sealed class ContentsHashTests
     [Fact]
     public void Cost_of_hashing_or_freezing_the_state_is_independent_of_the_audit_log_and_grant_history_sizes()
     {
-        var group = new Group();
+        var group = new StateGroup();
         long session = group.Create();
         Change();
         (long compared, int frozen) before = Measure();
@@ -102,10 +102,10 @@ public sealed class ContentsHashTests
     [Fact]
     public void Every_byte_of_a_snapshot_affects_the_hash()
     {
-        var group = new Group();
+        var group = new StateGroup();
         long session = group.Create(nonce: new byte[16], metadata: "meta");
         group.Acquire(session, "lock", request: 1);
-        group.Acquire(group.Create(), "lock", Group.Unbounded, request: 1);
+        group.Acquire(group.Create(), "lock", StateGroup.Unbounded, request: 1);
         group.Put("key", "value", session, request: 2);
         ulong whole = group.State.ContentsHash();
         byte[] snapshot = group.Snapshot();

@@ -5,16 +5,16 @@ namespace Coordinator.Tests.State;
 
 public sealed class ElectionTests
 {
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
     private readonly long _a;
     private readonly long _b;
     private readonly long _c;
 
     public ElectionTests()
     {
-        _a = _group.Create(ttl: 60 * Group.Second);
-        _b = _group.Create(ttl: 60 * Group.Second);
-        _c = _group.Create(ttl: 60 * Group.Second);
+        _a = _group.Create(ttl: 60 * StateGroup.Second);
+        _b = _group.Create(ttl: 60 * StateGroup.Second);
+        _c = _group.Create(ttl: 60 * StateGroup.Second);
     }
 
     [Fact]
@@ -55,8 +55,8 @@ public sealed class ElectionTests
     {
         long token = Campaign(_a, "old").Result.Token;
         Campaign(_b, "other");
-        Group.IsRejected(Proclaim(_b, "mine"), ErrorCode.LockNotHeld);
-        Group.IsRejected(Proclaim(_a, "late", token: 1), ErrorCode.LockNotHeld);
+        StateGroup.IsRejected(Proclaim(_b, "mine"), ErrorCode.LockNotHeld);
+        StateGroup.IsRejected(Proclaim(_a, "late", token: 1), ErrorCode.LockNotHeld);
 
         Assert.Equal(Outcome.Done, Proclaim(_a, "new", token).Result.Outcome);
 
@@ -84,15 +84,15 @@ public sealed class ElectionTests
     {
         Campaign(_a, "host-a");
 
-        Group.IsRejected(HandOver(_a, to: _b), ErrorCode.CandidateNotFound);
-        Group.IsRejected(HandOver(_b, to: _a), ErrorCode.LockNotHeld);
+        StateGroup.IsRejected(HandOver(_a, to: _b), ErrorCode.CandidateNotFound);
+        StateGroup.IsRejected(HandOver(_b, to: _a), ErrorCode.LockNotHeld);
 
         Assert.Equal(_a, _group.Info(HoldingKind.Election, "e")!.Holders[0].SessionId);
     }
 
     private ApplyResult Campaign(long session, string value) => _group.Acquire(
         session,
-        new AcquireLock { Kind = HoldingKind.Election, Name = "e", Value = value, WaitUs = Group.Unbounded });
+        new AcquireLock { Kind = HoldingKind.Election, Name = "e", Value = value, WaitUs = StateGroup.Unbounded });
 
     private ApplyResult Proclaim(long session, string value, long token = 0) => _group.Apply(new Command
     {

@@ -7,27 +7,27 @@ namespace Coordinator.Tests.State;
 
 public sealed class ExpireSessionTests
 {
-    private const long Ttl = 100 * Group.Second;
+    private const long Ttl = 100 * StateGroup.Second;
     private static readonly byte[] Nonce = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16];
 
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
 
     [Fact]
     public void The_session_expires_once_and_its_lock_delay_applies()
     {
         long exited = _group.Create(Ttl, Nonce), waiter = _group.Create(Ttl);
-        _group.Acquire(exited, new AcquireLock { Name = "delayed", LockDelayUs = 5 * Group.Second });
+        _group.Acquire(exited, new AcquireLock { Name = "delayed", LockDelayUs = 5 * StateGroup.Second });
         _group.Acquire(exited, "plain");
-        _group.Acquire(waiter, "delayed", Group.Unbounded);
-        _group.Acquire(waiter, "plain", Group.Unbounded);
+        _group.Acquire(waiter, "delayed", StateGroup.Unbounded);
+        _group.Acquire(waiter, "plain", StateGroup.Unbounded);
 
-        Assert.Equal(exited, _group.Apply(Expire(Nonce), Group.Second).Result.SessionId);
+        Assert.Equal(exited, _group.Apply(Expire(Nonce), StateGroup.Second).Result.SessionId);
 
         Assert.Equal(new EndedSession(exited, SessionEndReason.Expired), Assert.Single(_group.Effects.SessionsEnded));
         Assert.Equal(waiter, _group.HolderOf("plain"));
-        Group.IsRejected(_group.Apply(Expire(Nonce), (6 * Group.Second) - 1), ErrorCode.SessionNotFound);
+        StateGroup.IsRejected(_group.Apply(Expire(Nonce), (6 * StateGroup.Second) - 1), ErrorCode.SessionNotFound);
         Assert.Equal(0, _group.HolderOf("delayed"));
-        _group.Advance(6 * Group.Second);
+        _group.Advance(6 * StateGroup.Second);
         Assert.Equal(waiter, _group.HolderOf("delayed"));
     }
 
@@ -40,7 +40,7 @@ public sealed class ExpireSessionTests
     {
         long named = _group.Create(Ttl, Nonce), withoutNonce = _group.Create(Ttl);
 
-        Group.IsRejected(_group.Apply(Expire(new byte[length])), expected);
+        StateGroup.IsRejected(_group.Apply(Expire(new byte[length])), expected);
 
         Assert.True(_group.State.HasSession(named) && _group.State.HasSession(withoutNonce));
     }
@@ -48,10 +48,11 @@ public sealed class ExpireSessionTests
     [Fact]
     public void The_command_is_unknown_below_its_feature_level()
     {
-        Group earlier = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.ExpiryOnExit - 1));
+        StateGroup earlier =
+            new(CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: FeatureLevels.ExpiryOnExit - 1));
         long session = earlier.Create(Ttl, Nonce);
 
-        Group.IsRejected(earlier.Apply(Expire(Nonce)), ErrorCode.InvalidRequest);
+        StateGroup.IsRejected(earlier.Apply(Expire(Nonce)), ErrorCode.InvalidRequest);
 
         Assert.True(earlier.State.HasSession(session));
     }

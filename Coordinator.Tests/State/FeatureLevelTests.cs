@@ -13,18 +13,18 @@ public sealed class FeatureLevelTests
     [Fact]
     public void A_command_above_the_feature_level_is_applied_like_an_unknown_command()
     {
-        Group known = AtLevel(FeatureLevels.First);
-        Group unknown = AtLevel(FeatureLevels.First);
-        Group.IsRejected(known.Apply(Check()), ErrorCode.InvalidRequest);
+        StateGroup known = AtLevel(FeatureLevels.First);
+        StateGroup unknown = AtLevel(FeatureLevels.First);
+        StateGroup.IsRejected(known.Apply(Check()), ErrorCode.InvalidRequest);
         // An older version skips the operation as an unknown field, so it sees an empty command.
-        Group.IsRejected(unknown.Apply(new Command()), ErrorCode.InvalidRequest);
+        StateGroup.IsRejected(unknown.Apply(new Command()), ErrorCode.InvalidRequest);
         Assert.Equal(unknown.Snapshot(), known.Snapshot());
     }
 
     [Fact]
     public void A_command_is_applied_once_its_feature_level_is_reached()
     {
-        Group group = AtLevel(FeatureLevels.First);
+        StateGroup group = AtLevel(FeatureLevels.First);
         group.Apply(Raise(FeatureLevels.StateHashInLog));
         Assert.Equal(ErrorCode.Ok, group.Apply(Check()).Result.Error);
     }
@@ -32,8 +32,8 @@ public sealed class FeatureLevelTests
     [Fact]
     public void The_feature_level_is_part_of_the_replicated_state_and_never_decreases()
     {
-        Group raised = AtLevel(FeatureLevels.First);
-        Group same = AtLevel(FeatureLevels.First);
+        StateGroup raised = AtLevel(FeatureLevels.First);
+        StateGroup same = AtLevel(FeatureLevels.First);
         raised.Apply(Raise(FeatureLevels.StateHashInLog));
         same.Apply(Raise(FeatureLevels.First));
         Assert.Equal(FeatureLevels.StateHashInLog, raised.Copy().State.FeatureLevel);
@@ -47,8 +47,8 @@ public sealed class FeatureLevelTests
     [Fact]
     public void The_fields_of_a_CheckState_command_affect_the_state_hash()
     {
-        Group one = AtLevel(FeatureLevels.StateHashInLog);
-        Group other = AtLevel(FeatureLevels.StateHashInLog);
+        StateGroup one = AtLevel(FeatureLevels.StateHashInLog);
+        StateGroup other = AtLevel(FeatureLevels.StateHashInLog);
         one.Apply(new Command { CheckState = new CheckState { VerifiedIndex = 1, VerifiedHash = 5 } });
         other.Apply(new Command { CheckState = new CheckState { VerifiedIndex = 1, VerifiedHash = 6 } });
         Assert.NotEqual(one.State.Hash, other.State.Hash);
@@ -57,7 +57,7 @@ public sealed class FeatureLevelTests
     [Fact]
     public void Quotas_in_a_policy_are_ignored_below_the_feature_level_that_introduces_them()
     {
-        Group late = AtLevel(FeatureLevels.AccessRights), early = AtLevel(FeatureLevels.AccessRights);
+        StateGroup late = AtLevel(FeatureLevels.AccessRights), early = AtLevel(FeatureLevels.AccessRights);
         Command put = PutPolicy(new AccessQuota { Everybody = true, Limits = { new QuotaLimit { Kind = QuotaKind.Keys } } });
         Assert.Equal(FeatureLevels.Quotas, FeatureLevels.Required(put));
 
@@ -78,14 +78,14 @@ public sealed class FeatureLevelTests
     [Fact]
     public void A_field_is_ignored_below_its_feature_level_even_if_its_value_is_invalid()
     {
-        Group late = AtLevel(FeatureLevels.Jobs - 1), early = AtLevel(FeatureLevels.Jobs - 1);
-        foreach (Group group in (Group[])[late, early])
+        StateGroup late = AtLevel(FeatureLevels.Jobs - 1), early = AtLevel(FeatureLevels.Jobs - 1);
+        foreach (StateGroup group in (StateGroup[])[late, early])
         {
             bool isLate = group == late;
             long session = group.Create();
-            AcquireLock acquire = Group.Permits("s", 1, of: 1);
+            AcquireLock acquire = StateGroup.Permits("s", 1, of: 1);
             acquire.AtLeastUs = isLate ? -1 : 0;
-            Group.IsGranted(group.Acquire(session, acquire), group.LastIndex);
+            StateGroup.IsGranted(group.Acquire(session, acquire), group.LastIndex);
             var release = new ReleaseLock { Kind = HoldingKind.Semaphore, Name = "s", Result = isLate ? new RunResult { RetryAfterUs = -1 } : null };
             Assert.Equal(ErrorCode.Ok, group.Apply(new Command { SessionId = session, ReleaseLock = release }).Result.Error);
         }
@@ -97,7 +97,7 @@ public sealed class FeatureLevelTests
     {
         Command put = PutPolicy(new AccessQuota { Everybody = true, Limits = { new QuotaLimit { Kind = QuotaKind.Jobs } } });
         Assert.Equal(FeatureLevels.Jobs, FeatureLevels.Required(put));
-        Group.IsRejected(AtLevel(FeatureLevels.Jobs - 1).Apply(put), ErrorCode.InvalidRequest);
+        StateGroup.IsRejected(AtLevel(FeatureLevels.Jobs - 1).Apply(put), ErrorCode.InvalidRequest);
         Assert.Equal(ErrorCode.Ok, AtLevel(FeatureLevels.Jobs).Apply(put).Result.Error);
         Assert.Equal(QuotaKind.Jobs, put.PutAccessPolicy.Policy.Quotas[0].Limits[0].Kind);
     }
@@ -122,12 +122,12 @@ public sealed class FeatureLevelTests
     [InlineData(-1)]
     public void A_feature_level_below_the_lowest_valid_level_is_rejected(int level)
     {
-        Group.IsRejected(AtLevel(FeatureLevels.First).Apply(Raise(level)), ErrorCode.InvalidRequest);
+        StateGroup.IsRejected(AtLevel(FeatureLevels.First).Apply(Raise(level)), ErrorCode.InvalidRequest);
         Assert.Throws<ArgumentOutOfRangeException>(() => AtLevel(level));
     }
 
-    private static Group AtLevel(int level) => new(CoordinationState.Create(
-        StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: level));
+    private static StateGroup AtLevel(int level) => new(CoordinationState.Create(
+        StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: level));
 
     private static Command Raise(int level) => new() { RaiseFeatureLevel = new RaiseFeatureLevel { Level = level } };
 

@@ -11,8 +11,8 @@ namespace Coordinator.Tests.State;
 /// </summary>
 internal sealed class GuaranteeObserver
 {
-    private readonly HoldingLedger _ledger = new() { Level = FeatureLevels.Known };
-    private readonly HoldingsEndInTime _inTime;
+    private readonly LockReferenceModel _ledger = new() { Level = FeatureLevels.Known };
+    private readonly GrantsExpireOnTime _inTime;
     private readonly HashSet<(long Session, long Request)> _cancelled = [];
     private readonly HashSet<(long Session, long Request)> _changed = [];
     private readonly SortedDictionary<string, int> _seen = new(StringComparer.Ordinal);
@@ -22,11 +22,11 @@ internal sealed class GuaranteeObserver
 
     public GuaranteeObserver()
     {
-        _inTime = new HoldingsEndInTime(_ledger);
+        _inTime = new GrantsExpireOnTime(_ledger);
         Invariant[] promises =
         [
-            new MutualExclusion(), new OneMayUpgrade(), new TokensIncrease(), new FifoGrants(_ledger), new NoGrantToEndedSession(_ledger),
-            new LockDelays(_ledger), new NoDeadlock(_ledger), new NoLeakedHolding(_ledger), _inTime,
+            new MutualExclusion(), new AtMostOneUpgradeableReader(), new TokensIncrease(), new FifoGrants(_ledger), new NoGrantToEndedSession(_ledger),
+            new LockDelays(_ledger), new NoDeadlock(_ledger), new NoLeakedGrant(_ledger), _inTime,
         ];
         _ledger.Granting = claim =>
         {

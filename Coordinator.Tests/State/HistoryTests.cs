@@ -6,7 +6,7 @@ namespace Coordinator.Tests.State;
 
 public sealed class HistoryTests
 {
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
 
     [Fact]
     public void A_key_can_be_read_at_each_past_revision()
@@ -52,8 +52,8 @@ public sealed class HistoryTests
         Assert.Equal(("3", "4"), (ValueAt("a", 3), ValueAt("a", 4)));
         QueryAnswer below = Get("a", 2);
         Assert.Equal((ErrorCode.Compacted, 3L), (below.Error, below.CompactedRevision));
-        Group.IsRejected(Compact(3), ErrorCode.Compacted);
-        Group.IsRejected(Compact(6), ErrorCode.RevisionInFuture);
+        StateGroup.IsRejected(Compact(3), ErrorCode.Compacted);
+        StateGroup.IsRejected(Compact(6), ErrorCode.RevisionInFuture);
         Assert.Equal(ErrorCode.Compacted, _group.State.ReadEvents("a", false, 3, 1000).Error);
         Assert.Equal(2, _group.State.ReadEvents("a", false, 4, 1000).Revisions.Count);
     }
@@ -66,7 +66,7 @@ public sealed class HistoryTests
     public void History_cleanup_keeps_up_with_large_revisions()
     {
         const int Keys = 3 * ConfigHistory.DroppedPerEntry;
-        var group = new Group(StateSettings.Default with { HistoryRevisions = 2 });
+        var group = new StateGroup(StateSettings.Default with { HistoryRevisions = 2 });
         for (int i = 0; i < Keys; i++)
             group.Put($"k/{i}", "v");
         for (int round = 0; round < 10; round++)
@@ -88,7 +88,7 @@ public sealed class HistoryTests
         Compact(_group.State.Revision);
 
         Assert.Equal(2 * ConfigHistory.DroppedPerEntry, _group.State.Config.History.Backlog);
-        Group copy = _group.Copy();
+        StateGroup copy = _group.Copy();
         Assert.Equal(0, copy.State.Config.History.Backlog);
         Assert.Equal(_group.State.ContentsHash(), copy.State.ContentsHash());
         _group.Advance(1);
@@ -129,7 +129,7 @@ public sealed class HistoryTests
     [Fact]
     public void The_history_is_limited_by_revision_count()
     {
-        var group = new Group(new StateSettings { HistoryRevisions = 3 });
+        var group = new StateGroup(new StateSettings { HistoryRevisions = 3 });
         for (int i = 0; i < 3; i++)
             group.Put("a", "1");
         Assert.Equal(0, group.State.Config.History.CompactedRevision);
@@ -140,12 +140,12 @@ public sealed class HistoryTests
     [Fact]
     public void The_history_is_limited_by_age_in_log_time_to_the_microsecond()
     {
-        var group = new Group(new StateSettings { HistoryAgeUs = Group.Second });
+        var group = new StateGroup(new StateSettings { HistoryAgeUs = StateGroup.Second });
         group.Advance(1);
         group.Put("a", "1");
-        group.Advance(Group.Second + 1);
+        group.Advance(StateGroup.Second + 1);
         Assert.Equal(0, group.State.Config.History.CompactedRevision);
-        group.Advance(Group.Second + 2);
+        group.Advance(StateGroup.Second + 2);
         Assert.Equal(1, group.State.Config.History.CompactedRevision);
     }
 
@@ -154,7 +154,7 @@ public sealed class HistoryTests
     {
         // Each change adds the key's length to the history size. Every change after the first also adds the lengths of
         // the replaced value and its content type ("text/plain").
-        var group = new Group(new StateSettings { HistoryBytes = 1 + 2 * (1 + 100 + 10) });
+        var group = new StateGroup(new StateSettings { HistoryBytes = 1 + 2 * (1 + 100 + 10) });
         for (int i = 0; i < 3; i++)
             group.Put("a", new string('v', 100));
         Assert.Equal(0, group.State.Config.History.CompactedRevision);
@@ -179,19 +179,19 @@ public sealed class HistoryTests
         Assert.Equal(("1", "1", null, "2"), (ValueAt("p/a", 8), ValueAt("p/b", 8), ValueAt("p/c", 8), ValueAt("q", 8)));
         Assert.Equal((3L, 1L), (Get("p/a", 0).Entries[0].Version, Get("p/b", 0).Entries[0].Version));
         Assert.Equal(8, RollBack("p/", 3).Result.Revision);
-        Group.IsRejected(RollBack("", 9), ErrorCode.RevisionInFuture);
+        StateGroup.IsRejected(RollBack("", 9), ErrorCode.RevisionInFuture);
         Compact(4);
-        Group.IsRejected(RollBack("", 3), ErrorCode.Compacted);
+        StateGroup.IsRejected(RollBack("", 3), ErrorCode.Compacted);
     }
 
     [Fact]
     public void A_rollback_that_would_change_too_many_keys_is_rejected()
     {
-        var group = new Group(new StateSettings { KeysPerRevision = 2 });
+        var group = new StateGroup(new StateSettings { KeysPerRevision = 2 });
         foreach (string key in (string[])["0", "a", "b", "c"])
             group.Put(key, "1");
 
-        Group.IsRejected(
+        StateGroup.IsRejected(
             group.Apply(new Command { RollBackConfig = new RollBackConfig { Revision = 1 } }), ErrorCode.TooManyKeys);
         Assert.Equal(
             5, group.Apply(new Command { RollBackConfig = new RollBackConfig { Revision = 2 } }).Result.Revision);
@@ -200,15 +200,15 @@ public sealed class HistoryTests
     [Fact]
     public void Keys_bound_to_a_session_are_deleted_in_one_revision_when_the_session_ends()
     {
-        long session = _group.Create(ttl: Group.Second, stamp: 1);
+        long session = _group.Create(ttl: StateGroup.Second, stamp: 1);
         foreach (string key in (string[])["b", "a", "c"])
             Bind(_group, session, key);
         _group.Put("c", "kept");
         Assert.Equal(session, Get("a", 0).Entries[0].SessionId);
 
-        Group copy = _group.Copy();
-        _group.Advance(Group.Second + 1);
-        copy.Advance(Group.Second + 1);
+        StateGroup copy = _group.Copy();
+        _group.Advance(StateGroup.Second + 1);
+        copy.Advance(StateGroup.Second + 1);
 
         RevisionEvents ended = Assert.Single(_group.State.ReadEvents("", true, 5, 1000, withPrevious: true).Revisions);
         Assert.Equal(["a", "b"], ended.Events.Select(e => e.Key));
@@ -234,11 +234,11 @@ public sealed class HistoryTests
     [Fact]
     public void Binding_a_key_beyond_the_session_limit_fails_until_another_key_is_unbound()
     {
-        var group = new Group(new StateSettings { KeysPerSession = 2 });
+        var group = new StateGroup(new StateSettings { KeysPerSession = 2 });
         long session = group.Create();
         Assert.Equal(ErrorCode.Ok, Bind(group, session, "a").Result.Error);
         Assert.Equal(ErrorCode.Ok, Bind(group, session, "b").Result.Error);
-        Group.IsRejected(Bind(group, session, "c"), ErrorCode.TooManyBoundKeys);
+        StateGroup.IsRejected(Bind(group, session, "c"), ErrorCode.TooManyBoundKeys);
         Assert.Equal(ErrorCode.Ok, Bind(group, session, "b").Result.Error);
         group.Put("a", "free");
         Assert.Equal(ErrorCode.Ok, Bind(group, session, "c").Result.Error);
@@ -264,7 +264,7 @@ public sealed class HistoryTests
         Assert.Equal(ErrorCode.RevisionInFuture, _group.State.ReadEvents("k/", true, 5, 1).Error);
     }
 
-    private static ApplyResult Bind(Group group, long session, string key) => group.Apply(new Command
+    private static ApplyResult Bind(StateGroup group, long session, string key) => group.Apply(new Command
     {
         SessionId = session,
         PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8(key), BindSession = true },

@@ -9,32 +9,32 @@ namespace Coordinator.Tests.State;
 /// </summary>
 public sealed class HoldTimeTests
 {
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
     private readonly long _a;
     private readonly long _b;
 
     public HoldTimeTests()
     {
-        _a = _group.Create(ttl: 60 * Group.Second);
-        _b = _group.Create(ttl: 60 * Group.Second);
+        _a = _group.Create(ttl: 60 * StateGroup.Second);
+        _b = _group.Create(ttl: 60 * StateGroup.Second);
     }
 
     [Fact]
     public void A_lock_is_released_when_its_maximum_hold_time_has_passed_since_the_grant()
     {
         _group.Acquire(_b, "x");
-        _group.Acquire(_a, new AcquireLock { Name = "x", WaitUs = Group.Unbounded, MaxHoldUs = 2 * Group.Second });
-        _group.Release(_b, "x", stamp: 3 * Group.Second);
+        _group.Acquire(_a, new AcquireLock { Name = "x", WaitUs = StateGroup.Unbounded, MaxHoldUs = 2 * StateGroup.Second });
+        _group.Release(_b, "x", stamp: 3 * StateGroup.Second);
         long token = _group.LastIndex;
 
-        _group.Advance(5 * Group.Second - 1);
+        _group.Advance(5 * StateGroup.Second - 1);
         Assert.Equal(_a, _group.HolderOf("x"));
 
-        _group.Advance(5 * Group.Second);
+        _group.Advance(5 * StateGroup.Second);
         Assert.Null(_group.Lock("x"));
         HoldingEnded ended = Assert.Single(_group.Effects.HoldingsEnded);
         Assert.Equal(("x", _a, token, HoldingEndReason.MaxHoldPassed), (ended.Name, ended.SessionId, ended.Token, ended.Reason));
-        Group.IsRejected(_group.Release(_a, "x", token), ErrorCode.LockNotHeld);
+        StateGroup.IsRejected(_group.Release(_a, "x", token), ErrorCode.LockNotHeld);
     }
 
     [Fact]
@@ -43,7 +43,7 @@ public sealed class HoldTimeTests
         _group.Acquire(_a, Reader(2), request: 1);
         Assert.True(_group.Acquire(_a, Reader(4), request: 2).Result.OwnEnd);
         _group.Acquire(_a, Reader(0), request: 3);
-        _group.Advance(5 * Group.Second);
+        _group.Advance(5 * StateGroup.Second);
         Assert.Equal((3, -1L), (_group.Lock("x")!.Holders[0].Holds, _group.Lock("x")!.Holders[0].RemainingUs));
         Assert.Equal(_group.Snapshot(), _group.Copy().Snapshot());
 
@@ -54,9 +54,9 @@ public sealed class HoldTimeTests
         _group.Acquire(_a, Reader(0), request: 4);
         _group.Acquire(_a, Reader(2), request: 5);
         ReleaseOf(4);
-        _group.Advance(7 * Group.Second - 1);
+        _group.Advance(7 * StateGroup.Second - 1);
         Assert.NotNull(_group.Lock("x"));
-        _group.Advance(7 * Group.Second);
+        _group.Advance(7 * StateGroup.Second);
         Assert.Null(_group.Lock("x"));
         Assert.Equal(HoldingEndReason.MaxHoldPassed, Assert.Single(_group.Effects.HoldingsEnded).Reason);
     }
@@ -68,10 +68,10 @@ public sealed class HoldTimeTests
         Assert.False(_group.Acquire(_a, EarlierReader(2), request: 2).Result.OwnEnd);
         _group.Acquire(_a, EarlierReader(0), request: 3);
         ReleaseOf(1);
-        _group.Advance(4 * Group.Second - 1);
+        _group.Advance(4 * StateGroup.Second - 1);
         Assert.Equal((2, 1L), (_group.Lock("x")!.Holders[0].Holds, _group.Lock("x")!.Holders[0].RemainingUs));
 
-        _group.Advance(4 * Group.Second);
+        _group.Advance(4 * StateGroup.Second);
 
         Assert.Null(_group.Lock("x"));
     }
@@ -84,7 +84,7 @@ public sealed class HoldTimeTests
     }
 
     private static AcquireLock EarlierReader(int maxHoldSeconds) =>
-        new() { Name = "x", Shared = true, Reentrant = true, MaxHoldUs = maxHoldSeconds * Group.Second };
+        new() { Name = "x", Shared = true, Reentrant = true, MaxHoldUs = maxHoldSeconds * StateGroup.Second };
 
     private ApplyResult ReleaseOf(long request) =>
         _group.Apply(new Command { SessionId = _a, ReleaseLock = new ReleaseLock { Name = "x", AcquireRequestId = request } });
@@ -92,43 +92,43 @@ public sealed class HoldTimeTests
     [Fact]
     public void A_lock_is_not_granted_during_the_lock_delay_after_its_holder_expires()
     {
-        long dying = _group.Create(ttl: Group.Second);
-        _group.Acquire(dying, new AcquireLock { Name = "x", LockDelayUs = 5 * Group.Second });
-        _group.Acquire(_a, "x", Group.Unbounded);
+        long dying = _group.Create(ttl: StateGroup.Second);
+        _group.Acquire(dying, new AcquireLock { Name = "x", LockDelayUs = 5 * StateGroup.Second });
+        _group.Acquire(_a, "x", StateGroup.Unbounded);
         long wait = _group.LastIndex;
 
-        _group.Advance(Group.Second);
+        _group.Advance(StateGroup.Second);
         Assert.Empty(_group.Effects.WaitsEnded);
-        Assert.Equal(5 * Group.Second, _group.Lock("x")!.DelayUs);
-        Group.IsRejected(_group.Acquire(_b, "x"), ErrorCode.LockNotAcquired);
+        Assert.Equal(5 * StateGroup.Second, _group.Lock("x")!.DelayUs);
+        StateGroup.IsRejected(_group.Acquire(_b, "x"), ErrorCode.LockNotAcquired);
 
-        _group.Advance(6 * Group.Second - 1);
+        _group.Advance(6 * StateGroup.Second - 1);
         Assert.Empty(_group.Effects.WaitsEnded);
-        _group.Advance(6 * Group.Second);
+        _group.Advance(6 * StateGroup.Second);
         _group.WaitEnded(wait, Outcome.Granted, _group.LastIndex);
     }
 
     [Fact]
     public void A_release_or_a_closed_session_does_not_trigger_the_lock_delay()
     {
-        _group.Acquire(_a, new AcquireLock { Name = "x", LockDelayUs = 5 * Group.Second });
+        _group.Acquire(_a, new AcquireLock { Name = "x", LockDelayUs = 5 * StateGroup.Second });
         _group.Release(_a, "x");
-        Group.IsGranted(_group.Acquire(_b, new AcquireLock { Name = "x", LockDelayUs = 5 * Group.Second }), _group.LastIndex);
+        StateGroup.IsGranted(_group.Acquire(_b, new AcquireLock { Name = "x", LockDelayUs = 5 * StateGroup.Second }), _group.LastIndex);
 
         _group.End(_b);
 
-        Group.IsGranted(_group.Acquire(_a, "x"), _group.LastIndex);
+        StateGroup.IsGranted(_group.Acquire(_a, "x"), _group.LastIndex);
     }
 
     [Fact]
     public void A_lock_without_waiters_is_removed_when_its_lock_delay_ends()
     {
-        long dying = _group.Create(ttl: Group.Second);
-        _group.Acquire(dying, new AcquireLock { Name = "x", LockDelayUs = Group.Second });
-        _group.Advance(Group.Second);
+        long dying = _group.Create(ttl: StateGroup.Second);
+        _group.Acquire(dying, new AcquireLock { Name = "x", LockDelayUs = StateGroup.Second });
+        _group.Advance(StateGroup.Second);
         Assert.NotNull(_group.Lock("x"));
 
-        _group.Advance(2 * Group.Second);
+        _group.Advance(2 * StateGroup.Second);
 
         Assert.Null(_group.Lock("x"));
     }
@@ -144,15 +144,15 @@ public sealed class HoldTimeTests
         _group.Acquire(_a, new AcquireLock
         {
             Name = "x",
-            MaxHoldUs = maxHoldSeconds * Group.Second,
-            LockDelayUs = delaySeconds * Group.Second,
+            MaxHoldUs = maxHoldSeconds * StateGroup.Second,
+            LockDelayUs = delaySeconds * StateGroup.Second,
         }).Result.Error);
 
     [Fact]
     public void A_forced_release_passes_the_lock_to_the_next_waiter_and_is_recorded_with_its_reason()
     {
         long token = _group.Acquire(_a, new AcquireLock { Name = "x", Label = "job 7" }).Result.Token;
-        _group.Acquire(_b, "x", Group.Unbounded);
+        _group.Acquire(_b, "x", StateGroup.Unbounded);
         long wait = _group.LastIndex;
 
         ApplyResult forced = Force("x", "stuck since Monday");
@@ -164,13 +164,13 @@ public sealed class HoldTimeTests
         Assert.Equal(
             (1L, "x", _a, token, "job 7", "ops", "stuck since Monday"),
             (record.Number, record.Name, record.SessionId, record.Token, record.Label, record.Caller, record.Reason));
-        Group.IsRejected(Force("nothing", ""), ErrorCode.LockNotFound);
+        StateGroup.IsRejected(Force("nothing", ""), ErrorCode.LockNotFound);
     }
 
     [Fact]
     public void Only_the_latest_forced_releases_are_kept_and_they_are_not_renumbered()
     {
-        var group = new Group(new StateSettings { ForcedReleasesKept = 2 });
+        var group = new StateGroup(new StateSettings { ForcedReleasesKept = 2 });
         long session = group.Create();
         foreach (string name in (string[])["x", "y", "z"])
         {

@@ -30,16 +30,16 @@ public sealed class JobClockTests
         if (how == "removed")
             jobs.Change(JobChange.Remove);
         else if (how == "restored at level 10")
-            jobs = new JobGroup(new Group(RestoredState.Of(jobs.Log.State, Group.Membership(), 1_000, new(9), holdBackUs: 0))) { NowMs = Due + 200 };
+            jobs = new JobGroup(new StateGroup(RestoredState.Of(jobs.Log.State, StateGroup.Membership(), 1_000, new(9), holdBackUs: 0))) { NowMs = Due + 200 };
 
         long a = jobs.Create(), b = jobs.Create();
         Assert.Equal(ErrorCode.Ok, jobs.Put(a, once: true, due: Due).Result.Error);
-        Group.IsGranted(jobs.Start(a, Due), jobs.Log.LastIndex);
+        StateGroup.IsGranted(jobs.Start(a, Due), jobs.Log.LastIndex);
         jobs.End(a, RunOutcome.Succeeded);
 
         jobs.NowMs += 900;
         Assert.Equal(ErrorCode.Ok, jobs.Put(b, once: true, due: Due).Result.Error);
-        Group.IsRejected(jobs.Start(b, Due), ErrorCode.RunAlreadyStarted);
+        StateGroup.IsRejected(jobs.Start(b, Due), ErrorCode.RunAlreadyStarted);
     }
 
     [Theory]
@@ -62,7 +62,7 @@ public sealed class JobClockTests
         {
             if (what == "run now")
                 _jobs.Change(JobChange.RunNow);
-            Group.IsGranted(_jobs.Start(instance, ahead), _jobs.Log.LastIndex);
+            StateGroup.IsGranted(_jobs.Start(instance, ahead), _jobs.Log.LastIndex);
             _jobs.End(instance, RunOutcome.Succeeded);
         }
         Assert.Equal(ahead, _jobs.Info()!.DueAfterUnixMs);
@@ -75,12 +75,12 @@ public sealed class JobClockTests
         {
             jobs.Run(instance, Due);
             jobs.End(instance, RunOutcome.Succeeded);
-            Group.IsRejected(jobs.Start(instance, Due), ErrorCode.RunAlreadyStarted);
+            StateGroup.IsRejected(jobs.Start(instance, Due), ErrorCode.RunAlreadyStarted);
             if (what is "new" or "resumed")
                 continue;
             // A run that started under the wrong clock is not started again.
             jobs.NowMs = ahead;
-            Group.IsRejected(jobs.Start(instance, ahead), ErrorCode.RunAlreadyStarted);
+            StateGroup.IsRejected(jobs.Start(instance, ahead), ErrorCode.RunAlreadyStarted);
         }
     }
 
@@ -100,7 +100,7 @@ public sealed class JobClockTests
 
         _jobs.NowMs = Due + 100_500;
         for (int i = 1; i <= 100; i++)
-            Group.IsRejected(_jobs.Start(instance, Due + (i * 1_000)), ErrorCode.RunAlreadyStarted);
+            StateGroup.IsRejected(_jobs.Start(instance, Due + (i * 1_000)), ErrorCode.RunAlreadyStarted);
         _jobs.Run(instance, Due + 101_000);
     }
 

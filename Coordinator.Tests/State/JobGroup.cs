@@ -8,31 +8,33 @@ namespace Coordinator.Tests.State;
 /// A test group with the scheduled job "nightly", and helpers for the commands that application instances send for that
 /// job.
 /// </summary>
-internal sealed class JobGroup(Group group)
+internal sealed class JobGroup(StateGroup group)
 {
     public const string Job = "nightly";
-    public const long Minute = 60 * Group.Second;
+    public const long Minute = 60 * StateGroup.Second;
 
     public JobGroup()
-        : this(new Group())
+        : this(new StateGroup())
     {
     }
 
-    public Group Log { get; } = group;
+    public StateGroup Log { get; } = group;
 
     /// <summary>The wall-clock time of the leader's silo, in Unix milliseconds.</summary>
     public long NowMs { get; set; } = 1_000_000;
 
     public static JobGroup AtLevel(int level) =>
-        new(new Group(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new(1), featureLevel: level)));
+        new(new StateGroup(CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 1, new(1), featureLevel: level)));
 
     /// <summary>Returns the group that recovers from this state after a database failover at the given time.</summary>
     public JobGroup FailOver(long unixMs) =>
-        new(new Group(RestoredState.Of(Log.State, Group.Membership(), Math.Max(unixMs * 1000, Log.LastIndex + 1), new(9), holdBackUs: 0))) { NowMs = unixMs };
+        new(new StateGroup(
+            RestoredState.Of(Log.State, StateGroup.Membership(), Math.Max(unixMs * 1000, Log.LastIndex + 1), new(9), holdBackUs: 0)))
+        { NowMs = unixMs };
 
     public JobGroup Copy() => new(Log.Copy()) { NowMs = NowMs };
 
-    public long Create(long ttl = 3600 * Group.Second) => Log.Create(ttl: ttl, metadata: "instance");
+    public long Create(long ttl = 3600 * StateGroup.Second) => Log.Create(ttl: ttl, metadata: "instance");
 
     public ApplyResult Put(long session, string schedule = "A",
         bool once = false, bool restore = false, string job = Job, long stamp = 0, long due = 0) => Log.Apply(
@@ -55,7 +57,7 @@ internal sealed class JobGroup(Group group)
     /// <summary>
     /// Creates a session for an application instance and registers the job with the given schedule in that session.
     /// </summary>
-    public long Follow(string schedule = "A", long ttl = 3600 * Group.Second, string job = Job)
+    public long Follow(string schedule = "A", long ttl = 3600 * StateGroup.Second, string job = Job)
     {
         long session = Create(ttl);
         Assert.Equal(ErrorCode.Ok, Put(session, schedule, job: job).Result.Error);
@@ -84,7 +86,7 @@ internal sealed class JobGroup(Group group)
     {
         NowMs = Math.Max(NowMs, due);
         ApplyResult started = Start(session, due, again: again);
-        Group.IsGranted(started, Log.LastIndex);
+        StateGroup.IsGranted(started, Log.LastIndex);
         return started.Result.Token;
     }
 

@@ -11,7 +11,7 @@ namespace Coordinator.Tests.State;
 /// </summary>
 public sealed class JobPropertyTests
 {
-    private static readonly int Cases = RunSize.Of("COORDINATOR_JOB_CASES", 100);
+    private static readonly int Cases = TestRunSize.Of("COORDINATOR_JOB_CASES", 100);
     private static readonly string[] Jobs = ["a", "b"];
     private static readonly string[] Schedules = ["1", "2", "3", "4"];
     private static readonly JobChange[] Changes = [.. Enum.GetValues<JobChange>().Except([JobChange.None, JobChange.Rerun])];
@@ -38,8 +38,8 @@ public sealed class JobPropertyTests
     {
         var random = new Random(seed);
         int level = random.Next(4) == 0 ? FeatureLevels.Jobs - 1 : FeatureLevels.Known;
-        var group = new Group(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new(1), featureLevel: level));
-        var model = new PlainJobs((name, token) => group.Lock(name)?.Holders.Any(holder => holder.Token == token) == true);
+        var group = new StateGroup(CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 1, new(1), featureLevel: level));
+        var model = new JobsReferenceModel((name, token) => group.Lock(name)?.Holders.Any(holder => holder.Token == token) == true);
         List<long> sessions = [];
         long nowMs = 1_000;
         for (int i = 0; i < 200; i++)
@@ -47,9 +47,9 @@ public sealed class JobPropertyTests
             nowMs += random.Next(30) == 0 ? random.Next(-100_000, 100_000) : random.Next(20);
             nowMs = Math.Max(nowMs, 1);
             Command command = Draw(random, group, sessions, nowMs);
-            long stamp = random.Next(3) == 0 ? 0 : group.State.LogTimeUs + (random.Next(20) == 0 ? 30 : random.Next(3)) * Group.Second;
+            long stamp = random.Next(3) == 0 ? 0 : group.State.LogTimeUs + (random.Next(20) == 0 ? 30 : random.Next(3)) * StateGroup.Second;
             bool knowsJobs = group.State.FeatureLevel >= FeatureLevels.Jobs;
-            Group? other = random.Next(5) == 0 ? group.Copy() : null;
+            StateGroup? other = random.Next(5) == 0 ? group.Copy() : null;
             ApplyResult result = group.Apply(command, stamp);
 
             if (other is not null)
@@ -74,14 +74,14 @@ public sealed class JobPropertyTests
             group.End(session);
         foreach (string job in Jobs)
             group.Apply(new Command { ChangeJob = new ChangeJob { Name = job, Change = JobChange.Remove } });
-        group.Advance(group.State.LogTimeUs + (100 * Group.Second));
+        group.Advance(group.State.LogTimeUs + (100 * StateGroup.Second));
         Assert.Equal((0, long.MaxValue), (group.State.Bytes, group.State.NextDueUs));
     }
 
-    private static Command Draw(Random random, Group group, List<long> sessions, long nowMs)
+    private static Command Draw(Random random, StateGroup group, List<long> sessions, long nowMs)
     {
         if (sessions.Count < 2 || random.Next(20) == 0)
-            return new Command { CreateSession = new CreateSession { TtlUs = random.Next(1, 60) * Group.Second } };
+            return new Command { CreateSession = new CreateSession { TtlUs = random.Next(1, 60) * StateGroup.Second } };
         string job = Jobs[random.Next(Jobs.Length)];
         var command = new Command { SessionId = sessions[random.Next(sessions.Count)] };
         switch (random.Next(12))
@@ -121,7 +121,7 @@ public sealed class JobPropertyTests
         return command;
     }
 
-    private static AcquireLock Claim(Random random, Group group, string name, long nowMs)
+    private static AcquireLock Claim(Random random, StateGroup group, string name, long nowMs)
     {
         Job? job = group.State.Jobs.Find(name);
         return new AcquireLock
@@ -145,7 +145,7 @@ public sealed class JobPropertyTests
             return release;
         release.Result = new RunResult { Outcome = Outcomes[random.Next(Outcomes.Length)], AsOfUnixMs = nowMs };
         if (release.Result.Outcome is RunOutcome.Failed or RunOutcome.Stopped && random.Next(3) > 0)
-            release.Result.RetryAfterUs = random.Next(5) * Group.Second;
+            release.Result.RetryAfterUs = random.Next(5) * StateGroup.Second;
         return release;
     }
 }

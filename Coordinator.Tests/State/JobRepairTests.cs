@@ -47,13 +47,13 @@ public sealed class JobRepairTests
     public void A_rerun_is_rejected_for_a_future_time_a_run_in_progress_or_a_full_queue()
     {
         _jobs.Run(_session, Due);
-        Group.IsRejected(_jobs.Rerun(Due + 1), ErrorCode.RunNotDue);
-        Group.IsRejected(_jobs.Rerun(Due), ErrorCode.RunAlreadyStarted);
-        Group.IsRejected(_jobs.Rerun(0), ErrorCode.InvalidRequest);
+        StateGroup.IsRejected(_jobs.Rerun(Due + 1), ErrorCode.RunNotDue);
+        StateGroup.IsRejected(_jobs.Rerun(Due), ErrorCode.RunAlreadyStarted);
+        StateGroup.IsRejected(_jobs.Rerun(0), ErrorCode.InvalidRequest);
         for (int i = 1; i <= ManualRunQueue.MaxReruns; i++)
             Assert.Equal(ErrorCode.Ok, _jobs.Rerun(Due - i).Result.Error);
 
-        Group.IsRejected(_jobs.Rerun(Due - 100), ErrorCode.TooManyWaiters);
+        StateGroup.IsRejected(_jobs.Rerun(Due - 100), ErrorCode.TooManyWaiters);
         Assert.Equal(ErrorCode.Ok, _jobs.Rerun(Due - 1).Result.Error);
         Assert.Equal(ManualRunQueue.MaxReruns - 1, _jobs.Copy().Info()!.AlsoPending.Count);
     }
@@ -81,7 +81,7 @@ public sealed class JobRepairTests
         jobs.NowMs = Due + Hour;
         long session = jobs.Follow();
 
-        Group.IsRejected(jobs.Start(session, Due, again: again), ErrorCode.RunAlreadyStarted);
+        StateGroup.IsRejected(jobs.Start(session, Due, again: again), ErrorCode.RunAlreadyStarted);
         JobInfo info = jobs.Copy().Info()!;
         Assert.Equal((Due, RunOutcome.Lost, again ? 2 : null), (info.Runs[0].DueUnixMs, Assert.Single(info.Runs).Outcome, info.Pending?.Attempt));
         Assert.Equal(again, info.Unrepaired is null);
@@ -90,7 +90,7 @@ public sealed class JobRepairTests
             jobs.Run(session, Due);
             jobs.End(session, RunOutcome.Succeeded);
         }
-        Group.IsRejected(jobs.Start(session, Due), ErrorCode.RunAlreadyStarted);
+        StateGroup.IsRejected(jobs.Start(session, Due), ErrorCode.RunAlreadyStarted);
         jobs.Run(session, Due + 1);
     }
 
@@ -100,7 +100,7 @@ public sealed class JobRepairTests
         _jobs.Run(_session, Due);
         _jobs.End(_session, RunOutcome.Failed, retryAfter: 0);
         long nowMs = Due + Hour;
-        var jobs = new JobGroup(new Group(RestoredState.WithHistory(_jobs.Log.State, Group.Membership(), nowMs * 1000, new(9), 0))) { NowMs = nowMs };
+        var jobs = new JobGroup(new StateGroup(RestoredState.WithHistory(_jobs.Log.State, StateGroup.Membership(), nowMs * 1000, new(9), 0))) { NowMs = nowMs };
         long session = jobs.Follow();
 
         jobs.Run(session, Due);
@@ -115,9 +115,9 @@ public sealed class JobRepairTests
         long session = jobs.Follow();
         jobs.Run(session, Due);
         jobs.NowMs = Due + Hour;
-        jobs.End(session, RunOutcome.Failed, retryAfter: 0, took: Group.Second);
+        jobs.End(session, RunOutcome.Failed, retryAfter: 0, took: StateGroup.Second);
         jobs.Put(session, "B");
-        Group.IsRejected(jobs.Rerun(Due), ErrorCode.InvalidRequest);
+        StateGroup.IsRejected(jobs.Rerun(Due), ErrorCode.InvalidRequest);
         jobs.RunExtra();
 
         JobInfo info = jobs.Info()!;

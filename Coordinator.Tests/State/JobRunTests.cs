@@ -24,16 +24,16 @@ public sealed class JobRunTests
     public void Each_scheduled_run_is_started_only_once()
     {
         long token = _jobs.Run(_a, Due);
-        Group.IsRejected(_jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
-        Group.IsRejected(_jobs.Start(_b, Due - 1), ErrorCode.RunAlreadyStarted);
+        StateGroup.IsRejected(_jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
+        StateGroup.IsRejected(_jobs.Start(_b, Due - 1), ErrorCode.RunAlreadyStarted);
         _jobs.NowMs = Due + 9;
-        Group.IsRejected(_jobs.Start(_b, Due + 1), ErrorCode.LockNotAcquired);
+        StateGroup.IsRejected(_jobs.Start(_b, Due + 1), ErrorCode.LockNotAcquired);
         JobRunInfo run = _jobs.Copy().Info()!.Run;
         Assert.Equal((Due, 1, token, "instance", Due), (run.DueUnixMs, run.Attempt, run.Token, run.Instance, run.StartedUnixMs));
 
         _jobs.End(_a, RunOutcome.Succeeded, stamp: 7);
 
-        Group.IsRejected(_jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
+        StateGroup.IsRejected(_jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
         JobInfo info = _jobs.Copy().Info()!;
         Assert.Equal((null, null, 0), (info.Run, info.Pending, info.LastSuccessUs));
         JobRunInfo past = Assert.Single(info.Runs);
@@ -45,17 +45,17 @@ public sealed class JobRunTests
     public void A_run_starts_only_if_it_is_due_under_the_current_schedule_of_an_unpaused_job()
     {
         _jobs.NowMs = Due - 1;
-        Group.IsRejected(_jobs.Start(_a, Due), ErrorCode.RunNotDue);
+        StateGroup.IsRejected(_jobs.Start(_a, Due), ErrorCode.RunNotDue);
         _jobs.NowMs = Due;
-        Group.IsRejected(_jobs.Start(_a, Due, version: 1), ErrorCode.ScheduleReplaced);
-        Group.IsRejected(_jobs.Start(_a, Due, job: "unknown"), ErrorCode.JobNotFound);
+        StateGroup.IsRejected(_jobs.Start(_a, Due, version: 1), ErrorCode.ScheduleReplaced);
+        StateGroup.IsRejected(_jobs.Start(_a, Due, job: "unknown"), ErrorCode.JobNotFound);
         _jobs.Change(JobChange.Pause);
-        Group.IsRejected(_jobs.Start(_a, Due), ErrorCode.JobPaused);
-        Group.IsRejected(_jobs.Copy().Start(_a, Due), ErrorCode.JobPaused);
+        StateGroup.IsRejected(_jobs.Start(_a, Due), ErrorCode.JobPaused);
+        StateGroup.IsRejected(_jobs.Copy().Start(_a, Due), ErrorCode.JobPaused);
 
         _jobs.NowMs = Due + 5;
         _jobs.Change(JobChange.Resume);
-        Group.IsRejected(_jobs.Start(_a, Due), ErrorCode.RunAlreadyStarted);
+        StateGroup.IsRejected(_jobs.Start(_a, Due), ErrorCode.RunAlreadyStarted);
         _jobs.Run(_a, Due + 6);
     }
 
@@ -66,12 +66,12 @@ public sealed class JobRunTests
         long plain = _jobs.Create();
         _jobs.Log.Acquire(plain, new AcquireLock { Name = JobGroup.Job, Kept = true, Concurrent = true });
 
-        Group.IsRejected(_jobs.Start(_a, Due), ErrorCode.LockNotAcquired);
+        StateGroup.IsRejected(_jobs.Start(_a, Due), ErrorCode.LockNotAcquired);
         Assert.Equal(plain, Assert.Single(_jobs.Log.Effects.ReleasesRequested).SessionId);
         Assert.Null(_jobs.Info()!.Run);
 
         _jobs.Log.Release(plain, JobGroup.Job);
-        Group.IsGranted(_jobs.Start(_a, Due), _jobs.Log.LastIndex);
+        StateGroup.IsGranted(_jobs.Start(_a, Due), _jobs.Log.LastIndex);
     }
 
     [Theory]
@@ -82,12 +82,12 @@ public sealed class JobRunTests
         foreach (string how in (string[])["expired", "closed", "forced", "released"])
         {
             var jobs = new JobGroup();
-            long holder = jobs.Follow(ttl: 10 * Group.Second), other = jobs.Follow();
+            long holder = jobs.Follow(ttl: 10 * StateGroup.Second), other = jobs.Follow();
             long token = jobs.Run(holder, Due, again);
             switch (how)
             {
                 case "expired":
-                    jobs.Log.Advance(10 * Group.Second);
+                    jobs.Log.Advance(10 * StateGroup.Second);
                     break;
                 case "closed":
                     jobs.Log.End(holder);
@@ -106,13 +106,13 @@ public sealed class JobRunTests
             {
                 Assert.Equal((Due, 2, 0, 0L), (info.Pending.DueUnixMs, info.Pending.Attempt, info.Pending.Failures, info.Pending.WaitUs));
                 jobs.NowMs = 5;
-                Group.IsGranted(jobs.Start(other, Due), jobs.Log.LastIndex);
+                StateGroup.IsGranted(jobs.Start(other, Due), jobs.Log.LastIndex);
                 Assert.Equal(2, jobs.Info()!.Run.Attempt);
             }
             else
             {
                 Assert.Null(info.Pending);
-                Group.IsRejected(jobs.Start(other, Due), ErrorCode.RunAlreadyStarted);
+                StateGroup.IsRejected(jobs.Start(other, Due), ErrorCode.RunAlreadyStarted);
             }
         }
     }
@@ -126,10 +126,10 @@ public sealed class JobRunTests
         {
             _jobs.Log.Release(_a, JobGroup.Job);
             long waitUs = _jobs.Copy().Info()!.Pending.WaitUs;
-            waits.Add(waitUs / Group.Second);
+            waits.Add(waitUs / StateGroup.Second);
             if (waitUs > 0)
-                Group.IsRejected(_jobs.Start(_a, Due, stamp: _jobs.Log.State.LogTimeUs + waitUs - 1), ErrorCode.RunNotDue);
-            Group.IsGranted(_jobs.Start(_a, Due, again: true, stamp: _jobs.Log.State.LogTimeUs + 1), _jobs.Log.LastIndex);
+                StateGroup.IsRejected(_jobs.Start(_a, Due, stamp: _jobs.Log.State.LogTimeUs + waitUs - 1), ErrorCode.RunNotDue);
+            StateGroup.IsGranted(_jobs.Start(_a, Due, again: true, stamp: _jobs.Log.State.LogTimeUs + 1), _jobs.Log.LastIndex);
         }
         Assert.Equal([0, 10, 20, 40, 80, 160, 300, 300], waits[..8]);
         Assert.Equal(300, waits[^1]);
@@ -143,10 +143,10 @@ public sealed class JobRunTests
     [Fact]
     public void One_log_entry_can_both_expire_the_holder_of_a_run_and_restart_the_run()
     {
-        long dying = _jobs.Follow(ttl: 10 * Group.Second);
+        long dying = _jobs.Follow(ttl: 10 * StateGroup.Second);
         _jobs.Run(dying, Due, again: true);
 
-        Group.IsGranted(_jobs.Start(_b, Due, stamp: 10 * Group.Second), _jobs.Log.LastIndex);
+        StateGroup.IsGranted(_jobs.Start(_b, Due, stamp: 10 * StateGroup.Second), _jobs.Log.LastIndex);
         Assert.Equal((_jobs.Log.LastIndex, 2), (_jobs.Info()!.Run.Token, _jobs.Info()!.Run.Attempt));
     }
 
@@ -156,16 +156,16 @@ public sealed class JobRunTests
     public void Any_instance_can_retry_a_failed_run_after_its_delay(RunOutcome outcome)
     {
         _jobs.Run(_a, Due);
-        _jobs.End(_a, outcome, retryAfter: 30 * Group.Second, message: "why");
+        _jobs.End(_a, outcome, retryAfter: 30 * StateGroup.Second, message: "why");
         JobInfo info = _jobs.Info()!;
-        Assert.Equal((2, 1, 30 * Group.Second), (info.Pending.Attempt, info.Pending.Failures, info.Pending.WaitUs));
+        Assert.Equal((2, 1, 30 * StateGroup.Second), (info.Pending.Attempt, info.Pending.Failures, info.Pending.WaitUs));
         Assert.Equal((outcome, "why"), (info.Runs[0].Outcome, info.Runs[0].Message));
-        Group.IsRejected(_jobs.Start(_b, Due, stamp: 30 * Group.Second - 1), ErrorCode.RunNotDue);
+        StateGroup.IsRejected(_jobs.Start(_b, Due, stamp: 30 * StateGroup.Second - 1), ErrorCode.RunNotDue);
 
-        Group.IsGranted(_jobs.Start(_b, Due, stamp: 30 * Group.Second), _jobs.Log.LastIndex);
+        StateGroup.IsGranted(_jobs.Start(_b, Due, stamp: 30 * StateGroup.Second), _jobs.Log.LastIndex);
         _jobs.End(_b, outcome);
         Assert.Equal((null, 1), (_jobs.Info()!.Pending, _jobs.Info()!.Runs[0].Failures));
-        Group.IsRejected(_jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
+        StateGroup.IsRejected(_jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
     }
 
     [Fact]
@@ -173,7 +173,7 @@ public sealed class JobRunTests
     {
         _jobs.Run(_a, Due);
         _jobs.End(_a, RunOutcome.HandedOver);
-        Group.IsGranted(_jobs.Start(_b, Due), _jobs.Log.LastIndex);
+        StateGroup.IsGranted(_jobs.Start(_b, Due), _jobs.Log.LastIndex);
         Assert.Equal((2, 0), (_jobs.Info()!.Run.Attempt, _jobs.Info()!.Run.Failures));
     }
 
@@ -185,7 +185,7 @@ public sealed class JobRunTests
         _jobs.Run(_b, Due + 1);
         Assert.Null(_jobs.Info()!.Pending);
         _jobs.End(_b, RunOutcome.Succeeded);
-        Group.IsRejected(_jobs.Start(_a, Due), ErrorCode.RunAlreadyStarted);
+        StateGroup.IsRejected(_jobs.Start(_a, Due), ErrorCode.RunAlreadyStarted);
     }
 
     [Fact]
@@ -199,17 +199,17 @@ public sealed class JobRunTests
         _jobs.Change(JobChange.RunNow);
         PendingRun asked = _jobs.Copy().Info()!.Pending;
         Assert.Equal((Due + 100, 1, true), (asked.DueUnixMs, asked.Attempt, asked.AskedFor));
-        Group.IsRejected(_jobs.Start(_b, Due + 100), ErrorCode.LockNotAcquired);
+        StateGroup.IsRejected(_jobs.Start(_b, Due + 100), ErrorCode.LockNotAcquired);
 
         // Releasing the lock without a result marks the run as lost. It is not restarted, because the manually
         // requested run replaces it.
         _jobs.Log.Release(_a, JobGroup.Job);
         Assert.Equal(asked, _jobs.Info()!.Pending);
-        Group.IsRejected(_jobs.Start(_b, Due + 150), ErrorCode.JobPaused);
-        Group.IsGranted(_jobs.Start(_b, Due + 100), _jobs.Log.LastIndex);
+        StateGroup.IsRejected(_jobs.Start(_b, Due + 150), ErrorCode.JobPaused);
+        StateGroup.IsGranted(_jobs.Start(_b, Due + 100), _jobs.Log.LastIndex);
         Assert.True(_jobs.Info()!.Run.AskedFor);
         _jobs.End(_b, RunOutcome.Succeeded);
-        Group.IsRejected(_jobs.Start(_a, Due + 100), ErrorCode.JobPaused);
+        StateGroup.IsRejected(_jobs.Start(_a, Due + 100), ErrorCode.JobPaused);
     }
 
     [Fact]
@@ -219,7 +219,7 @@ public sealed class JobRunTests
         _jobs.End(_a, RunOutcome.Succeeded);
         _jobs.NowMs = 5;
         _jobs.Change(JobChange.RunNow);
-        Group.IsGranted(_jobs.Start(_b, _jobs.Info()!.Pending.DueUnixMs), _jobs.Log.LastIndex);
+        StateGroup.IsGranted(_jobs.Start(_b, _jobs.Info()!.Pending.DueUnixMs), _jobs.Log.LastIndex);
     }
 
     [Fact]
@@ -228,11 +228,11 @@ public sealed class JobRunTests
         _jobs.Change(JobChange.RunNow);
         long due = _jobs.Info()!.Pending.DueUnixMs;
         _jobs.Start(_a, due);
-        _jobs.End(_a, RunOutcome.Failed, retryAfter: 3600 * Group.Second);
-        Group.IsRejected(_jobs.Start(_b, due), ErrorCode.RunNotDue);
+        _jobs.End(_a, RunOutcome.Failed, retryAfter: 3600 * StateGroup.Second);
+        StateGroup.IsRejected(_jobs.Start(_b, due), ErrorCode.RunNotDue);
 
         _jobs.Change(JobChange.RunNow);
-        Group.IsGranted(_jobs.Start(_b, due), _jobs.Log.LastIndex);
+        StateGroup.IsGranted(_jobs.Start(_b, due), _jobs.Log.LastIndex);
         Assert.Equal(2, _jobs.Info()!.Run.Attempt);
     }
 
@@ -245,7 +245,7 @@ public sealed class JobRunTests
         _jobs.NowMs += 1;
         _jobs.Change(JobChange.Resume);
         Assert.Null(_jobs.Info()!.Pending);
-        Group.IsRejected(_jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
+        StateGroup.IsRejected(_jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
 
         _jobs.Change(JobChange.Pause);
         _jobs.Change(JobChange.RunNow);
@@ -260,9 +260,9 @@ public sealed class JobRunTests
         foreach (JobGroup jobs in (JobGroup[])[_jobs, _jobs.Copy()])
         {
             ApplyResult again = jobs.Start(_a, Due, request: 7);
-            Group.IsRejected(again, ErrorCode.LockAlreadyHeld);
+            StateGroup.IsRejected(again, ErrorCode.LockAlreadyHeld);
             Assert.Equal(token, again.Result.Token);
-            Group.IsRejected(jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
+            StateGroup.IsRejected(jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
         }
     }
 
@@ -275,12 +275,12 @@ public sealed class JobRunTests
         {
             _jobs.Start(_a, Due, job: job);
             _jobs.Log.Apply(new Command { SessionId = _a, DowngradeLock = new DowngradeLock { Name = job } });
-            _jobs.Log.Acquire(_b, Group.Shared(job));
+            _jobs.Log.Acquire(_b, StateGroup.Shared(job));
         }
         // Ending session b grants both lock upgrades in one log entry, in the order of the lock names instead of the
         // order of the requests.
-        _jobs.Log.Acquire(_a, Group.Upgrade("other", Group.Unbounded));
-        _jobs.Log.Acquire(_a, Group.Upgrade(JobGroup.Job, Group.Unbounded));
+        _jobs.Log.Acquire(_a, StateGroup.Upgrade("other", StateGroup.Unbounded));
+        _jobs.Log.Acquire(_a, StateGroup.Upgrade(JobGroup.Job, StateGroup.Unbounded));
         _jobs.Log.End(_b);
         Assert.Equal(_jobs.Info()!.Run.Token, _jobs.Info("other")!.Run.Token);
 
@@ -314,12 +314,12 @@ public sealed class JobRunTests
     {
         _jobs.NowMs = Due;
         _jobs.Start(_a, Due, request: 1);
-        Group.IsCancelled(_jobs.Log.Cancel(_a, target: 1, release: true), _jobs.Log.LastIndex - 1);
+        StateGroup.IsCancelled(_jobs.Log.Cancel(_a, target: 1, release: true), _jobs.Log.LastIndex - 1);
         Assert.Equal((Due, 1, 0), (_jobs.Info()!.Pending.DueUnixMs, _jobs.Info()!.Pending.Attempt, _jobs.Info()!.Runs.Count));
 
-        Group.IsGranted(_jobs.Start(_b, Due), _jobs.Log.LastIndex);
+        StateGroup.IsGranted(_jobs.Start(_b, Due), _jobs.Log.LastIndex);
         _jobs.Log.Apply(new Command { SessionId = _b, ReleaseLock = new ReleaseLock { Name = JobGroup.Job, Unused = true } });
-        Group.IsGranted(_jobs.Start(_a, Due), _jobs.Log.LastIndex);
+        StateGroup.IsGranted(_jobs.Start(_a, Due), _jobs.Log.LastIndex);
         Assert.Equal(1, _jobs.Info()!.Run.Attempt);
     }
 
@@ -329,7 +329,7 @@ public sealed class JobRunTests
         long token = _jobs.Run(_a, Due);
         _jobs.Log.Apply(new Command { SessionId = _a, DowngradeLock = new DowngradeLock { Name = JobGroup.Job } });
         Assert.Equal(token, _jobs.Copy().Info()!.Run.Token);
-        _jobs.Log.Acquire(_a, Group.Upgrade(JobGroup.Job));
+        _jobs.Log.Acquire(_a, StateGroup.Upgrade(JobGroup.Job));
         Assert.Equal(_jobs.Log.LastIndex, _jobs.Copy().Info()!.Run.Token);
         _jobs.Log.Acquire(_a, new AcquireLock { Name = JobGroup.Job, Reentrant = true });
         _jobs.Log.Release(_a, JobGroup.Job);
@@ -355,18 +355,18 @@ public sealed class JobRunTests
     [Fact]
     public void A_job_can_be_removed_only_when_unused_and_starts_fresh_when_registered_again()
     {
-        Group.IsRejected(_jobs.Change(JobChange.Remove), ErrorCode.JobInUse);
+        StateGroup.IsRejected(_jobs.Change(JobChange.Remove), ErrorCode.JobInUse);
         long cron = _jobs.Create();
         _jobs.Run(cron, Due);
         _jobs.Log.End(_a);
         _jobs.Log.End(_b);
-        Group.IsRejected(_jobs.Change(JobChange.Remove), ErrorCode.JobInUse);
+        StateGroup.IsRejected(_jobs.Change(JobChange.Remove), ErrorCode.JobInUse);
         _jobs.End(cron, RunOutcome.Succeeded);
 
         Assert.Equal(ErrorCode.Ok, _jobs.Change(JobChange.Remove).Result.Error);
-        Group.IsRejected(_jobs.Change(JobChange.Remove), ErrorCode.JobNotFound);
+        StateGroup.IsRejected(_jobs.Change(JobChange.Remove), ErrorCode.JobNotFound);
         Assert.Equal(0, _jobs.Log.State.Jobs.ByName.Count);
-        Group.IsRejected(_jobs.Start(_jobs.Follow(), Due), ErrorCode.RunAlreadyStarted);
+        StateGroup.IsRejected(_jobs.Start(_jobs.Follow(), Due), ErrorCode.RunAlreadyStarted);
     }
 
     [Fact]

@@ -38,7 +38,7 @@ public sealed class JobScheduleTests
 
         JobInfo info = _jobs.Info()!;
         Assert.Equal(("B", 2_000_000L), (info.Schedule, info.DueAfterUnixMs));
-        Group.IsRejected(_jobs.Start(b, 2_000_000), ErrorCode.RunAlreadyStarted);
+        StateGroup.IsRejected(_jobs.Start(b, 2_000_000), ErrorCode.RunAlreadyStarted);
     }
 
     [Fact]
@@ -50,9 +50,9 @@ public sealed class JobScheduleTests
         long seen = _jobs.Log.LastIndex;
         long restarted = _jobs.Create();
 
-        Group.IsRejected(_jobs.Put(restarted, "A"), ErrorCode.ScheduleReplaced);
-        Group.IsRejected(_jobs.Put(old, "A"), ErrorCode.ScheduleReplaced);
-        Group.IsRejected(_jobs.Start(old, 1_000_000, versionOfA), ErrorCode.ScheduleReplaced);
+        StateGroup.IsRejected(_jobs.Put(restarted, "A"), ErrorCode.ScheduleReplaced);
+        StateGroup.IsRejected(_jobs.Put(old, "A"), ErrorCode.ScheduleReplaced);
+        StateGroup.IsRejected(_jobs.Start(old, 1_000_000, versionOfA), ErrorCode.ScheduleReplaced);
         Assert.Equal(("B", 3), (_jobs.Info()!.Schedule, _jobs.Info()!.InstanceCount));
         Assert.Null(_jobs.Reported(old, seen));
 
@@ -61,27 +61,27 @@ public sealed class JobScheduleTests
         Assert.False(Assert.Single(_jobs.Reported(restarted, seen + 2)!.Jobs).Followed);
         Assert.Equal(_jobs.Log.LastIndex + 1, _jobs.Put(restarted, "A").Result.Token);
         Assert.Equal("A", _jobs.Info()!.Schedule);
-        Group.IsRejected(_jobs.Put(_jobs.Create(), "B"), ErrorCode.ScheduleReplaced);
+        StateGroup.IsRejected(_jobs.Put(_jobs.Create(), "B"), ErrorCode.ScheduleReplaced);
     }
 
     [Fact]
     public void The_schedule_of_an_expired_instance_stays_in_effect_for_one_minute()
     {
         long old = _jobs.Follow("A");
-        _jobs.Follow("B", ttl: 10 * Group.Second);
-        _jobs.Log.Advance(10 * Group.Second);
+        _jobs.Follow("B", ttl: 10 * StateGroup.Second);
+        _jobs.Log.Advance(10 * StateGroup.Second);
         long seen = _jobs.Log.LastIndex;
         JobGroup copy = _jobs.Copy();
 
         foreach (JobGroup jobs in (JobGroup[])[_jobs, copy])
         {
-            Group.IsRejected(jobs.Put(old, "A"), ErrorCode.ScheduleReplaced);
+            StateGroup.IsRejected(jobs.Put(old, "A"), ErrorCode.ScheduleReplaced);
             Assert.True(jobs.Info()!.Followed);
-            jobs.Log.Advance(10 * Group.Second + JobGroup.Minute - 1);
+            jobs.Log.Advance(10 * StateGroup.Second + JobGroup.Minute - 1);
             Assert.Null(jobs.Reported(old, seen));
-            Assert.Equal(10 * Group.Second + JobGroup.Minute, jobs.Log.State.NextDueUs);
+            Assert.Equal(10 * StateGroup.Second + JobGroup.Minute, jobs.Log.State.NextDueUs);
 
-            jobs.Log.Advance(10 * Group.Second + JobGroup.Minute);
+            jobs.Log.Advance(10 * StateGroup.Second + JobGroup.Minute);
             Assert.False(Assert.Single(jobs.Reported(old, seen)!.Jobs).Followed);
             Assert.Equal(ErrorCode.Ok, jobs.Put(old, "A").Result.Error);
         }
@@ -91,14 +91,14 @@ public sealed class JobScheduleTests
     public void An_instance_that_returns_within_a_minute_keeps_its_schedule()
     {
         _jobs.Follow("A");
-        _jobs.Follow("B", ttl: 10 * Group.Second);
-        _jobs.Log.Advance(10 * Group.Second);
+        _jobs.Follow("B", ttl: 10 * StateGroup.Second);
+        _jobs.Log.Advance(10 * StateGroup.Second);
         long version = _jobs.Info()!.ScheduleVersion;
         _jobs.Follow("B");
         long old = _jobs.Create();
         _jobs.Log.Advance(2 * JobGroup.Minute);
 
-        Group.IsRejected(_jobs.Put(old, "A"), ErrorCode.ScheduleReplaced);
+        StateGroup.IsRejected(_jobs.Put(old, "A"), ErrorCode.ScheduleReplaced);
         Assert.Equal(("B", version), (_jobs.Info()!.Schedule, _jobs.Info()!.ScheduleVersion));
     }
 
@@ -122,11 +122,11 @@ public sealed class JobScheduleTests
         Assert.Equal((0, false, true), (_jobs.Info()!.InstanceCount, _jobs.Info()!.Followed, _jobs.Info()!.Once));
         _jobs.Put(cron, "B", once: true);
 
-        Group.IsRejected(_jobs.Put(cron, "A", once: true), ErrorCode.ScheduleReplaced);
+        StateGroup.IsRejected(_jobs.Put(cron, "A", once: true), ErrorCode.ScheduleReplaced);
         Assert.Equal("B", _jobs.Info()!.Schedule);
         Assert.Equal(ErrorCode.Ok, _jobs.Put(cron, "A", once: true, restore: true).Result.Error);
         Assert.Equal("A", _jobs.Info()!.Schedule);
-        Group.IsRejected(_jobs.Put(cron, "B", once: true), ErrorCode.ScheduleReplaced);
+        StateGroup.IsRejected(_jobs.Put(cron, "B", once: true), ErrorCode.ScheduleReplaced);
     }
 
     [Fact]
@@ -138,11 +138,11 @@ public sealed class JobScheduleTests
         foreach (long session in (long[])[cron, other])
             Assert.Equal(ErrorCode.Ok, _jobs.Log.Apply(new Command { SessionId = session, PutJob = put }).Result.Error);
 
-        Group.IsRejected(_jobs.Start(cron, 1_999_999), ErrorCode.RunAlreadyStarted);
+        StateGroup.IsRejected(_jobs.Start(cron, 1_999_999), ErrorCode.RunAlreadyStarted);
         _jobs.Run(cron, 2_000_000);
         _jobs.End(cron, RunOutcome.Succeeded);
         _jobs.Log.Apply(new Command { SessionId = other, PutJob = put });
-        Group.IsRejected(_jobs.Start(other, 2_000_000), ErrorCode.RunAlreadyStarted);
+        StateGroup.IsRejected(_jobs.Start(other, 2_000_000), ErrorCode.RunAlreadyStarted);
     }
 
     [Fact]
@@ -152,7 +152,7 @@ public sealed class JobScheduleTests
         for (int i = 0; i <= 17; i++)
             _jobs.Put(cron, $"{i}", once: true);
 
-        Group.IsRejected(_jobs.Copy().Put(cron, "1", once: true), ErrorCode.ScheduleReplaced);
+        StateGroup.IsRejected(_jobs.Copy().Put(cron, "1", once: true), ErrorCode.ScheduleReplaced);
         Assert.Equal(ErrorCode.Ok, _jobs.Put(cron, "0", once: true).Result.Error);
     }
 
@@ -211,10 +211,10 @@ public sealed class JobScheduleTests
                 session = (int)_jobs.Create();
             _jobs.Put(session, job: $"j{i}");
             if (i == JobTable.MaxFollowed - 1)
-                Group.IsRejected(_jobs.Put(session, job: "one more"), ErrorCode.TooManyJobs);
+                StateGroup.IsRejected(_jobs.Put(session, job: "one more"), ErrorCode.TooManyJobs);
         }
         long last = _jobs.Create();
-        Group.IsRejected(_jobs.Put(last, job: "new"), ErrorCode.TooManyJobs);
+        StateGroup.IsRejected(_jobs.Put(last, job: "new"), ErrorCode.TooManyJobs);
 
         _jobs.Log.End(last - 1);
         Assert.Equal(ErrorCode.Ok, _jobs.Put(last, job: "j0").Result.Error);
@@ -277,18 +277,18 @@ public sealed class JobScheduleTests
     {
         long old = _jobs.Follow("A");
         _jobs.Run(_jobs.Follow("B"), 1_500_000, again: true);
-        CoordinationState restored = RestoredState.Of(_jobs.Log.State, Group.Membership(), 1_000, new(9), holdBackUs: 10 * Group.Second);
-        var jobs = new JobGroup(new Group(restored)) { NowMs = 9_000_000 };
+        CoordinationState restored = RestoredState.Of(_jobs.Log.State, StateGroup.Membership(), 1_000, new(9), holdBackUs: 10 * StateGroup.Second);
+        var jobs = new JobGroup(new StateGroup(restored)) { NowMs = 9_000_000 };
 
         JobInfo info = jobs.Copy().Info()!;
         Assert.Equal(("B", 0, true, null, 2), (info.Schedule, info.InstanceCount, info.Followed, info.Run, info.Pending.Attempt));
         Assert.Equal(RunOutcome.Lost, Assert.Single(info.Runs).Outcome);
-        Group.IsRejected(jobs.Put(jobs.Create(), "A"), ErrorCode.ScheduleReplaced);
+        StateGroup.IsRejected(jobs.Put(jobs.Create(), "A"), ErrorCode.ScheduleReplaced);
         Assert.False(jobs.Log.State.HasSession(old));
 
         long back = jobs.Follow("B");
-        jobs.Log.Advance(10 * Group.Second);
-        Group.IsRejected(jobs.Start(back, 8_999_999), ErrorCode.RunAlreadyStarted);
+        jobs.Log.Advance(10 * StateGroup.Second);
+        StateGroup.IsRejected(jobs.Start(back, 8_999_999), ErrorCode.RunAlreadyStarted);
         jobs.Run(back, 9_000_001);
     }
 }

@@ -12,7 +12,7 @@ public sealed class JobUnregistrationTests
     [InlineData(FeatureLevels.JobUnregistration - 1, ErrorCode.InvalidRequest, ErrorCode.ScheduleReplaced)]
     public void Unregistering_releases_the_schedule_only_at_its_feature_level(int level, ErrorCode unregistered, ErrorCode restored)
     {
-        JobGroup jobs = new(new Group(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: level)));
+        JobGroup jobs = new(new StateGroup(CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: level)));
         long old = jobs.Follow("A"), next = jobs.Follow("B");
         Command unregister = new() { SessionId = next, PutJob = new PutJob { Name = JobGroup.Job, Unregister = true } };
         Assert.Equal(FeatureLevels.JobUnregistration, FeatureLevels.Required(unregister));

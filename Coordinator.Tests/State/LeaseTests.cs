@@ -6,34 +6,34 @@ namespace Coordinator.Tests.State;
 
 public sealed class LeaseTests
 {
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
 
     [Fact]
     public void A_lease_is_granted_without_a_session_and_its_id_is_its_token()
     {
         CommandResult lease = Acquire("l", "job-7").Result;
 
-        Assert.Equal((Outcome.Granted, _group.LastIndex, 10 * Group.Second), (lease.Outcome, lease.Token, lease.TtlUs));
+        Assert.Equal((Outcome.Granted, _group.LastIndex, 10 * StateGroup.Second), (lease.Outcome, lease.Token, lease.TtlUs));
         LockHolder holder = Assert.Single(_group.Info(HoldingKind.Lease, "l")!.Holders);
-        Assert.Equal((0L, "job-7", 10 * Group.Second), (holder.SessionId, holder.Label, holder.RemainingUs));
-        Group.IsRejected(Acquire("l", "job-7"), ErrorCode.LockNotAcquired);
+        Assert.Equal((0L, "job-7", 10 * StateGroup.Second), (holder.SessionId, holder.Label, holder.RemainingUs));
+        StateGroup.IsRejected(Acquire("l", "job-7"), ErrorCode.LockNotAcquired);
     }
 
     [Fact]
     public void A_renewal_extends_a_lease_and_an_unrenewed_lease_expires_in_log_time()
     {
         long id = Acquire("l", "job").Result.Token;
-        Assert.Equal(Outcome.Done, Renew("l", id, stamp: 4 * Group.Second).Result.Outcome);
+        Assert.Equal(Outcome.Done, Renew("l", id, stamp: 4 * StateGroup.Second).Result.Outcome);
 
-        _group.Advance(14 * Group.Second - 1);
+        _group.Advance(14 * StateGroup.Second - 1);
         Assert.NotNull(_group.Info(HoldingKind.Lease, "l"));
 
-        _group.Advance(14 * Group.Second);
+        _group.Advance(14 * StateGroup.Second);
         Assert.Null(_group.Info(HoldingKind.Lease, "l"));
         Assert.Equal(
             [new HoldingEnded(HoldingKind.Lease, "l", id, 0, 0, id, HoldingEndReason.LeaseExpired)],
             _group.Effects.HoldingsEnded);
-        Group.IsRejected(Renew("l", id), ErrorCode.LeaseNotFound);
+        StateGroup.IsRejected(Renew("l", id), ErrorCode.LeaseNotFound);
     }
 
     [Fact]
@@ -44,8 +44,8 @@ public sealed class LeaseTests
         long next = Acquire("l", "job").Result.Token;
 
         Assert.True(next > id);
-        Group.IsRejected(Release("l", id), ErrorCode.LeaseNotFound);
-        Group.IsRejected(Renew("l", id), ErrorCode.LeaseNotFound);
+        StateGroup.IsRejected(Release("l", id), ErrorCode.LeaseNotFound);
+        StateGroup.IsRejected(Renew("l", id), ErrorCode.LeaseNotFound);
     }
 
     [Fact]
@@ -54,24 +54,24 @@ public sealed class LeaseTests
         byte[] nonce = [.. Enumerable.Repeat((byte)7, 16)];
         long id = Acquire("l", "job", nonce).Result.Token;
 
-        Group copy = _group.Copy();
-        CommandResult again = Acquire(copy, "l", "job", nonce, stamp: 6 * Group.Second).Result;
+        StateGroup copy = _group.Copy();
+        CommandResult again = Acquire(copy, "l", "job", nonce, stamp: 6 * StateGroup.Second).Result;
         Assert.Equal((Outcome.Granted, id), (again.Outcome, again.Token));
-        Assert.Equal(16 * Group.Second, copy.State.NextDueUs);
-        Group.IsRejected(Acquire(copy, "other", "job", nonce), ErrorCode.RequestMismatch);
+        Assert.Equal(16 * StateGroup.Second, copy.State.NextDueUs);
+        StateGroup.IsRejected(Acquire(copy, "other", "job", nonce), ErrorCode.RequestMismatch);
 
-        copy.Advance(16 * Group.Second);
+        copy.Advance(16 * StateGroup.Second);
         Assert.Equal(copy.LastIndex + 1, Acquire(copy, "l", "job", nonce).Result.Token);
     }
 
     [Fact]
     public void A_lease_beyond_the_limit_is_rejected_until_another_lease_ends()
     {
-        var group = new Group(new StateSettings { LeasesMax = 2 });
+        var group = new StateGroup(new StateSettings { LeasesMax = 2 });
         long first = Acquire(group, "a", "job").Result.Token;
         Acquire(group, "b", "job");
 
-        Group.IsRejected(Acquire(group, "c", "job"), ErrorCode.TooManyLeases);
+        StateGroup.IsRejected(Acquire(group, "c", "job"), ErrorCode.TooManyLeases);
 
         group.Apply(new Command { ReleaseLease = new ReleaseLease { Name = "a", LeaseId = first } });
         Assert.Equal(Outcome.Granted, Acquire(group, "c", "job").Result.Outcome);
@@ -82,25 +82,25 @@ public sealed class LeaseTests
     {
         _group.Apply(new Command
         {
-            AcquireLease = new AcquireLease { Name = "l", TtlUs = Group.Second, LockDelayUs = 3 * Group.Second },
+            AcquireLease = new AcquireLease { Name = "l", TtlUs = StateGroup.Second, LockDelayUs = 3 * StateGroup.Second },
         });
-        _group.Advance(Group.Second);
-        Group.IsRejected(Acquire("l", "next"), ErrorCode.LockNotAcquired);
+        _group.Advance(StateGroup.Second);
+        StateGroup.IsRejected(Acquire("l", "next"), ErrorCode.LockNotAcquired);
 
-        _group.Advance(4 * Group.Second);
+        _group.Advance(4 * StateGroup.Second);
         Assert.Equal(Outcome.Granted, Acquire("l", "next").Result.Outcome);
     }
 
     private ApplyResult Acquire(string name, string owner, byte[]? nonce = null) => Acquire(_group, name, owner, nonce);
 
-    private static ApplyResult Acquire(Group group, string name, string owner, byte[]? nonce = null, long stamp = 0) => group.Apply(
+    private static ApplyResult Acquire(StateGroup group, string name, string owner, byte[]? nonce = null, long stamp = 0) => group.Apply(
         new Command
         {
             AcquireLease = new AcquireLease
             {
                 Name = name,
                 Owner = owner,
-                TtlUs = 10 * Group.Second,
+                TtlUs = 10 * StateGroup.Second,
                 Nonce = ByteString.CopyFrom(nonce ?? []),
             },
         },

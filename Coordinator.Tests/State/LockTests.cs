@@ -5,16 +5,16 @@ namespace Coordinator.Tests.State;
 
 public sealed class LockTests
 {
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
     private readonly long _a;
     private readonly long _b;
     private readonly long _c;
 
     public LockTests()
     {
-        _a = _group.Create(ttl: 60 * Group.Second);
-        _b = _group.Create(ttl: 60 * Group.Second);
-        _c = _group.Create(ttl: 60 * Group.Second);
+        _a = _group.Create(ttl: 60 * StateGroup.Second);
+        _b = _group.Create(ttl: 60 * StateGroup.Second);
+        _c = _group.Create(ttl: 60 * StateGroup.Second);
     }
 
     [Fact]
@@ -22,7 +22,7 @@ public sealed class LockTests
     {
         ApplyResult result = _group.Acquire(_a, "x");
 
-        Group.IsGranted(result, _group.LastIndex);
+        StateGroup.IsGranted(result, _group.LastIndex);
         Assert.Equal(_a, _group.HolderOf("x"));
         Assert.Empty(_group.Effects.WaitsEnded);
     }
@@ -34,7 +34,7 @@ public sealed class LockTests
 
         ApplyResult result = _group.Acquire(_b, "x", wait: 0);
 
-        Group.IsRejected(result, ErrorCode.LockNotAcquired);
+        StateGroup.IsRejected(result, ErrorCode.LockNotAcquired);
         Assert.Equal(Outcome.NotAcquired, result.Result.Outcome);
         Assert.Empty(_group.Lock("x")!.Waiters);
     }
@@ -43,9 +43,9 @@ public sealed class LockTests
     public void Waiters_are_granted_in_log_order_with_increasing_tokens()
     {
         long first = _group.Acquire(_a, "x").Result.Token;
-        Group.IsQueued(_group.Acquire(_b, "x", Group.Unbounded), _group.LastIndex);
+        StateGroup.IsQueued(_group.Acquire(_b, "x", StateGroup.Unbounded), _group.LastIndex);
         long waitOfB = _group.LastIndex;
-        Group.IsQueued(_group.Acquire(_c, "x", 30 * Group.Second), _group.LastIndex);
+        StateGroup.IsQueued(_group.Acquire(_c, "x", 30 * StateGroup.Second), _group.LastIndex);
         long waitOfC = _group.LastIndex;
 
         ApplyResult released = _group.Release(_a, "x", first);
@@ -62,14 +62,14 @@ public sealed class LockTests
     public void A_bounded_wait_ends_at_its_deadline_in_log_time()
     {
         _group.Acquire(_a, "x");
-        _group.Acquire(_b, "x", wait: 5 * Group.Second, stamp: 1 * Group.Second);
+        _group.Acquire(_b, "x", wait: 5 * StateGroup.Second, stamp: 1 * StateGroup.Second);
         long wait = _group.LastIndex;
-        Assert.Equal(6 * Group.Second, _group.State.NextDueUs);
+        Assert.Equal(6 * StateGroup.Second, _group.State.NextDueUs);
 
-        _group.Advance(6 * Group.Second - 1);
+        _group.Advance(6 * StateGroup.Second - 1);
         Assert.Empty(_group.Effects.WaitsEnded);
 
-        _group.Advance(6 * Group.Second);
+        _group.Advance(6 * StateGroup.Second);
         _group.WaitEnded(wait, Outcome.NotAcquired, error: ErrorCode.LockNotAcquired);
         Assert.Empty(_group.Lock("x")!.Waiters);
     }
@@ -80,7 +80,7 @@ public sealed class LockTests
         _group.Acquire(_a, "x");
         long due = _group.State.NextDueUs;
 
-        _group.Acquire(_b, "x", Group.Unbounded);
+        _group.Acquire(_b, "x", StateGroup.Unbounded);
 
         Assert.Equal(due, _group.State.NextDueUs);
     }
@@ -89,10 +89,10 @@ public sealed class LockTests
     public void A_waiting_request_does_not_time_out_after_it_was_granted()
     {
         _group.Acquire(_a, "x");
-        _group.Acquire(_b, "x", wait: 5 * Group.Second);
+        _group.Acquire(_b, "x", wait: 5 * StateGroup.Second);
         _group.Release(_a, "x");
 
-        _group.Advance(6 * Group.Second);
+        _group.Advance(6 * StateGroup.Second);
 
         Assert.Empty(_group.Effects.WaitsEnded);
         Assert.Equal(_b, _group.HolderOf("x"));
@@ -103,9 +103,9 @@ public sealed class LockTests
     {
         long token = _group.Acquire(_a, "x").Result.Token;
 
-        ApplyResult again = _group.Acquire(_a, "x", Group.Unbounded);
+        ApplyResult again = _group.Acquire(_a, "x", StateGroup.Unbounded);
 
-        Group.IsRejected(again, ErrorCode.LockAlreadyHeld);
+        StateGroup.IsRejected(again, ErrorCode.LockAlreadyHeld);
         Assert.Equal(token, again.Result.Token);
     }
 
@@ -113,11 +113,11 @@ public sealed class LockTests
     public void A_second_wait_of_a_session_for_the_same_lock_is_rejected_without_a_token()
     {
         _group.Acquire(_a, "x");
-        _group.Acquire(_b, "x", Group.Unbounded, request: 1);
+        _group.Acquire(_b, "x", StateGroup.Unbounded, request: 1);
 
-        ApplyResult again = _group.Acquire(_b, "x", Group.Unbounded, request: 2);
+        ApplyResult again = _group.Acquire(_b, "x", StateGroup.Unbounded, request: 2);
 
-        Group.IsRejected(again, ErrorCode.LockAlreadyHeld);
+        StateGroup.IsRejected(again, ErrorCode.LockAlreadyHeld);
         Assert.Equal(0, again.Result.Token);
         Assert.Contains("already waiting", again.Message, StringComparison.Ordinal);
         Assert.Single(_group.Lock("x")!.Waiters);
@@ -130,7 +130,7 @@ public sealed class LockTests
     {
         _group.Acquire(_a, "x");
 
-        Group.IsRejected(_group.Release(_a, name, token), ErrorCode.LockNotHeld);
+        StateGroup.IsRejected(_group.Release(_a, name, token), ErrorCode.LockNotHeld);
         Assert.Equal(_a, _group.HolderOf("x"));
     }
 
@@ -138,9 +138,9 @@ public sealed class LockTests
     public void A_release_by_another_session_is_rejected_even_with_the_correct_token()
     {
         long token = _group.Acquire(_a, "x").Result.Token;
-        _group.Acquire(_b, "x", Group.Unbounded);
+        _group.Acquire(_b, "x", StateGroup.Unbounded);
 
-        Group.IsRejected(_group.Release(_b, "x", token), ErrorCode.LockNotHeld);
+        StateGroup.IsRejected(_group.Release(_b, "x", token), ErrorCode.LockNotHeld);
         Assert.Equal(_a, _group.HolderOf("x"));
     }
 
@@ -151,7 +151,7 @@ public sealed class LockTests
         _group.Release(_a, "x");
         _group.Acquire(_a, "x");
 
-        Group.IsRejected(_group.Release(_a, "x", old), ErrorCode.LockNotHeld);
+        StateGroup.IsRejected(_group.Release(_a, "x", old), ErrorCode.LockNotHeld);
     }
 
     [Fact]
@@ -161,7 +161,7 @@ public sealed class LockTests
         _group.Release(_a, "x");
 
         Assert.Null(_group.Lock("x"));
-        Group.IsGranted(_group.Acquire(_b, "x"), _group.LastIndex);
+        StateGroup.IsGranted(_group.Acquire(_b, "x"), _group.LastIndex);
     }
 
     [Fact]
@@ -169,9 +169,9 @@ public sealed class LockTests
     {
         _group.Acquire(_a, "x");
         _group.Acquire(_c, "y");
-        _group.Acquire(_b, "x", Group.Unbounded);
+        _group.Acquire(_b, "x", StateGroup.Unbounded);
         long waitOfB = _group.LastIndex;
-        _group.Acquire(_a, "y", Group.Unbounded);
+        _group.Acquire(_a, "y", StateGroup.Unbounded);
         long waitOfA = _group.LastIndex;
 
         _group.End(_a);
@@ -193,7 +193,7 @@ public sealed class LockTests
         foreach (string name in (string[])["m", "z", "a"])
             _group.Acquire(_a, name);
         foreach (string name in (string[])["z", "a", "m"])
-            _group.Acquire(_b, name, Group.Unbounded, request: name[0]);
+            _group.Acquire(_b, name, StateGroup.Unbounded, request: name[0]);
 
         _group.End(_a);
 
@@ -203,13 +203,13 @@ public sealed class LockTests
     [Fact]
     public void A_waiter_does_not_get_the_lock_if_one_log_entry_expires_both_the_waiter_and_the_holder()
     {
-        long holder = _group.Create(ttl: 1 * Group.Second);
-        long waiter = _group.Create(ttl: 2 * Group.Second);
+        long holder = _group.Create(ttl: 1 * StateGroup.Second);
+        long waiter = _group.Create(ttl: 2 * StateGroup.Second);
         _group.Acquire(holder, "x");
-        _group.Acquire(waiter, "x", Group.Unbounded);
-        _group.Acquire(_a, "x", Group.Unbounded);
+        _group.Acquire(waiter, "x", StateGroup.Unbounded);
+        _group.Acquire(_a, "x", StateGroup.Unbounded);
 
-        _group.Advance(2 * Group.Second);
+        _group.Advance(2 * StateGroup.Second);
 
         Assert.Equal(_a, _group.HolderOf("x"));
         Assert.Equal([ErrorCode.SessionNotFound, ErrorCode.Ok], _group.Effects.WaitsEnded.Select(e => e.Result.Error));
@@ -218,12 +218,12 @@ public sealed class LockTests
     [Fact]
     public void A_waiter_does_not_get_the_lock_if_its_wait_times_out_just_as_the_holder_expires()
     {
-        long holder = _group.Create(ttl: 1 * Group.Second);
+        long holder = _group.Create(ttl: 1 * StateGroup.Second);
         _group.Acquire(holder, "x");
-        _group.Acquire(_b, "x", wait: 1 * Group.Second);
+        _group.Acquire(_b, "x", wait: 1 * StateGroup.Second);
         long wait = _group.LastIndex;
 
-        _group.Advance(1 * Group.Second);
+        _group.Advance(1 * StateGroup.Second);
 
         _group.WaitEnded(wait, Outcome.NotAcquired, error: ErrorCode.LockNotAcquired);
         Assert.Null(_group.Lock("x"));
@@ -232,24 +232,24 @@ public sealed class LockTests
     [Fact]
     public void A_request_that_arrives_just_as_the_holder_expires_does_not_overtake_waiters()
     {
-        long holder = _group.Create(ttl: 1 * Group.Second);
+        long holder = _group.Create(ttl: 1 * StateGroup.Second);
         _group.Acquire(holder, "x");
-        _group.Acquire(_b, "x", Group.Unbounded);
+        _group.Acquire(_b, "x", StateGroup.Unbounded);
         long wait = _group.LastIndex;
 
-        ApplyResult tried = _group.Acquire(_c, "x", wait: 0, stamp: 1 * Group.Second);
+        ApplyResult tried = _group.Acquire(_c, "x", wait: 0, stamp: 1 * StateGroup.Second);
 
-        Group.IsRejected(tried, ErrorCode.LockNotAcquired);
+        StateGroup.IsRejected(tried, ErrorCode.LockNotAcquired);
         _group.WaitEnded(wait, Outcome.Granted, _group.LastIndex);
     }
 
     [Fact]
     public void A_request_that_arrives_just_as_the_holder_expires_gets_the_lock_if_there_are_no_waiters()
     {
-        long holder = _group.Create(ttl: 1 * Group.Second);
+        long holder = _group.Create(ttl: 1 * StateGroup.Second);
         _group.Acquire(holder, "x");
 
-        Group.IsGranted(_group.Acquire(_c, "x", stamp: 1 * Group.Second), _group.LastIndex);
+        StateGroup.IsGranted(_group.Acquire(_c, "x", stamp: 1 * StateGroup.Second), _group.LastIndex);
         Assert.Equal(_c, _group.HolderOf("x"));
     }
 
@@ -259,14 +259,14 @@ public sealed class LockTests
         // A single log entry has two effects here. Its timestamp makes the holder's session expire. Its command
         // cancels the first waiter and releases the lock if that waiter holds it. If the lock were granted between
         // these two steps, sessions b and c would both get the same token (safety rule 18).
-        long holder = _group.Create(ttl: 1 * Group.Second);
+        long holder = _group.Create(ttl: 1 * StateGroup.Second);
         _group.Acquire(holder, "x");
-        _group.Acquire(_b, "x", Group.Unbounded, request: 1);
+        _group.Acquire(_b, "x", StateGroup.Unbounded, request: 1);
         long waitOfB = _group.LastIndex;
-        _group.Acquire(_c, "x", Group.Unbounded);
+        _group.Acquire(_c, "x", StateGroup.Unbounded);
         long waitOfC = _group.LastIndex;
 
-        Group.IsCancelled(_group.Cancel(_b, target: 1, release: true, stamp: 1 * Group.Second));
+        StateGroup.IsCancelled(_group.Cancel(_b, target: 1, release: true, stamp: 1 * StateGroup.Second));
 
         Assert.Equal(
             [(waitOfB, Outcome.Cancelled, 0L), (waitOfC, Outcome.Granted, _group.LastIndex)],

@@ -6,9 +6,9 @@ namespace Coordinator.Tests.State;
 /// <summary>Tests which waits are reported to operators as long or deadlocked.</summary>
 public sealed class LongWaitTests
 {
-    private const long Minute = 60 * Group.Second;
+    private const long Minute = 60 * StateGroup.Second;
 
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
     private readonly long _a, _b, _c;
 
     public LongWaitTests() => (_a, _b, _c) = (_group.Create(100 * Minute), _group.Create(100 * Minute), _group.Create(100 * Minute));
@@ -31,9 +31,9 @@ public sealed class LongWaitTests
     [Fact]
     public void An_upgrading_reader_waits_for_the_other_readers_and_not_for_itself()
     {
-        _group.Acquire(_a, Group.Shared("x"), stamp: Minute);
-        _group.Acquire(_b, Group.Shared("x"));
-        _group.Acquire(_a, Group.Upgrade("x", Group.Unbounded));
+        _group.Acquire(_a, StateGroup.Shared("x"), stamp: Minute);
+        _group.Acquire(_b, StateGroup.Shared("x"));
+        _group.Acquire(_a, StateGroup.Upgrade("x", StateGroup.Unbounded));
         Assert.Equal(0, _group.State.FindLongWaits(9 * Minute).Deadlocked);
 
         _group.Acquire(_a, "y");
@@ -44,11 +44,11 @@ public sealed class LongWaitTests
     [Fact]
     public void A_semaphore_waiter_depends_only_on_holders_that_must_release_for_it_to_proceed()
     {
-        _group.Acquire(_a, Group.Permits("s", 1, of: 2), stamp: Minute);
-        _group.Acquire(_c, Group.Permits("s", 1, of: 2));
+        _group.Acquire(_a, StateGroup.Permits("s", 1, of: 2), stamp: Minute);
+        _group.Acquire(_c, StateGroup.Permits("s", 1, of: 2));
         _group.Acquire(_b, "x");
         _group.Acquire(_a, Concurrent("x"));
-        _group.Acquire(_b, Group.Permits("s", 1, of: 2, Group.Unbounded));
+        _group.Acquire(_b, StateGroup.Permits("s", 1, of: 2, StateGroup.Unbounded));
         Assert.Equal(new LongWaits(0, 8 * Minute), _group.State.FindLongWaits(9 * Minute));
     }
 
@@ -67,7 +67,7 @@ public sealed class LongWaitTests
         _group.Acquire(_a, Concurrent("x"));
         Assert.Equal(0, _group.State.FindLongWaits(90 * Minute).Deadlocked);
 
-        static AcquireLock Candidate(string name) => new() { Name = name, Kind = HoldingKind.Election, WaitUs = Group.Unbounded, Concurrent = true };
+        static AcquireLock Candidate(string name) => new() { Name = name, Kind = HoldingKind.Election, WaitUs = StateGroup.Unbounded, Concurrent = true };
     }
 
     [Fact]
@@ -77,8 +77,8 @@ public sealed class LongWaitTests
         _group.Acquire(_b, Candidate());
         Assert.Equal(default, _group.State.FindLongWaits(90 * Minute));
 
-        static AcquireLock Candidate() => new() { Name = "leader", Kind = HoldingKind.Election, WaitUs = Group.Unbounded };
+        static AcquireLock Candidate() => new() { Name = "leader", Kind = HoldingKind.Election, WaitUs = StateGroup.Unbounded };
     }
 
-    private static AcquireLock Concurrent(string name) => new() { Name = name, WaitUs = Group.Unbounded, Concurrent = true };
+    private static AcquireLock Concurrent(string name) => new() { Name = name, WaitUs = StateGroup.Unbounded, Concurrent = true };
 }

@@ -10,14 +10,14 @@ namespace Coordinator.Tests.State;
 /// </summary>
 public sealed class PeerChangeTests
 {
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
 
     private GroupMembership Now => _group.State.Membership;
 
     [Fact]
     public void Added_peer_joins_as_a_learner_with_its_storage_id()
     {
-        ApplyResult result = _group.ChangePeers(Group.Add(4));
+        ApplyResult result = _group.ChangePeers(StateGroup.Add(4));
 
         Assert.Equal(Outcome.Done, result.Result.Outcome);
         Assert.True(_group.Effects.PeersChanged);
@@ -29,11 +29,11 @@ public sealed class PeerChangeTests
     [Fact]
     public void Learner_can_be_promoted_and_voter_can_be_demoted()
     {
-        _group.ChangePeers(Group.Add(4));
-        _group.ChangePeers(Group.Promote(4));
+        _group.ChangePeers(StateGroup.Add(4));
+        _group.ChangePeers(StateGroup.Promote(4));
         Assert.Equal(Ids(1, 2, 3, 4), Now.ConfState.Voters);
 
-        _group.ChangePeers(Group.Demote(1));
+        _group.ChangePeers(StateGroup.Demote(1));
         Assert.Equal(Ids(2, 3, 4), Now.ConfState.Voters);
         Assert.Equal(Ids(1), Now.ConfState.Learners);
     }
@@ -41,8 +41,8 @@ public sealed class PeerChangeTests
     [Fact]
     public void Peer_removed_through_joint_consensus_stays_listed_until_the_joint_consensus_ends()
     {
-        _group.ChangePeers(Group.Add(4));
-        _group.ChangePeers(Group.Promote(4), Group.Remove(1));
+        _group.ChangePeers(StateGroup.Add(4));
+        _group.ChangePeers(StateGroup.Promote(4), StateGroup.Remove(1));
 
         Assert.Equal(Ids(2, 3, 4), Now.ConfState.Voters);
         Assert.Equal(Ids(1, 2, 3), Now.ConfState.VotersOutgoing);
@@ -57,28 +57,28 @@ public sealed class PeerChangeTests
     [Fact]
     public void Peer_id_cannot_be_reused()
     {
-        _group.ChangePeers(Group.Add(9));
-        _group.ChangePeers(Group.Remove(9));
+        _group.ChangePeers(StateGroup.Add(9));
+        _group.ChangePeers(StateGroup.Remove(9));
 
         Assert.Equal(new PeerId(10), Now.NextPeerId);
-        Group.IsRejected(_group.ChangePeers(Group.Add(9)), ErrorCode.PeerChangeRefused);
-        Group.IsRejected(_group.ChangePeers(Group.Add(4)), ErrorCode.PeerChangeRefused);
+        StateGroup.IsRejected(_group.ChangePeers(StateGroup.Add(9)), ErrorCode.PeerChangeRefused);
+        StateGroup.IsRejected(_group.ChangePeers(StateGroup.Add(4)), ErrorCode.PeerChangeRefused);
         Assert.False(_group.Effects.PeersChanged);
     }
 
     [Fact]
     public void Storage_id_cannot_be_shared_by_two_peers()
     {
-        _group.ChangePeers(Group.Add(4));
+        _group.ChangePeers(StateGroup.Add(4));
 
-        Group.IsRejected(_group.ChangePeers(Group.Add(5, storage: 4)), ErrorCode.PeerChangeRefused);
+        StateGroup.IsRejected(_group.ChangePeers(StateGroup.Add(5, storage: 4)), ErrorCode.PeerChangeRefused);
     }
 
     [Theory]
     [MemberData(nameof(Repeatable))]
     public void Repeated_peer_change_succeeds_and_changes_nothing(PeerChange[] changes)
     {
-        _group.ChangePeers(Group.Add(4));
+        _group.ChangePeers(StateGroup.Add(4));
         _group.ChangePeers(changes);
         if (Now.ConfState.VotersOutgoing.Count > 0)
             _group.LeaveJoint();
@@ -91,45 +91,45 @@ public sealed class PeerChangeTests
 
     public static TheoryData<PeerChange[]> Repeatable() => new()
     {
-        new[] { Group.Add(5) },
-        new[] { Group.Add(5, voter: true), Group.Remove(1) },
-        new[] { Group.Promote(4) },
-        new[] { Group.Demote(2) },
-        new[] { Group.Remove(3) },
-        new[] { Group.Promote(4), Group.Demote(1), Group.Remove(2) },
+        new[] { StateGroup.Add(5) },
+        new[] { StateGroup.Add(5, voter: true), StateGroup.Remove(1) },
+        new[] { StateGroup.Promote(4) },
+        new[] { StateGroup.Demote(2) },
+        new[] { StateGroup.Remove(3) },
+        new[] { StateGroup.Promote(4), StateGroup.Demote(1), StateGroup.Remove(2) },
     };
 
     [Fact]
     public void Second_peer_change_is_rejected_during_joint_consensus()
     {
-        _group.ChangePeers(Group.Add(4, voter: true), Group.Remove(1));
+        _group.ChangePeers(StateGroup.Add(4, voter: true), StateGroup.Remove(1));
 
-        Group.IsRejected(_group.ChangePeers(Group.Add(5)), ErrorCode.PeerChangeInProgress);
+        StateGroup.IsRejected(_group.ChangePeers(StateGroup.Add(5)), ErrorCode.PeerChangeInProgress);
     }
 
     [Fact]
     public void Removing_all_voters_is_rejected()
     {
-        ApplyResult rejected = _group.ChangePeers(Group.Remove(1), Group.Remove(2), Group.Remove(3));
+        ApplyResult rejected = _group.ChangePeers(StateGroup.Remove(1), StateGroup.Remove(2), StateGroup.Remove(3));
 
-        Group.IsRejected(rejected, ErrorCode.PeerChangeRefused);
+        StateGroup.IsRejected(rejected, ErrorCode.PeerChangeRefused);
         Assert.Equal(Ids(1, 2, 3), Now.ConfState.Voters);
     }
 
     [Fact]
     public void Changing_an_unknown_peer_is_rejected()
     {
-        Group.IsRejected(_group.ChangePeers(Group.Promote(4)), ErrorCode.PeerNotFound);
-        Group.IsRejected(_group.ChangePeers(Group.Demote(4)), ErrorCode.PeerNotFound);
-        Group.IsRejected(_group.ChangePeers(Group.Remove(4)), ErrorCode.PeerNotFound);
+        StateGroup.IsRejected(_group.ChangePeers(StateGroup.Promote(4)), ErrorCode.PeerNotFound);
+        StateGroup.IsRejected(_group.ChangePeers(StateGroup.Demote(4)), ErrorCode.PeerNotFound);
+        StateGroup.IsRejected(_group.ChangePeers(StateGroup.Remove(4)), ErrorCode.PeerNotFound);
     }
 
     [Fact]
     public void Peer_change_in_an_ordinary_log_entry_is_rejected()
     {
-        var command = new Command { ChangePeers = new ChangePeers { Changes = { Group.Remove(1) } } };
+        var command = new Command { ChangePeers = new ChangePeers { Changes = { StateGroup.Remove(1) } } };
 
-        Group.IsRejected(_group.Apply(command), ErrorCode.PeerChangeRefused);
+        StateGroup.IsRejected(_group.Apply(command), ErrorCode.PeerChangeRefused);
         Assert.Equal(Ids(1, 2, 3), Now.ConfState.Voters);
     }
 
@@ -145,9 +145,9 @@ public sealed class PeerChangeTests
     [Fact]
     public void State_hash_differs_between_different_memberships()
     {
-        var other = new Group();
-        _group.ChangePeers(Group.Add(4));
-        other.ChangePeers(Group.Add(4, storage: 7));
+        var other = new StateGroup();
+        _group.ChangePeers(StateGroup.Add(4));
+        other.ChangePeers(StateGroup.Add(4, storage: 7));
 
         Assert.NotEqual(_group.State.Hash, other.State.Hash);
     }
@@ -155,7 +155,7 @@ public sealed class PeerChangeTests
     [Fact]
     public void Blank_state_round_trips_through_a_snapshot()
     {
-        var blank = new Group(CoordinationState.CreateBlank(Guid.NewGuid(), 3));
+        var blank = new StateGroup(CoordinationState.CreateBlank(Guid.NewGuid(), 3));
 
         CoordinationState copy = CoordinationState.ReadSnapshot(blank.Snapshot());
 

@@ -16,7 +16,7 @@ public sealed class PolicyCostTests
     [LinuxOnly]
     public void Policy_with_thousands_of_identities_is_applied_quickly_with_thousands_of_sessions()
     {
-        var group = new Group();
+        var group = new StateGroup();
         var policy = new AccessPolicy
         {
             Enabled = true,
@@ -32,7 +32,7 @@ public sealed class PolicyCostTests
             group.Apply(CreateSession(name));
         }
 
-        TimeSpan spent = ThreadTime.Of(() =>
+        TimeSpan spent = ThreadCpuTime.Of(() =>
         {
             ApplyResult put = group.Apply(new Command
             {
@@ -51,6 +51,6 @@ public sealed class PolicyCostTests
     private static Command CreateSession(string name) => new()
     {
         Identity = new Identity { Name = name },
-        CreateSession = new CreateSession { TtlUs = 10 * Group.Second },
+        CreateSession = new CreateSession { TtlUs = 10 * StateGroup.Second },
     };
 }

@@ -5,7 +5,7 @@ namespace Coordinator.Tests.State;
 
 public sealed class QueryTests
 {
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
 
     [Fact]
     public void Query_response_includes_the_log_position_of_the_state_that_was_read()
@@ -20,25 +20,25 @@ public sealed class QueryTests
     [Fact]
     public void Lock_query_returns_holders_and_waiters_with_their_durations()
     {
-        long a = _group.Create(ttl: 60 * Group.Second, metadata: "host-1", stamp: 1 * Group.Second);
-        long b = _group.Create(ttl: 60 * Group.Second);
-        long c = _group.Create(ttl: 60 * Group.Second);
-        long token = _group.Acquire(a, "x", stamp: 2 * Group.Second).Result.Token;
-        _group.Acquire(b, "x", 10 * Group.Second, stamp: 3 * Group.Second);
+        long a = _group.Create(ttl: 60 * StateGroup.Second, metadata: "host-1", stamp: 1 * StateGroup.Second);
+        long b = _group.Create(ttl: 60 * StateGroup.Second);
+        long c = _group.Create(ttl: 60 * StateGroup.Second);
+        long token = _group.Acquire(a, "x", stamp: 2 * StateGroup.Second).Result.Token;
+        _group.Acquire(b, "x", 10 * StateGroup.Second, stamp: 3 * StateGroup.Second);
         long waitOfB = _group.LastIndex;
-        _group.Acquire(c, "x", Group.Unbounded);
-        _group.Advance(5 * Group.Second);
+        _group.Acquire(c, "x", StateGroup.Unbounded);
+        _group.Advance(5 * StateGroup.Second);
 
         LockInfo info = _group.Lock("x")!;
 
         Assert.Equal("x", info.Name);
         Assert.Equal(
-            (a, token, 3 * Group.Second, "label", "host-1"),
+            (a, token, 3 * StateGroup.Second, "label", "host-1"),
             (info.Holders[0].SessionId, info.Holders[0].Token, info.Holders[0].HeldUs, info.Holders[0].Label,
                 info.Holders[0].SessionMetadata));
         Assert.Equal([b, c], info.Waiters.Select(waiter => waiter.SessionId));
         Assert.Equal(
-            (waitOfB, 2 * Group.Second, 8 * Group.Second, "label"),
+            (waitOfB, 2 * StateGroup.Second, 8 * StateGroup.Second, "label"),
             (info.Waiters[0].EntryIndex, info.Waiters[0].WaitedUs, info.Waiters[0].RemainingUs, info.Waiters[0].Label));
         Assert.Equal(-1, info.Waiters[1].RemainingUs);
     }
@@ -47,12 +47,12 @@ public sealed class QueryTests
     public void Truncated_holder_list_still_includes_the_requested_session()
     {
         string words = new('w', Limits.LabelBytesMax);
-        long[] sessions = [.. Enumerable.Range(0, 4).Select(_ => _group.Create(ttl: 60 * Group.Second, metadata: words))];
+        long[] sessions = [.. Enumerable.Range(0, 4).Select(_ => _group.Create(ttl: 60 * StateGroup.Second, metadata: words))];
         foreach (long session in sessions)
         {
             for (int i = 0; i < 1000; i++)
             {
-                AcquireLock acquire = Group.Permits("s", 1, of: 4000);
+                AcquireLock acquire = StateGroup.Permits("s", 1, of: 4000);
                 (acquire.Label, acquire.TraceId) = (words, words);
                 _group.Acquire(session, acquire);
             }
@@ -73,7 +73,7 @@ public sealed class QueryTests
         AssertFits(new Query { ListLocks = new ListLocks { Kind = HoldingKind.Semaphore } });
         AssertFits(new Query { FindHoldings = new FindHoldings() });
 
-        AcquireLock both = Group.Permits("s", 1, of: 4000, Group.Unbounded);
+        AcquireLock both = StateGroup.Permits("s", 1, of: 4000, StateGroup.Unbounded);
         both.Also.Add(new AlsoAcquire { Kind = HoldingKind.Semaphore, Name = "t", Permits = 1, Limit = 1 });
         long waiting = _group.Create();
         _group.Acquire(waiting, both);
@@ -96,12 +96,12 @@ public sealed class QueryTests
         long session = 0;
         for (int i = 0; i <= 1024; i++)
         {
-            session = _group.Create(ttl: 60 * Group.Second, metadata: words);
+            session = _group.Create(ttl: 60 * StateGroup.Second, metadata: words);
             _group.Acquire(session, new AcquireLock
             {
                 Kind = HoldingKind.Election,
                 Name = "e",
-                WaitUs = Group.Unbounded,
+                WaitUs = StateGroup.Unbounded,
                 Label = words,
                 TraceId = words,
                 Value = words,
@@ -120,18 +120,18 @@ public sealed class QueryTests
     [Fact]
     public void Session_query_returns_the_locks_that_the_session_holds_and_its_remaining_time()
     {
-        long a = _group.Create(ttl: 60 * Group.Second, metadata: "host-1", stamp: 1 * Group.Second);
-        long b = _group.Create(ttl: 60 * Group.Second);
+        long a = _group.Create(ttl: 60 * StateGroup.Second, metadata: "host-1", stamp: 1 * StateGroup.Second);
+        long b = _group.Create(ttl: 60 * StateGroup.Second);
         _group.Acquire(a, "y");
         _group.Acquire(a, "x");
         _group.Acquire(b, "z");
-        _group.Acquire(a, "z", Group.Unbounded);
-        _group.Advance(5 * Group.Second);
+        _group.Acquire(a, "z", StateGroup.Unbounded);
+        _group.Advance(5 * StateGroup.Second);
 
         SessionInfo info = Assert.Single(Ask(new Query { GetSession = new GetSession { SessionId = a } }).Sessions);
 
-        Assert.Equal((a, 60 * Group.Second, 56 * Group.Second), (info.SessionId, info.TtlUs, info.RemainingUs));
-        Assert.Equal(("host-1", "tester", 1, 4 * Group.Second), (info.Metadata, info.Caller, info.Waiting, info.AgeUs));
+        Assert.Equal((a, 60 * StateGroup.Second, 56 * StateGroup.Second), (info.SessionId, info.TtlUs, info.RemainingUs));
+        Assert.Equal(("host-1", "tester", 1, 4 * StateGroup.Second), (info.Metadata, info.Caller, info.Waiting, info.AgeUs));
         Assert.Equal(["x", "y"], info.Locks);
     }
 
@@ -139,8 +139,8 @@ public sealed class QueryTests
     public void Session_query_lists_held_resources_of_every_kind_and_shows_requests_to_release_them()
     {
         long session = _group.Create();
-        _group.Acquire(session, Group.Permits("s", 2, of: 5));
-        long lockToken = _group.Acquire(session, Group.Exclusive("b"), request: 4).Result.Token;
+        _group.Acquire(session, StateGroup.Permits("s", 2, of: 5));
+        long lockToken = _group.Acquire(session, StateGroup.Exclusive("b"), request: 4).Result.Token;
         _group.Acquire(session, new AcquireLock { Kind = HoldingKind.Election, Name = "a" });
         _group.Apply(new Command { RequestRelease = new RequestRelease { Name = "b", Reason = "please" } });
 

@@ -13,7 +13,7 @@ internal sealed class QuotaGroup
 
     private static readonly Permission[] All = [.. Enum.GetValues<Permission>().Where(one => one is not (Permission.None or Permission.Report))];
 
-    public Group Log { get; private set; } = new();
+    public StateGroup Log { get; private set; } = new();
 
     public CoordinationState State => Log.State;
 
@@ -56,7 +56,7 @@ internal sealed class QuotaGroup
     {
         CreateSession = new CreateSession
         {
-            TtlUs = 60 * Group.Second,
+            TtlUs = 60 * StateGroup.Second,
             Nonce = nonce == 0 ? ByteString.Empty : ByteString.CopyFrom([.. Enumerable.Repeat(nonce, 16)]),
         },
     };

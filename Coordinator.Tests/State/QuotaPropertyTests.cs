@@ -62,7 +62,7 @@ public sealed class QuotaPropertyTests
             AccessPolicy policy = _group.State.Access.Policy;
             Dictionary<(string?, string?, QuotaKind), long> before = Count(_group.State, policy, _writers);
             byte[] contents = _group.Log.SnapshotContents();
-            Group copy = _group.Log.Copy();
+            StateGroup copy = _group.Log.Copy();
             long revision = _group.State.Revision;
             CommandResult result = _group.Apply(who, command).Result;
             if (result.Error == ErrorCode.QuotaExceeded)
@@ -83,7 +83,7 @@ public sealed class QuotaPropertyTests
                 Assert.Empty(Exceeded(who, policy, before, Count(_group.State, policy, _writers)));
         }
 
-        private static void WithoutQuotas(Group copy)
+        private static void WithoutQuotas(StateGroup copy)
         {
             AccessPolicy none = copy.State.Access.Policy.Clone();
             none.Version = 0;
@@ -104,8 +104,8 @@ public sealed class QuotaPropertyTests
         {
             foreach ((var what, long now) in after)
             {
-                long? limit = what.Prefix is { } prefix ? PlainQuotas.LimitOf(policy, prefix, what.Kind)
-                    : what.Identity == who.Name ? PlainQuotas.LimitOf(policy, who, what.Kind)
+                long? limit = what.Prefix is { } prefix ? QuotaModel.LimitOf(policy, prefix, what.Kind)
+                    : what.Identity == who.Name ? QuotaModel.LimitOf(policy, who, what.Kind)
                     : null;
                 if (now <= Math.Max(limit ?? long.MaxValue, before.GetValueOrDefault(what)))
                     continue;
@@ -136,7 +136,7 @@ public sealed class QuotaPropertyTests
             while (records.MoveNext())
             {
                 Add(writers[records.Key], records.Key, QuotaKind.Keys, 1);
-                Add(writers[records.Key], records.Key, QuotaKind.Bytes, PlainQuotas.BytesOf(records.Key, records.Current.ValueSpan.Length, ""));
+                Add(writers[records.Key], records.Key, QuotaKind.Bytes, QuotaModel.BytesOf(records.Key, records.Current.ValueSpan.Length, ""));
             }
             return counts;
 
@@ -144,7 +144,7 @@ public sealed class QuotaPropertyTests
             {
                 if (owner is not null)
                     counts[(owner, null, kind)] = counts.GetValueOrDefault((owner, null, kind)) + amount;
-                foreach (string prefix in PlainQuotas.PrefixesOf(policy).Where(prefix => name?.StartsWith(prefix, StringComparison.Ordinal) == true))
+                foreach (string prefix in QuotaModel.PrefixesOf(policy).Where(prefix => name?.StartsWith(prefix, StringComparison.Ordinal) == true))
                     counts[(null, prefix, kind)] = counts.GetValueOrDefault((null, prefix, kind)) + amount;
             }
         }
@@ -164,7 +164,7 @@ public sealed class QuotaPropertyTests
 
         private QuotaLimit[] Limits(Predicate<QuotaKind> isFor) =>
         [
-            .. PlainQuotas.Kinds.Where(kind => isFor(kind) && _random.Next(3) == 0)
+            .. QuotaModel.Kinds.Where(kind => isFor(kind) && _random.Next(3) == 0)
                 .Select(kind => QuotaGroup.Limit(kind, _random.Next(kind == QuotaKind.Bytes ? 20 : 4))),
         ];
 
@@ -178,7 +178,7 @@ public sealed class QuotaPropertyTests
             return _random.Next(session == 0 ? 6 : 14) switch
             {
                 0 => QuotaGroup.NewSession(),
-                1 => new Command { AcquireLease = new AcquireLease { Name = Pick(Names), TtlUs = Group.Second } },
+                1 => new Command { AcquireLease = new AcquireLease { Name = Pick(Names), TtlUs = StateGroup.Second } },
                 2 => new Command { PutConfig = Put() },
                 3 => new Command { DeleteConfig = new DeleteConfig { Key = Pick(Names) } },
                 4 => new Command { Transaction = new Transaction { Then = { Names.Where(_ => _random.Next(2) == 0).Select(Operation) } } },
@@ -198,7 +198,7 @@ public sealed class QuotaPropertyTests
                 Name = Pick(Names),
                 Shared = !isUpgrade && _random.Next(2) == 0,
                 Upgrade = isUpgrade,
-                WaitUs = _random.Next(3) == 0 ? 0 : Group.Unbounded,
+                WaitUs = _random.Next(3) == 0 ? 0 : StateGroup.Unbounded,
                 Concurrent = true,
             };
             string also = Pick(Names);

@@ -8,7 +8,7 @@ namespace Coordinator.Tests.State;
 /// <summary>Tests the per-tenant quotas, one documented rule at a time.</summary>
 public sealed class QuotaTests
 {
-    private const long Wait = Group.Unbounded;
+    private const long Wait = StateGroup.Unbounded;
 
     private static readonly Identity Shop = new() { Name = "shop", Groups = { "services" } };
     private static readonly Identity Batch = new() { Name = "batch" };
@@ -106,7 +106,7 @@ public sealed class QuotaTests
         _group.Set();
         long session = _group.Session(Shop);
         _group.Acquire(Shop, session, "a", shared: true);
-        long lease = _group.Apply(Shop, new Command { AcquireLease = new AcquireLease { Name = "l", TtlUs = 60 * Group.Second } }).Result.Token;
+        long lease = _group.Apply(Shop, new Command { AcquireLease = new AcquireLease { Name = "l", TtlUs = 60 * StateGroup.Second } }).Result.Token;
         _group.Apply(Shop, NewSession(nonce: 7));
         _group.Put(Shop, "k", "long");
 
@@ -214,7 +214,7 @@ public sealed class QuotaTests
         _group.Put(Shop, "a");
         _group.Apply(Shop, new Command { SessionId = _group.Session(Shop), PutConfig = new PutConfig { Key = "a", BindSession = true } });
 
-        CoordinationState restored = RestoredState.Of(_group.State, Group.Membership(), 1_000, new Term(1), holdBackUs: 0);
+        CoordinationState restored = RestoredState.Of(_group.State, StateGroup.Membership(), 1_000, new Term(1), holdBackUs: 0);
 
         Assert.Null(restored.Quotas.FindDrift(restored));
         Assert.Equal(0, restored.Quotas.Identities.Count);

@@ -5,14 +5,14 @@ namespace Coordinator.Tests.State;
 
 public sealed class RequestTests
 {
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
     private readonly long _a;
     private readonly long _b;
 
     public RequestTests()
     {
-        _a = _group.Create(ttl: 60 * Group.Second);
-        _b = _group.Create(ttl: 60 * Group.Second);
+        _a = _group.Create(ttl: 60 * StateGroup.Second);
+        _b = _group.Create(ttl: 60 * StateGroup.Second);
     }
 
     [Fact]
@@ -34,7 +34,7 @@ public sealed class RequestTests
         long token = _group.Acquire(_a, "x", request: 1).Result.Token;
         _group.Release(_a, "x", request: 2);
 
-        Group.IsGranted(_group.Acquire(_a, "x", request: 1), token);
+        StateGroup.IsGranted(_group.Acquire(_a, "x", request: 1), token);
         Assert.Null(_group.Lock("x"));
     }
 
@@ -42,12 +42,12 @@ public sealed class RequestTests
     public void Repeat_of_a_rejected_request_is_rejected_the_same_way_although_the_state_has_changed()
     {
         _group.Acquire(_b, "x");
-        Group.IsRejected(_group.Acquire(_a, "x", request: 1), ErrorCode.LockNotAcquired);
+        StateGroup.IsRejected(_group.Acquire(_a, "x", request: 1), ErrorCode.LockNotAcquired);
         _group.Release(_b, "x");
 
         ApplyResult again = _group.Acquire(_a, "x", request: 1);
 
-        Group.IsRejected(again, ErrorCode.LockNotAcquired);
+        StateGroup.IsRejected(again, ErrorCode.LockNotAcquired);
         Assert.Equal(Outcome.NotAcquired, again.Result.Outcome);
     }
 
@@ -55,29 +55,29 @@ public sealed class RequestTests
     public void Repeated_acquire_request_keeps_its_position_in_the_wait_queue()
     {
         _group.Acquire(_b, "x");
-        _group.Acquire(_a, "x", Group.Unbounded, request: 1);
+        _group.Acquire(_a, "x", StateGroup.Unbounded, request: 1);
         long wait = _group.LastIndex;
 
-        Group.IsQueued(_group.Acquire(_a, "x", Group.Unbounded, request: 1), wait);
+        StateGroup.IsQueued(_group.Acquire(_a, "x", StateGroup.Unbounded, request: 1), wait);
         Assert.Single(_group.Lock("x")!.Waiters);
 
         _group.Release(_b, "x");
         _group.WaitEnded(wait, Outcome.Granted, _group.LastIndex);
         long token = _group.LastIndex;
-        Group.IsGranted(_group.Acquire(_a, "x", Group.Unbounded, request: 1), token);
+        StateGroup.IsGranted(_group.Acquire(_a, "x", StateGroup.Unbounded, request: 1), token);
     }
 
     [Fact]
     public void Repeated_acquire_request_is_granted_if_it_arrives_just_as_the_holder_expires()
     {
-        long holder = _group.Create(ttl: 1 * Group.Second);
+        long holder = _group.Create(ttl: 1 * StateGroup.Second);
         _group.Acquire(holder, "x");
-        _group.Acquire(_a, "x", Group.Unbounded, request: 1);
+        _group.Acquire(_a, "x", StateGroup.Unbounded, request: 1);
         long wait = _group.LastIndex;
 
-        ApplyResult again = _group.Acquire(_a, "x", Group.Unbounded, request: 1, stamp: 1 * Group.Second);
+        ApplyResult again = _group.Acquire(_a, "x", StateGroup.Unbounded, request: 1, stamp: 1 * StateGroup.Second);
 
-        Group.IsGranted(again, _group.LastIndex);
+        StateGroup.IsGranted(again, _group.LastIndex);
         _group.WaitEnded(wait, Outcome.Granted, _group.LastIndex);
     }
 
@@ -85,11 +85,11 @@ public sealed class RequestTests
     public void Repeat_of_an_acquire_request_that_timed_out_returns_LockNotAcquired()
     {
         _group.Acquire(_b, "x");
-        _group.Acquire(_a, "x", 1 * Group.Second, request: 1);
-        _group.Advance(2 * Group.Second);
+        _group.Acquire(_a, "x", 1 * StateGroup.Second, request: 1);
+        _group.Advance(2 * StateGroup.Second);
         _group.Release(_b, "x");
 
-        Group.IsRejected(_group.Acquire(_a, "x", 1 * Group.Second, request: 1), ErrorCode.LockNotAcquired);
+        StateGroup.IsRejected(_group.Acquire(_a, "x", 1 * StateGroup.Second, request: 1), ErrorCode.LockNotAcquired);
     }
 
     [Fact]
@@ -98,7 +98,7 @@ public sealed class RequestTests
         _group.Put("k", "1", _a, request: 1);
         _group.Put("k", "2", _a, request: 2, answeredBelow: 2);
 
-        Group.IsRejected(_group.Put("k", "1", _a, request: 1), ErrorCode.RequestIdStale);
+        StateGroup.IsRejected(_group.Put("k", "1", _a, request: 1), ErrorCode.RequestIdStale);
         Assert.Equal(2, _group.State.Revision);
     }
 
@@ -108,13 +108,13 @@ public sealed class RequestTests
         _group.Put("k", "1", _a, request: 5, answeredBelow: 5);
         _group.Put("k", "2", _a, request: 6, answeredBelow: 1);
 
-        Group.IsRejected(_group.Put("k", "3", _a, request: 4), ErrorCode.RequestIdStale);
+        StateGroup.IsRejected(_group.Put("k", "3", _a, request: 4), ErrorCode.RequestIdStale);
     }
 
     [Fact]
     public void Request_whose_AnsweredBelow_exceeds_its_own_id_is_stale()
     {
-        Group.IsRejected(_group.Put("k", "1", _a, request: 1, answeredBelow: 2), ErrorCode.RequestIdStale);
+        StateGroup.IsRejected(_group.Put("k", "1", _a, request: 1, answeredBelow: 2), ErrorCode.RequestIdStale);
         Assert.Equal(0, _group.State.Revision);
     }
 
@@ -135,10 +135,10 @@ public sealed class RequestTests
     {
         _group.Put("k", "1", _a, request: 1);
 
-        Group.IsRejected(_group.Put("l", "1", _a, request: 1), ErrorCode.RequestMismatch);
-        Group.IsRejected(_group.Delete("k", _a, request: 1), ErrorCode.RequestMismatch);
-        Group.IsRejected(_group.Cancel(_a, target: 2, request: 1), ErrorCode.RequestMismatch);
-        Group.IsRejected(_group.End(_a, request: 1), ErrorCode.RequestMismatch);
+        StateGroup.IsRejected(_group.Put("l", "1", _a, request: 1), ErrorCode.RequestMismatch);
+        StateGroup.IsRejected(_group.Delete("k", _a, request: 1), ErrorCode.RequestMismatch);
+        StateGroup.IsRejected(_group.Cancel(_a, target: 2, request: 1), ErrorCode.RequestMismatch);
+        StateGroup.IsRejected(_group.End(_a, request: 1), ErrorCode.RequestMismatch);
         Assert.True(_group.State.HasSession(_a));
     }
 
@@ -165,8 +165,8 @@ public sealed class RequestTests
         _group.Put("k", "1", _a, request: 1);
         _group.End(_a);
 
-        Group.IsRejected(_group.Put("k", "1", _a, request: 1), ErrorCode.SessionNotFound);
-        Group.IsRejected(_group.Put("k", "1", _a), ErrorCode.SessionNotFound);
+        StateGroup.IsRejected(_group.Put("k", "1", _a, request: 1), ErrorCode.SessionNotFound);
+        StateGroup.IsRejected(_group.Put("k", "1", _a), ErrorCode.SessionNotFound);
         Assert.Equal(1, _group.State.Revision);
     }
 
@@ -175,11 +175,11 @@ public sealed class RequestTests
     {
         byte[] before = _group.SnapshotContents();
 
-        Group.IsRejected(_group.Acquire(_a, "x//y", request: 1), ErrorCode.InvalidName);
-        Group.IsRejected(_group.Acquire(_a, "x", wait: -2, request: 1), ErrorCode.InvalidWait);
-        Group.IsRejected(_group.Acquire(0, "x"), ErrorCode.InvalidRequest);
-        Group.IsRejected(_group.Apply(new Command()), ErrorCode.InvalidRequest);
-        Group.IsRejected(
+        StateGroup.IsRejected(_group.Acquire(_a, "x//y", request: 1), ErrorCode.InvalidName);
+        StateGroup.IsRejected(_group.Acquire(_a, "x", wait: -2, request: 1), ErrorCode.InvalidWait);
+        StateGroup.IsRejected(_group.Acquire(0, "x"), ErrorCode.InvalidRequest);
+        StateGroup.IsRejected(_group.Apply(new Command()), ErrorCode.InvalidRequest);
+        StateGroup.IsRejected(
             _group.Apply(new Command { CreateSession = new CreateSession { TtlUs = 1 } }), ErrorCode.InvalidTtl);
 
         Assert.Equal(before, _group.SnapshotContents());
@@ -188,17 +188,17 @@ public sealed class RequestTests
     [Fact]
     public void Stored_result_can_be_read_without_applying_the_command_again()
     {
-        Command acquire = Group.AcquireCommand(_a, "x", Group.Unbounded, request: 1);
+        Command acquire = StateGroup.AcquireCommand(_a, "x", StateGroup.Unbounded, request: 1);
         Assert.False(_group.State.TryGetStoredResult(acquire, out _));
         long token = _group.Apply(acquire).Result.Token;
 
         Assert.True(_group.State.TryGetStoredResult(acquire, out ApplyResult stored));
-        Group.IsGranted(stored, token);
+        StateGroup.IsGranted(stored, token);
 
-        Command waiting = Group.AcquireCommand(_b, "x", Group.Unbounded, request: 1);
+        Command waiting = StateGroup.AcquireCommand(_b, "x", StateGroup.Unbounded, request: 1);
         _group.Apply(waiting);
         Assert.True(_group.State.TryGetStoredResult(waiting, out stored));
-        Group.IsQueued(stored, _group.LastIndex);
+        StateGroup.IsQueued(stored, _group.LastIndex);
     }
 
     [Fact]
@@ -206,10 +206,10 @@ public sealed class RequestTests
     {
         _group.Acquire(_a, "x", request: 1);
 
-        Assert.False(_group.State.TryGetStoredResult(Group.AcquireCommand(_a, "y", request: 1), out _));
-        Assert.False(_group.State.TryGetStoredResult(Group.AcquireCommand(_b, "x", request: 1), out _));
-        Assert.False(_group.State.TryGetStoredResult(Group.AcquireCommand(_a, "x", request: 0), out _));
-        Assert.False(_group.State.TryGetStoredResult(Group.AcquireCommand(_a, "x", request: 1, answeredBelow: 2), out _));
-        Assert.False(_group.State.TryGetStoredResult(Group.AcquireCommand(999, "x", request: 1), out _));
+        Assert.False(_group.State.TryGetStoredResult(StateGroup.AcquireCommand(_a, "y", request: 1), out _));
+        Assert.False(_group.State.TryGetStoredResult(StateGroup.AcquireCommand(_b, "x", request: 1), out _));
+        Assert.False(_group.State.TryGetStoredResult(StateGroup.AcquireCommand(_a, "x", request: 0), out _));
+        Assert.False(_group.State.TryGetStoredResult(StateGroup.AcquireCommand(_a, "x", request: 1, answeredBelow: 2), out _));
+        Assert.False(_group.State.TryGetStoredResult(StateGroup.AcquireCommand(999, "x", request: 1), out _));
     }
 }

@@ -11,13 +11,13 @@ namespace Coordinator.Tests.State;
 public sealed class RestoredStateTests
 {
     private const long Start = 1_000_000;
-    private const long HoldBack = 60 * Group.Second;
+    private const long HoldBack = 60 * StateGroup.Second;
 
     [Fact]
     public void Restore_keeps_the_configuration_and_discards_all_sessions_locks_and_waiters()
     {
-        Group before = Lively(out long session);
-        Group after = Restore(before);
+        StateGroup before = Lively(out long session);
+        StateGroup after = Restore(before);
 
         Assert.Equal("blue", ValueOf(after, "colour"));
         Assert.Null(ValueOf(after, "bound"));
@@ -25,7 +25,7 @@ public sealed class RestoredStateTests
         Assert.Equal((1, 0, 0, 0, 0), (contents.Keys, contents.Sessions, contents.Holdings, contents.Leases, contents.Waits));
         Assert.Equal((Start, Start, Start), (after.State.AppliedIndex, after.State.Revision, contents.CompactedRevision));
         Assert.Equal(before.State.LogTimeUs, after.State.LogTimeUs);
-        Group.IsRejected(after.Acquire(session, "lock"), ErrorCode.SessionNotFound);
+        StateGroup.IsRejected(after.Acquire(session, "lock"), ErrorCode.SessionNotFound);
         // The log of forced releases is kept.
         Assert.Single(after.State.Query(new Query { ListForcedReleases = new ListForcedReleases() }).ForcedReleases);
         // The group that the backup was taken from is unchanged.
@@ -35,8 +35,8 @@ public sealed class RestoredStateTests
     [Fact]
     public void Restore_compacts_all_history_and_continues_with_a_higher_revision()
     {
-        Group before = Lively(out _);
-        Group after = Restore(before);
+        StateGroup before = Lively(out _);
+        StateGroup after = Restore(before);
         long seen = before.State.Revision;
 
         Assert.Equal(ErrorCode.Compacted, after.State.Query(new Query { GetConfig = new GetConfig { Key = "colour", Revision = seen } }).Error);
@@ -48,28 +48,28 @@ public sealed class RestoredStateTests
     [Fact]
     public void Acquire_requests_of_every_kind_are_rejected_during_the_grace_period_after_a_restore()
     {
-        Group group = Restore(Lively(out _));
-        long session = group.Create(ttl: 600 * Group.Second);
+        StateGroup group = Restore(Lively(out _));
+        long session = group.Create(ttl: 600 * StateGroup.Second);
 
-        Group.IsRejected(group.Acquire(session, "lock"), ErrorCode.GrantsHeldBack);
-        Group.IsRejected(group.Acquire(session, "never-held"), ErrorCode.GrantsHeldBack);
-        Group.IsRejected(group.Acquire(session, Group.Shared("lock")), ErrorCode.GrantsHeldBack);
-        Group.IsRejected(group.Acquire(session, Group.Permits("pool", 1, 2)), ErrorCode.GrantsHeldBack);
-        Group.IsRejected(group.Apply(Lease("lease")), ErrorCode.GrantsHeldBack);
+        StateGroup.IsRejected(group.Acquire(session, "lock"), ErrorCode.GrantsHeldBack);
+        StateGroup.IsRejected(group.Acquire(session, "never-held"), ErrorCode.GrantsHeldBack);
+        StateGroup.IsRejected(group.Acquire(session, StateGroup.Shared("lock")), ErrorCode.GrantsHeldBack);
+        StateGroup.IsRejected(group.Acquire(session, StateGroup.Permits("pool", 1, 2)), ErrorCode.GrantsHeldBack);
+        StateGroup.IsRejected(group.Apply(Lease("lease")), ErrorCode.GrantsHeldBack);
         Assert.Equal(0, group.HolderOf("lock"));
     }
 
     [Fact]
     public void Waiters_are_granted_in_order_with_higher_tokens_when_the_grace_period_after_a_restore_ends()
     {
-        Group before = Lively(out _);
+        StateGroup before = Lively(out _);
         long highest = before.LastIndex;
-        Group group = Restore(before);
+        StateGroup group = Restore(before);
         long ends = group.State.LogTimeUs + HoldBack;
-        long first = group.Create(ttl: 600 * Group.Second);
-        long second = group.Create(ttl: 600 * Group.Second);
-        Group.IsQueued(group.Acquire(first, "lock", Group.Unbounded), group.LastIndex);
-        Group.IsQueued(group.Acquire(second, "lock", Group.Unbounded), group.LastIndex);
+        long first = group.Create(ttl: 600 * StateGroup.Second);
+        long second = group.Create(ttl: 600 * StateGroup.Second);
+        StateGroup.IsQueued(group.Acquire(first, "lock", StateGroup.Unbounded), group.LastIndex);
+        StateGroup.IsQueued(group.Acquire(second, "lock", StateGroup.Unbounded), group.LastIndex);
         Assert.Equal(ends, group.State.NextDueUs);
 
         group.Advance(ends - 1);
@@ -87,9 +87,9 @@ public sealed class RestoredStateTests
     [Fact]
     public void Waiter_is_granted_immediately_when_an_operator_ends_the_grace_period_after_a_restore()
     {
-        Group group = Restore(Lively(out _));
-        long session = group.Create(ttl: 600 * Group.Second);
-        group.Acquire(session, "lock", Group.Unbounded);
+        StateGroup group = Restore(Lively(out _));
+        long session = group.Create(ttl: 600 * StateGroup.Second);
+        group.Acquire(session, "lock", StateGroup.Unbounded);
 
         for (int time = 0; time < 2; time++)
         {
@@ -103,12 +103,12 @@ public sealed class RestoredStateTests
     [Fact]
     public void Wait_that_times_out_during_the_grace_period_after_a_restore_fails_with_GrantsHeldBack()
     {
-        Group group = Restore(Lively(out _));
-        long session = group.Create(ttl: 600 * Group.Second);
-        group.Acquire(session, "lock", wait: Group.Second, stamp: group.State.LogTimeUs + 1);
+        StateGroup group = Restore(Lively(out _));
+        long session = group.Create(ttl: 600 * StateGroup.Second);
+        group.Acquire(session, "lock", wait: StateGroup.Second, stamp: group.State.LogTimeUs + 1);
         long wait = group.LastIndex;
 
-        group.Advance(group.State.LogTimeUs + Group.Second);
+        group.Advance(group.State.LogTimeUs + StateGroup.Second);
 
         group.WaitEnded(wait, Outcome.None, error: ErrorCode.GrantsHeldBack);
     }
@@ -116,10 +116,10 @@ public sealed class RestoredStateTests
     [Fact]
     public void Replica_loaded_from_a_snapshot_ends_the_restore_grace_period_at_the_original_time()
     {
-        Group group = Restore(Lively(out _));
-        long session = group.Create(ttl: 600 * Group.Second);
-        group.Acquire(session, "lock", Group.Unbounded);
-        Group copy = group.Copy();
+        StateGroup group = Restore(Lively(out _));
+        long session = group.Create(ttl: 600 * StateGroup.Second);
+        group.Acquire(session, "lock", StateGroup.Unbounded);
+        StateGroup copy = group.Copy();
         Assert.Equal(group.Snapshot(), copy.Snapshot());
 
         long begun = group.State.LogTimeUs;
@@ -136,7 +136,7 @@ public sealed class RestoredStateTests
     [Fact]
     public void Snapshot_is_rejected_if_it_has_both_a_lock_holder_and_an_active_grace_period()
     {
-        Group group = Lively(out _);
+        StateGroup group = Lively(out _);
         group.State.Holdings.HoldBack(group.State.LogTimeUs + HoldBack);
         var rejected = Assert.Throws<InvalidDataException>(() => group.Copy());
         Assert.Contains("granted during the grace period", rejected.Message, StringComparison.Ordinal);
@@ -145,15 +145,15 @@ public sealed class RestoredStateTests
     [Fact]
     public void Group_at_an_older_feature_level_writes_snapshots_that_older_versions_can_read()
     {
-        int Length(int level) => new Group(CoordinationState.Create(
-            StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: level)).Snapshot().Length;
+        int Length(int level) => new StateGroup(CoordinationState.Create(
+            StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: level)).Snapshot().Length;
 
         Assert.Equal(Length(FeatureLevels.First), Length(FeatureLevels.StateHashInLog));
         Assert.Equal(Length(FeatureLevels.StateHashInLog) + sizeof(long), Length(FeatureLevels.GrantsHeldBack));
         // A restore raises the group to at least the feature level that supports the grace period, even if the backup
         // has a lower level (safety rule 25).
-        var old = new Group(CoordinationState.Create(
-            StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.First));
+        var old = new StateGroup(CoordinationState.Create(
+            StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: FeatureLevels.First));
         Assert.Equal(FeatureLevels.GrantsHeldBack, Restore(old).State.FeatureLevel);
     }
 
@@ -162,16 +162,16 @@ public sealed class RestoredStateTests
     [InlineData(long.MaxValue)]
     public void Restore_rejects_a_start_index_that_is_not_above_the_backup_or_is_too_large(long start)
     {
-        Group before = Lively(out _);
+        StateGroup before = Lively(out _);
         Assert.Throws<ArgumentOutOfRangeException>(
-            () => RestoredState.Of(before.State, Group.Membership(), start == 0 ? before.LastIndex : start, new Term(1), 0));
+            () => RestoredState.Of(before.State, StateGroup.Membership(), start == 0 ? before.LastIndex : start, new Term(1), 0));
     }
 
     [Fact]
     public void Longest_hold_time_is_the_maximum_of_session_ttl_plus_lock_delay_over_all_holders()
     {
-        Group group = Lively(out _);
-        Assert.Equal((30 + 7) * Group.Second, StateContents.Of(group.State).LongestHoldUs);
+        StateGroup group = Lively(out _);
+        Assert.Equal((30 + 7) * StateGroup.Second, StateContents.Of(group.State).LongestHoldUs);
         // In a restored group, the remaining grace period counts as hold time, because lock holders of the original
         // cluster may still be running.
         Assert.Equal(HoldBack, StateContents.Of(Restore(group).State).LongestHoldUs);
@@ -180,23 +180,23 @@ public sealed class RestoredStateTests
     [Fact]
     public void A_lease_counts_toward_the_remaining_hold_time_only_until_it_expires()
     {
-        Group group = new();
-        group.Apply(Lease("lease"), stamp: Group.Second);
-        group.Advance(16 * Group.Second);
+        StateGroup group = new();
+        group.Apply(Lease("lease"), stamp: StateGroup.Second);
+        group.Advance(16 * StateGroup.Second);
 
         StateContents contents = StateContents.Of(group.State);
 
-        Assert.Equal((20 * Group.Second, 5 * Group.Second), (contents.LongestHoldUs, contents.RemainingHoldUs));
+        Assert.Equal((20 * StateGroup.Second, 5 * StateGroup.Second), (contents.LongestHoldUs, contents.RemainingHoldUs));
     }
 
     [Fact]
     public void Restore_with_history_continues_the_revisions_and_records_the_deletion_of_session_bound_keys()
     {
-        Group before = Lively(out _);
+        StateGroup before = Lively(out _);
         long last = before.State.Revision;
 
-        Group renewed = new(RestoredState.WithHistory(before.State, Group.Membership(), Start, new Term(1), HoldBack));
-        Group after = renewed.Copy();
+        StateGroup renewed = new(RestoredState.WithHistory(before.State, StateGroup.Membership(), Start, new Term(1), HoldBack));
+        StateGroup after = renewed.Copy();
 
         Assert.Equal(renewed.State.Config.ContentsHash, after.State.Config.ContentsHash);
         Assert.Equal(Start, after.State.AppliedIndex);
@@ -205,18 +205,18 @@ public sealed class RestoredStateTests
         ConfigChange deletion = after.State.Config.History[^1];
         Assert.Equal(("bound", last + 1, null), (deletion.Key, deletion.Revision, deletion.After));
         Assert.Equal(last + 2, after.Put("colour", "red").Result.Revision);
-        Group.IsRejected(after.Apply(Lease("lease")), ErrorCode.GrantsHeldBack);
+        StateGroup.IsRejected(after.Apply(Lease("lease")), ErrorCode.GrantsHeldBack);
     }
 
-    private static Group Restore(Group before) => new(RestoredState.Of(
-        before.State, Group.Membership() with { ClusterId = new Guid("11111111-0f0e-4bb4-9b2e-1de7a3a6a001") }, Start,
+    private static StateGroup Restore(StateGroup before) => new(RestoredState.Of(
+        before.State, StateGroup.Membership() with { ClusterId = new Guid("11111111-0f0e-4bb4-9b2e-1de7a3a6a001") }, Start,
         new Term(1), HoldBack));
 
-    private static Group Lively(out long session)
+    private static StateGroup Lively(out long session)
     {
-        var group = new Group();
-        session = group.Create(ttl: 30 * Group.Second);
-        long other = group.Create(ttl: 5 * Group.Second, stamp: Group.Second);
+        var group = new StateGroup();
+        session = group.Create(ttl: 30 * StateGroup.Second);
+        long other = group.Create(ttl: 5 * StateGroup.Second, stamp: StateGroup.Second);
         group.Put("colour", "green");
         group.Put("colour", "blue");
         group.Apply(new Command
@@ -226,18 +226,18 @@ public sealed class RestoredStateTests
         });
         group.Acquire(other, "forced");
         group.Apply(new Command { ForceRelease = new ForceRelease { Name = "forced", Reason = "why not" } });
-        group.Acquire(session, new AcquireLock { Name = "lock", LockDelayUs = 7 * Group.Second });
-        group.Acquire(other, "lock", Group.Unbounded);
+        group.Acquire(session, new AcquireLock { Name = "lock", LockDelayUs = 7 * StateGroup.Second });
+        group.Acquire(other, "lock", StateGroup.Unbounded);
         group.Apply(Lease("lease"));
         return group;
     }
 
     private static Command Lease(string name) => new()
     {
-        AcquireLease = new AcquireLease { Name = name, Owner = "job", TtlUs = 20 * Group.Second },
+        AcquireLease = new AcquireLease { Name = name, Owner = "job", TtlUs = 20 * StateGroup.Second },
     };
 
-    private static string? ValueOf(Group group, string key)
+    private static string? ValueOf(StateGroup group, string key)
     {
         QueryAnswer response = group.State.Query(new Query { GetConfig = new GetConfig { Key = key } });
         return response.Error == ErrorCode.KeyNotFound ? null : response.Entries[0].Value.ToStringUtf8();

@@ -6,7 +6,8 @@ namespace Coordinator.Tests.State;
 /// <summary>Tests the rules for rollouts that take effect when the group reaches feature level 11.</summary>
 public sealed class RolloutFeatureLevelTests
 {
-    private readonly Group _group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Coordinator.Raft.Term(1), featureLevel: 10));
+    private readonly StateGroup _group =
+        new(CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 1, new Coordinator.Raft.Term(1), featureLevel: 10));
 
     [Theory]
     [InlineData(QuotaKind.Keys, 2)]
@@ -20,7 +21,7 @@ public sealed class RolloutFeatureLevelTests
 
         Raise();
 
-        foreach (Group group in (Group[])[_group.Copy(), _group])
+        foreach (StateGroup group in (StateGroup[])[_group.Copy(), _group])
         {
             Assert.Equal(ErrorCode.QuotaExceeded, Put(group, "~releases2/app/d"));
             // The empty prefix matches both the key and its settings, but counts the key once.
@@ -81,7 +82,7 @@ public sealed class RolloutFeatureLevelTests
         Bindings = { new AccessBinding { Role = "all", Everybody = true } },
     };
 
-    private static ErrorCode Put(Group group, string key) =>
+    private static ErrorCode Put(StateGroup group, string key) =>
         group.Apply(new Command { Identity = new Identity { Name = "shop" }, PutConfig = new PutConfig { Key = key } }).Result.Error;
 
     private ErrorCode Apply(AccessPolicy policy) =>

@@ -9,7 +9,7 @@ namespace Coordinator.Tests.State;
 /// </summary>
 public sealed class SearchTests
 {
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
 
     [Fact]
     public void Search_finds_locks_elections_and_semaphores_by_name_with_any_page_size()
@@ -20,7 +20,7 @@ public sealed class SearchTests
         {
             foreach (HoldingKind kind in new[] { HoldingKind.Lock, HoldingKind.Election })
                 _group.Acquire(session, new AcquireLock { Kind = kind, Name = name });
-            _group.Acquire(session, Group.Permits(name, 1, 2));
+            _group.Acquire(session, StateGroup.Permits(name, 1, 2));
         }
 
         (HoldingKind, string)[] all = [.. names.SelectMany(name => LockSearch.Kinds.Where(kind => kind != HoldingKind.Lease).Select(kind => (kind, name)))];
@@ -37,8 +37,8 @@ public sealed class SearchTests
     {
         long holder = _group.Create(metadata: "Worker-7"), waiter = _group.Create(metadata: "api-1");
         _group.Acquire(holder, new AcquireLock { Name = "x", Label = "Nightly run" });
-        _group.Acquire(holder, Group.Exclusive("y"));
-        _group.Acquire(waiter, new AcquireLock { Name = "x", WaitUs = Group.Unbounded, Label = "report" });
+        _group.Acquire(holder, StateGroup.Exclusive("y"));
+        _group.Acquire(waiter, new AcquireLock { Name = "x", WaitUs = StateGroup.Unbounded, Label = "report" });
 
         Assert.Equal(["x", "y"], NamesWith("worker"));
         Assert.Equal(["x"], NamesWith("NIGHTLY"));

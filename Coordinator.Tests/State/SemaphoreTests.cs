@@ -5,35 +5,35 @@ namespace Coordinator.Tests.State;
 
 public sealed class SemaphoreTests
 {
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
     private readonly long _a;
     private readonly long _b;
 
     public SemaphoreTests()
     {
-        _a = _group.Create(ttl: 60 * Group.Second);
-        _b = _group.Create(ttl: 60 * Group.Second);
+        _a = _group.Create(ttl: 60 * StateGroup.Second);
+        _b = _group.Create(ttl: 60 * StateGroup.Second);
     }
 
     [Fact]
     public void Permits_are_granted_up_to_the_limit_and_one_more_is_rejected()
     {
-        long first = _group.Acquire(_a, Group.Permits("s", 2, of: 3)).Result.Token;
-        CommandResult second = _group.Acquire(_b, Group.Permits("s", 1, of: 3)).Result;
+        long first = _group.Acquire(_a, StateGroup.Permits("s", 2, of: 3)).Result.Token;
+        CommandResult second = _group.Acquire(_b, StateGroup.Permits("s", 1, of: 3)).Result;
         Assert.Equal((Outcome.Granted, first), (second.Outcome, second.Floor));
 
-        Group.IsRejected(_group.Acquire(_b, Group.Permits("s", 1, of: 3)), ErrorCode.LockNotAcquired);
+        StateGroup.IsRejected(_group.Acquire(_b, StateGroup.Permits("s", 1, of: 3)), ErrorCode.LockNotAcquired);
     }
 
     [Fact]
     public void Small_request_does_not_overtake_a_larger_waiting_request()
     {
-        _group.Acquire(_a, Group.Permits("s", 2, of: 3));
-        _group.Acquire(_b, Group.Permits("s", 3, of: 3, Group.Unbounded));
+        _group.Acquire(_a, StateGroup.Permits("s", 2, of: 3));
+        _group.Acquire(_b, StateGroup.Permits("s", 3, of: 3, StateGroup.Unbounded));
         long large = _group.LastIndex;
         long c = _group.Create();
-        Group.IsRejected(_group.Acquire(c, Group.Permits("s", 1, of: 3)), ErrorCode.LockNotAcquired);
-        _group.Acquire(c, Group.Permits("s", 1, of: 3, Group.Unbounded));
+        StateGroup.IsRejected(_group.Acquire(c, StateGroup.Permits("s", 1, of: 3)), ErrorCode.LockNotAcquired);
+        _group.Acquire(c, StateGroup.Permits("s", 1, of: 3, StateGroup.Unbounded));
 
         ReleasePermits(_a);
 
@@ -43,21 +43,21 @@ public sealed class SemaphoreTests
     [Fact]
     public void Different_limit_is_rejected_while_the_semaphore_is_in_use_and_accepted_afterward()
     {
-        _group.Acquire(_a, Group.Permits("s", 1, of: 3));
-        Group.IsRejected(_group.Acquire(_b, Group.Permits("s", 1, of: 4)), ErrorCode.LimitMismatch);
+        _group.Acquire(_a, StateGroup.Permits("s", 1, of: 3));
+        StateGroup.IsRejected(_group.Acquire(_b, StateGroup.Permits("s", 1, of: 4)), ErrorCode.LimitMismatch);
 
         ReleasePermits(_a);
 
-        Group.IsGranted(_group.Acquire(_b, Group.Permits("s", 4, of: 4)), _group.LastIndex);
+        StateGroup.IsGranted(_group.Acquire(_b, StateGroup.Permits("s", 4, of: 4)), _group.LastIndex);
     }
 
     [Fact]
     public void Session_that_acquired_a_semaphore_twice_must_specify_which_permits_to_release()
     {
-        _group.Acquire(_a, Group.Permits("s", 1, of: 4));
-        _group.Acquire(_a, Group.Permits("s", 2, of: 4));
+        _group.Acquire(_a, StateGroup.Permits("s", 1, of: 4));
+        _group.Acquire(_a, StateGroup.Permits("s", 2, of: 4));
 
-        Group.IsRejected(ReleasePermits(_a), ErrorCode.HoldingAmbiguous);
+        StateGroup.IsRejected(ReleasePermits(_a), ErrorCode.HoldingAmbiguous);
         Assert.Equal(Outcome.Released, ReleasePermits(_a, permits: 2).Result.Outcome);
 
         Assert.Equal(1, Assert.Single(_group.Info(HoldingKind.Semaphore, "s")!.Holders).Permits);
@@ -68,12 +68,12 @@ public sealed class SemaphoreTests
     {
         _group.Acquire(_a, "n");
 
-        Group.IsGranted(_group.Acquire(_b, Group.Permits("n", 1, of: 1)), _group.LastIndex);
-        Group.IsGranted(
+        StateGroup.IsGranted(_group.Acquire(_b, StateGroup.Permits("n", 1, of: 1)), _group.LastIndex);
+        StateGroup.IsGranted(
             _group.Acquire(_b, new AcquireLock { Kind = HoldingKind.Election, Name = "n" }), _group.LastIndex);
         Assert.Equal(
             Outcome.Granted,
-            _group.Apply(new Command { AcquireLease = new AcquireLease { Name = "n", TtlUs = Group.Second } }).Result.Outcome);
+            _group.Apply(new Command { AcquireLease = new AcquireLease { Name = "n", TtlUs = StateGroup.Second } }).Result.Outcome);
     }
 
     [Theory]
@@ -82,34 +82,34 @@ public sealed class SemaphoreTests
     [InlineData(1, Limits.PermitsMax + 1)]
     [InlineData(-1, -1)]
     public void Invalid_permit_counts_are_rejected_with_InvalidPermits(int permits, int limit) =>
-        Group.IsRejected(_group.Acquire(_a, Group.Permits("s", permits, limit)), ErrorCode.InvalidPermits);
+        StateGroup.IsRejected(_group.Acquire(_a, StateGroup.Permits("s", permits, limit)), ErrorCode.InvalidPermits);
 
     [Fact]
-    public void Maximum_number_of_permits_can_be_granted() => Group.IsGranted(
-        _group.Acquire(_a, Group.Permits("s", Limits.PermitsMax, Limits.PermitsMax)), _group.LastIndex);
+    public void Maximum_number_of_permits_can_be_granted() => StateGroup.IsGranted(
+        _group.Acquire(_a, StateGroup.Permits("s", Limits.PermitsMax, Limits.PermitsMax)), _group.LastIndex);
 
     [Fact]
     public void Raising_the_limit_grants_waiting_requests()
     {
-        _group.Acquire(_a, Group.Permits("s", 2, of: 2));
-        _group.Acquire(_b, Group.Permits("s", 1, of: 2, Group.Unbounded));
+        _group.Acquire(_a, StateGroup.Permits("s", 2, of: 2));
+        _group.Acquire(_b, StateGroup.Permits("s", 1, of: 2, StateGroup.Unbounded));
         long waiting = _group.LastIndex;
 
         Assert.Equal(Outcome.Done, SetLimit(3).Result.Outcome);
 
         _group.WaitEnded(waiting, Outcome.Granted, _group.LastIndex);
-        Group.IsRejected(_group.Acquire(_b, Group.Permits("s", 1, of: 2)), ErrorCode.LimitMismatch);
-        Group.IsRejected(_group.Acquire(_b, Group.Permits("s", 1, of: 3)), ErrorCode.LockNotAcquired);
+        StateGroup.IsRejected(_group.Acquire(_b, StateGroup.Permits("s", 1, of: 2)), ErrorCode.LimitMismatch);
+        StateGroup.IsRejected(_group.Acquire(_b, StateGroup.Permits("s", 1, of: 3)), ErrorCode.LockNotAcquired);
     }
 
     [Fact]
     public void Lowering_the_limit_keeps_held_permits_and_fails_waiting_requests_that_exceed_the_new_limit()
     {
-        _group.Acquire(_a, Group.Permits("s", 1, of: 4));
-        _group.Acquire(_a, Group.Permits("s", 3, of: 4));
-        _group.Acquire(_b, Group.Permits("s", 3, of: 4, Group.Unbounded));
+        _group.Acquire(_a, StateGroup.Permits("s", 1, of: 4));
+        _group.Acquire(_a, StateGroup.Permits("s", 3, of: 4));
+        _group.Acquire(_b, StateGroup.Permits("s", 3, of: 4, StateGroup.Unbounded));
         long tooMuch = _group.LastIndex;
-        _group.Acquire(_b, Group.Permits("s", 1, of: 4, Group.Unbounded));
+        _group.Acquire(_b, StateGroup.Permits("s", 1, of: 4, StateGroup.Unbounded));
         long waiting = _group.LastIndex;
 
         SetLimit(2);
@@ -122,7 +122,7 @@ public sealed class SemaphoreTests
 
     [Fact]
     public void Setting_the_limit_of_an_unused_semaphore_is_rejected() =>
-        Group.IsRejected(SetLimit(2), ErrorCode.LockNotFound);
+        StateGroup.IsRejected(SetLimit(2), ErrorCode.LockNotFound);
 
     private ApplyResult SetLimit(int limit) =>
         _group.Apply(new Command { SetSemaphoreLimit = new SetSemaphoreLimit { Name = "s", Limit = limit } });

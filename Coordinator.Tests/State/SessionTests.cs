@@ -8,7 +8,7 @@ public sealed class SessionTests
 {
     private static readonly byte[] Nonce = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16];
 
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
 
     [Fact]
     public void Session_id_is_the_index_of_the_entry_that_created_it()
@@ -21,20 +21,20 @@ public sealed class SessionTests
         Assert.True(_group.State.HasSession(session));
         Assert.False(_group.State.HasSession(session - 1));
         Assert.True(_group.State.TryGetSessionTtl(session, out long ttl));
-        Assert.Equal(10 * Group.Second, ttl);
+        Assert.Equal(10 * StateGroup.Second, ttl);
         Assert.False(_group.State.TryGetSessionTtl(session + 1, out _));
     }
 
     [Fact]
     public void Session_expires_exactly_at_its_deadline_in_log_time()
     {
-        long session = _group.Create(ttl: 10 * Group.Second, stamp: 5 * Group.Second);
-        Assert.Equal(15 * Group.Second, _group.State.NextDueUs);
+        long session = _group.Create(ttl: 10 * StateGroup.Second, stamp: 5 * StateGroup.Second);
+        Assert.Equal(15 * StateGroup.Second, _group.State.NextDueUs);
 
-        _group.Advance(15 * Group.Second - 1);
+        _group.Advance(15 * StateGroup.Second - 1);
         Assert.True(_group.State.HasSession(session));
 
-        _group.Advance(15 * Group.Second);
+        _group.Advance(15 * StateGroup.Second);
         Assert.False(_group.State.HasSession(session));
         Assert.Equal(new EndedSession(session, SessionEndReason.Expired), Assert.Single(_group.Effects.SessionsEnded));
         Assert.Equal(long.MaxValue, _group.State.NextDueUs);
@@ -64,32 +64,32 @@ public sealed class SessionTests
     [Fact]
     public void Keep_alive_extends_the_session_deadline_from_the_time_of_the_keep_alive()
     {
-        long session = _group.Create(ttl: 10 * Group.Second);
+        long session = _group.Create(ttl: 10 * StateGroup.Second);
 
-        _group.KeepAlive(4 * Group.Second, session);
+        _group.KeepAlive(4 * StateGroup.Second, session);
 
-        Assert.Equal(14 * Group.Second, _group.State.NextDueUs);
+        Assert.Equal(14 * StateGroup.Second, _group.State.NextDueUs);
         Assert.Equal(0, _group.State.LogTimeUs);
     }
 
     [Fact]
     public void Older_keep_alive_does_not_shorten_the_session_deadline()
     {
-        long session = _group.Create(ttl: 10 * Group.Second);
-        _group.KeepAlive(4 * Group.Second, session);
+        long session = _group.Create(ttl: 10 * StateGroup.Second);
+        _group.KeepAlive(4 * StateGroup.Second, session);
 
-        _group.KeepAlive(1 * Group.Second, session);
+        _group.KeepAlive(1 * StateGroup.Second, session);
 
-        Assert.Equal(14 * Group.Second, _group.State.NextDueUs);
+        Assert.Equal(14 * StateGroup.Second, _group.State.NextDueUs);
     }
 
     [Fact]
     public void Keep_alive_that_was_queued_during_a_leader_pause_prevents_session_expiry()
     {
-        long session = _group.Create(ttl: 1 * Group.Second);
+        long session = _group.Create(ttl: 1 * StateGroup.Second);
 
-        _group.KeepAlive(60 * Group.Second, session);
-        _group.Advance(60 * Group.Second);
+        _group.KeepAlive(60 * StateGroup.Second, session);
+        _group.Advance(60 * StateGroup.Second);
 
         Assert.True(_group.State.HasSession(session));
     }
@@ -99,23 +99,23 @@ public sealed class SessionTests
     {
         long ended = _group.Create();
         _group.End(ended);
-        long alive = _group.Create(ttl: 10 * Group.Second);
+        long alive = _group.Create(ttl: 10 * StateGroup.Second);
 
-        ApplyResult result = _group.KeepAlive(1 * Group.Second, ended, alive, 999);
+        ApplyResult result = _group.KeepAlive(1 * StateGroup.Second, ended, alive, 999);
 
         Assert.Equal(ErrorCode.Ok, result.Result.Error);
         Assert.False(_group.State.HasSession(ended));
-        Assert.Equal(11 * Group.Second, _group.State.NextDueUs);
+        Assert.Equal(11 * StateGroup.Second, _group.State.NextDueUs);
     }
 
     [Fact]
     public void Command_is_rejected_if_its_session_expires_in_the_same_log_entry()
     {
-        long session = _group.Create(ttl: 1 * Group.Second);
+        long session = _group.Create(ttl: 1 * StateGroup.Second);
 
-        ApplyResult result = _group.Acquire(session, "a", stamp: 1 * Group.Second);
+        ApplyResult result = _group.Acquire(session, "a", stamp: 1 * StateGroup.Second);
 
-        Group.IsRejected(result, ErrorCode.SessionNotFound);
+        StateGroup.IsRejected(result, ErrorCode.SessionNotFound);
         Assert.Null(_group.Lock("a"));
     }
 
@@ -131,10 +131,10 @@ public sealed class SessionTests
     [Fact]
     public void Repeating_a_create_session_request_extends_the_session_like_a_keep_alive()
     {
-        long session = _group.Create(ttl: 10 * Group.Second, nonce: Nonce);
+        long session = _group.Create(ttl: 10 * StateGroup.Second, nonce: Nonce);
 
-        _group.Create(ttl: 10 * Group.Second, nonce: Nonce, stamp: 9 * Group.Second);
-        _group.Advance(18 * Group.Second);
+        _group.Create(ttl: 10 * StateGroup.Second, nonce: Nonce, stamp: 9 * StateGroup.Second);
+        _group.Advance(18 * StateGroup.Second);
 
         Assert.True(_group.State.HasSession(session));
     }
@@ -162,18 +162,18 @@ public sealed class SessionTests
         Assert.Equal(Outcome.Done, ended.Result.Outcome);
         Assert.Equal(new EndedSession(session, SessionEndReason.Closed), Assert.Single(_group.Effects.SessionsEnded));
 
-        Group.IsRejected(_group.End(session, request: 1), ErrorCode.SessionNotFound);
+        StateGroup.IsRejected(_group.End(session, request: 1), ErrorCode.SessionNotFound);
         Assert.Empty(_group.Effects.SessionsEnded);
     }
 
     [Fact]
     public void Due_sessions_expire_in_order_of_deadline_and_then_id()
     {
-        long late = _group.Create(ttl: 3 * Group.Second);
-        long first = _group.Create(ttl: 1 * Group.Second);
-        long second = _group.Create(ttl: 1 * Group.Second);
+        long late = _group.Create(ttl: 3 * StateGroup.Second);
+        long first = _group.Create(ttl: 1 * StateGroup.Second);
+        long second = _group.Create(ttl: 1 * StateGroup.Second);
 
-        _group.Advance(5 * Group.Second);
+        _group.Advance(5 * StateGroup.Second);
 
         Assert.Equal([first, second, late], _group.Effects.SessionsEnded.Select(ended => ended.SessionId));
     }
@@ -185,7 +185,7 @@ public sealed class SessionTests
         int bytes = _group.Snapshot().Length;
 
         for (int i = 0; i < 10_000; i++)
-            _group.KeepAlive(i * Group.Second, sessions);
+            _group.KeepAlive(i * StateGroup.Second, sessions);
 
         Assert.Equal(3, _group.State.DueCount);
         Assert.Equal(bytes, _group.Snapshot().Length);

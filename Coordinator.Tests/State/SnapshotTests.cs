@@ -11,9 +11,9 @@ public sealed class SnapshotTests
     [Fact]
     public void A_snapshot_round_trips_to_the_same_bytes()
     {
-        Group group = Lively();
+        StateGroup group = Lively();
 
-        Group copy = group.Copy();
+        StateGroup copy = group.Copy();
 
         Assert.Equal(group.Snapshot(), copy.Snapshot());
         Assert.Equal(group.State.Hash, copy.State.Hash);
@@ -28,7 +28,7 @@ public sealed class SnapshotTests
     [Fact]
     public void A_frozen_state_is_not_affected_by_later_changes()
     {
-        Group group = Lively();
+        StateGroup group = Lively();
         byte[] then = group.Snapshot();
         FrozenState frozen = group.State.Freeze();
 
@@ -36,7 +36,7 @@ public sealed class SnapshotTests
         group.Put("k/9", "new");
         group.Delete("k/3");
         group.Apply(new Command { CompactConfig = new CompactConfig { Revision = group.State.Revision } });
-        group.Advance(100 * Group.Second);
+        group.Advance(100 * StateGroup.Second);
 
         var written = new ArrayBufferWriter<byte>();
         frozen.WriteSnapshot(written);
@@ -47,12 +47,12 @@ public sealed class SnapshotTests
     [Fact]
     public void A_state_loaded_from_a_snapshot_expires_sessions_and_grants_locks_like_the_original()
     {
-        Group group = Lively();
-        Group copy = group.Copy();
+        StateGroup group = Lively();
+        StateGroup copy = group.Copy();
 
         for (int i = 0; i < 70; i++)
         {
-            long stamp = group.State.LogTimeUs + Group.Second;
+            long stamp = group.State.LogTimeUs + StateGroup.Second;
             Assert.Equal(group.Advance(stamp).Result, copy.Advance(stamp).Result);
             Assert.Equal(group.Effects.WaitsEnded, copy.Effects.WaitsEnded);
             Assert.Equal(group.Effects.SessionsEnded, copy.Effects.SessionsEnded);
@@ -66,34 +66,34 @@ public sealed class SnapshotTests
     public void A_snapshot_preserves_stored_results_nonces_and_canceled_requests()
     {
         byte[] nonce = [.. Enumerable.Repeat((byte)9, 16)];
-        var group = new Group();
+        var group = new StateGroup();
         long a = group.Create(nonce: nonce);
         long b = group.Create();
         long token = group.Acquire(a, "x", request: 4, answeredBelow: 3).Result.Token;
-        group.Acquire(b, "x", Group.Unbounded, request: 1);
+        group.Acquire(b, "x", StateGroup.Unbounded, request: 1);
         long wait = group.LastIndex;
         group.Cancel(b, target: 2);
 
-        Group copy = group.Copy();
+        StateGroup copy = group.Copy();
 
         Assert.Equal(a, copy.Create(nonce: nonce));
-        Group.IsGranted(copy.Acquire(a, "x", request: 4), token);
-        Group.IsRejected(copy.Put("k", "v", a, request: 2), ErrorCode.RequestIdStale);
-        Group.IsRejected(copy.Put("k", "v", a, request: 4), ErrorCode.RequestMismatch);
-        Group.IsQueued(copy.Acquire(b, "x", Group.Unbounded, request: 1), wait);
-        Group.IsCancelled(copy.Acquire(b, "y", Group.Unbounded, request: 2));
+        StateGroup.IsGranted(copy.Acquire(a, "x", request: 4), token);
+        StateGroup.IsRejected(copy.Put("k", "v", a, request: 2), ErrorCode.RequestIdStale);
+        StateGroup.IsRejected(copy.Put("k", "v", a, request: 4), ErrorCode.RequestMismatch);
+        StateGroup.IsQueued(copy.Acquire(b, "x", StateGroup.Unbounded, request: 1), wait);
+        StateGroup.IsCancelled(copy.Acquire(b, "y", StateGroup.Unbounded, request: 2));
     }
 
     [Fact]
     public void The_state_hash_differs_for_logs_that_differ_in_a_single_value_or_timestamp()
     {
-        Group original = new();
+        StateGroup original = new();
         original.Apply(PutCommand);
-        Group otherValue = new();
+        StateGroup otherValue = new();
         otherValue.Put("k", "2");
-        Group otherStamp = new();
+        StateGroup otherStamp = new();
         otherStamp.Apply(PutCommand, stamp: 1);
-        Group same = new();
+        StateGroup same = new();
         same.Apply(PutCommand);
 
         Assert.Equal(original.State.Hash, same.State.Hash);
@@ -174,7 +174,7 @@ public sealed class SnapshotTests
     [InlineData(12, "WaitersPerResource")]
     public void The_error_message_names_the_invalid_field(int offset, string named)
     {
-        byte[] bytes = new Group().Snapshot();
+        byte[] bytes = new StateGroup().Snapshot();
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(offset), -7);
         Seal(bytes);
 
@@ -186,13 +186,13 @@ public sealed class SnapshotTests
     [Fact]
     public void A_state_larger_than_any_buffer_round_trips()
     {
-        var group = new Group();
+        var group = new StateGroup();
         for (int i = 0; i < 20; i++)
             group.Put($"big/{i}", new string((char)('a' + i), 100_000));
         for (int i = 0; i < 3000; i++)
             group.Put($"small/{i}", "v");
 
-        Group copy = group.Copy();
+        StateGroup copy = group.Copy();
 
         Assert.Equal(group.Snapshot(), copy.Snapshot());
         Assert.Equal(2, copy.Put("small/7", "w").Result.Version);
@@ -203,18 +203,18 @@ public sealed class SnapshotTests
         PutConfig = new PutConfig { Key = "k", Value = ByteString.CopyFromUtf8("1"), ContentType = "text/plain" },
     };
 
-    private static Group Lively()
+    private static StateGroup Lively()
     {
-        var group = new Group();
-        long a = group.Create(ttl: 20 * Group.Second, metadata: "host-ä", stamp: 1 * Group.Second);
-        long b = group.Create(ttl: 40 * Group.Second, nonce: [.. Enumerable.Range(1, 16).Select(i => (byte)i)]);
-        long c = group.Create(ttl: 60 * Group.Second);
+        var group = new StateGroup();
+        long a = group.Create(ttl: 20 * StateGroup.Second, metadata: "host-ä", stamp: 1 * StateGroup.Second);
+        long b = group.Create(ttl: 40 * StateGroup.Second, nonce: [.. Enumerable.Range(1, 16).Select(i => (byte)i)]);
+        long c = group.Create(ttl: 60 * StateGroup.Second);
         group.Acquire(a, "x", request: 1);
-        group.Acquire(b, "x", 25 * Group.Second, request: 1);
-        group.Acquire(c, "x", Group.Unbounded, request: 3, answeredBelow: 2);
+        group.Acquire(b, "x", 25 * StateGroup.Second, request: 1);
+        group.Acquire(c, "x", StateGroup.Unbounded, request: 3, answeredBelow: 2);
         group.Acquire(c, "y", request: 5);
-        group.Acquire(a, "y", 5 * Group.Second);
-        group.Acquire(b, "y", Group.Unbounded);
+        group.Acquire(a, "y", 5 * StateGroup.Second);
+        group.Acquire(b, "y", StateGroup.Unbounded);
         group.Cancel(b, target: 9);
         HoldAllKinds(group, a, b, c);
         RunJobs(group);
@@ -224,45 +224,45 @@ public sealed class SnapshotTests
         group.Apply(new Command { SessionId = b, PutConfig = new PutConfig { Key = "k/3", BindSession = true } });
         group.Delete("k/2");
         group.Apply(new Command { CompactConfig = new CompactConfig { Revision = 1 } });
-        group.KeepAlive(3 * Group.Second, b);
-        group.ChangePeers(Group.Add(5));
-        group.ChangePeers(Group.Add(4, voter: true), Group.Demote(2), Group.Remove(3));
+        group.KeepAlive(3 * StateGroup.Second, b);
+        group.ChangePeers(StateGroup.Add(5));
+        group.ChangePeers(StateGroup.Add(4, voter: true), StateGroup.Demote(2), StateGroup.Remove(3));
         return group;
     }
 
-    private static void HoldAllKinds(Group group, long a, long b, long c)
+    private static void HoldAllKinds(StateGroup group, long a, long b, long c)
     {
-        group.Acquire(a, new AcquireLock { Name = "rw", Shared = true, TraceId = "t-1", LockDelayUs = 4 * Group.Second }, request: 20);
+        group.Acquire(a, new AcquireLock { Name = "rw", Shared = true, TraceId = "t-1", LockDelayUs = 4 * StateGroup.Second }, request: 20);
         group.Acquire(a, new AcquireLock { Name = "rw", Shared = true, Reentrant = true }, request: 21);
-        group.Acquire(b, new AcquireLock { Name = "rw", Shared = true, MaxHoldUs = 30 * Group.Second });
-        group.Acquire(a, new AcquireLock { Name = "rw", Upgrade = true, WaitUs = 15 * Group.Second }, request: 22);
-        group.Acquire(c, Group.Permits("s", 2, of: 3), request: 23);
+        group.Acquire(b, new AcquireLock { Name = "rw", Shared = true, MaxHoldUs = 30 * StateGroup.Second });
+        group.Acquire(a, new AcquireLock { Name = "rw", Upgrade = true, WaitUs = 15 * StateGroup.Second }, request: 22);
+        group.Acquire(c, StateGroup.Permits("s", 2, of: 3), request: 23);
         group.Acquire(c, new AcquireLock
         {
             Name = "rw",
-            WaitUs = Group.Unbounded,
+            WaitUs = StateGroup.Unbounded,
             Concurrent = true,
             Also = { new AlsoAcquire { Kind = HoldingKind.Semaphore, Name = "s", Permits = 2, Limit = 3 } },
         });
         group.Acquire(b, new AcquireLock { Kind = HoldingKind.Election, Name = "e", Value = "host-b" });
-        group.Acquire(c, new AcquireLock { Kind = HoldingKind.Election, Name = "e", Value = "host-c", WaitUs = Group.Unbounded });
+        group.Acquire(c, new AcquireLock { Kind = HoldingKind.Election, Name = "e", Value = "host-c", WaitUs = StateGroup.Unbounded });
         group.Acquire(a, new AcquireLock { Name = "p", Also = { new AlsoAcquire { Name = "q", Shared = true } } }, request: 24);
-        group.Apply(new Command { AcquireLease = new AcquireLease { Name = "l", Owner = "job", TtlUs = 9 * Group.Second } });
+        group.Apply(new Command { AcquireLease = new AcquireLease { Name = "l", Owner = "job", TtlUs = 9 * StateGroup.Second } });
         group.Apply(new Command
         {
             AcquireLease = new AcquireLease
             {
                 Name = "m",
                 Owner = "job",
-                TtlUs = 9 * Group.Second,
+                TtlUs = 9 * StateGroup.Second,
                 Nonce = ByteString.CopyFrom(new byte[16]),
             },
         });
-        long dying = group.Create(ttl: Group.Second);
-        group.Acquire(dying, new AcquireLock { Name = "d", LockDelayUs = 8 * Group.Second });
-        group.Advance(group.State.LogTimeUs + Group.Second);
+        long dying = group.Create(ttl: StateGroup.Second);
+        group.Acquire(dying, new AcquireLock { Name = "d", LockDelayUs = 8 * StateGroup.Second });
+        group.Advance(group.State.LogTimeUs + StateGroup.Second);
         group.Apply(new Command { RequestRelease = new RequestRelease { Name = "p", Reason = "please" } });
-        group.Acquire(a, new AcquireLock { Name = "g", AtLeastUs = 40 * Group.Second, Value = CommandRules.HeldAtLeastValue });
+        group.Acquire(a, new AcquireLock { Name = "g", AtLeastUs = 40 * StateGroup.Second, Value = CommandRules.HeldAtLeastValue });
         group.Acquire(b, new AcquireLock { Name = "f", Label = "stuck job" });
         group.Apply(new Command { ForceRelease = new ForceRelease { Name = "f", Reason = "stuck" }, Caller = "ops" });
     }
@@ -271,27 +271,27 @@ public sealed class SnapshotTests
     /// Creates three jobs. The first is running and has an earlier run, the second is waiting for a retry, and the
     /// third has just lost the last application instance that registered it.
     /// </summary>
-    private static void RunJobs(Group group)
+    private static void RunJobs(StateGroup group)
     {
         var jobs = new JobGroup(group);
-        long a = jobs.Follow("A", ttl: 30 * Group.Second),
-            b = jobs.Follow("B", ttl: 30 * Group.Second), dying = jobs.Follow("A", ttl: Group.Second, job: "left");
+        long a = jobs.Follow("A", ttl: 30 * StateGroup.Second),
+            b = jobs.Follow("B", ttl: 30 * StateGroup.Second), dying = jobs.Follow("A", ttl: StateGroup.Second, job: "left");
         jobs.Put(a, "A", job: "tried");
         jobs.Run(b, 2_000_000);
         jobs.End(b, RunOutcome.Succeeded);
         jobs.Run(b, 2_000_001, again: true);
         jobs.Start(a, 2_000_000, job: "tried");
-        jobs.End(a, RunOutcome.Failed, retryAfter: 20 * Group.Second, message: "why", job: "tried");
+        jobs.End(a, RunOutcome.Failed, retryAfter: 20 * StateGroup.Second, message: "why", job: "tried");
         jobs.Change(JobChange.Pause, "tried");
-        group.Advance(group.State.LogTimeUs + Group.Second);
+        group.Advance(group.State.LogTimeUs + StateGroup.Second);
         Assert.False(group.State.HasSession(dying));
     }
 
-    private static Group? TryRead(byte[] bytes)
+    private static StateGroup? TryRead(byte[] bytes)
     {
         try
         {
-            return new Group(CoordinationState.ReadSnapshot(bytes));
+            return new StateGroup(CoordinationState.ReadSnapshot(bytes));
         }
         catch (InvalidDataException)
         {

@@ -20,7 +20,7 @@ public sealed class StatePropertyTests
         KeysPerSession = 2,
         KeysPerRevision = 2,
         HistoryRevisions = 20,
-        HistoryAgeUs = 2 * Group.Second,
+        HistoryAgeUs = 2 * StateGroup.Second,
         HistoryBytes = 60,
         LeasesMax = 2,
         ReentriesPerHolding = 2,
@@ -69,11 +69,11 @@ public sealed class StatePropertyTests
     private static IReadOnlyDictionary<string, int> Run(int seed)
     {
         var random = new Random(seed);
-        var group = new Group(seed % 2 == 0 ? TightLimits : StateSettings.Default);
-        var model = new NaiveModel(group.State.Settings);
-        var source = new CommandSource(random);
+        var group = new StateGroup(seed % 2 == 0 ? TightLimits : StateSettings.Default);
+        var model = new ReferenceModel(group.State.Settings);
+        var source = new CommandGenerator(random);
         var observer = new GuaranteeObserver();
-        Group copy = group.Copy();
+        StateGroup copy = group.Copy();
         for (int step = 0; step < Steps; step++)
         {
             Command command = source.Next(group.State.LogTimeUs, group.State.Revision);
@@ -103,22 +103,22 @@ public sealed class StatePropertyTests
                 Assert.Equal((claims[true].Count(), claims[false].Count()), (counted.HoldingCount, counted.WaitingCount));
             }
             Assert.Equal(group.Snapshot(), copy.Snapshot());
-            ConfigReadings.Check(copy, model.Config, random);
+            ConfigRevisionChecker.Check(copy, model.Config, random);
             copy = group.Copy();
         }
         Assert.Equal(group.Snapshot(), copy.Snapshot());
         return observer.Seen;
     }
 
-    private static void CheckAgainstModel(Group group, Answer expected, ApplyResult result, NaiveModel model)
+    private static void CheckAgainstModel(StateGroup group, ComparedResult expected, ApplyResult result, ReferenceModel model)
     {
-        Assert.Equal(expected, Answer.Of(result.Result));
+        Assert.Equal(expected, ComparedResult.Of(result.Result));
         Assert.Equal(result.Result.Outcome == Outcome.Queued, result.WaitIndex != 0);
         // Sort before comparing. When one log entry ends several waits, their order is unspecified and only has to be
         // the same on all replicas.
         Assert.Equal(
             model.WaitsEnded.OrderBy(e => e.Entry),
-            group.Effects.WaitsEnded.Select(e => (e.EntryIndex, Answer.Of(e.Result))).OrderBy(e => e.EntryIndex));
+            group.Effects.WaitsEnded.Select(e => (e.EntryIndex, ComparedResult.Of(e.Result))).OrderBy(e => e.EntryIndex));
         Assert.Equal(model.SessionsEnded, group.Effects.SessionsEnded.Select(e => e.SessionId));
         Assert.Equal(
             (model.Config.Revision, model.Config.Compacted),

@@ -5,7 +5,7 @@ namespace Coordinator.Tests.State;
 /// <summary>Tests the size estimate that the leader maintains for a group without writing a snapshot.</summary>
 public sealed class StateSizeEstimatorTests
 {
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
 
     [Fact]
     public void The_estimated_state_size_is_close_to_the_snapshot_size_and_drops_to_zero_when_all_sessions_end()
@@ -18,14 +18,14 @@ public sealed class StateSizeEstimatorTests
             long session = _group.Create(metadata: $"{i}{name}");
             sessions.Add(session);
             for (int request = 1; request <= 20; request++)
-                _group.Acquire(session, $"{name}{request % 15}", wait: Group.Unbounded, request: request);
+                _group.Acquire(session, $"{name}{request % 15}", wait: StateGroup.Unbounded, request: request);
             _group.Acquire(session, new AcquireLock { Kind = HoldingKind.Election, Name = $"{name}{i}" });
             _group.Apply(new Command
             {
                 SessionId = session,
                 Proclaim = new Proclaim { Name = $"{name}{i}", Value = new string('v', 500) },
             });
-            _group.Apply(new Command { AcquireLease = new AcquireLease { Name = $"{name}{i}", TtlUs = 10 * Group.Second, Owner = name } });
+            _group.Apply(new Command { AcquireLease = new AcquireLease { Name = $"{name}{i}", TtlUs = 10 * StateGroup.Second, Owner = name } });
         }
 
         int taken = _group.Snapshot().Length - empty;
@@ -34,7 +34,7 @@ public sealed class StateSizeEstimatorTests
 
         foreach (long session in sessions)
             _group.End(session);
-        _group.Advance(20 * Group.Second);
+        _group.Advance(20 * StateGroup.Second);
         Assert.Equal(0, _group.State.Bytes);
     }
 

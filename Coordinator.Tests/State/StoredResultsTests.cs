@@ -17,10 +17,10 @@ public sealed class StoredResultsTests
     [LinuxOnly]
     public void Computing_the_state_hash_and_starting_a_snapshot_do_not_iterate_over_stored_request_results()
     {
-        Group few = WithResults(1), many = WithResults(500);
+        StateGroup few = WithResults(1), many = WithResults(500);
         Assert.InRange(many.State.Freeze().BeginningBytes, 1, few.State.Freeze().BeginningBytes + 1);
 
-        TimeSpan ofFew = ThreadTime.Of(() => Compare(few)), ofMany = ThreadTime.Of(() => Compare(many));
+        TimeSpan ofFew = ThreadCpuTime.Of(() => Compare(few)), ofMany = ThreadCpuTime.Of(() => Compare(many));
         Assert.True(ofMany < 10 * ofFew, $"{ofMany.TotalMilliseconds} ms with many results, {ofFew.TotalMilliseconds} ms with few");
     }
 
@@ -32,8 +32,8 @@ public sealed class StoredResultsTests
     public void Changes_after_a_snapshot_has_started_are_not_included_in_it(int seed)
     {
         var random = new Random(seed);
-        var source = new CommandSource(random);
-        var group = new Group();
+        var source = new CommandGenerator(random);
+        var group = new StateGroup();
         var begun = new Queue<(FrozenState Frozen, byte[] Then)>();
         for (int step = 0; step < 2_000; step++)
         {
@@ -46,7 +46,7 @@ public sealed class StoredResultsTests
         }
     }
 
-    private static void Compare(Group group)
+    private static void Compare(StateGroup group)
     {
         for (int i = 0; i < 20; i++)
             group.State.ContentsHash();
@@ -59,9 +59,9 @@ public sealed class StoredResultsTests
         return output.WrittenSpan.ToArray();
     }
 
-    private static Group WithResults(int each)
+    private static StateGroup WithResults(int each)
     {
-        var group = new Group();
+        var group = new StateGroup();
         for (int i = 0; i < Sessions; i++)
         {
             long session = group.Create();

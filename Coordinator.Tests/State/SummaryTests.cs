@@ -8,23 +8,24 @@ namespace Coordinator.Tests.State;
 public sealed class SummaryTests
 {
     private const long Noon = 1_800_000_000_000;
-    private const long Hour = 3600 * Group.Second;
+    private const long Hour = 3600 * StateGroup.Second;
 
-    private readonly Group _group = new(StateSettings.Default with { HoldingsPerSession = 100_000 });
+    private readonly StateGroup _group = new(StateSettings.Default with { HoldingsPerSession = 100_000 });
 
     [Fact]
     public void Counts_exclude_partition_locks_and_resources_without_a_holder()
     {
-        long holder = _group.Create(Hour), waiter = _group.Create(Hour), crashed = _group.Create(Group.Second);
+        long holder = _group.Create(Hour), waiter = _group.Create(Hour), crashed = _group.Create(StateGroup.Second);
         AcquireLock[] acquires =
         [
-            Group.Exclusive("a/1", Hour), Group.Exclusive(PartitionKeys.LockOf("a/views", "1"), Hour), Group.Exclusive("a/views/~partitions0", Hour),
-            Group.Permits("pool", 1, of: 1, Hour), new() { Kind = HoldingKind.Election, Name = "leader", WaitUs = Hour },
+            StateGroup.Exclusive("a/1", Hour), StateGroup.Exclusive(PartitionKeys.LockOf("a/views", "1"), Hour),
+            StateGroup.Exclusive("a/views/~partitions0", Hour),
+            StateGroup.Permits("pool", 1, of: 1, Hour), new() { Kind = HoldingKind.Election, Name = "leader", WaitUs = Hour },
         ];
         Array.ForEach(acquires, acquire => _group.Acquire(holder, acquire));
         Array.ForEach(acquires, acquire => _group.Acquire(waiter, acquire));
-        _group.Acquire(crashed, new AcquireLock { Name = "delayed", LockDelayUs = 30 * Group.Second });
-        _group.Advance(2 * Group.Second);
+        _group.Acquire(crashed, new AcquireLock { Name = "delayed", LockDelayUs = 30 * StateGroup.Second });
+        _group.Advance(2 * StateGroup.Second);
         Assert.Empty(_group.Info(HoldingKind.Lock, "delayed")!.Holders);
 
         Assert.Equal(new Summary { Locks = 2, Semaphores = 1, Leaders = 1, Waiters = 3, Candidates = 1, HasActivity = true }, Summarize(_group));
@@ -52,7 +53,7 @@ public sealed class SummaryTests
         {
             _group.Acquire(holder, prefix + "lock");
             _group.Acquire(waiter, prefix + "lock", wait: Hour);
-            _group.Acquire(holder, Group.Permits(prefix + "pool", 1, of: 1));
+            _group.Acquire(holder, StateGroup.Permits(prefix + "pool", 1, of: 1));
             jobs.Put(holder, job: prefix + "job");
             _group.Apply(new Command { PutConfig = new PutConfig { Key = "~releases/" + prefix + "record" } });
         }
@@ -123,16 +124,16 @@ public sealed class SummaryTests
         _group.Acquire(holder, campaign);
         _group.Acquire(waiter, campaign);
         _group.Acquire(waiter, "a", wait: Hour);
-        _group.Acquire(impatient, "a", wait: 3 * Group.Second);
+        _group.Acquire(impatient, "a", wait: 3 * StateGroup.Second);
         SetClock(Noon + 12_000);
-        _group.Advance(3 * Group.Second);
-        _group.Advance(12 * Group.Second);
+        _group.Advance(3 * StateGroup.Second);
+        _group.Advance(12 * StateGroup.Second);
         _group.End(holder);
 
         ActivitySample[] expected =
         [
             new() { UnixMs = Noon, Grants = 2 },
-            new() { UnixMs = Noon + 10_000, Grants = 2, Waits = 2, TotalWaitUs = 15 * Group.Second, MaxWaitUs = 12 * Group.Second },
+            new() { UnixMs = Noon + 10_000, Grants = 2, Waits = 2, TotalWaitUs = 15 * StateGroup.Second, MaxWaitUs = 12 * StateGroup.Second },
         ];
         Assert.Equal(expected, Summarize(_group).Activity);
         Assert.Equal(0, Summarize(_group).ActivitySinceUnixMs);
@@ -158,6 +159,6 @@ public sealed class SummaryTests
 
     private void SetClock(long unixMs) => _group.Apply(new Command { AdvanceTime = new AdvanceTime(), UnixMs = unixMs });
 
-    private static Summary Summarize(Group group, long unixMs = Noon) =>
+    private static Summary Summarize(StateGroup group, long unixMs = Noon) =>
         group.State.Query(new Query { GetSummary = new GetSummary { UnixMs = unixMs } }).Summary;
 }

@@ -6,7 +6,7 @@ namespace Coordinator.Tests.State;
 
 public sealed class TransactionTests
 {
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
 
     [Fact]
     public void All_writes_of_a_branch_share_one_revision_and_each_operation_sees_the_earlier_ones()
@@ -72,7 +72,7 @@ public sealed class TransactionTests
 
         CommandResult first = _group.Apply(command).Result;
         _group.Put("c", "later");
-        Group copy = _group.Copy();
+        StateGroup copy = _group.Copy();
         CommandResult repeat = _group.Apply(command).Result;
 
         Assert.Equal("secret", first.Operations[0].Entry.Value.ToStringUtf8());
@@ -82,7 +82,7 @@ public sealed class TransactionTests
         Assert.Equal(3, _group.State.Revision);
 
         command.Transaction.Else[1].Put.Key = "d";
-        Group.IsRejected(_group.Apply(command), ErrorCode.RequestMismatch);
+        StateGroup.IsRejected(_group.Apply(command), ErrorCode.RequestMismatch);
     }
 
     [Fact]
@@ -93,17 +93,17 @@ public sealed class TransactionTests
         _group.Put("b", half);
 
         Assert.Equal(ErrorCode.Ok, Do(new Transaction { Then = { Get("a"), Get("b") } }).Result.Error);
-        Group.IsRejected(Do(new Transaction { Then = { Put("x", "1"), Get("a"), Get("b"), Get("a") } }), ErrorCode.AnswerTooLarge);
+        StateGroup.IsRejected(Do(new Transaction { Then = { Put("x", "1"), Get("a"), Get("b"), Get("a") } }), ErrorCode.AnswerTooLarge);
         Assert.Equal(2, _group.State.Revision);
     }
 
     [Fact]
     public void A_rejected_operation_rolls_back_the_whole_transaction()
     {
-        var group = new Group(new StateSettings { KeysPerRevision = 2 });
+        var group = new StateGroup(new StateSettings { KeysPerRevision = 2 });
         byte[] before = group.SnapshotContents();
 
-        Group.IsRejected(
+        StateGroup.IsRejected(
             group.Apply(new Command { Transaction = new Transaction { Then = { Put("a", "1"), Put("b", "1"), Put("c", "1") } } }),
             ErrorCode.TooManyKeys);
         Assert.Equal(before, group.SnapshotContents());
@@ -122,7 +122,7 @@ public sealed class TransactionTests
         Assert.Equal(3, _group.State.Revision);
 
         var delete = new DeleteConfig { Key = "a", ExpectedModifyRevision = 2 };
-        Group.IsRejected(_group.Apply(new Command { DeleteConfig = delete }), ErrorCode.ConditionFailed);
+        StateGroup.IsRejected(_group.Apply(new Command { DeleteConfig = delete }), ErrorCode.ConditionFailed);
         delete.ExpectedModifyRevision = 3;
         Assert.Equal(Outcome.Done, _group.Apply(new Command { DeleteConfig = delete }).Result.Outcome);
     }

@@ -15,7 +15,7 @@ public sealed class WallClockTimestamperTests
     private const long Night = 1_797_905_580_000;
     private const long Hour = 3_600_000;
 
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
 
     [Fact]
     public void Configuration_writes_and_deletions_record_the_wall_clock_time_of_their_log_entry()
@@ -74,8 +74,8 @@ public sealed class WallClockTimestamperTests
     [Fact]
     public void The_wall_clock_time_is_not_recorded_below_the_TimesOfDay_feature_level()
     {
-        Group late = AtLevel(FeatureLevels.TimesOfDay - 1), early = AtLevel(FeatureLevels.TimesOfDay - 1);
-        foreach ((Group group, long unixMs) in new[] { (late, Night), (early, 0L) })
+        StateGroup late = AtLevel(FeatureLevels.TimesOfDay - 1), early = AtLevel(FeatureLevels.TimesOfDay - 1);
+        foreach ((StateGroup group, long unixMs) in new[] { (late, Night), (early, 0L) })
         {
             long session = group.Create();
             group.Apply(new Command { SessionId = session, AcquireLock = new AcquireLock { Name = "x" }, UnixMs = unixMs });
@@ -138,9 +138,9 @@ public sealed class WallClockTimestamperTests
 
     private void Delete(string key, long unixMs) => _group.Apply(new Command { DeleteConfig = new DeleteConfig { Key = key }, UnixMs = unixMs });
 
-    private static List<(long Revision, long UnixMs)> Changes(Group group) =>
+    private static List<(long Revision, long UnixMs)> Changes(StateGroup group) =>
         [.. Enumerable.Range(0, group.State.Config.History.Count).Select(i => (group.State.Config.History[i].Revision, group.State.Config.History[i].UnixMs))];
 
-    private static Group AtLevel(int level) => new(CoordinationState.Create(
-        StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: level));
+    private static StateGroup AtLevel(int level) => new(CoordinationState.Create(
+        StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: level));
 }

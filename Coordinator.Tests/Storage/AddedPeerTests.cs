@@ -174,7 +174,7 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
     [Fact]
     public async Task The_removal_timeout_grows_with_the_size_of_the_peers_data()
     {
-        PatientTime time = new();
+        LongTimerTimeProvider time = new();
         PeerDatabase database = await OpenBootstrappedAsync(time: time);
         await AddAsync(database);
         for (int chunk = 0; chunk < 16; chunk++)

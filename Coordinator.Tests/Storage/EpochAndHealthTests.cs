@@ -94,7 +94,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     [Fact]
     public async Task Rejected_PostgreSQL_server_is_used_again_soon_after_its_settings_are_fixed()
     {
-        PatientTime time = new();
+        LongTimerTimeProvider time = new();
         PeerDatabase database = await OpenAsync(Options(), time);
         try
         {
@@ -223,7 +223,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     [Fact]
     public async Task Clock_offset_from_the_database_server_is_detected()
     {
-        var time = new Coordinator.Tests.Client.ManualTime();
+        var time = new Coordinator.Tests.Client.OffsetTimeProvider();
         PeerDatabase database = await OpenAsync(Options() with { CheckInterval = Often }, time);
         await UntilAsync(() => Task.FromResult(database.Health.ClockOffset == TimeSpan.Zero), "a clock offset of zero");
 

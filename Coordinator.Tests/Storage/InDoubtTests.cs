@@ -56,7 +56,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     public async Task Write_that_reaches_PostgreSQL_after_the_reactivation_is_rejected()
     {
         PostgresProxy proxy = StartProxy();
-        PatientTime time = new();
+        LongTimerTimeProvider time = new();
         PeerDatabase database = await OpenBootstrappedAsync(Options(proxy.Port), time);
         LoadedPeer peer = await ActivateAsync(database);
         await database.WriteAsync(Write(peer, 1, null, Entry(11)));
@@ -85,7 +85,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     [LinuxOnly]
     public async Task Write_to_a_frozen_backend_times_out_and_is_rejected_when_the_backend_resumes()
     {
-        PatientTime time = new();
+        LongTimerTimeProvider time = new();
         PeerDatabaseOptions options = DirectOptions() with { WriteTimeout = TimeSpan.FromMinutes(1) };
         PeerDatabase database = await OpenBootstrappedAsync(options, time);
         LoadedPeer peer = await ActivateAsync(database);
@@ -116,7 +116,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     [LinuxOnly]
     public async Task Peer_is_unavailable_while_a_frozen_backend_locks_its_row_and_recovers_afterward()
     {
-        PatientTime time = new();
+        LongTimerTimeProvider time = new();
         PeerDatabase database = await OpenBootstrappedAsync(time: time);
         LoadedPeer peer = await ActivateAsync(database);
         PausedWrites paused = await PausedWrites.AtAsync(Admin, WriteStep.AfterRowLock);
@@ -141,7 +141,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     [Fact]
     public async Task Retried_reactivation_recognizes_its_own_earlier_attempt_whose_response_was_lost()
     {
-        PatientTime time = new();
+        LongTimerTimeProvider time = new();
         PeerDatabase database = await OpenBootstrappedAsync(time: time);
         LoadedPeer peer = await ActivateAsync(database);
         await ReactivateWithLostResponseAsync(database, peer, time);
@@ -152,7 +152,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     [Fact]
     public async Task Retried_reactivation_returns_Superseded_if_another_activation_took_over_in_the_meantime()
     {
-        PatientTime time = new();
+        LongTimerTimeProvider time = new();
         PeerDatabase database = await OpenBootstrappedAsync(time: time);
         LoadedPeer peer = await ActivateAsync(database);
         await ReactivateWithLostResponseAsync(database, peer, time);
@@ -257,7 +257,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     /// PostgreSQL aborts a statement when its client has been disconnected for 2 s. On a busy machine, the abort can
     /// happen before the row lock is released. In that case, the method tries again.
     /// </remarks>
-    private async Task ReactivateWithLostResponseAsync(PeerDatabase database, LoadedPeer peer, PatientTime time)
+    private async Task ReactivateWithLostResponseAsync(PeerDatabase database, LoadedPeer peer, LongTimerTimeProvider time)
     {
         const string Waits = """
             SELECT EXISTS (SELECT FROM pg_stat_activity

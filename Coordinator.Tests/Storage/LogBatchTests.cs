@@ -22,7 +22,7 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
     {
         HasBatches = hasBatches;
         PeerDatabase database = await OpenBootstrappedAsync();
-        int seed = RunSize.Find("COORDINATOR_SEED") ?? TestSeeds.FromSet(1, 1).Single();
+        int seed = TestRunSize.Find("COORDINATOR_SEED") ?? TestSeeds.FromSet(1, 1).Single();
         Random random = new(seed);
         WrittenLog[] logs = [new(await ActivateAsync(database, 1)), new(await ActivateAsync(database, 2)), new(await ActivateAsync(database, 3))];
         for (int round = 1; round <= 200; round++)

@@ -43,7 +43,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     [Trait("Category", "Slow")]
     public async Task The_timeout_for_writing_and_loading_a_snapshot_grows_with_its_size()
     {
-        PatientTime time = new();
+        LongTimerTimeProvider time = new();
         PeerDatabase database = await OpenAsync(time: time);
         byte[] data = new byte[48 * 1024 * 1024];
         new Random(3).NextBytes(data);
@@ -63,7 +63,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     public async Task The_timeout_for_loading_a_log_grows_with_its_size()
     {
         const int Entries = 8;
-        PatientTime time = new();
+        LongTimerTimeProvider time = new();
         PeerDatabase database = await OpenAsync(time: time);
         await database.BootstrapAsync(Guid.NewGuid(), 1, [NewPeer(1)], CancellationToken.None);
         LoadedPeer peer = await ActivateAsync(database);

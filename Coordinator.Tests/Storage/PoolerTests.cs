@@ -67,7 +67,7 @@ public sealed class PoolerTests(PostgresServer server) : StorageTest(server)
     public async Task A_write_that_its_backend_receives_after_the_reactivation_is_rejected()
     {
         await using var proxy = new PostgresProxy(Server.SocketPath);
-        PatientTime time = new();
+        LongTimerTimeProvider time = new();
         PeerDatabase database = await OpenBootstrappedAsync(Through(await StartPoolerAsync(settings: OneBackend, proxy: proxy)), time);
         LoadedPeer peer = await ActivateAsync(database);
         await database.WriteAsync(Write(peer, 1, null, Entry(11)));
@@ -97,7 +97,7 @@ public sealed class PoolerTests(PostgresServer server) : StorageTest(server)
     public async Task A_reactivation_waits_for_a_write_whose_backend_outlives_the_socket_and_loads_its_entries()
     {
         await using var proxy = new PostgresProxy(Server.SocketPath);
-        PatientTime time = new();
+        LongTimerTimeProvider time = new();
         PeerDatabase database = await OpenBootstrappedAsync(Through(await StartPoolerAsync(settings: OneBackend, proxy: proxy)), time);
         LoadedPeer peer = await ActivateAsync(database);
         await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first health check, which uses the same backend");

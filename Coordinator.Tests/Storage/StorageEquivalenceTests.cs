@@ -40,33 +40,33 @@ public sealed class StorageEquivalenceTests(PostgresServer server) : StorageTest
 
     private async Task CompareAsync(int first, int scripts)
     {
-        await using SteeredServer steered = new(() => Server.ConnectAsync(Database));
+        await using ScriptServerController steered = new(() => Server.ConnectAsync(Database));
         ScriptClient[] clients = await OpenClientsAsync();
         await steered.PrepareAsync();
         for (int seed = first; seed < first + scripts; seed++)
         {
-            string? difference = await DifferenceAsync(seed, StoragePlants.None, steered, clients);
+            string? difference = await DifferenceAsync(seed, PlantedStorageBugs.None, steered, clients);
             Assert.True(difference is null, $"COORDINATOR_STORAGE_SEED={seed}\n{difference}");
         }
     }
 
     [Theory]
     [Trait("Category", "Long")]
-    [InlineData(nameof(StoragePlants.FenceWithoutRowLock), 1)]
-    [InlineData(nameof(StoragePlants.FenceWithoutWriteSeq), 1)]
-    [InlineData(nameof(StoragePlants.ReactivationOnlyLooks), 1)]
-    [InlineData(nameof(StoragePlants.ReactivationIgnoresRollback), 12)]
-    [InlineData(nameof(StoragePlants.ActivationInserts), 8)]
-    [InlineData(nameof(StoragePlants.ForgetsVote), 1)]
-    [InlineData(nameof(StoragePlants.AcknowledgesEarly), 1)]
-    [InlineData(nameof(StoragePlants.UnknownIsCommitted), 1)]
-    [InlineData(nameof(StoragePlants.KeepsConflictingTail), 42)]
+    [InlineData(nameof(PlantedStorageBugs.FenceWithoutRowLock), 1)]
+    [InlineData(nameof(PlantedStorageBugs.FenceWithoutWriteSeq), 1)]
+    [InlineData(nameof(PlantedStorageBugs.ReactivationOnlyLooks), 1)]
+    [InlineData(nameof(PlantedStorageBugs.ReactivationIgnoresRollback), 12)]
+    [InlineData(nameof(PlantedStorageBugs.ActivationInserts), 8)]
+    [InlineData(nameof(PlantedStorageBugs.ForgetsVote), 1)]
+    [InlineData(nameof(PlantedStorageBugs.AcknowledgesEarly), 1)]
+    [InlineData(nameof(PlantedStorageBugs.UnknownIsCommitted), 1)]
+    [InlineData(nameof(PlantedStorageBugs.KeepsConflictingTail), 42)]
     public async Task A_simulated_database_with_a_planted_bug_differs_from_PostgreSQL(string plant, int first)
     {
-        await using SteeredServer steered = new(() => Server.ConnectAsync(Database));
+        await using ScriptServerController steered = new(() => Server.ConnectAsync(Database));
         ScriptClient[] clients = await OpenClientsAsync();
         await steered.PrepareAsync();
-        StoragePlants plants = StoragePlants.Only(plant);
+        PlantedStorageBugs plants = PlantedStorageBugs.Only(plant);
         string? difference = null;
         for (int seed = first; difference is null && seed < first + MaxPlantScripts; seed++)
             difference = await DifferenceAsync(seed, plants, steered, clients);
@@ -95,14 +95,14 @@ public sealed class StorageEquivalenceTests(PostgresServer server) : StorageTest
     }
 
     private async Task<string?> DifferenceAsync(
-        int seed, StoragePlants plants, SteeredServer steered, IReadOnlyList<ScriptClient> clients)
+        int seed, PlantedStorageBugs plants, ScriptServerController steered, IReadOnlyList<ScriptClient> clients)
     {
         PeerKey[] peers = [.. Enumerable.Range(1, 3).Select(id => new PeerKey(seed, new PeerId(id)))];
         var model = new ModelStorage((ulong)seed, plants, peers, Blank);
         await using var real = new PostgresStorage(Server, Database, steered, clients, peers);
         await real.BeginAsync(Blank);
         return await StorageScript.DifferenceAsync(
-            new ScriptWriter(new Prng((ulong)seed), peers), model, real, step => _ran.Add(step.GetType()));
+            new ScriptGenerator(new Prng((ulong)seed), peers), model, real, step => _ran.Add(step.GetType()));
     }
 
     private static int? Number(string variable) =>

@@ -163,7 +163,7 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
         };
 
     /// <summary>Forces the operation's timeouts to expire and returns its result.</summary>
-    private protected static async Task<T> GivenUpAsync<T>(Task<T> waiting, PatientTime time)
+    private protected static async Task<T> GivenUpAsync<T>(Task<T> waiting, LongTimerTimeProvider time)
     {
         await UntilAsync(
             () =>

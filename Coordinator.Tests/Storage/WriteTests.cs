@@ -150,7 +150,7 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
     [Fact]
     public async Task The_write_timeout_grows_with_the_size_of_the_write()
     {
-        PatientTime time = new();
+        LongTimerTimeProvider time = new();
         PeerDatabase database = await OpenBootstrappedAsync(time: time);
         LoadedPeer peer = await ActivateAsync(database);
         time.Asked.Clear();

@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Testing;
 /// <summary>
 /// Verifies that the test kit's cluster and a real silo on PostgreSQL return the same results for the same calls.
 /// </summary>
-public sealed class SameAsSiloTests(ServedGroup served) : IClassFixture<ServedGroup>
+public sealed class SameAsSiloTests(InProcessGroupFixture served) : IClassFixture<InProcessGroupFixture>
 {
     [Fact]
     public async Task Test_cluster_returns_the_same_results_as_a_real_silo()

@@ -14,8 +14,8 @@ namespace Coordinator.Tests.Upgrade;
 /// reads commands from standard input and stops when the input ends. Any error or lost lock ends the process.
 /// </summary>
 /// <remarks>
-/// <see cref="EarlierProgram"/> also compiles this file against the previous release. The file must therefore use only
-/// the public API of that release, and no other file of the tests.
+/// <see cref="EarlierVersionBuild"/> also compiles this file against the previous release. The file must therefore use
+/// only the public API of that release, and no other file of the tests.
 /// </remarks>
 internal sealed class LoadProgram(CoordinatorClient client, string id, bool polls)
 {

@@ -12,7 +12,7 @@ namespace Coordinator.Tests.Upgrade;
 /// rolls them back, and upgrades them again. It then confirms the upgrade and restarts one process at the new feature
 /// level.
 /// </summary>
-[Collection(SiloProcessesOfTwoReleases.Name)]
+[Collection(MixedVersionCollection.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class PreviousReleaseTests(ITestOutputHelper output)
@@ -23,7 +23,7 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     [Trait("Category", "Extended")]
     public async Task Cluster_servers_upgrade_and_roll_back_under_load_from_old_and_new_clients()
     {
-        RunningCluster cluster = new() { ProgramFolder = await EarlierProgram.PreviousRelease.FolderAsync() };
+        RunningCluster cluster = new() { ProgramFolder = await EarlierVersionBuild.PreviousRelease.FolderAsync() };
         try
         {
             await cluster.InitializeAsync();
@@ -45,7 +45,7 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     [UpgradeFact]
     public async Task Orleans_servers_upgrade_and_roll_back_under_load_from_old_and_new_clients()
     {
-        OrleansCluster cluster = new() { ProgramFolder = await EarlierProgram.PreviousRelease.FolderAsync() };
+        OrleansCluster cluster = new() { ProgramFolder = await EarlierVersionBuild.PreviousRelease.FolderAsync() };
         try
         {
             await cluster.InitializeAsync();
@@ -74,7 +74,7 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     [UpgradeFact]
     public async Task Orleans_servers_with_a_database_per_peer_move_their_membership_only_after_the_confirmation()
     {
-        RunningCluster cluster = new() { IsOrleans = true, ProgramFolder = await EarlierProgram.PreviousRelease.FolderAsync() };
+        RunningCluster cluster = new() { IsOrleans = true, ProgramFolder = await EarlierVersionBuild.PreviousRelease.FolderAsync() };
         bool hasMoved = false;
         try
         {
@@ -111,8 +111,8 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     /// </param>
     private async Task ReplaceServersAsync(string client, string[] urls, Func<int, string, Task> replace)
     {
-        string previous = await EarlierProgram.PreviousRelease.FolderAsync();
-        using MixedLoad load = new(await EarlierProgram.PreviousRelease.LoadProgramAsync());
+        string previous = await EarlierVersionBuild.PreviousRelease.FolderAsync();
+        using MixedLoad load = new(await EarlierVersionBuild.PreviousRelease.LoadProgramAsync());
         // The first client wins the leader election. One old and one new client remain waiting candidates until the
         // upgrade has been confirmed.
         LoadProcess leader = load.Start(isPrevious: true, [client, .. urls]);
@@ -138,8 +138,8 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     private async Task ReplaceInstancesAsync(InstanceConnections connections)
     {
         const int Instances = 2;
-        string previous = await EarlierProgram.PreviousRelease.LoadProgramAsync();
-        using SiloHome home = new();
+        string previous = await EarlierVersionBuild.PreviousRelease.LoadProgramAsync();
+        using TestSiloFolder home = new();
         PostgresServer server = new();
         await server.InitializeAsync();
         try

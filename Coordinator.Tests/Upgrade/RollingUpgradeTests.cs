@@ -12,7 +12,7 @@ namespace Coordinator.Tests.Upgrade;
 /// Runs silos of the first release and of this build in one cluster, and upgrades and rolls them back one at a time
 /// under load. COORDINATOR_UPGRADES sets the number of rounds.
 /// </summary>
-[Collection(SiloProcessesOfTwoReleases.Name)]
+[Collection(MixedVersionCollection.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Extended")]
 [Trait("Category", "Processes")]
@@ -23,7 +23,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
     [UpgradeFact]
     public async Task Rolling_upgrade_and_rollback_of_cluster_silos_loses_nothing()
     {
-        string earlier = await EarlierProgram.FirstRelease.FolderAsync();
+        string earlier = await EarlierVersionBuild.FirstRelease.FolderAsync();
         RunningCluster cluster = new() { ProgramFolder = earlier };
         try
         {
@@ -46,7 +46,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
     [UpgradeFact]
     public async Task Rolling_upgrade_and_rollback_of_Orleans_silos_loses_nothing()
     {
-        string earlier = await EarlierProgram.FirstRelease.FolderAsync();
+        string earlier = await EarlierVersionBuild.FirstRelease.FolderAsync();
         OrleansCluster cluster = new() { ProgramFolder = earlier };
         try
         {
@@ -60,7 +60,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
             },
             // Roll back only one silo by default, because Orleans silos restart slowly. The corresponding test of the
             // cluster host already covers rolling back all silos.
-            back: RunSize.Of("COORDINATOR_UPGRADES", 1) == 1 ? 1 : cluster.Urls.Length);
+            back: TestRunSize.Of("COORDINATOR_UPGRADES", 1) == 1 ? 1 : cluster.Urls.Length);
         }
         finally
         {
@@ -88,7 +88,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         await using LockHandle held = await holder.Locks.AcquireAsync(Kept);
 
         string present = SiloProcess.ProgramFolder;
-        for (int round = 0; round < RunSize.Of("COORDINATOR_UPGRADES", 1); round++)
+        for (int round = 0; round < TestRunSize.Of("COORDINATOR_UPGRADES", 1); round++)
         {
             await ReplaceAsync(present, urls.Length);
             load.NextRound();

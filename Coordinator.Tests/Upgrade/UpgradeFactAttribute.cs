@@ -6,5 +6,5 @@ namespace Coordinator.Tests.Upgrade;
 [AttributeUsage(AttributeTargets.Method)]
 public sealed class UpgradeFactAttribute : FactAttribute
 {
-    public UpgradeFactAttribute() => Skip = EarlierProgram.FirstRelease.SkipReason ?? EarlierProgram.PreviousRelease.SkipReason;
+    public UpgradeFactAttribute() => Skip = EarlierVersionBuild.FirstRelease.SkipReason ?? EarlierVersionBuild.PreviousRelease.SkipReason;
 }

@@ -21,7 +21,7 @@ internal static class FailoverBenchmark
     {
         if (NumberOption.Rounds.Parse("failover", args) is not { } rounds)
             return 2;
-        if (!OperatingSystem.IsLinux() || !Machine.HasEtcd)
+        if (!OperatingSystem.IsLinux() || !MachineDescription.HasEtcd)
         {
             Console.Error.WriteLine($"failover requires Linux and {EtcdCluster.Program} on the PATH (Debian and Ubuntu: apt-get install etcd-server).");
             return 2;
@@ -31,7 +31,7 @@ internal static class FailoverBenchmark
 
     private static async Task RunAsync(int rounds, CancellationToken stopped)
     {
-        Console.WriteLine(Machine.Description);
+        Console.WriteLine(MachineDescription.Description);
         Console.WriteLine($"{"",-10} {"the leader is",-14} {"p50 ms",8} {"max ms",8}   without an acknowledged write, {rounds} times each");
         byte[] value = new byte[100];
         foreach (string host in (string[])["orleans", "cluster"])
@@ -53,13 +53,13 @@ internal static class FailoverBenchmark
             List<double> longest = [];
             for (int round = 0; round < rounds; round++)
             {
-                await LongestWrite.UntilAsync(Task.Delay(RestTime, stopped), () => put(stopped));
+                await LongestWriteProbe.UntilAsync(Task.Delay(RestTime, stopped), () => put(stopped));
                 int leader = await cluster.LeaderAsync(stopped);
-                TimeSpan without = await LongestWrite.UntilAsync(InjectFailureAsync(cluster.PidOf(leader), isKilled), () => put(stopped));
+                TimeSpan without = await LongestWriteProbe.UntilAsync(InjectFailureAsync(cluster.PidOf(leader), isKilled), () => put(stopped));
                 longest.Add(without.TotalMilliseconds);
                 await cluster.RestartAsync(leader);
             }
-            Console.WriteLine($"{name,-10} {(isKilled ? "killed" : "silent"),-14} {Figures.Median(longest),8:F0} {longest.Max(),8:F0}");
+            Console.WriteLine($"{name,-10} {(isKilled ? "killed" : "silent"),-14} {BenchmarkResults.Median(longest),8:F0} {longest.Max(),8:F0}");
         }
     }
 

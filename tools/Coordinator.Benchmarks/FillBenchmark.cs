@@ -27,7 +27,7 @@ internal static class FillBenchmark
     {
         if (NumberOption.Keys.Parse("fill", args) is not { } keys)
             return 2;
-        Console.WriteLine(Machine.Description);
+        Console.WriteLine(MachineDescription.Description);
         Console.WriteLine(
             $"{"silos",5} {"keys",9} {"locks",8} {"sessions",9} {"fill s",9} {"longest write ms",17} {"silo MiB",9} "
             + $"{"PostgreSQL MiB",15} {"stop s",10} {"restart s",9} {"CPU s",12} {"silo MiB",9}");
@@ -48,8 +48,8 @@ internal static class FillBenchmark
             TimeSpan longest = await FillAsync(silos[0].Address, keys, locks);
             double filled = Stopwatch.GetElapsedTime(startedAt).TotalSeconds;
             double memory = MemoryOf(silos);
-            int[][] servers = [.. silos.SelectMany(silo => PostgresServer.FindAll(silo.DataFolder)).Select(server => ProcessTimes.Tree(server.Pid))];
-            double memoryOfServers = servers.Average(ProcessTimes.TreeBytes) / Mebibyte;
+            int[][] servers = [.. silos.SelectMany(silo => PostgresServer.FindAll(silo.DataFolder)).Select(server => ProcessUsageReader.Tree(server.Pid))];
+            double memoryOfServers = servers.Average(ProcessUsageReader.TreeBytes) / Mebibyte;
 
             startedAt = Stopwatch.GetTimestamp();
             await silos[^1].StopAsync();
@@ -58,7 +58,7 @@ internal static class FillBenchmark
             await silos[^1].RestartAsync();
             await WholeAsync(silos);
             double serves = Stopwatch.GetElapsedTime(startedAt).TotalSeconds;
-            double processor = ProcessTimes.Of([silos[^1].Pid]).TotalSeconds;
+            double processor = ProcessUsageReader.Of([silos[^1].Pid]).TotalSeconds;
             await RequireAsync(silos[^1].Address, keys, locks);
             Console.WriteLine(
                 $"{silos.Length,5} {keys,9} {locks,8} {locks / LocksPerSession,9} {filled,9:F1} {longest.TotalMilliseconds,17:F0} {memory,9:F0} "
@@ -71,7 +71,7 @@ internal static class FillBenchmark
     }
 
     /// <summary>Returns the average resident memory per silo in MiB.</summary>
-    private static double MemoryOf(SiloUnderTest[] silos) => silos.Average(silo => ProcessTimes.ResidentBytes(silo.Pid)) / Mebibyte;
+    private static double MemoryOf(SiloUnderTest[] silos) => silos.Average(silo => ProcessUsageReader.ResidentBytes(silo.Pid)) / Mebibyte;
 
     /// <summary>
     /// Waits until all silos are ready and all peers have caught up. Readiness alone is not enough, because a silo can
@@ -100,7 +100,7 @@ internal static class FillBenchmark
         byte[] value = new byte[ValueBytes];
         await using CoordinatorClient client = new(address), watched = new(address);
         await using WireConnection connection = await WireConnection.OpenAsync(address, CancellationToken.None);
-        return await LongestWrite.UntilAsync(
+        return await LongestWriteProbe.UntilAsync(
             FillAsync(client, connection, keys, locks, value),
             () => watched.Configuration.PutAsync("bench/probe", value), ProbeInterval);
     }

@@ -61,14 +61,15 @@ internal static class IdleBenchmark
             double spread = Stopwatch.GetElapsedTime(startedAt).TotalSeconds;
             await Task.Delay(SettleTime);
 
-            int[][] servers = [.. silos.SelectMany(silo => PostgresServer.FindAll(silo.DataFolder)).Select(server => ProcessTimes.Tree(server.Pid))];
+            int[][] servers = [.. silos.SelectMany(silo => PostgresServer.FindAll(silo.DataFolder)).Select(server => ProcessUsageReader.Tree(server.Pid))];
             long from = Stopwatch.GetTimestamp();
-            TimeSpan silosBefore = ProcessTimes.Of(silos.Select(silo => silo.Pid)), serversBefore = ProcessTimes.Of(servers.SelectMany(pids => pids));
+            TimeSpan silosBefore = ProcessUsageReader.Of(silos.Select(silo => silo.Pid)), serversBefore =
+                ProcessUsageReader.Of(servers.SelectMany(pids => pids));
             await Task.Delay(duration);
             TimeSpan passed = Stopwatch.GetElapsedTime(from);
-            TimeSpan ofSilos = ProcessTimes.Of(silos.Select(silo => silo.Pid)) - silosBefore;
-            TimeSpan ofServers = ProcessTimes.Of(servers.SelectMany(pids => pids)) - serversBefore;
-            double mebibytes = silos.Average(silo => ProcessTimes.ResidentBytes(silo.Pid)) / (1 << 20);
+            TimeSpan ofSilos = ProcessUsageReader.Of(silos.Select(silo => silo.Pid)) - silosBefore;
+            TimeSpan ofServers = ProcessUsageReader.Of(servers.SelectMany(pids => pids)) - serversBefore;
+            double mebibytes = silos.Average(silo => ProcessUsageReader.ResidentBytes(silo.Pid)) / (1 << 20);
             Console.WriteLine(
                 $"{groups,8} {start,9:F1} {spread,9:F1} {100 * (ofSilos / passed),19:F2} {100 * (ofServers / passed),23:F2} {mebibytes,12:F0}");
             return mebibytes;

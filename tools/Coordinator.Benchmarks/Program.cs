@@ -6,7 +6,7 @@ using Coordinator.Benchmarks.Log;
 using Coordinator.Benchmarks.Matrix;
 using Coordinator.Benchmarks.Micro;
 using Coordinator.Benchmarks.Partitions;
-using Coordinator.Benchmarks.Rights;
+using Coordinator.Benchmarks.Security;
 using Coordinator.Benchmarks.Soak;
 using Coordinator.Benchmarks.Takeover;
 
@@ -14,7 +14,7 @@ return args switch
 {
     ["compare", .. string[] rest] => await CompareCommand.RunAsync(rest),
     ["smoke", .. string[] rest] => await SmokeBenchmark.RunAsync(rest),
-    ["stages", .. string[] rest] => await StagesBenchmark.RunAsync(rest),
+    ["stages", .. string[] rest] => await WriteStagesBenchmark.RunAsync(rest),
     ["raft", .. string[] rest] => RaftBenchmark.Run(rest),
     ["links", .. string[] rest] => await LinkBenchmark.RunAsync(rest),
     ["idle", .. string[] rest] => await IdleBenchmark.RunAsync(rest),
@@ -26,7 +26,7 @@ return args switch
     [MatrixRun.Command, .. string[] rest] => await MatrixRun.RunAsync(rest),
     [MatrixApplication.Command, .. string[] rest] => await MatrixApplication.RunAsync(rest),
     [RequestBurst.Command, .. string[] rest] => await RequestBurst.RunAsync(rest),
-    ["rights", .. string[] rest] => await RightsBenchmark.RunAsync(rest),
+    ["rights", .. string[] rest] => await SecurityBenchmark.RunAsync(rest),
     ["fairness", .. string[] rest] => await FairnessBenchmark.RunAsync(rest),
     ["locks", .. string[] rest] => await LocksBenchmark.RunAsync(rest),
     [LockApplication.Command, .. string[] rest] => await LockApplication.RunAsync(rest),
@@ -39,7 +39,7 @@ return args switch
     ["instances", .. string[] rest] => await InstancesBenchmark.RunAsync(rest),
     ["soak", .. string[] rest] => await SoakBenchmark.RunAsync(rest),
     [SoakApplication.Command, .. string[] rest] => await SoakApplication.RunAsync(rest),
-    ["micro"] => MicroCommand.Run(),
+    ["micro"] => MicrobenchmarkCommand.Run(),
     _ => Usage(),
 };
 

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Net.Http.Headers;
 using System.Text.Json;
-using Coordinator.Benchmarks.Rights;
+using Coordinator.Benchmarks.Security;
 using Coordinator.Client;
 
 namespace Coordinator.Benchmarks;

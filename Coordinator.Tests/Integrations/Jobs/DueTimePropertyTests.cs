@@ -2,17 +2,17 @@ using Coordinator.Contracts;
 using Coordinator.Hosting;
 using Coordinator.Hosting.Planning;
 using Coordinator.Tests.State;
-using Reason = Coordinator.Tests.Integrations.Jobs.DueTimeLedger.Reason;
+using Reason = Coordinator.Tests.Integrations.Jobs.DueTimeModel.Reason;
 
 namespace Coordinator.Tests.Integrations.Jobs;
 
 /// <summary>
 /// Checks that every due time of a job is started once or accounted for. The production job table, job state and plan
-/// run through random schedule changes, outages, failovers, pauses and reruns, and <see cref="DueTimeLedger"/> judges.
+/// run through random schedule changes, outages, failovers, pauses and reruns, and <see cref="DueTimeModel"/> judges.
 /// </summary>
 public sealed class DueTimePropertyTests
 {
-    private static readonly int Cases = RunSize.Of("COORDINATOR_JOB_CASES", 60);
+    private static readonly int Cases = TestRunSize.Of("COORDINATOR_JOB_CASES", 60);
 
     [Fact]
     public void Every_due_time_is_started_once_or_accounted_for()
@@ -48,7 +48,7 @@ public sealed class DueTimePropertyTests
 
         private readonly Random _random;
         private readonly ScheduledJobOptions _options;
-        private readonly DueTimeLedger _ledger;
+        private readonly DueTimeModel _ledger;
         private readonly List<long> _dueTimes = [];
         private readonly HashSet<long> _reportedTokens = [];
         private JobGroup _group = new() { NowMs = Midnight + 20_000 };
@@ -70,7 +70,7 @@ public sealed class DueTimePropertyTests
                 OnOverlap = random.Next(2) == 0 ? Overlap.Skip : Overlap.Wait,
                 OnLostRun = (LostRun)random.Next(2),
             };
-            _ledger = new DueTimeLedger(_options);
+            _ledger = new DueTimeModel(_options);
         }
 
         private long Now => _group.NowMs;

@@ -30,8 +30,8 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
     private const string Second = "45 2,12,20 * * *";
     private static readonly TimeSpan RunTime = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan Outage = TimeSpan.FromMinutes(10);
-    private static readonly int Seed = RunSize.Of("COORDINATOR_SEED", 1);
-    private static readonly int Jobs = RunSize.Of("COORDINATOR_JOBS", 4);
+    private static readonly int Seed = TestRunSize.Of("COORDINATOR_SEED", 1);
+    private static readonly int Jobs = TestRunSize.Of("COORDINATOR_JOBS", 4);
 
     private readonly TestCluster _cluster = new(new TestClusterOptions
     {
@@ -63,7 +63,7 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
 
     private async Task RunAsync()
     {
-        int days = RunSize.Of("COORDINATOR_JOB_DAYS", 3);
+        int days = TestRunSize.Of("COORDINATOR_JOB_DAYS", 3);
         long began = Stopwatch.GetTimestamp();
         for (int i = 0; i < Instances; i++)
             await StartAsync(First);

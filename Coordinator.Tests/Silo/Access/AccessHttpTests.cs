@@ -24,7 +24,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
         }
         """;
 
-    private readonly StateGateway _group = new();
+    private readonly StateMachineGateway _group = new();
     private HttpTestSilo _silo = null!;
 
     public async Task InitializeAsync() => _silo = await HttpTestSilo.StartAsync(_group, options =>
@@ -90,7 +90,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     public async Task In_a_new_cluster_without_a_policy_a_token_can_do_everything_except_administer()
     {
         NewPeer bootstrapped = GroupBootstrap.Create(1, _ => GroupBootstrap.LocationsIn("a", 1), StateSettings.Default, DateTimeOffset.UnixEpoch).Peers[0];
-        await using StateGateway group = new(CoordinationState.ReadSnapshot(bootstrapped.SnapshotData).Settings);
+        await using StateMachineGateway group = new(CoordinationState.ReadSnapshot(bootstrapped.SnapshotData).Settings);
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group, options =>
         {
             options.OperatorToken = OperatorToken;
@@ -159,7 +159,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
                     ? new QueryAnswer { AccessTokens = { new AccessTokenInfo { Identity = "shop-api" } } }
                     : new QueryAnswer { Error = ErrorCode.TokenNotFound }),
         };
-        await using HttpTestSilo silo = await HttpTestSilo.StartAsync([group], time: new HurriedTime());
+        await using HttpTestSilo silo = await HttpTestSilo.StartAsync([group], time: new AcceleratedTimeProvider());
         string session = await silo.CreateSessionAsync();
         Task<HttpReply> AcquireAsync() => silo.SendAsync(
             "POST", "/v1/locks/shop/door/acquire", $$"""{"sessionId":"{{session}}","waitSeconds":"unbounded"}""",
@@ -213,7 +213,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     [Fact]
     public async Task A_policy_reaches_all_groups_even_if_one_has_a_later_version()
     {
-        await using StateGateway first = new(), second = new(), third = new();
+        await using StateMachineGateway first = new(), second = new(), third = new();
         second.Log.Apply(new Command
         {
             Identity = new Identity { Operator = true },
@@ -235,7 +235,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     {
         const string policy = """{"enabled": false, "version": 0}""";
         bool isReached = false;
-        await using StateGateway first = new(), second = new();
+        await using StateMachineGateway first = new(), second = new();
         await using HttpMemoryGateway lost = new()
         {
             Executing = (command, abandoned) => isReached
@@ -273,7 +273,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     [Fact]
     public async Task A_change_by_an_anonymous_caller_is_audited_with_its_address()
     {
-        await using StateGateway group = new();
+        await using StateMachineGateway group = new();
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group, options => options.OperatorToken = OperatorToken);
         void ByOperator(HttpRequestMessage request) => request.Headers.TryAddWithoutValidation("Authorization", $"Bearer {OperatorToken}");
         await silo.SendAsync(

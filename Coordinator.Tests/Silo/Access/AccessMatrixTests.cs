@@ -20,7 +20,7 @@ public sealed class AccessMatrixTests : IAsyncLifetime
         }
         """;
 
-    private readonly StateGateway _group = new();
+    private readonly StateMachineGateway _group = new();
     private readonly Dictionary<string, string> _tokens = new() { [AccessMatrix.Operator] = OperatorToken };
     private HttpTestSilo _silo = null!;
 

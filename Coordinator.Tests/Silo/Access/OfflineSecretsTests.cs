@@ -9,7 +9,7 @@ namespace Coordinator.Tests.Silo;
 /// <summary>Tests the secrets of coordctl without an instance, in a database that has no recorded prefixes.</summary>
 public sealed class OfflineSecretsTests
 {
-    private readonly Group _group = new();
+    private readonly StateGroup _group = new();
 
     public OfflineSecretsTests()
     {
@@ -24,7 +24,7 @@ public sealed class OfflineSecretsTests
     [InlineData("app/Currency", false)]
     public async Task A_secret_is_encrypted_with_a_key_and_rejected_without_one(string key, bool isSecret)
     {
-        await using StateGateway gateway = new();
+        await using StateMachineGateway gateway = new();
         SecretValueProtector without = SecretValueProtector.Of(new OfflineSecrets([], CopiesCiphertext: false).OptionsFor(_group.State), [gateway]);
         SecretValueProtector with = SecretValueProtector.Of(new OfflineSecrets([new byte[32]], CopiesCiphertext: false).OptionsFor(_group.State), [gateway]);
 
@@ -37,7 +37,7 @@ public sealed class OfflineSecretsTests
     {
         _group.Delete("app/Password");
         _group.Delete("app/Vault/A");
-        await using StateGateway gateway = new();
+        await using StateMachineGateway gateway = new();
         SecretValueProtector without = SecretValueProtector.Of(new OfflineSecrets([], CopiesCiphertext: false).OptionsFor(_group.State), [gateway]);
 
         Assert.NotNull(without.Check(Put("app/Password", "new"u8)));
@@ -47,12 +47,12 @@ public sealed class OfflineSecretsTests
     [Fact]
     public async Task A_first_secret_needs_the_key_that_a_starting_silo_recorded_once()
     {
-        await using StateGateway gateway = new();
+        await using StateMachineGateway gateway = new();
         PrefixList own = new() { Prefixes = { "vault/" }, KeyId = new SecretKey(new byte[32]).Id };
         Assert.True(await SecretPrefixRecorder.TryRecordAsync(gateway, own, CancellationToken.None));
         long index = gateway.Log.State.AppliedIndex;
         Assert.True(await SecretPrefixRecorder.TryRecordAsync(gateway, own, CancellationToken.None));
-        Group restarted = gateway.Log.Copy();
+        StateGroup restarted = gateway.Log.Copy();
 
         SecretValueProtector without = SecretValueProtector.Of(new OfflineSecrets([], CopiesCiphertext: false).OptionsFor(restarted.State), [gateway]);
 

@@ -17,7 +17,7 @@ public sealed class QuotaHttpTests : IAsyncLifetime
         }
         """;
 
-    private readonly StateGateway _group = new();
+    private readonly StateMachineGateway _group = new();
     private HttpTestSilo _silo = null!;
     private string _token = "";
 

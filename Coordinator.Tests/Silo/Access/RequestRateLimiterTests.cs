@@ -14,7 +14,7 @@ public sealed class RequestRateLimiterTests
     [Fact]
     public async Task A_caller_that_exceeds_its_request_quota_is_rejected_and_other_callers_are_not()
     {
-        await using StateGateway group = new();
+        await using StateMachineGateway group = new();
         using RequestRateLimiter quota = new(PerSecond);
         ValidatingGateway gateway = new([group], new(), NullLogger.Instance, rejections: null, quota);
         Caller greedy = CallerOf("greedy"), modest = CallerOf("modest");
@@ -47,7 +47,7 @@ public sealed class RequestRateLimiterTests
     [Fact]
     public async Task Releasing_a_lock_is_never_rejected_by_the_request_rate_limit()
     {
-        await using StateGateway group = new();
+        await using StateMachineGateway group = new();
         using RequestRateLimiter quota = new(1);
         ValidatingGateway gateway = new([group], new(), NullLogger.Instance, rejections: null, quota);
         Caller caller = CallerOf("greedy");

@@ -17,7 +17,7 @@ public sealed class SecretValueTests
     [Fact]
     public async Task A_secret_is_stored_encrypted_and_read_back_unchanged()
     {
-        await using StateGateway group = new();
+        await using StateMachineGateway group = new();
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [Key]);
         await silo.SendAsync("PUT", "/v1/config/secrets/password", "hunter2");
         await silo.SendAsync("PUT", "/v1/config/plain", "visible");
@@ -35,7 +35,7 @@ public sealed class SecretValueTests
     [Fact]
     public async Task A_silo_with_the_wrong_key_returns_an_error_instead_of_a_wrong_value()
     {
-        await using StateGateway group = new();
+        await using StateMachineGateway group = new();
         await using HttpTestSilo first = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [Key]);
         await first.SendAsync("PUT", "/v1/config/secrets/password", "hunter2");
 
@@ -51,7 +51,7 @@ public sealed class SecretValueTests
     [Fact]
     public async Task A_new_key_is_used_for_encryption_as_soon_as_the_options_contain_it()
     {
-        await using StateGateway group = new();
+        await using StateMachineGateway group = new();
         HttpInterfaceOptions? options = null;
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group, made => (options = made).SecretKeys = [Key]);
         await silo.SendAsync("PUT", "/v1/config/secrets/former", "hunter2");
@@ -68,7 +68,7 @@ public sealed class SecretValueTests
     [Fact]
     public async Task A_silo_without_the_encryption_key_rejects_reads_and_writes_of_secrets()
     {
-        await using StateGateway group = new();
+        await using StateMachineGateway group = new();
         await using HttpTestSilo first = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [Key]);
         await using HttpTestSilo other = await HttpTestSilo.StartAsync(group);
         // While no silo has an encryption key, all values are stored unencrypted.
@@ -95,7 +95,7 @@ public sealed class SecretValueTests
     [Fact]
     public async Task A_secret_that_cannot_be_decrypted_does_not_fail_a_listing_that_hides_secret_values()
     {
-        await using StateGateway group = new();
+        await using StateMachineGateway group = new();
         await using HttpTestSilo first = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [Key]);
         await first.SendAsync("PUT", "/v1/config/secrets/password", "hunter2");
         await using HttpTestSilo other = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [OtherKey]);
@@ -178,6 +178,6 @@ public sealed class SecretValueTests
         }
     }
 
-    private static async Task<ByteString> KeptAsync(StateGateway group, string key) =>
+    private static async Task<ByteString> KeptAsync(StateMachineGateway group, string key) =>
         (await group.QueryAsync(new Query { GetConfig = new GetConfig { Key = key } }, CancellationToken.None)).Entries[0].Value;
 }

@@ -13,7 +13,7 @@ public sealed class BackupFolderTests : IDisposable
     private static readonly SavedState Own = SavedStates.Small();
 
     private readonly string _folder = Directory.CreateTempSubdirectory("backups-").FullName;
-    private readonly StoppedTime _time = new();
+    private readonly FrozenTimeProvider _time = new();
     private readonly BackupFolder _backups;
 
     public BackupFolderTests() => _backups = new BackupFolder(new BackupOptions(_folder, TimeSpan.FromDays(1), 2), Own.ClusterId, _time, NullLogger.Instance);

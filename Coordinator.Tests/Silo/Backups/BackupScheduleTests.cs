@@ -20,7 +20,7 @@ public sealed class BackupScheduleTests : IDisposable
 
     private readonly string _folder = Directory.CreateTempSubdirectory("schedule-").FullName;
     private readonly ConcurrentDictionary<int, int> _events = new();
-    private readonly StoppedTime _time = new();
+    private readonly FrozenTimeProvider _time = new();
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 

@@ -14,7 +14,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     private const string OperatorToken = "crd_operator-of-this-test";
     private const string Markup = "<img src=x onerror=hit=1>\"'&<b>";
 
-    private readonly StateGateway _group = new();
+    private readonly StateMachineGateway _group = new();
     private HttpTestSilo _silo = null!;
 
     public async Task InitializeAsync() => _silo = await HttpTestSilo.StartAsync(_group, options => options.OperatorToken = OperatorToken);

@@ -16,7 +16,7 @@ public sealed class ConsoleHistoryTests(ChromiumFixture chromium) : IClassFixtur
     private const string OperatorToken = "crd_operator-of-this-test";
     private const long HourMs = 3_600_000;
 
-    private readonly StateGateway _group = new();
+    private readonly StateMachineGateway _group = new();
     private readonly DateTimeOffset _now = DateTimeOffset.Now;
     private HttpTestSilo _silo = null!;
 

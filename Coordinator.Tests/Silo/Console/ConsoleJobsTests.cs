@@ -16,9 +16,9 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
     private const string OperatorToken = "crd_operator-of-this-test";
     private const string Billing = "billing/nightly";
 
-    private static readonly long Hour = 3600 * Group.Second;
+    private static readonly long Hour = 3600 * StateGroup.Second;
 
-    private readonly StateGateway _group = new();
+    private readonly StateMachineGateway _group = new();
     private HttpTestSilo _silo = null!;
     private DateTimeOffset _now;
     private JobGroup _jobs = null!;
@@ -191,7 +191,7 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
     private void Run(string job, int hoursAgo, RunOutcome outcome, string message = "")
     {
         Start(job, hoursAgo);
-        long end = _group.Log.State.LogTimeUs + 60 * Group.Second;
+        long end = _group.Log.State.LogTimeUs + 60 * StateGroup.Second;
         Assert.Equal(
             ErrorCode.Ok,
             _jobs.End(_instance, outcome, message: outcome is RunOutcome.Failed ? message : "", job: job, stamp: end).Result.Error);

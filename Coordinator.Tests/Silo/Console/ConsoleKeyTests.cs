@@ -11,7 +11,7 @@ namespace Coordinator.Tests.Silo;
 [Trait("Category", "Processes")]
 public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<ChromiumFixture>, IAsyncLifetime
 {
-    private readonly StateGateway _group = new();
+    private readonly StateMachineGateway _group = new();
     private HttpTestSilo _silo = null!;
 
     public async Task InitializeAsync() => _silo = await HttpTestSilo.StartAsync(_group);

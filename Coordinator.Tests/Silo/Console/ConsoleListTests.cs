@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Silo;
 [Trait("Category", "Processes")]
 public sealed class ConsoleListTests(ChromiumFixture chromium) : IClassFixture<ChromiumFixture>, IAsyncLifetime
 {
-    private readonly StateGateway _group = new();
+    private readonly StateMachineGateway _group = new();
     private HttpTestSilo _silo = null!;
 
     public async Task InitializeAsync() => _silo = await HttpTestSilo.StartAsync(_group);
@@ -68,7 +68,7 @@ public sealed class ConsoleListTests(ChromiumFixture chromium) : IClassFixture<C
     [ChromiumFact]
     public async Task The_jobs_of_all_groups_are_listed_in_a_cluster_with_many_groups()
     {
-        StateGateway[] groups = [.. Enumerable.Range(0, 33).Select(_ => new StateGateway())];
+        StateMachineGateway[] groups = [.. Enumerable.Range(0, 33).Select(_ => new StateMachineGateway())];
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(groups);
         long session = groups[32].Log.Create();
         groups[32].Log.Apply(new Command { SessionId = session, PutJob = new PutJob { Name = "billing/nightly", Schedule = "@daily", AsOfUnixMs = 1 } });

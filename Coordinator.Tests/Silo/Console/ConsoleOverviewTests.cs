@@ -12,7 +12,8 @@ namespace Coordinator.Tests.Silo;
 /// <summary>Tests the overview and the partition pages with a real group and a real application.</summary>
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
-public sealed class ConsoleOverviewTests(ChromiumFixture chromium, ServedGroup group) : IClassFixture<ChromiumFixture>, IClassFixture<ServedGroup>
+public sealed class ConsoleOverviewTests(ChromiumFixture chromium, InProcessGroupFixture group)
+    : IClassFixture<ChromiumFixture>, IClassFixture<InProcessGroupFixture>
 {
     [ChromiumFact]
     public async Task The_overview_reports_a_failed_job_and_leads_to_the_unowned_partitions()
@@ -21,7 +22,7 @@ public sealed class ConsoleOverviewTests(ChromiumFixture chromium, ServedGroup g
         builder.Services.AddCoordinatorClient(options =>
         {
             options.Endpoints.Add(group.Address);
-            (options.ClientName, options.SessionTtl) = ("<i>web</i>", ServedGroup.WaitTimeout);
+            (options.ClientName, options.SessionTtl) = ("<i>web</i>", InProcessGroupFixture.WaitTimeout);
         });
         builder.Services.AddPartitionedService<Idle>("orders/views", options => (options.PartitionCount, options.MaxPartitionsPerInstance) = (60, 58));
         builder.Services.AddScheduledJob<Failing>("billing/export", job => job.Schedule = "* * * * * *");

@@ -10,7 +10,8 @@ namespace Coordinator.Tests.Silo;
 /// </summary>
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
-public sealed class ConsoleRolloutTests(ChromiumFixture chromium, ServedGroup group) : IClassFixture<ChromiumFixture>, IClassFixture<ServedGroup>
+public sealed class ConsoleRolloutTests(ChromiumFixture chromium, InProcessGroupFixture group)
+    : IClassFixture<ChromiumFixture>, IClassFixture<InProcessGroupFixture>
 {
     [ChromiumFact]
     public async Task A_password_is_listed_only_after_a_click_and_the_editor_validates()

@@ -64,7 +64,7 @@ public sealed class CertificateTests : IDisposable
         using SignedCertificate authority = SignedCertificate.Root();
         using SignedCertificate first = authority.Silo(), second = authority.Silo();
         mounted.Renew(("tls.crt", first.Pem), ("tls.key", first.KeyPem));
-        StoppedTime time = new();
+        FrozenTimeProvider time = new();
         ConcurrentDictionary<int, int> events = new();
         using EventLog log = new(events);
         ServerCertificate certificate = new(new CertificateOptions(mounted.PathOf("tls.crt"), mounted.PathOf("tls.key"), null), log, time);

@@ -120,7 +120,7 @@ public sealed class ContainerTests : IDisposable
     public void A_wrong_clock_at_certificate_creation_does_not_break_later_starts()
     {
         CoordinatorOptions options = Start();
-        StoppedTime wrong = new();
+        FrozenTimeProvider wrong = new();
         wrong.Pass(DateTimeOffset.UtcNow.AddDays(3) - wrong.GetUtcNow());
         SelfSignedCertificate.EnsureFor(options, wrong);
         using var authority = X509Certificate2.CreateFromPem(File.ReadAllText(SelfSignedCertificate.AuthorityOf(options.Certificate!)));
@@ -144,7 +144,7 @@ public sealed class ContainerTests : IDisposable
     public void An_expired_CA_is_reported_with_recovery_steps()
     {
         CoordinatorOptions options = Start();
-        StoppedTime wrong = new();
+        FrozenTimeProvider wrong = new();
         wrong.Pass(new DateTimeOffset(2000, 1, 1, 0, 0, 0, TimeSpan.Zero) - wrong.GetUtcNow());
         SelfSignedCertificate.EnsureFor(options, wrong);
 

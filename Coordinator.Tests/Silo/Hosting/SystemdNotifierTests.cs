@@ -18,7 +18,7 @@ public sealed class SystemdNotifierTests
     public async Task A_silo_reports_ready_to_systemd_while_it_waits_for_other_silos()
     {
         Manager systemd = new();
-        Task following = new SystemdNotifier(systemd, NullLogger.Instance, new HurriedTime()).FollowAsync(_starting.Task);
+        Task following = new SystemdNotifier(systemd, NullLogger.Instance, new AcceleratedTimeProvider()).FollowAsync(_starting.Task);
 
         Assert.StartsWith("STATUS=Waiting", await systemd.HearAsync(), StringComparison.Ordinal);
         Assert.Equal(Ready, await systemd.HearAsync());

@@ -13,7 +13,7 @@ public sealed class HttpConfigTests : IAsyncLifetime
     private static readonly JsonSerializerOptions AsSent = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     private readonly Lock _lock = new();
-    private readonly State.Group _state = new();
+    private readonly State.StateGroup _state = new();
     private HttpTestSilo _silo = null!;
 
     public async Task InitializeAsync()

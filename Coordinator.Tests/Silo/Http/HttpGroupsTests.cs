@@ -9,7 +9,7 @@ namespace Coordinator.Tests.Silo;
 public sealed class HttpGroupsTests : IAsyncLifetime
 {
     private const int Groups = 3;
-    private static readonly string[] In = [.. Enumerable.Range(0, Groups).Select(group => GroupNames.In(group, Groups))];
+    private static readonly string[] In = [.. Enumerable.Range(0, Groups).Select(group => NamespacesByGroup.In(group, Groups))];
 
     private HttpTestSilo _silo = null!;
 

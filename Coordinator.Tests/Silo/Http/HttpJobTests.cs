@@ -11,7 +11,7 @@ public sealed class HttpJobTests : IAsyncLifetime
 {
     private const string Job = "/v1/jobs/billing/nightly";
 
-    private readonly StateGateway _group = new() { UnixMs = DateTimeOffset.Parse("2026-12-22T01:00Z", null).ToUnixTimeMilliseconds() };
+    private readonly StateMachineGateway _group = new() { UnixMs = DateTimeOffset.Parse("2026-12-22T01:00Z", null).ToUnixTimeMilliseconds() };
     private HttpTestSilo _silo = null!;
     private string _session = "";
 

@@ -9,7 +9,7 @@ public sealed class HttpKeepAliveTests
     [Fact]
     public async Task Every_keep_alive_on_any_server_lists_only_the_remaining_grants()
     {
-        StateGateway group = new();
+        StateMachineGateway group = new();
         await using HttpTestSilo first = await HttpTestSilo.StartAsync(group);
         await using HttpTestSilo second = await HttpTestSilo.StartAsync(group);
         string session = await first.CreateSessionAsync();

@@ -55,7 +55,7 @@ public sealed class HttpSearchTests : IAsyncLifetime
     [Fact]
     public async Task Sessions_are_found_by_part_of_their_metadata_or_lock_names()
     {
-        await using StateGateway group = new();
+        await using StateMachineGateway group = new();
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group);
         string[] ids = new string[6];
         for (int i = 0; i < ids.Length; i++)

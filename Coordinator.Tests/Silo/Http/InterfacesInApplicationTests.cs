@@ -118,7 +118,7 @@ public sealed class InterfacesInApplicationTests
         if (log is not null)
             builder.Services.AddSingleton(log);
         WebApplication app = builder.Build();
-        IReadOnlyList<GroupGateway> groups = [new StateGateway()];
+        IReadOnlyList<GroupGateway> groups = [new StateMachineGateway()];
         app.UseForwardedHeaders(new ForwardedHeadersOptions { ForwardedHeaders = ForwardedHeaders.XForwardedPrefix });
         app.Use((context, next) =>
         {

@@ -42,7 +42,7 @@ public sealed class AuditedActionTests
     [Fact]
     public async Task A_client_cannot_choose_the_action_or_hide_other_writes_to_rollout_keys()
     {
-        await using StateGateway group = new();
+        await using StateMachineGateway group = new();
         ValidatingGateway gateway = new([group], new(), NullLogger.Instance);
         Command command = new()
         {
@@ -59,7 +59,7 @@ public sealed class AuditedActionTests
     [Fact]
     public async Task A_change_without_a_session_is_recorded_with_its_client()
     {
-        await using StateGateway group = new();
+        await using StateMachineGateway group = new();
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group);
         const string Name = "coordctl jürgen@pc-100%41/7";
         using ServerHttpApi coordctl = new(new CoordinatorClientOptions { Endpoints = [silo.Address.ToString()], ClientName = Name });
@@ -74,5 +74,5 @@ public sealed class AuditedActionTests
             Audit(group).Select(record => (record.Action, record.SessionMetadata)));
     }
 
-    private static AuditRecord[] Audit(StateGateway group) => [.. group.Log.State.Query(new Query { ListAudit = new ListAudit() }).Audit];
+    private static AuditRecord[] Audit(StateMachineGateway group) => [.. group.Log.State.Query(new Query { ListAudit = new ListAudit() }).Audit];
 }

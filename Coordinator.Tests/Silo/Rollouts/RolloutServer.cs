@@ -18,7 +18,7 @@ internal sealed class RolloutServer : IAsyncDisposable
     private readonly List<CoordinatorClient> _clients = [];
     private HttpTestSilo _silo = null!;
 
-    public StateGateway Group { get; } = new() { Instances = new InstanceTable() };
+    public StateMachineGateway Group { get; } = new() { Instances = new InstanceTable() };
 
     public string Address => _silo.Address.ToString().TrimEnd('/');
 

@@ -19,7 +19,7 @@ public sealed class ValidatedSettingsWriteTests
     [InlineData("withheld", ErrorCode.Ok, true)]
     public async Task The_write_is_rejected_or_has_a_warning_unless_the_source_is_unchanged(string change, ErrorCode expected, bool hasWarning)
     {
-        await using StateGateway own = new(), other = new();
+        await using StateMachineGateway own = new(), other = new();
         SettingsVersion source = ValidationRules.VersionOf(Other, ["RANGE"], []);
         if (change == "before")
             other.Log.Put(Other + "Range/Min", "60");
@@ -34,7 +34,7 @@ public sealed class ValidatedSettingsWriteTests
         Assert.Equal((expected, hasWarning), (response.Result.Error, response.ValidationWarning.Contains(Other, StringComparison.Ordinal)));
     }
 
-    private sealed class InterruptedGateway(StateGateway inner, Action meanwhile) : GroupGateway
+    private sealed class InterruptedGateway(StateMachineGateway inner, Action meanwhile) : GroupGateway
     {
         public override Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned)
         {

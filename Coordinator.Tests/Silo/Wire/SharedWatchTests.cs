@@ -11,7 +11,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>Tests many clients that watch the same key, which the silo serves from one shared watch.</summary>
-public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedGroup>
+public sealed class SharedWatchTests(InProcessGroupFixture served) : IClassFixture<InProcessGroupFixture>
 {
     private const int Many = 3 * SharedWatches.MinWatchers;
 
@@ -29,7 +29,7 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
         string key = $"shared/{roomBytes}";
         await using HttpTestSilo silo = await served.ServeAsync(options => options.WatchBytesMax = roomBytes);
         await using CoordinatorClient one = ClientOf(silo), other = ClientOf(silo);
-        using CancellationTokenSource timeout = new(ServedGroup.WaitTimeout);
+        using CancellationTokenSource timeout = new(InProcessGroupFixture.WaitTimeout);
         List<Task> watchers = [];
         for (int version = 1; version <= Writes; version++)
         {
@@ -65,7 +65,7 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
         Assert.Equal(3, audience.Asked.Count);
 
         await audience.Abandoned.CancelAsync();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(following).WaitAsync(ServedGroup.WaitTimeout));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(following).WaitAsync(InProcessGroupFixture.WaitTimeout));
         Assert.All(audience.Asked, asked => Assert.True(asked.Abandoned.IsCancellationRequested));
     }
 
@@ -91,7 +91,7 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
         foreach (WatchPage page in owed.Prepend(ScriptedWatches.Page(8, ScriptedWatches.Put("k", 7))))
             Assert.Single(audience.Asked).Pages.TryWrite(page);
 
-        Assert.All(await Task.WhenAll(following).WaitAsync(ServedGroup.WaitTimeout), left =>
+        Assert.All(await Task.WhenAll(following).WaitAsync(InProcessGroupFixture.WaitTimeout), left =>
         {
             Assert.Equal(8, left.Next.Config.FromRevision);
             Assert.Equal(owed.Select(page => (page.Error, page.NextRevision, page.Continues)),

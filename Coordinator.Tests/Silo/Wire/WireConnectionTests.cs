@@ -129,7 +129,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     [Fact]
     public async Task A_stopping_silo_sends_goodbye_and_completes_pending_requests_before_it_closes_the_connection()
     {
-        PatientTime time = new(ResponseGrace);
+        LongTimerTimeProvider time = new(ResponseGrace);
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync([new HttpMemoryGateway()], time: time);
         TaskCompletionSource<CommandAnswer> gate = new(TaskCreationOptions.RunContinuationsAsynchronously);
         silo.Group.Executing = (_, _) => gate.Task;
@@ -152,7 +152,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     [Fact]
     public async Task A_stopping_silo_responds_to_open_transactions_before_it_sends_goodbye()
     {
-        PatientTime time = new(ResponseGrace);
+        LongTimerTimeProvider time = new(ResponseGrace);
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync([new HttpMemoryGateway()], time: time);
         TaskCompletionSource<CommandAnswer> gate = new(TaskCreationOptions.RunContinuationsAsynchronously);
         silo.Group.Executing = (_, _) => gate.Task;
@@ -257,7 +257,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
         return response.Command.Result.SessionId;
     }
 
-    internal static async Task EndGraceAsync(PatientTime time)
+    internal static async Task EndGraceAsync(LongTimerTimeProvider time)
     {
         await UntilAsync(() => time.Asked.Contains(ResponseGrace));
         time.EndLimits();

@@ -251,7 +251,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     [Fact]
     public async Task A_stopping_silo_sends_goodbye_ends_its_watches_and_accepts_no_new_ones()
     {
-        PatientTime time = new(WireConnectionTests.ResponseGrace);
+        LongTimerTimeProvider time = new(WireConnectionTests.ResponseGrace);
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync([new HttpMemoryGateway()], time: time);
         ScriptedWatches watches = new(silo.Group);
         using WireTestClient client = await silo.ConnectAsync();

@@ -47,9 +47,9 @@ internal sealed partial class ModelStorage
         }
     }
 
-    private List<Pending<WriteOutcome>> BeginCommit(Sending sending) => Begin(sending, SlowCommit, BegunUs);
+    private List<Pending<WriteOutcome>> BeginCommit(ScriptWrites sending) => Begin(sending, SlowCommit, BegunUs);
 
-    private List<Pending<WriteOutcome>> Begin(Sending sending, StorageFaults faults, long thenUs = 0)
+    private List<Pending<WriteOutcome>> Begin(ScriptWrites sending, StorageFaults faults, long thenUs = 0)
     {
         _database.Faults = faults;
         List<Pending<WriteOutcome>> pending =
@@ -66,17 +66,17 @@ internal sealed partial class ModelStorage
         return Settle(pending).And(other);
     }
 
-    private StepResult Kill(Sending sending)
+    private StepResult Kill(ScriptWrites sending)
     {
         List<Pending<WriteOutcome>> pending = BeginCommit(sending);
         _events.RunUntil(_events.NowUs + BegunUs);
         // A zero-length outage aborts the statements in progress.
-        _database.GoDown();
-        _database.ComeUp();
+        _database.Stop();
+        _database.Start();
         return Settle(pending);
     }
 
-    private StepResult Nonsense(Sending sending)
+    private StepResult Nonsense(ScriptWrites sending)
     {
         try
         {

@@ -25,11 +25,11 @@ internal sealed partial class ModelStorage : IScriptedStorage
     private readonly Dictionary<(int Client, PeerKey Key), (long Epoch, List<long> Marks)> _inDoubt = [];
     private long _lateAtUs;
 
-    public ModelStorage(ulong seed, StoragePlants plants, IReadOnlyList<PeerKey> peers, ReadOnlyMemory<byte> blank)
+    public ModelStorage(ulong seed, PlantedStorageBugs plants, IReadOnlyList<PeerKey> peers, ReadOnlyMemory<byte> blank)
     {
         _peers = peers;
         _database = new SimulatedDatabase(
-            "model", _events, new Prng(seed), new Trace(_events, null, false), new Happenings())
+            "model", _events, new Prng(seed), new Trace(_events, null, false), new CoverageCounter())
         {
             Plants = plants,
         };
@@ -59,9 +59,9 @@ internal sealed partial class ModelStorage : IScriptedStorage
         var lines = new List<string>();
         foreach (SimulatedRow row in _peers.Select(_database.Find).OfType<SimulatedRow>())
         {
-            lines.Add($"{StorageWords.Row(row.Key, row.Epoch, row.WriteSeq, row.HardState, row.Pointer)}, last {row.LastIndex}");
-            lines.AddRange(row.Log.Select(entry => StorageWords.Stored(row.Key, entry)));
-            lines.AddRange(row.Chunks.Select(c => StorageWords.Chunk(row.Key, c.Key.Epoch, c.Key.Id, c.Value)));
+            lines.Add($"{StorageFormatter.Row(row.Key, row.Epoch, row.WriteSeq, row.HardState, row.Pointer)}, last {row.LastIndex}");
+            lines.AddRange(row.Log.Select(entry => StorageFormatter.Stored(row.Key, entry)));
+            lines.AddRange(row.Chunks.Select(c => StorageFormatter.Chunk(row.Key, c.Key.Epoch, c.Key.Id, c.Value)));
         }
         lines.Sort(StringComparer.Ordinal);
         return Task.FromResult<IReadOnlyList<string>>(lines);
@@ -87,10 +87,10 @@ internal sealed partial class ModelStorage : IScriptedStorage
                 _database.Restore();
                 return StepResult.Done;
             case ScriptStep.GoesDown:
-                _database.GoDown();
+                _database.Stop();
                 return StepResult.Done;
             case ScriptStep.ComesUp:
-                _database.ComeUp();
+                _database.Start();
                 return StepResult.Done;
             case ScriptStep.DeletesGarbage deletes:
                 _database.DeleteChunksExcept(deletes.Key, deletes.Keep);
@@ -139,7 +139,7 @@ internal sealed partial class ModelStorage : IScriptedStorage
         return new StepResult(isAvailable ? $"epoch {epoch}" : "unavailable");
     }
 
-    private Pending<ActivationResponse> Begin(Taking taking) => Begin<ActivationResponse>(response =>
+    private Pending<ActivationResponse> Begin(ScriptActivation taking) => Begin<ActivationResponse>(response =>
     {
         if (taking.From is not { } from)
         {
@@ -162,10 +162,10 @@ internal sealed partial class ModelStorage : IScriptedStorage
 
     private StepResult Settle(Pending<ActivationResponse> pending) => Settle<ActivationResponse>(pending) switch
     {
-        ActivationResponse.Activated { Peer: var peer } => new StepResult(StorageWords.Of(peer)) { Loaded = peer },
+        ActivationResponse.Activated { Peer: var peer } => new StepResult(StorageFormatter.Of(peer)) { Loaded = peer },
         ActivationResponse.Missing => new StepResult("missing"),
         ActivationResponse.Superseded { Epoch: var epoch } => new StepResult($"superseded by {epoch}"),
-        ActivationResponse.WentBack => new StepResult("went back"),
+        ActivationResponse.RolledBack => new StepResult("went back"),
         _ => new StepResult("unavailable"),
     };
 

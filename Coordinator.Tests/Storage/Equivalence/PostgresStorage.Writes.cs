@@ -12,9 +12,9 @@ internal sealed partial class PostgresStorage
             case ScriptStep.Writes writes when _isDown:
                 return await OutcomesAsync([.. writes.Sending.Writes.Select(ClientOf(writes.Sending).Database.WriteAsync)]);
             case ScriptStep.Writes writes:
-                return await OutcomesAsync(await ClientOf(writes.Sending).SendAsync(writes.Sending, Held.Nothing));
+                return await OutcomesAsync(await ClientOf(writes.Sending).SendAsync(writes.Sending, DelayedTraffic.Nothing));
             case ScriptStep.WritesPending writes:
-                return await BreakAsync(writes.Sending, writes.IsExecuted ? Held.Responses : Held.Requests);
+                return await BreakAsync(writes.Sending, writes.IsExecuted ? DelayedTraffic.Responses : DelayedTraffic.Requests);
             case ScriptStep.WritesLate writes:
                 return await SendLateAsync(writes.Sending);
             case ScriptStep.LateLands:
@@ -42,12 +42,12 @@ internal sealed partial class PostgresStorage
         }
     }
 
-    private ScriptClient ClientOf(Sending sending) => clients[sending.Client];
+    private ScriptClient ClientOf(ScriptWrites sending) => clients[sending.Client];
 
     private static async Task<StepResult> OutcomesAsync(Task<WriteOutcome>[] writes) =>
         StepResult.Of(await Task.WhenAll(writes));
 
-    private async Task<StepResult> BreakAsync(Sending sending, Held held)
+    private async Task<StepResult> BreakAsync(ScriptWrites sending, DelayedTraffic held)
     {
         ScriptClient client = ClientOf(sending);
         Task<WriteOutcome>[] writes = await client.SendAsync(sending, held);
@@ -55,15 +55,15 @@ internal sealed partial class PostgresStorage
         return await OutcomesAsync(writes);
     }
 
-    private async Task<StepResult> SendLateAsync(Sending sending)
+    private async Task<StepResult> SendLateAsync(ScriptWrites sending)
     {
         _late = ClientOf(sending);
-        Task<WriteOutcome>[] writes = await _late.SendAsync(sending, Held.Requests);
+        Task<WriteOutcome>[] writes = await _late.SendAsync(sending, DelayedTraffic.Requests);
         _late.Abandon();
         return await OutcomesAsync(writes);
     }
 
-    private async Task<StepResult> RejectAsync(Sending sending)
+    private async Task<StepResult> RejectAsync(ScriptWrites sending)
     {
         ScriptClient client = ClientOf(sending);
         await client.ReadyToWriteAsync();
@@ -74,7 +74,7 @@ internal sealed partial class PostgresStorage
         return result;
     }
 
-    private async Task<StepResult> KillAsync(Sending sending)
+    private async Task<StepResult> KillAsync(ScriptWrites sending)
     {
         await steered.HoldCommitsAsync();
         Task<WriteOutcome> write = await BeginAsync(sending);
@@ -85,7 +85,7 @@ internal sealed partial class PostgresStorage
         return result;
     }
 
-    private async Task<StepResult> OvertakeAsync(Sending sending, Taking taking)
+    private async Task<StepResult> OvertakeAsync(ScriptWrites sending, ScriptActivation taking)
     {
         await clients[taking.Client].ReadyToTakeAsync();
         await ClientOf(sending).ReadyToWriteAsync();
@@ -96,7 +96,7 @@ internal sealed partial class PostgresStorage
         return (await OutcomesAsync([write])).And(taken);
     }
 
-    private async Task<StepResult> MeetAsync(Sending sending, Taking taking)
+    private async Task<StepResult> MeetAsync(ScriptWrites sending, ScriptActivation taking)
     {
         ScriptClient other = clients[taking.Client];
         await other.ReadyToTakeAsync();
@@ -109,7 +109,7 @@ internal sealed partial class PostgresStorage
         return (await OutcomesAsync([write])).And(Result(await taken));
     }
 
-    private async Task<StepResult> MeetAsync(Sending sending, Sending met)
+    private async Task<StepResult> MeetAsync(ScriptWrites sending, ScriptWrites met)
     {
         await ClientOf(met).ReadyToWriteAsync();
         await ClientOf(sending).ReadyToWriteAsync();
@@ -120,12 +120,12 @@ internal sealed partial class PostgresStorage
         return await OutcomesAsync([write, other]);
     }
 
-    private async Task<StepResult> DoubtAsync(Sending sending, Taking taking)
+    private async Task<StepResult> DoubtAsync(ScriptWrites sending, ScriptActivation taking)
     {
         ScriptClient client = ClientOf(sending);
         await client.ReadyToWriteAsync();
         await steered.HoldCommitsAsync();
-        Func<Task> responded = client.Hold(Held.Responses);
+        Func<Task> responded = client.Hold(DelayedTraffic.Responses);
         Task<WriteOutcome> write = client.Database.WriteAsync(sending.Writes[0]);
         Task response = responded();
         await UntilWaitsAsync(client, 0, response);
@@ -142,7 +142,7 @@ internal sealed partial class PostgresStorage
         return outcome.And(result);
     }
 
-    private async Task<StepResult> ReclaimAsync(ScriptClient client, Taking taking)
+    private async Task<StepResult> ReclaimAsync(ScriptClient client, ScriptActivation taking)
     {
         await client.ReadyToTakeAsync();
         return Result(await TakeAsync(taking));
@@ -152,7 +152,7 @@ internal sealed partial class PostgresStorage
     /// Starts a write, and waits until the test's trigger has paused the write. Also returns if the write is rejected
     /// before it reaches the trigger.
     /// </summary>
-    private async Task<Task<WriteOutcome>> BeginAsync(Sending sending)
+    private async Task<Task<WriteOutcome>> BeginAsync(ScriptWrites sending)
     {
         ScriptClient client = ClientOf(sending);
         await client.ReadyToWriteAsync();

@@ -9,7 +9,7 @@ namespace Coordinator.Tests.Storage.Equivalence;
 
 /// <summary>Runs scripts on a real PostgreSQL server through the product's storage code.</summary>
 internal sealed partial class PostgresStorage(
-    PostgresServer server, string database, SteeredServer steered, IReadOnlyList<ScriptClient> clients,
+    PostgresServer server, string database, ScriptServerController steered, IReadOnlyList<ScriptClient> clients,
     IReadOnlyList<PeerKey> peers) : IScriptedStorage, IAsyncDisposable
 {
     private readonly Dictionary<PeerKey, Guid> _storageIds = peers.ToDictionary(key => key, _ => Guid.NewGuid());
@@ -97,7 +97,7 @@ internal sealed partial class PostgresStorage(
                 reader.GetInt64(6), reader.GetInt64(7), reader.GetInt64(8), new Term(reader.GetInt64(9)),
                 reader.GetInt32(10), reader.GetInt64(11));
             var state = new HardState(new Term(reader.GetInt64(3)), new PeerId(reader.GetInt64(4)), reader.GetInt64(5));
-            lines.Add($"{StorageWords.Row(Key(reader), reader.GetInt64(1), reader.GetInt64(2), state, pointer)}, last {reader.GetInt64(12)}");
+            lines.Add($"{StorageFormatter.Row(Key(reader), reader.GetInt64(1), reader.GetInt64(2), state, pointer)}, last {reader.GetInt64(12)}");
         }
         await reader.NextResultAsync();
         while (await reader.ReadAsync())
@@ -105,11 +105,11 @@ internal sealed partial class PostgresStorage(
             var entry = new Entry(
                 new Term(reader.GetInt64(2)), reader.GetInt64(1), (EntryType)reader.GetInt16(3),
                 reader.GetFieldValue<byte[]>(4), reader.GetInt64(5));
-            lines.Add(StorageWords.Stored(Key(reader), entry));
+            lines.Add(StorageFormatter.Stored(Key(reader), entry));
         }
         await reader.NextResultAsync();
         while (await reader.ReadAsync())
-            lines.Add(StorageWords.Chunk(Key(reader), reader.GetInt64(1), reader.GetInt64(2), reader.GetFieldValue<byte[]>(3)));
+            lines.Add(StorageFormatter.Chunk(Key(reader), reader.GetInt64(1), reader.GetInt64(2), reader.GetFieldValue<byte[]>(3)));
         lines.Sort(StringComparer.Ordinal);
         return lines;
     }
@@ -166,7 +166,7 @@ internal sealed partial class PostgresStorage(
 
     private Task ReadyToTakeAsync(ScriptClient client) => _isDown ? Task.CompletedTask : client.ReadyToTakeAsync();
 
-    private Task<ActivationResult> TakeAsync(Taking taking)
+    private Task<ActivationResult> TakeAsync(ScriptActivation taking)
     {
         ScriptClient client = clients[taking.Client];
         return taking.From is { } from
@@ -174,7 +174,7 @@ internal sealed partial class PostgresStorage(
             : client.Database.ActivateAsync(taking.Key, client.Name, CancellationToken.None);
     }
 
-    private async Task<StepResult> TakeLockedAsync(Taking taking)
+    private async Task<StepResult> TakeLockedAsync(ScriptActivation taking)
     {
         ScriptClient client = clients[taking.Client];
         await client.ReadyToTakeAsync();
@@ -198,7 +198,7 @@ internal sealed partial class PostgresStorage(
 
     private static StepResult Result(ActivationResult result) => result switch
     {
-        ActivationResult.Activated { Peer: var peer } => new StepResult(StorageWords.Of(peer)) { Loaded = peer },
+        ActivationResult.Activated { Peer: var peer } => new StepResult(StorageFormatter.Of(peer)) { Loaded = peer },
         ActivationResult.Missing => new StepResult("missing"),
         ActivationResult.Superseded { Epoch: var epoch } => new StepResult($"superseded by {epoch}"),
         ActivationResult.WentBack => new StepResult("went back"),

@@ -6,7 +6,7 @@ using Coordinator.Tests.Postgres;
 namespace Coordinator.Tests.Storage.Equivalence;
 
 /// <summary>Specifies which traffic a client's proxy delays.</summary>
-internal enum Held
+internal enum DelayedTraffic
 {
     Nothing,
     Requests,
@@ -105,7 +105,7 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
     /// <summary>Sends a request over a connection that breaks before the request or its response arrives.</summary>
     public async Task<T> PendingAsync<T>(bool isExecuted, Func<Task<T>> ask)
     {
-        Func<Task> arrived = Hold(isExecuted ? Held.Responses : Held.Requests);
+        Func<Task> arrived = Hold(isExecuted ? DelayedTraffic.Responses : DelayedTraffic.Requests);
         Task<T> response = ask();
         await arrived();
         Break();
@@ -114,14 +114,14 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
 
     /// <summary>Makes the proxy start delaying the given traffic.</summary>
     /// <returns>A function that waits until the proxy has delayed some traffic.</returns>
-    public Func<Task> Hold(Held held)
+    public Func<Task> Hold(DelayedTraffic held)
     {
         Func<Task> arrives = Arrival(held);
-        if (held == Held.Requests)
+        if (held == DelayedTraffic.Requests)
         {
             proxy.HoldRequests();
         }
-        else if (held == Held.Responses)
+        else if (held == DelayedTraffic.Responses)
         {
             proxy.HoldResponses();
         }
@@ -133,7 +133,7 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
     /// Sends writes in one statement, and returns when the proxy has delayed the traffic that <paramref name="held"/>
     /// selects.
     /// </summary>
-    public async Task<Task<WriteOutcome>[]> SendAsync(Sending sending, Held held)
+    public async Task<Task<WriteOutcome>[]> SendAsync(ScriptWrites sending, DelayedTraffic held)
     {
         await ReadyToWriteAsync();
         if (sending.Writes.Count == 1)
@@ -145,12 +145,12 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
         }
 
         // Writes that arrive while a statement is in flight are batched into the next statement.
-        Func<Task> gathering = Hold(Held.Responses);
+        Func<Task> gathering = Hold(DelayedTraffic.Responses);
         Task<WriteOutcome> first = WriteToMissingPeerAsync();
         await gathering();
-        Func<Task> next = held == Held.Responses ? Arrival(held) : Hold(held);
+        Func<Task> next = held == DelayedTraffic.Responses ? Arrival(held) : Hold(held);
         Task<WriteOutcome>[] writes = [.. sending.Writes.Select(database.WriteAsync)];
-        if (held == Held.Nothing)
+        if (held == DelayedTraffic.Nothing)
         {
             proxy.ReleaseResponses();
         }
@@ -164,14 +164,14 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
         return writes;
     }
 
-    private Func<Task> Arrival(Held held)
+    private Func<Task> Arrival(DelayedTraffic held)
     {
         long requested = proxy.RequestedBytes;
         long responded = proxy.ResponseBytes;
         return held switch
         {
-            Held.Requests => () => UntilAsync(() => proxy.RequestedBytes > requested),
-            Held.Responses => () => UntilAsync(() => proxy.ResponseBytes > responded),
+            DelayedTraffic.Requests => () => UntilAsync(() => proxy.RequestedBytes > requested),
+            DelayedTraffic.Responses => () => UntilAsync(() => proxy.ResponseBytes > responded),
             _ => () => Task.CompletedTask,
         };
     }

@@ -10,7 +10,7 @@ internal static class StorageScript
     /// <summary>Runs the script.</summary>
     /// <returns>Null if the storages agree, otherwise the script up to the first difference and both results.</returns>
     public static async Task<string?> DifferenceAsync(
-        ScriptWriter script, IScriptedStorage model, IScriptedStorage real, Action<ScriptStep> ran)
+        ScriptGenerator script, IScriptedStorage model, IScriptedStorage real, Action<ScriptStep> ran)
     {
         var log = new List<string>();
         foreach (ScriptStep step in Enumerable.Range(0, MaxSteps).Select(_ => script.Next()).Concat(script.End()))

@@ -10,14 +10,14 @@ internal sealed class CompareCommand
     private readonly CompareOptions _options;
     private readonly CancellationToken _stopped;
     private readonly ProgressBar _progress;
-    private readonly List<RowResult> _results = [];
+    private readonly List<BenchmarkCaseResult> _results = [];
     private bool _hasFailed;
 
     private CompareCommand(CompareOptions options, CancellationToken stopped)
     {
         _options = options;
         _stopped = stopped;
-        int compared = options.Rows.Where(row => !row.Baseline).Sum(row => row == Row.Cold ? 1 : options.Rounds) * options.Hosts.Count;
+        int compared = options.Rows.Where(row => !row.Baseline).Sum(row => row == BenchmarkCase.Cold ? 1 : options.Rounds) * options.Hosts.Count;
         _progress = new ProgressBar(compared + (options.Rows.Count(row => row.Baseline) * options.Rounds));
     }
 
@@ -33,7 +33,7 @@ internal sealed class CompareCommand
             Console.Error.WriteLine($"{problem}\n{CompareOptions.Usage}");
             return 2;
         }
-        if ((problem = Machine.Problem(options)).Length > 0)
+        if ((problem = MachineDescription.Problem(options)).Length > 0)
         {
             Console.Error.WriteLine(problem);
             return 2;
@@ -43,7 +43,7 @@ internal sealed class CompareCommand
 
     private async Task<int> RunAsync()
     {
-        Console.WriteLine(Machine.Description);
+        Console.WriteLine(MachineDescription.Description);
         Console.WriteLine(TextReport.Head);
         bool areBaselinesDone = false;
         foreach (string host in _options.Hosts)
@@ -54,18 +54,18 @@ internal sealed class CompareCommand
             {
                 _progress.Begin("starting etcd");
                 await using EtcdCluster etcd = await EtcdCluster.StartAsync(_stopped);
-                await using Comparison comparison = new(silos, host, await silos.AddressesAsync(_stopped), etcd, _options, _progress, _stopped);
+                await using ComparedSystems comparison = new(silos, host, await silos.AddressesAsync(_stopped), etcd, _options, _progress, _stopped);
                 await comparison.StartRivalsAsync();
-                if (_options.Rows.Contains(Row.Cold))
-                    await AddAsync(Row.Cold, comparison.MeasureColdAsync);
+                if (_options.Rows.Contains(BenchmarkCase.Cold))
+                    await AddAsync(BenchmarkCase.Cold, comparison.MeasureColdAsync);
                 await comparison.WarmUpAsync();
-                foreach (Row row in _options.Rows.Where(row => !row.Baseline && row != Row.Cold))
+                foreach (BenchmarkCase row in _options.Rows.Where(row => !row.Baseline && row != BenchmarkCase.Cold))
                     await AddAsync(row, () => comparison.MeasureAsync(row));
             }
             if (areBaselinesDone)
                 continue;
-            PostgresContender postgres = new(silos.PeerServers);
-            foreach (Row row in _options.Rows.Where(row => row.Baseline))
+            PostgresTarget postgres = new(silos.PeerServers);
+            foreach (BenchmarkCase row in _options.Rows.Where(row => row.Baseline))
                 await AddAsync(row, () => MeasureAloneAsync(row, postgres));
             areBaselinesDone = true;
             // If only PostgreSQL baseline benchmarks were selected, skip the remaining hosts, because those results do
@@ -77,27 +77,27 @@ internal sealed class CompareCommand
         return _hasFailed ? 1 : 0;
     }
 
-    private async Task<RowResult> MeasureAloneAsync(Row row, PostgresContender postgres)
+    private async Task<BenchmarkCaseResult> MeasureAloneAsync(BenchmarkCase row, PostgresTarget postgres)
     {
-        List<Figures> rounds = [];
+        List<BenchmarkResults> rounds = [];
         for (int round = 0; round < _options.Rounds; round++)
         {
             _progress.Begin($"{row.Name}, {row.Workers} workers, round {round + 1} of {_options.Rounds}");
-            rounds.Add(await Measurement.RunAsync(postgres, row, Measurement.WarmUpOf(_options.Duration), _options.Duration, _stopped));
+            rounds.Add(await WorkloadRunner.RunAsync(postgres, row, WorkloadRunner.WarmUpOf(_options.Duration), _options.Duration, _stopped));
             _progress.End();
         }
-        return RowResult.OfPostgres(row, rounds);
+        return BenchmarkCaseResult.OfPostgres(row, rounds);
     }
 
     /// <summary>
     /// Runs one benchmark, which is one row of the report. A failure is reported and does not stop the other
     /// benchmarks.
     /// </summary>
-    private async Task AddAsync(Row row, Func<Task<RowResult>> measure)
+    private async Task AddAsync(BenchmarkCase row, Func<Task<BenchmarkCaseResult>> measure)
     {
         try
         {
-            RowResult result = await measure();
+            BenchmarkCaseResult result = await measure();
             _results.Add(result);
             _progress.Clear();
             Console.WriteLine(TextReport.Of(result));
@@ -119,6 +119,6 @@ internal sealed class CompareCommand
         if (_options.JsonFile is { } file)
             File.WriteAllText(file, JsonReport.Of(_results));
         if (_options.PlotFolder is { } folder)
-            Plots.Write(folder, _results);
+            LatencyPlots.Write(folder, _results);
     }
 }

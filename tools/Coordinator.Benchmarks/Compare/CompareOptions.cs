@@ -13,9 +13,9 @@ internal sealed record CompareOptions
         $"""
         compare [OPTION VALUE]...
           --rows LIST       comma-separated row names; default: all of
-                            {string.Join(",\n                    ", Row.Names.Chunk(5).Select(names => string.Join(", ", names)))}
+                            {string.Join(",\n                    ", BenchmarkCase.Names.Chunk(5).Select(names => string.Join(", ", names)))}
           --hosts LIST      orleans, cluster; default: both
-          --rivals LIST     also measure {string.Join(", ", RivalNames.All)} through their own clients; default: none
+          --rivals LIST     also measure {string.Join(", ", ComparedSystemNames.All)} through their own clients; default: none
           --seconds N       duration of each measurement, 1 to {MaxSeconds}; default 5
           --warm-up N       seconds of warm-up load for newly started silos, 1 to {MaxSeconds}; default 60
           --rounds N        number of rounds (medians are reported), 1 to {MaxRounds}; default 3
@@ -23,7 +23,7 @@ internal sealed record CompareOptions
           --plots FOLDER    write SVG plots of latency versus throughput for rows with several worker counts
         """;
 
-    public IReadOnlyList<Row> Rows { get; private init; } = Row.All;
+    public IReadOnlyList<BenchmarkCase> Rows { get; private init; } = BenchmarkCase.All;
 
     public IReadOnlyList<string> Hosts { get; private init; } = ["orleans", "cluster"];
 
@@ -65,11 +65,11 @@ internal sealed record CompareOptions
         problem = "";
         switch (option)
         {
-            case "--rows" when Choose(value, Row.Names, out problem) is { } names:
-                return this with { Rows = [.. Row.All.Where(row => names.Contains(row.Name))] };
+            case "--rows" when Choose(value, BenchmarkCase.Names, out problem) is { } names:
+                return this with { Rows = [.. BenchmarkCase.All.Where(row => names.Contains(row.Name))] };
             case "--hosts" when Choose(value, Hosts, out problem) is { } hosts:
                 return this with { Hosts = hosts };
-            case "--rivals" when Choose(value, RivalNames.All, out problem) is { } rivals:
+            case "--rivals" when Choose(value, ComparedSystemNames.All, out problem) is { } rivals:
                 return this with { Rivals = [.. rivals.Distinct()] };
             case "--seconds" when Number(value, MaxSeconds, out problem) is { } seconds:
                 return this with { Duration = TimeSpan.FromSeconds(seconds) };

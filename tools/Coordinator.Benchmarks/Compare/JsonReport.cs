@@ -12,7 +12,7 @@ internal static class JsonReport
         DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
     };
 
-    public static string Of(IEnumerable<RowResult> results) => JsonSerializer.Serialize(
+    public static string Of(IEnumerable<BenchmarkCaseResult> results) => JsonSerializer.Serialize(
         results.Select(result => new
         {
             Row = result.Row.Name,

@@ -7,11 +7,11 @@ internal sealed record ProcessGroup(string Name, int[][] Trees)
     /// <summary>Creates a group of processes that have no child processes.</summary>
     public static ProcessGroup Of(string name, IEnumerable<int> pids) => new(name, [.. pids.Select(pid => (int[])[pid])]);
 
-    public TimeSpan ProcessorTime => ProcessTimes.Of(Trees.SelectMany(pids => pids));
+    public TimeSpan ProcessorTime => ProcessUsageReader.Of(Trees.SelectMany(pids => pids));
 
     /// <summary>
     /// The memory use in bytes. Memory that a server's processes share, such as the PostgreSQL buffers, is counted
     /// once.
     /// </summary>
-    public long Bytes => Trees.Sum(ProcessTimes.TreeBytes);
+    public long Bytes => Trees.Sum(ProcessUsageReader.TreeBytes);
 }

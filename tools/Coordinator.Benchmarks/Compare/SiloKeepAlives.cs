@@ -8,7 +8,7 @@ namespace Coordinator.Benchmarks.Compare;
 /// </summary>
 internal static class SiloKeepAlives
 {
-    public static async Task<Workload> PrepareAsync(string address, Row row, CancellationToken cancellationToken)
+    public static async Task<Workload> PrepareAsync(string address, BenchmarkCase row, CancellationToken cancellationToken)
     {
         List<WireConnection> connections = [];
         try

@@ -37,34 +37,34 @@ internal static class FootprintBenchmark
 
     private static async Task RunAsync(int seconds, string? baseline, CancellationToken stopped)
     {
-        Console.WriteLine(Machine.Description);
+        Console.WriteLine(MachineDescription.Description);
         // This program disables thread pool spinning. Give the applications the .NET default, in hexadecimal.
         Environment.SetEnvironmentVariable(SpinLimit, Environment.GetEnvironmentVariable(SpinLimit) ?? "46");
         // Keep the thread of the tiered compiler for an hour, so that its CPU time can be read.
         Environment.SetEnvironmentVariable("DOTNET_TC_BackgroundWorkerTimeoutMs", "36EE80");
         await using ApplicationDatabase database = await ApplicationDatabase.StartAsync(stopped);
-        await using ServerActivity server = new(database);
-        Deployment[] deployments =
+        await using PostgresActivity server = new(database);
+        FootprintDeployment[] deployments =
         [
-            .. Kinds.Select(kind => new Deployment(kind, program: null, database, server)),
-            .. Kinds.Skip(1).Where(_ => baseline is not null).Select(kind => new Deployment(kind, baseline, database, server)),
+            .. Kinds.Select(kind => new FootprintDeployment(kind, program: null, database, server)),
+            .. Kinds.Skip(1).Where(_ => baseline is not null).Select(kind => new FootprintDeployment(kind, baseline, database, server)),
         ];
         try
         {
-            foreach (Deployment deployment in deployments)
+            foreach (FootprintDeployment deployment in deployments)
                 await deployment.StartAsync();
-            Instance[] instances = [.. deployments.SelectMany(deployment => deployment.Instances)];
+            FootprintInstance[] instances = [.. deployments.SelectMany(deployment => deployment.Instances)];
             Console.WriteLine($"Two instances each. Idle: {seconds} s, each instance holds one lock. Load: 50 workers in each instance.");
             PrintRow("", deployments.Select(deployment => deployment.Name));
             PrintRow("", deployments.Select(_ => "first / second"));
 
             await server.LogStatementsAsync(true);
             await Task.Delay(Settle, stopped);
-            Usage[] before = await Task.WhenAll(instances.Select(instance => instance.ReadUsageAsync(server)));
+            ResourceUsage[] before = await Task.WhenAll(instances.Select(instance => instance.ReadUsageAsync(server)));
             Dictionary<string, int> idle = await server.PeakConnectionsAsync(Task.Delay(TimeSpan.FromSeconds(seconds), stopped));
-            Usage[] after = await Task.WhenAll(instances.Select(instance => instance.ReadUsageAsync(server)));
+            ResourceUsage[] after = await Task.WhenAll(instances.Select(instance => instance.ReadUsageAsync(server)));
             await server.LogStatementsAsync(false);
-            IEnumerable<double> PerSecond(Func<Usage, double> counter) =>
+            IEnumerable<double> PerSecond(Func<ResourceUsage, double> counter) =>
                 before.Zip(after, (first, last) => (counter(last) - counter(first)) / (last.At - first.At).TotalSeconds);
             PrintPairs("Connections, idle", "F0", instances.Select(instance => (double)idle.GetValueOrDefault(instance.Name)));
             PrintPairs("Statements/s, idle", "F2", PerSecond(usage => usage.Statements));
@@ -75,7 +75,7 @@ internal static class FootprintBenchmark
             PrintPairs("Private MiB, idle", "F0", after.Select(usage => usage.PrivateBytes / (double)(1 << 20)));
 
             List<double> peaks = [], rates = [];
-            foreach (Deployment deployment in deployments)
+            foreach (FootprintDeployment deployment in deployments)
             {
                 Task<string[]> load = Task.WhenAll(deployment.Instances.Select(instance => instance.Process.RequestAsync($"load {LoadSeconds}")));
                 Dictionary<string, int> peak = await server.PeakConnectionsAsync(load);
@@ -86,19 +86,19 @@ internal static class FootprintBenchmark
             PrintPairs("Locks/s under load, not warmed up", "F0", rates);
 
             List<string> handovers = [];
-            foreach (Deployment deployment in deployments)
+            foreach (FootprintDeployment deployment in deployments)
                 handovers.Add(await deployment.MeasureHandoverAsync());
             PrintRow("Longest lock while the first stops, ms", handovers);
 
             List<double> starts = [];
-            foreach (Deployment deployment in deployments)
+            foreach (FootprintDeployment deployment in deployments)
                 starts.AddRange(await deployment.MeasureRestartsAsync(stopped));
             PrintPairs("Seconds to first lock after stop / kill", "F1", starts);
             PrintRow("CPU seconds to first lock after stop", deployments.Select(one => one.StartCpu.TotalSeconds.ToString("F1", CultureInfo.InvariantCulture)));
         }
         finally
         {
-            foreach (Deployment deployment in deployments)
+            foreach (FootprintDeployment deployment in deployments)
                 await deployment.DisposeAsync();
         }
     }

@@ -66,7 +66,7 @@ internal sealed class ApplicationDatabase : IAsyncDisposable
     /// Creates a standby that has the current data but receives no later writes. Returns a function that fails over to
     /// it.
     /// </summary>
-    public async Task<Func<Task>> MakeLaggingStandbyAsync(CancellationToken cancellationToken)
+    public async Task<Func<Task>> CreateLaggingStandbyAsync(CancellationToken cancellationToken)
     {
         string standby = Path.Combine(_folder, $"standby{Guid.NewGuid():N}");
         int port = ServerProcess.FreePort();

@@ -63,7 +63,7 @@ internal sealed class ApplicationProcess : IAsyncDisposable
         {
             await application._said.Reader.ReadAsync().AsTask().WaitAsync(MaxStart);
             if (launcher.Length > 0)
-                application.Pid = ProcessTimes.Tree(application.Pid)[1];
+                application.Pid = ProcessUsageReader.Tree(application.Pid)[1];
             return application;
         }
         catch

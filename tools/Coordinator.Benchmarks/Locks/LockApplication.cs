@@ -22,7 +22,7 @@ internal static class LockApplication
     /// </param>
     public static async Task<int> RunAsync(string[] args)
     {
-        await using LockKind kind = await LockKind.StartAsync(args[0], args[1]);
+        await using LockImplementation kind = await LockImplementation.StartAsync(args[0], args[1]);
         await using NpgsqlDataSource database = NpgsqlDataSource.Create(args[2]);
         HeldLock? held = null;
         Say("ready");
@@ -78,7 +78,7 @@ internal static class LockApplication
     }
 
     /// <summary>Measures how fast locks are acquired and released, with one uncontended lock per worker.</summary>
-    private static async Task<string> MeasureAsync(LockKind kind, int workers, int seconds)
+    private static async Task<string> MeasureAsync(LockImplementation kind, int workers, int seconds)
     {
         long endsAt = Stopwatch.GetTimestamp() + (seconds * Stopwatch.Frequency);
         List<double>[] times = await Task.WhenAll(Enumerable.Range(0, workers).Select(worker => Task.Run(async () =>
@@ -93,6 +93,6 @@ internal static class LockApplication
             return own;
         })));
         double[] all = [.. times.SelectMany(own => own)];
-        return string.Create(CultureInfo.InvariantCulture, $"measured {(double)all.Length / seconds} {Figures.Median(all)}");
+        return string.Create(CultureInfo.InvariantCulture, $"measured {(double)all.Length / seconds} {BenchmarkResults.Median(all)}");
     }
 }

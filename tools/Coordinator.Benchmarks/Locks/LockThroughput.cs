@@ -20,8 +20,9 @@ internal static class LockThroughput
         // The client starts on a follower.
         string silos = string.Join(',', Enumerable.Reverse(await cluster.AddressesAsync(stopped)));
         await MeasureAsync(
-            rounds, database, [.. LockKind.All.Select(kind => new Subject(kind, kind, kind == LockKind.Cluster ? silos : database.ConnectionString))], stopped);
-        long memory = cluster.SiloPids.Sum(ProcessTimes.ResidentBytes) >> 20;
+            rounds, database, [.. LockImplementation.All.Select(
+                kind => new Subject(kind, kind, kind == LockImplementation.Cluster ? silos : database.ConnectionString))], stopped);
+        long memory = cluster.SiloPids.Sum(ProcessUsageReader.ResidentBytes) >> 20;
         Console.WriteLine($"The cluster's three silos use an additional {memory} MiB, and each peer has its own PostgreSQL.");
     }
 
@@ -29,9 +30,9 @@ internal static class LockThroughput
     public static Task CompareAsync(int rounds, ApplicationDatabase database, string baseline, CancellationToken stopped) => MeasureAsync(
         rounds, database,
         [
-            new(LockKind.DistributedLock, LockKind.DistributedLock, database.ConnectionString),
-            new(LockKind.InApplication, LockKind.InApplication, database.ConnectionString),
-            new("the baseline", LockKind.InApplication, $"{database.ConnectionString};Database=baseline", baseline),
+            new(LockImplementation.DistributedLock, LockImplementation.DistributedLock, database.ConnectionString),
+            new(LockImplementation.InApplication, LockImplementation.InApplication, database.ConnectionString),
+            new("the baseline", LockImplementation.InApplication, $"{database.ConnectionString};Database=baseline", baseline),
         ],
         stopped);
 
@@ -72,8 +73,8 @@ internal static class LockThroughput
     {
         int seconds = subject.Kind switch
         {
-            LockKind.DistributedLock => 3,
-            LockKind.InApplication => 10,
+            LockImplementation.DistributedLock => 3,
+            LockImplementation.InApplication => 10,
             _ => 20,
         };
         foreach (int workers in Enumerable.Reverse(Workers))
@@ -101,8 +102,8 @@ internal static class LockThroughput
         {
             Console.WriteLine(string.Create(
                 CultureInfo.InvariantCulture,
-                $"{subject.Name,-26}{workers,8}{Figures.Median(own.Select(one => one.Rate)),9:F0}{Figures.Median(own.Select(one => one.P50)),9:F2}"
-                + $"{Figures.Median(own.Zip(results[0], (a, b) => a.Rate / b.Rate)),8:F2}"));
+                $"{subject.Name,-26}{workers,8}{BenchmarkResults.Median(own.Select(one => one.Rate)),9:F0}{BenchmarkResults.Median(own.Select(one => one.P50)),9:F2}"
+                + $"{BenchmarkResults.Median(own.Zip(results[0], (a, b) => a.Rate / b.Rate)),8:F2}"));
         }
     }
 
@@ -112,7 +113,7 @@ internal static class LockThroughput
         Console.WriteLine($"With {ManyWorkers} workers in one of two instances:");
         Console.WriteLine($"{"",-26}{"connections to the application's database",44}{"MiB of that instance",24}");
         foreach (Subject subject in subjects)
-            Console.WriteLine($"{subject.Name,-26}{subject.Connections,44}{ProcessTimes.ResidentBytes(subject.Process.Pid) >> 20,24}");
+            Console.WriteLine($"{subject.Name,-26}{subject.Connections,44}{ProcessUsageReader.ResidentBytes(subject.Process.Pid) >> 20,24}");
     }
 
     private readonly record struct Result(double Rate, double P50);

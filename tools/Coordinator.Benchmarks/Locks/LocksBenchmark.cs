@@ -23,7 +23,7 @@ internal static class LocksBenchmark
 
     private static async Task RunAsync(int rounds, string? baseline, CancellationToken stopped)
     {
-        Console.WriteLine(Machine.Description);
+        Console.WriteLine(MachineDescription.Description);
         await using ApplicationDatabase database = await ApplicationDatabase.StartAsync(stopped);
         if (baseline is not null)
         {
@@ -42,12 +42,12 @@ internal static class LocksBenchmark
         // One trial kills the leader's database, and only the cluster host ties a database to a silo.
         await using SiloCluster cluster = await SiloCluster.StartAsync(isOrleans: false, stopped);
         string silos = string.Join(',', await cluster.AddressesAsync(stopped));
-        string LocksOf(string kind) => kind == LockKind.Cluster ? silos : database.ConnectionString;
+        string LocksOf(string kind) => kind == LockImplementation.Cluster ? silos : database.ConnectionString;
         Console.WriteLine();
         Console.WriteLine("One instance holds a lock while another waits for it:");
-        foreach (string kind in LockKind.All)
+        foreach (string kind in LockImplementation.All)
         {
-            foreach (LockTrial trial in LockTrial.Of(kind, database, cluster))
+            foreach (LockFailureTrial trial in LockFailureTrial.Of(kind, database, cluster))
             {
                 stopped.ThrowIfCancellationRequested();
                 Console.WriteLine($"{kind,-26}{trial.Name,-50}{await trial.RunAsync(kind, LocksOf(kind), database)}");

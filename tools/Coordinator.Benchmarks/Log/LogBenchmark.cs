@@ -57,7 +57,7 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
 
     private async Task RunAsync()
     {
-        Console.WriteLine(Machine.Description);
+        Console.WriteLine(MachineDescription.Description);
         await using BenchmarkServers servers = await BenchmarkServers.StartAsync(Peers, stopped);
         double floor = await MeasureFloorAsync(servers);
         string[] databases = await servers.CreateDatabasesAsync("peers", stopped);
@@ -77,7 +77,7 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
 
     private async Task<double> MeasureFloorAsync(string[] databases)
     {
-        BareLog[] logs = await Task.WhenAll(databases.Select(one => BareLog.CreateAsync(one, stopped)));
+        DirectLogWriter[] logs = await Task.WhenAll(databases.Select(one => DirectLogWriter.CreateAsync(one, stopped)));
         await using ParallelDisposal closed = new(logs);
         Console.WriteLine($"\n{Peers} PostgreSQL servers without replication (baseline)\n{"batch",9} {"entries/s",10}");
         byte[] data = Put(0).ToByteArray();

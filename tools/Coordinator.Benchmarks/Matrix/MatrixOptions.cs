@@ -4,16 +4,16 @@ using Coordinator.Benchmarks.Matrix.Clusters;
 namespace Coordinator.Benchmarks.Matrix;
 
 /// <summary>The command line of the failure matrix.</summary>
-internal sealed record MatrixOptions(Deployment[] Deployments, (Scenario Scenario, string Victim)[] Trials)
+internal sealed record MatrixOptions(MatrixDeployment[] Deployments, (FailureScenario Scenario, string Victim)[] Trials)
 {
     public static string Usage => $"""
         matrix DEPLOYMENT[,DEPLOYMENT]... [SCENARIO[:VICTIM]]... [OPTION VALUE]...
 
         Deployments, or all:
-        {string.Join('\n', Deployment.All.Select(deployment => $"  {deployment.Name,-21}{deployment.Description}"))}
+        {string.Join('\n', MatrixDeployment.All.Select(deployment => $"  {deployment.Name,-21}{deployment.Description}"))}
 
         Scenarios, or all (default), which omits the upgrades. A deployment skips the scenarios that do not apply to it:
-        {string.Join('\n', Scenario.Failures.Concat(Scenario.Upgrades).Select(scenario => $"  {scenario.Name,-21}{scenario.Description}"))}
+        {string.Join('\n', FailureScenario.Failures.Concat(FailureScenario.Upgrades).Select(scenario => $"  {scenario.Name,-21}{scenario.Description}"))}
 
         Victims: leader (default; the primary instance in an application), follower, a, b, c, or all.
 
@@ -85,11 +85,11 @@ internal sealed record MatrixOptions(Deployment[] Deployments, (Scenario Scenari
             : throw new FormatException("None of the scenarios applies to these deployments.");
     }
 
-    private static Deployment[] DeploymentsOf(string name) => name == "all"
-        ? Deployment.All
-        : [Array.Find(Deployment.All, deployment => deployment.Name == name) ?? throw new FormatException($"Unknown deployment '{name}'.")];
+    private static MatrixDeployment[] DeploymentsOf(string name) => name == "all"
+        ? MatrixDeployment.All
+        : [Array.Find(MatrixDeployment.All, deployment => deployment.Name == name) ?? throw new FormatException($"Unknown deployment '{name}'.")];
 
-    private static IEnumerable<(Scenario, string)> TrialsOf(string word)
+    private static IEnumerable<(FailureScenario, string)> TrialsOf(string word)
     {
         string[] parts = word.Split(':', 2);
         string[] victims = parts switch
@@ -99,7 +99,7 @@ internal sealed record MatrixOptions(Deployment[] Deployments, (Scenario Scenari
             [_, "leader" or "follower" or "a" or "b" or "c"] => [parts[1]],
             _ => throw new FormatException($"Unknown victim '{parts[1]}'."),
         };
-        Scenario[] scenarios = parts[0] == "all" ? Scenario.Failures : [Scenario.Named(parts[0])];
+        FailureScenario[] scenarios = parts[0] == "all" ? FailureScenario.Failures : [FailureScenario.Named(parts[0])];
         return scenarios.SelectMany(scenario => victims.Select(victim => (scenario, victim)));
     }
 

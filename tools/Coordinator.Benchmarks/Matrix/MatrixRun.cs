@@ -41,13 +41,13 @@ internal static class MatrixRun
 
     private static async Task<int> RunAllAsync(MatrixOptions options, List<CpuLimit> limits)
     {
-        await Machine.CreateNetworkAsync();
+        await TestMachine.CreateNetworkAsync();
         Directory.CreateDirectory(options.Logs);
         Console.WriteLine($"Logs: {options.Logs}\n{TrialResult.Header}");
         List<TrialResult> results = [];
-        foreach (Deployment deployment in options.Deployments)
+        foreach (MatrixDeployment deployment in options.Deployments)
         {
-            Queue<(Scenario Scenario, string Victim)> trials = new(options.Trials.Where(trial => trial.Scenario.AppliesTo(deployment)));
+            Queue<(FailureScenario Scenario, string Victim)> trials = new(options.Trials.Where(trial => trial.Scenario.AppliesTo(deployment)));
             while (trials.Count > 0)
             {
                 await using MachineCluster cluster = deployment.IsInApplication ? new ApplicationInstances(deployment, options)
@@ -64,10 +64,10 @@ internal static class MatrixRun
                 }
                 do
                 {
-                    (Scenario scenario, string victim) = trials.Dequeue();
+                    (FailureScenario scenario, string victim) = trials.Dequeue();
                     if (options.Cores is { } cores)
                         limits.AddRange(cluster.Servers.Select(server => server.Server!.Pid).Where(pid => pid > 0).Select(pid => CpuLimit.Apply(pid, cores)));
-                    Report(await new Trial(cluster, scenario, victim).RunAsync());
+                    Report(await new FailureTrial(cluster, scenario, victim).RunAsync());
                 }
                 while (trials.Count > 0 && results[^1].IsComplete);
             }

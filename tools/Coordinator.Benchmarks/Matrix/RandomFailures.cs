@@ -11,19 +11,19 @@ internal static class RandomFailures
         ("link-cut", 2), ("isolated", 2), ("inbound-cut", 2), ("outbound-cut", 2), ("power-loss", 1), ("rolling-restart", 1),
     ];
 
-    public static async Task InjectAsync(Failure sequence)
+    public static async Task InjectAsync(InjectedFailure sequence)
     {
         MachineCluster cluster = sequence.Cluster;
         Random random = new(cluster.Options.Seed);
-        Scenario[] scenarios = [.. Weights.SelectMany(kind => Enumerable.Repeat(Scenario.Named(kind.Scenario), kind.Weight))
+        FailureScenario[] scenarios = [.. Weights.SelectMany(kind => Enumerable.Repeat(FailureScenario.Named(kind.Scenario), kind.Weight))
             .Where(scenario => scenario.AppliesTo(cluster.Deployment))];
         for (int number = 1; number <= cluster.Options.Faults; number++)
         {
-            Scenario scenario = scenarios[random.Next(scenarios.Length)];
+            FailureScenario scenario = scenarios[random.Next(scenarios.Length)];
             // A quarter of the failures begin before the cluster has recovered from the previous one.
             if (random.Next(4) != 0 || scenario.Name == "rolling-restart")
                 await cluster.AwaitHealthyAsync();
-            Failure failure = new(cluster, cluster.Servers[random.Next(3)], cluster.Servers[random.Next(3)], sequence.Load);
+            InjectedFailure failure = new(cluster, cluster.Servers[random.Next(3)], cluster.Servers[random.Next(3)], sequence.Load);
             string step = $"seed {cluster.Options.Seed}, failure {number}: {scenario.Name}:{failure.Victim.Letter}";
             cluster.Announce(step);
             Console.WriteLine($"    {step}");

@@ -79,16 +79,16 @@ internal sealed class PartitionScenarios(string system, string[] command, int pa
     private async Task IdleAsync()
     {
         int[] pids = [.. _instances.Select(instance => instance.Pid)];
-        int[] backends = ProcessTimes.Tree(database.Pid);
+        int[] backends = ProcessUsageReader.Tree(database.Pid);
         await Task.Delay(IdlePeriod / 2, stopped);
-        (TimeSpan instances, TimeSpan server) = (InstancesTime(), ProcessTimes.Of(backends));
+        (TimeSpan instances, TimeSpan server) = (InstancesTime(), ProcessUsageReader.Of(backends));
         await Task.Delay(IdlePeriod, stopped);
         Console.WriteLine(string.Create(
             CultureInfo.InvariantCulture,
             $"{system,-12}{partitions,11}  {"idle",-20}{(InstancesTime() - instances) / IdlePeriod / Instances:P1} of a core for each instance, "
-            + $"{(ProcessTimes.Of(backends) - server) / IdlePeriod:P1} for PostgreSQL"));
+            + $"{(ProcessUsageReader.Of(backends) - server) / IdlePeriod:P1} for PostgreSQL"));
 
-        TimeSpan InstancesTime() => pids.Aggregate(ProcessTimes.Of(pids), (time, pid) => time - ProcessTimes.OfTieredCompiler(pid));
+        TimeSpan InstancesTime() => pids.Aggregate(ProcessUsageReader.Of(pids), (time, pid) => time - ProcessUsageReader.OfTieredCompiler(pid));
     }
 
     private PartitionedInstance Start()

@@ -29,7 +29,7 @@ internal static class PartitionsBenchmark
 
     private static async Task RunAsync(string[] systems, int[] counts, CancellationToken stopped)
     {
-        Console.WriteLine(Machine.Description);
+        Console.WriteLine(MachineDescription.Description);
         Console.WriteLine(PartitionScenarios.Head);
         foreach (string system in systems)
         {
@@ -53,7 +53,7 @@ internal static class PartitionsBenchmark
     {
         const string name = "wolverine-instance";
         string source = Path.Combine(folder, $"{name}.cs"), output = Path.Combine(folder, name);
-        File.Copy(RivalDriver.SourceOf($"{name}.cs"), source);
+        File.Copy(ExternalClientDriver.SourceOf($"{name}.cs"), source);
         using Process build = Process.Start(
             new ProcessStartInfo("dotnet", ["build", source, "-c", "Release", "-o", output]) { RedirectStandardOutput = true })!;
         string log = await build.StandardOutput.ReadToEndAsync(stopped);

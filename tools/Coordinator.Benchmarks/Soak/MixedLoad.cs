@@ -1,5 +1,5 @@
 using System.Globalization;
-using Coordinator.Benchmarks.Rights;
+using Coordinator.Benchmarks.Security;
 using Coordinator.Client;
 
 namespace Coordinator.Benchmarks.Soak;
@@ -21,7 +21,7 @@ internal sealed class MixedLoad(CoordinatorClient client, string job)
     {
         using CancellationTokenSource ended = new(duration);
         Task<double[]> Repeat(int perSecond, Func<Task> operation) =>
-            Pace.RunAsync(perSecond, Random.Shared.NextDouble(), () => CountFailureAsync(operation), ended.Token);
+            FixedRateScheduler.RunAsync(perSecond, Random.Shared.NextDouble(), () => CountFailureAsync(operation), ended.Token);
 
         double[][] latencies = await Task.WhenAll(
             Repeat(50, () => LockAsync(client.Locks)),

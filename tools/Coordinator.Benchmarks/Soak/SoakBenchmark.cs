@@ -26,7 +26,7 @@ internal static class SoakBenchmark
 
     private static async Task RunAsync(string kind, int minutes, CancellationToken stopped)
     {
-        Console.WriteLine(Machine.Description);
+        Console.WriteLine(MachineDescription.Description);
         await using SoakDeployment deployment = await SoakDeployment.StartAsync(kind, stopped);
         await DatabaseCost.PrintIdleAsync(deployment, stopped);
 
@@ -79,7 +79,7 @@ internal static class SoakBenchmark
     /// <summary>Returns the highest resource use among the processes.</summary>
     private static Reading[] ProcessReadings(string role, int[] pids) =>
     [
-        new($"{role} MiB", pids.Max(ProcessTimes.PrivateBytes) / Mebibyte),
+        new($"{role} MiB", pids.Max(ProcessUsageReader.PrivateBytes) / Mebibyte),
         new($"{role} threads", pids.Max(pid => Directory.GetFileSystemEntries($"/proc/{pid}/task").Length)),
         new($"{role} handles", pids.Max(pid => Directory.GetFileSystemEntries($"/proc/{pid}/fd").Length)),
     ];

@@ -25,14 +25,14 @@ internal sealed record PlantedBug
     /// <summary>The last seed that was known to expose the bug.</summary>
     public ulong Seed { get; init; } = 1;
 
-    /// <summary>The source changes that introduce the bug. See <see cref="PlantedProgram"/>.</summary>
+    /// <summary>The source changes that introduce the bug. See <see cref="PlantedBugBuild"/>.</summary>
     public IReadOnlyList<SourceChange> Changes { get; init; } = [];
 
     /// <summary>
     /// The switches that enable this bug in the simulated storage. Bugs in the product's source code use no switches.
     /// The tests that compare the simulated storage with PostgreSQL use these switches too.
     /// </summary>
-    public StoragePlants Storage { get; init; } = StoragePlants.None;
+    public PlantedStorageBugs Storage { get; init; } = PlantedStorageBugs.None;
 
     /// <summary>
     /// Whether the simulator checks only the client histories and skips the invariants that inspect the servers. This

@@ -5,8 +5,8 @@ internal static class PlantedBugs
 {
     private static readonly Lazy<IReadOnlyList<PlantedBug>> Read = new(() =>
     [
-        .. Directory.EnumerateFiles(Sources.Path("tools/Coordinator.Simulation/Bugs"), "*.md").Order(StringComparer.Ordinal)
-            .SelectMany(path => BugPage.Read(Path.GetFileName(path), File.ReadAllLines(path))),
+        .. Directory.EnumerateFiles(SourceLocator.Path("tools/Coordinator.Simulation/Bugs"), "*.md").Order(StringComparer.Ordinal)
+            .SelectMany(path => PlantedBugPageParser.Read(Path.GetFileName(path), File.ReadAllLines(path))),
     ]);
 
     public static IReadOnlyList<PlantedBug> All => Read.Value;

@@ -36,15 +36,15 @@ internal static class ProjectCompiler
     /// <summary>Returns the contents of the changed files.</summary>
     /// <exception cref="InvalidOperationException">The lines of a change no longer exist.</exception>
     public static Dictionary<string, string> Change(IEnumerable<SourceChange> changes) => changes.GroupBy(change => change.File).ToDictionary(
-        file => Path.GetFullPath(Sources.Path(file.Key)),
-        file => string.Join('\n', file.Aggregate(File.ReadAllLines(Sources.Path(file.Key)), (lines, change) => change.ApplyTo(lines))));
+        file => Path.GetFullPath(SourceLocator.Path(file.Key)),
+        file => string.Join('\n', file.Aggregate(File.ReadAllLines(SourceLocator.Path(file.Key)), (lines, change) => change.ApplyTo(lines))));
 
     private static CSharpCompilation Parse(string project)
     {
-        string folder = Path.GetFullPath(Sources.Path(project));
+        string folder = Path.GetFullPath(SourceLocator.Path(project));
         CSharpCommandLineArguments arguments = CSharpCommandLineParser.Default.Parse(
-            Sources.CompilerArguments(project), folder, sdkDirectory: null);
-        IEnumerable<string> files = arguments.SourceFiles.Select(file => file.Path).Concat(Sources.Generated(project));
+            SourceLocator.CompilerArguments(project), folder, sdkDirectory: null);
+        IEnumerable<string> files = arguments.SourceFiles.Select(file => file.Path).Concat(SourceLocator.Generated(project));
         // Suppress warnings, because the regular build has already checked them.
         return CSharpCompilation.Create(
             arguments.CompilationName,

@@ -41,7 +41,7 @@ internal sealed class ClientRequest
     /// Whether the client has sent a cancellation that also releases the lock if it was granted. A grant that arrives
     /// after that may already have been released.
     /// </summary>
-    public bool IsGivenBack { get; set; }
+    public bool IsCanceledWithRelease { get; set; }
 
     /// <summary>
     /// Whether the acquire request was granted while its cancellation was in flight. The client then only waits for the

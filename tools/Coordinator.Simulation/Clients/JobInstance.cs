@@ -15,7 +15,7 @@ namespace Coordinator.Simulation.Clients;
 /// The schedule. Each job is due whenever the wall-clock time is a multiple of this period.
 /// </param>
 /// <param name="clockErrorMs">The offset of the instance's wall clock.</param>
-internal sealed class JobInstance(World world, long periodMs, long clockErrorMs, Prng random)
+internal sealed class JobInstance(SimulatedWorld world, long periodMs, long clockErrorMs, Prng random)
 {
     public static readonly string[] Jobs = ["job-a", "job-b"];
 
@@ -37,7 +37,7 @@ internal sealed class JobInstance(World world, long periodMs, long clockErrorMs,
 
     private long NowMs => world.UnixMs + clockErrorMs;
 
-    public void Come()
+    public void Launch()
     {
         ActLater();
         Watch();

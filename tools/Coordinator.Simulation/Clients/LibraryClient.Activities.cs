@@ -7,7 +7,7 @@ namespace Coordinator.Simulation.Clients;
 /// <summary>The part of the simulated application that makes random calls to the client library.</summary>
 internal sealed partial class LibraryClient
 {
-    private readonly ConfigRequests _config = new(world, number, random.Fork());
+    private readonly ConfigRequestGenerator _config = new(world, number, random.Fork());
     private int _running;
 
     /// <summary>
@@ -37,17 +37,17 @@ internal sealed partial class LibraryClient
         else if (dice < 60)
             Write(new Command { DeleteConfig = new DeleteConfig { Key = _config.AnyKey() } });
         else if (dice < 72)
-            Write(_config.MakeChange());
+            Write(_config.CreateChange());
         else if (dice < 75)
-            Write(_holdings.MakeIntervention());
+            Write(_holdings.CreateIntervention());
         else if (dice < 82)
-            Read(_config.MakeRead().Query);
+            Read(_config.CreateRead().Query);
         else if (dice < 87)
             Read(new Query { GetConfig = new GetConfig { Key = _config.AnyKey() } });
         else if (dice < 99)
             Read(new Query { GetLock = random.Chance(0.6) ? new GetLock { Name = AnyName() } : _holdings.Any() });
         else
-            Vanish();
+            Kill();
     }
 
     private void Acquire(string name)
@@ -81,7 +81,7 @@ internal sealed partial class LibraryClient
         if (!_wasHeld.Add(holding))
         {
             // The lock was cached after its release, so the token is unchanged.
-            world.Happenings.Count(Happening.KeptLockTakenAgain);
+            world.Coverage.Count(CoverageEvent.KeptLockTakenAgain);
             Invariants.StillBelieves(holding.Name, this, holding.Token);
         }
         else
@@ -125,12 +125,12 @@ internal sealed partial class LibraryClient
                 _config.Note(response);
                 if (response.Result.Error != ErrorCode.Ok)
                     return;
-                world.Happenings.Count(Happening.Written);
+                world.Coverage.Count(CoverageEvent.Written);
                 confirmed();
                 return;
             }
             if (completion is CallResult.OutcomeUnknown)
-                world.Happenings.Count(Happening.OutcomeUnknown);
+                world.Coverage.Count(CoverageEvent.OutcomeUnknown);
             if (write.Frame is { } sent)
                 _givenUp.Add(sent.Command);
         });
@@ -149,6 +149,6 @@ internal sealed partial class LibraryClient
         if (completion is CallResult.Read && !query.Serializable)
             confirmed();
         if (!query.Serializable)
-            world.Happenings.Count(completion is CallResult.Read ? Happening.ReadLinearizable : Happening.ReadRefused);
+            world.Coverage.Count(completion is CallResult.Read ? CoverageEvent.ReadLinearizable : CoverageEvent.ReadRefused);
     });
 }

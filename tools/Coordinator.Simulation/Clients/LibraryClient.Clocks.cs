@@ -74,7 +74,7 @@ internal sealed partial class LibraryClient
                 BelieveStill(session);
                 continue;
             }
-            world.Happenings.Count(Happening.SleepOutlivedSession);
+            world.Coverage.Count(CoverageEvent.SleepOutlivedSession);
             _doubted.Add(session);
         }
         Action[] missed = [.. _onWaking];

@@ -25,7 +25,7 @@ internal sealed partial class LibraryClient
     public bool Believes(HeldGrant holding) => !_isAsleep && holding.Unmeasured is null && IsCertain(holding.Session)
         && (holding.Lifetime is not { } lifetime || lifetime.Remaining(Now) > TimeSpan.Zero);
 
-    public override void Rest()
+    public override void StopNewWork()
     {
         _isResting = true;
         foreach (LibraryWatch watch in _watches)
@@ -46,9 +46,9 @@ internal sealed partial class LibraryClient
         WatchConfig config = _watching.Below(5) switch
         {
             0 => new WatchConfig { IsPrefix = true },
-            1 => new WatchConfig { Key = KeyFamilies.Plain, IsPrefix = true },
-            2 => new WatchConfig { Key = KeyFamilies.Shared, IsPrefix = true },
-            3 => new WatchConfig { Key = KeyFamilies.Transacted, IsPrefix = true },
+            1 => new WatchConfig { Key = KeyPrefixes.Plain, IsPrefix = true },
+            2 => new WatchConfig { Key = KeyPrefixes.Shared, IsPrefix = true },
+            3 => new WatchConfig { Key = KeyPrefixes.Transacted, IsPrefix = true },
             _ => new WatchConfig { Key = AnyWatchedKey() },
         };
         config.WithPrevious = _watching.Chance(0.5);
@@ -56,7 +56,7 @@ internal sealed partial class LibraryClient
         return new ConfigWatch(this, config, _watching.Chance(0.5), Invariants.KnownRevision, _watching.Fork());
     }
 
-    private string AnyWatchedKey() => $"{KeyFamilies.Plain}{_watching.Below(world.Scenario.Names)}";
+    private string AnyWatchedKey() => $"{KeyPrefixes.Plain}{_watching.Below(world.Scenario.Names)}";
 
     private ElectionWatch MakeElectionWatch() => new(
         this, $"el/{_watching.Below(1 + (world.Scenario.Names / 2))}", Invariants.KnownIndex, _watching.Fork());
@@ -73,7 +73,7 @@ internal sealed partial class LibraryClient
         if (watch.Arrived(item))
             TakeLater(watch);
         if (watch.Stream.IsPaused)
-            world.Happenings.Count(Happening.StreamPutOff);
+            world.Coverage.Count(CoverageEvent.StreamPutOff);
     }
 
     private void TakeLater(LibraryWatch watch)
@@ -125,7 +125,7 @@ internal sealed partial class LibraryClient
         if (completion is not CallResult.StreamEnded ended)
             return;
         Invariants.StreamEnded(watch, ended);
-        world.Happenings.Count(Happening.StreamCompacted);
+        world.Coverage.Count(CoverageEvent.StreamCompacted);
         Begin(MakeConfigWatch(_watching.Chance(0.5) ? 0 : ended.CompactedRevision + 1));
     }
 
@@ -149,7 +149,7 @@ internal sealed partial class LibraryClient
 
     private void LoseHolding(HeldGrant holding)
     {
-        world.Happenings.Count(Happening.LossHeard);
+        world.Coverage.Count(CoverageEvent.LossHeard);
         if (!_resigned.Remove(holding))
             Invariants.HoldingLost(this, holding);
         StopBelieving(holding);
@@ -157,8 +157,8 @@ internal sealed partial class LibraryClient
 
     private void HearRequest(HeldGrant holding)
     {
-        world.Happenings.Count(Happening.ReleaseRequestHeard);
-        Invariants.ReleaseAsked(this, holding);
+        world.Coverage.Count(CoverageEvent.ReleaseRequestHeard);
+        Invariants.ReleaseRequested(this, holding);
         if (!_watching.Chance(0.3) || _isResting)
             return;
         StopBelieving(holding);

@@ -38,7 +38,7 @@ internal sealed partial class LibraryClient
                     _sentAtUs[Now.Monotonic] = world.Events.NowUs;
                 bool isRepeat = _asked.TryGetValue(frame.CorrelationId, out Asked before) && IsSameRequest(before.Frame.Command, frame.Command);
                 if (isRepeat)
-                    world.Happenings.Count(Engine.Happening.RequestRepeated);
+                    world.Coverage.Count(Engine.CoverageEvent.RequestRepeated);
                 // Identify a retried request by its first attempt. The attempts can differ, because a retry can
                 // acknowledge more responses.
                 ClientFrame first = isRepeat ? before.Frame : frame;
@@ -94,7 +94,7 @@ internal sealed partial class LibraryClient
     {
         Command command = asked.Frame.Command;
         if (response.Result.Error == ErrorCode.ReplicaBehind)
-            world.Happenings.Count(Engine.Happening.CommandAwaitedRelease);
+            world.Coverage.Count(Engine.CoverageEvent.CommandAwaitedRelease);
         if (!IsRejection(response.Result.Error) && response.Result.Outcome != Outcome.Ordered)
             Invariants.CommandCompleted(this, command, response);
         if (response.Result.Error != ErrorCode.SessionNotFound)
@@ -120,7 +120,8 @@ internal sealed partial class LibraryClient
                 $"client {Number}: the lifetime of session {session.Id} starts at {lifetime.Start}, when no request was sent");
         }
         Invariants.SessionCompleted(
-            new SessionBelief(session.Id, (long)session.Ttl.TotalMicroseconds, this, () => machine == _machine && !_isAsleep && IsCertain(session)), sentUs);
+            new ClientSessionView(
+                session.Id, (long)session.Ttl.TotalMicroseconds, this, () => machine == _machine && !_isAsleep && IsCertain(session)), sentUs);
         // After the machine has slept, the client cannot be sure that its session is alive until the cluster confirms a
         // request that was sent after the sleep.
         if (IsCertain(session) && _doubted.Remove(session))
@@ -129,7 +130,7 @@ internal sealed partial class LibraryClient
 
     private void Lost(Session session, string reason)
     {
-        world.Happenings.Count(Engine.Happening.ClientReachedDeadline);
+        world.Coverage.Count(Engine.CoverageEvent.ClientReachedDeadline);
         _doubted.Remove(session);
         world.Trace.Add($"client {Number}: session {session.Id} is lost: {reason}");
         if (!_held.Remove(session, out List<HeldGrant>? held))

@@ -10,7 +10,7 @@ namespace Coordinator.Simulation.Clients;
 /// timers. This part of the class executes the effects that the state machine requests, and the other parts generate
 /// the workload.
 /// </summary>
-internal sealed partial class LibraryClient(World world, int number, NodeClock clock, Prng random)
+internal sealed partial class LibraryClient(SimulatedWorld world, int number, NodeClock clock, Prng random)
     : SimulatedClient(number, clock)
 {
     private ClientMachine? _machine;
@@ -40,11 +40,11 @@ internal sealed partial class LibraryClient(World world, int number, NodeClock c
         Run(machine => machine.Shutdown(Now));
     }
 
-    public override void Vanish()
+    public override void Kill()
     {
         if (_isDraining || _isAsleep)
             return;
-        world.Happenings.Count(Happening.ClientVanished);
+        world.Coverage.Count(CoverageEvent.ClientVanished);
         world.Trace.Add($"client {Number}: crashes");
         ForgetBeliefs();
         _stream?.Break();
@@ -116,7 +116,7 @@ internal sealed partial class LibraryClient(World world, int number, NodeClock c
                 Responded(opened.Session, opened.Lifetime);
                 break;
             case ClientEffect.SessionExtended extended:
-                world.Happenings.Count(Happening.SessionKeptAlive);
+                world.Coverage.Count(CoverageEvent.SessionKeptAlive);
                 Responded(extended.Session, extended.Lifetime);
                 break;
             case ClientEffect.SessionLost lost:
@@ -151,7 +151,7 @@ internal sealed partial class LibraryClient(World world, int number, NodeClock c
     {
         ClientMachine machine = _machine!;
         _connection = null;
-        _stream = SiloDialer.Connect(
+        _stream = SiloConnector.Connect(
             world, random, Number, to,
             connected: (stream, connection) => WhenAwake(() =>
             {

@@ -17,13 +17,13 @@ internal abstract class SimulatedClient(int number, NodeClock clock)
     public abstract void Start();
 
     /// <summary>Stops starting new work, but keeps the client's current grants.</summary>
-    public abstract void Rest();
+    public abstract void StopNewWork();
 
     /// <summary>Stops starting new work, releases all grants and ends the session.</summary>
     public abstract void Drain();
 
     /// <summary>Simulates a killed process. Its replacement starts without any state.</summary>
-    public abstract void Vanish();
+    public abstract void Kill();
 
     public abstract string Describe();
 }

@@ -10,7 +10,7 @@ namespace Coordinator.Simulation.Clients;
 /// after a rejection or timeout. Each request starts where the last batch ended, except that the watcher occasionally
 /// restarts from the current revision.
 /// </summary>
-internal sealed class SimulatedWatcher(World world, SimulatedClient client, Prng random)
+internal sealed class SimulatedWatcher(SimulatedWorld world, SimulatedClient client, Prng random)
 {
     private readonly WatchConfig _asked = Draw(random, world.Scenario.Names);
     private long _seenIndex;

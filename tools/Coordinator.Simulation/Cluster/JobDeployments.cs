@@ -9,7 +9,7 @@ namespace Coordinator.Simulation.Cluster;
 /// application version that has a different schedule. This class also kills instances, pauses and triggers jobs,
 /// forcibly releases the locks of job runs, and adjusts the silos' wall clocks.
 /// </summary>
-internal sealed class JobDeployments(World world, Prng random)
+internal sealed class JobDeployments(SimulatedWorld world, Prng random)
 {
     private static readonly long[] PeriodsMs = [700, 1_100, 1_900, 3_100];
 
@@ -40,7 +40,7 @@ internal sealed class JobDeployments(World world, Prng random)
         // The instance's clock is sometimes ahead of all silos.
         var instance = new JobInstance(world, PeriodsMs[_version], random.Between(-3_000, 3_000), random.Fork());
         _instances.Add(instance);
-        instance.Come();
+        instance.Launch();
     }
 
     private void ChangeLater() => world.Events.After(random.Between(200, 5_000) * 1_000, () =>

@@ -9,12 +9,12 @@ namespace Coordinator.Simulation.Cluster;
 /// <summary>A membership change that the operator plans to make.</summary>
 /// <param name="Added">The peer to create for the change.</param>
 /// <param name="Leaving">The peers that are no longer members afterward.</param>
-internal sealed record PeerPlan(Happening Kind, ChangePeers Change, PeerRecord? Added, List<PeerId> Leaving)
+internal sealed record PeerPlan(CoverageEvent Kind, ChangePeers Change, PeerRecord? Added, List<PeerId> Leaving)
 {
     private const int MaxMembers = 7;
 
     /// <summary>Generates a random change, or returns <see langword="null"/> if no safe change was found.</summary>
-    public static PeerPlan? Draw(World world, Prng random)
+    public static PeerPlan? Draw(SimulatedWorld world, Prng random)
     {
         GroupMembership now = world.Invariants.Membership;
         for (int i = 0; i < 8; i++)
@@ -25,7 +25,7 @@ internal sealed record PeerPlan(Happening Kind, ChangePeers Change, PeerRecord? 
         return null;
     }
 
-    private static PeerPlan? Draw(World world, GroupMembership now, Prng random)
+    private static PeerPlan? Draw(SimulatedWorld world, GroupMembership now, Prng random)
     {
         PeerId[] learners = [.. now.ConfState.Learners.Where(id => !world.PeerOf(id)!.IsLost)];
         switch (random.Below(6))
@@ -33,22 +33,22 @@ internal sealed record PeerPlan(Happening Kind, ChangePeers Change, PeerRecord? 
             case 0 or 1 when now.Peers.Count < MaxMembers && world.HasPlace:
                 return Add(world, random, isVoter: random.Chance(0.2));
             case 2 when learners.Length > 0:
-                return new PeerPlan(Happening.PeerPromoted, Of(Promote(random.Pick(learners))), null, []);
+                return new PeerPlan(CoverageEvent.PeerPromoted, Of(Promote(random.Pick(learners))), null, []);
             case 3 when learners.Length > 0:
                 PeerId leaving = AnyOf(world, now.ConfState.Voters, random);
                 return new PeerPlan(
-                    Happening.PeersReplacedJointly, Of(Promote(random.Pick(learners)), Remove(leaving)), null, [leaving]);
+                    CoverageEvent.PeersReplacedJointly, Of(Promote(random.Pick(learners)), Remove(leaving)), null, [leaving]);
             case 4 when now.ConfState.Voters.Count > 1:
-                return new PeerPlan(Happening.PeerDemoted, Of(Demote(AnyOf(world, now.ConfState.Voters, random))), null, []);
+                return new PeerPlan(CoverageEvent.PeerDemoted, Of(Demote(AnyOf(world, now.ConfState.Voters, random))), null, []);
             case 5 when now.Peers.Count > 1:
                 PeerId removed = AnyOf(world, [.. now.Peers.Select(peer => peer.Id)], random);
-                return new PeerPlan(Happening.PeerRemoved, Of(Remove(removed)), null, [removed]);
+                return new PeerPlan(CoverageEvent.PeerRemoved, Of(Remove(removed)), null, [removed]);
             default:
                 return null;
         }
     }
 
-    private static PeerPlan Add(World world, Prng random, bool isVoter)
+    private static PeerPlan Add(SimulatedWorld world, Prng random, bool isVoter)
     {
         // This ID can be higher than the group's `NextPeerId` if an earlier addition was abandoned. That is allowed,
         // because peer IDs need not be consecutive.
@@ -61,11 +61,11 @@ internal sealed record PeerPlan(Happening Kind, ChangePeers Change, PeerRecord? 
             Silo = record.Silo,
             Voter = isVoter,
         };
-        return new PeerPlan(Happening.PeerAdded, Of(new PeerChange { Add = add }), record, []);
+        return new PeerPlan(CoverageEvent.PeerAdded, Of(new PeerChange { Add = add }), record, []);
     }
 
     /// <summary>Picks a peer, preferring one whose storage is lost.</summary>
-    private static PeerId AnyOf(World world, IReadOnlyList<PeerId> ids, Prng random)
+    private static PeerId AnyOf(SimulatedWorld world, IReadOnlyList<PeerId> ids, Prng random)
     {
         PeerId[] lost = [.. ids.Where(id => world.PeerOf(id)!.IsLost)];
         return random.Pick(lost.Length > 0 && random.Chance(0.7) ? lost : ids);
@@ -75,7 +75,7 @@ internal sealed record PeerPlan(Happening Kind, ChangePeers Change, PeerRecord? 
     /// Returns whether a majority of the voters can respond immediately after the change. A peer cannot respond if it
     /// has lost its storage or does not exist yet.
     /// </summary>
-    private static bool KeepsQuorum(World world, GroupMembership now, ChangePeers change) =>
+    private static bool KeepsQuorum(SimulatedWorld world, GroupMembership now, ChangePeers change) =>
         PeerChanges.Apply(now, change).Next is { ConfState.Voters: var voters }
         && voters.Count(id => world.PeerOf(id) is null or { IsLost: true }) * 2 < voters.Count;
 

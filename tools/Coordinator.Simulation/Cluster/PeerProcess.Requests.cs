@@ -14,7 +14,7 @@ namespace Coordinator.Simulation.Cluster;
 /// </summary>
 internal sealed partial class PeerProcess
 {
-    private static readonly Identity Operator = new() { Name = AccessOfficer.OperatorName, Operator = true };
+    private static readonly Identity Operator = new() { Name = AccessPolicyAdministrator.OperatorName, Operator = true };
 
     private readonly List<SiloConnection> _connections = [];
 
@@ -85,13 +85,13 @@ internal sealed partial class PeerProcess
     {
         if (Machine is null && IsAlive)
         {
-            _world.Happenings.Count(Happening.AskedWithoutReplica);
+            _world.Coverage.Count(CoverageEvent.AskedWithoutReplica);
             _world.Events.After(_random.Between(5, 1_000), reject);
             return;
         }
         Post(machine =>
         {
-            _waker = Happening.WokenByRequest;
+            _waker = CoverageEvent.WokenByRequest;
             request(machine);
         });
     }

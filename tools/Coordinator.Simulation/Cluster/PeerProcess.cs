@@ -11,7 +11,7 @@ namespace Coordinator.Simulation.Cluster;
 /// </summary>
 internal sealed partial class PeerProcess
 {
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly SimulatedPeer _peer;
     private readonly Prng _random;
     private readonly StorageWorker _storage;
@@ -27,10 +27,10 @@ internal sealed partial class PeerProcess
     /// The kind of input in the current replica turn that may have woken the replica from its idle state. It is used
     /// for statistics.
     /// </summary>
-    private Happening _waker;
+    private CoverageEvent _waker;
     private (long DurationUs, Action Paused)? _pauseInReadRound;
 
-    public PeerProcess(World world, SimulatedPeer peer, int number, Prng random)
+    public PeerProcess(SimulatedWorld world, SimulatedPeer peer, int number, Prng random)
     {
         _world = world;
         _peer = peer;
@@ -106,7 +106,7 @@ internal sealed partial class PeerProcess
         if (Machine is null)
             return;
         if (IsResponse(envelope.Message.Type) && envelope.ReceiverEpoch > 0 && envelope.ReceiverEpoch < Epoch)
-            _world.Happenings.Count(Happening.AnswerToEarlierActivation);
+            _world.Coverage.Count(CoverageEvent.AnswerToEarlierActivation);
         Post(machine => machine.Receive(envelope));
     }
 
@@ -125,9 +125,9 @@ internal sealed partial class PeerProcess
     {
         Post(machine =>
         {
-            _world.Happenings.Count(Happening.Reactivated);
+            _world.Coverage.Count(CoverageEvent.Reactivated);
             if (machine.State.AppliedIndex > LastIndexOf(loaded))
-                _world.Happenings.Count(Happening.StateAheadOfStoredLog);
+                _world.Coverage.Count(CoverageEvent.StateAheadOfStoredLog);
             Epoch = loaded.Epoch;
             _world.Invariants.Activated(this, loaded);
             machine.Reactivated(loaded);
@@ -172,7 +172,7 @@ internal sealed partial class PeerProcess
         _batch.AddRange(_inbox);
         _inbox.Clear();
         bool rested = machine.IsQuiesced;
-        _waker = Happening.WokenByMessage;
+        _waker = CoverageEvent.WokenByMessage;
         ReplicaEffects effects = Turn(machine);
         _batch.Clear();
         if (rested != machine.IsQuiesced)
@@ -193,7 +193,7 @@ internal sealed partial class PeerProcess
     /// <summary>Reports that the link to the silo of this peer's leader is lost.</summary>
     public void LeaderLost(PeerId leader) => Post(machine =>
     {
-        _waker = Happening.WokenByLinkLoss;
+        _waker = CoverageEvent.WokenByLinkLoss;
         machine.ForgetLeader(leader);
     });
 
@@ -201,9 +201,9 @@ internal sealed partial class PeerProcess
     {
         _world.Trace.Add($"peer {Peer}.{Epoch}: {(machine.IsQuiesced ? "quiesces" : $"{_waker}")} at {machine.Raft.LastIndex} of term {machine.Raft.Term}");
         if (!machine.IsQuiesced)
-            _world.Happenings.Count(_waker);
+            _world.Coverage.Count(_waker);
         else if (machine.IsLeader)
-            _world.Happenings.Count(Happening.Quiesced);
+            _world.Coverage.Count(CoverageEvent.Quiesced);
     }
 
     private ReplicaEffects Turn(ReplicaMachine machine)
@@ -236,7 +236,7 @@ internal sealed partial class PeerProcess
             // subset of them.
             _random.Shuffle(_effects);
             count = _random.Below(count + 1);
-            _world.Happenings.Count(Happening.CrashBetweenEffects);
+            _world.Coverage.Count(CoverageEvent.CrashBetweenEffects);
             _world.Trace.Add($"peer {Peer}.{Epoch}: crashes after {count} of {_effects.Count} effects");
         }
         for (int i = 0; i < count; i++)

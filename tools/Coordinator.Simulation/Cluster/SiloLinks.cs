@@ -9,7 +9,7 @@ namespace Coordinator.Simulation.Cluster;
 /// ends close a link that has been blocked for a while. A follower is always eventually notified when the link to its
 /// leader is lost.
 /// </summary>
-internal sealed class SiloLinks(World world, Prng random)
+internal sealed class SiloLinks(SimulatedWorld world, Prng random)
 {
     private const long LookUs = 250_000;
     private const long DeadAfterUs = 3_000_000;

@@ -10,7 +10,7 @@ namespace Coordinator.Simulation.Cluster;
 /// One member of the simulated group and the processes that run it. It has no process while it is down, and two if an
 /// old activation keeps running after a new one has taken over.
 /// </summary>
-internal sealed class SimulatedPeer(World world, PeerKey key, SimulatedDatabase database, NodeClock clock)
+internal sealed class SimulatedPeer(SimulatedWorld world, PeerKey key, SimulatedDatabase database, NodeClock clock)
 {
     private readonly Prng _random = world.Scheduling.Fork();
 
@@ -77,7 +77,7 @@ internal sealed class SimulatedPeer(World world, PeerKey key, SimulatedDatabase 
     /// Whether the durability marker confirms that the database was not rolled back. That is the case if the database's
     /// history continues from the position that the marker recorded.
     /// </summary>
-    public bool IsVouchedFor => File is { } file && Database.Moment.Continues(file.Moment);
+    public bool IsConfirmedByMarker => File is { } file && Database.Moment.Continues(file.Moment);
 
     /// <summary>The highest feature level that the peer's next process supports.</summary>
     public required int ProgramLevel { get; set; }
@@ -103,7 +103,7 @@ internal sealed class SimulatedPeer(World world, PeerKey key, SimulatedDatabase 
     {
         HighestLevelRun = Math.Max(HighestLevelRun, process.ProgramLevel);
         if (world.Peers.Exists(peer => peer.Newest is { Machine: not null } other && other.ProgramLevel != process.ProgramLevel))
-            world.Happenings.Count(Happening.MixedVersions);
+            world.Coverage.Count(CoverageEvent.MixedVersions);
     }
 
     public void Crash(PeerProcess process)
@@ -145,7 +145,7 @@ internal sealed class SimulatedPeer(World world, PeerKey key, SimulatedDatabase 
             return;
         }
         int older = _random.Below(Processes.Count - 1);
-        world.Happenings.Count(Happening.MessageToFencedActivation);
+        world.Coverage.Count(CoverageEvent.MessageToFencedActivation);
         Processes[older].Receive(envelope);
         if (_random.Chance(0.5))
             Processes[^1].Receive(envelope);

@@ -7,7 +7,7 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>Executes one process's storage effects as the real host does, and posts their outcomes.</summary>
-internal sealed class StorageWorker(World world, SimulatedPeer peer, PeerProcess process, Prng random)
+internal sealed class StorageWorker(SimulatedWorld world, SimulatedPeer peer, PeerProcess process, Prng random)
 {
     private const long RetryMinUs = 50_000;
     private const long RetryMaxUs = 2_000_000;
@@ -89,7 +89,7 @@ internal sealed class StorageWorker(World world, SimulatedPeer peer, PeerProcess
     private void ReadEpoch(long asked) => Database.ReadEpoch(peer.Key, response =>
     {
         if (response.IsAvailable && response.Epoch == asked)
-            world.Happenings.Count(Happening.EpochConfirmed);
+            world.Coverage.Count(CoverageEvent.EpochConfirmed);
         process.Post(machine =>
         {
             if (response.IsAvailable)
@@ -145,8 +145,8 @@ internal sealed class StorageWorker(World world, SimulatedPeer peer, PeerProcess
             case ActivationResponse.Missing:
                 process.Post(machine => machine.Halt(ServiceState.Quarantined, "The peer's row is missing."));
                 break;
-            case ActivationResponse.WentBack wentBack:
-                process.Post(machine => machine.WentBack(wentBack.Detail));
+            case ActivationResponse.RolledBack rolledBack:
+                process.Post(machine => machine.WentBack(rolledBack.Detail));
                 break;
             default:
                 world.Events.After(delayUs, () => Reactivate(request, Longer(delayUs)));

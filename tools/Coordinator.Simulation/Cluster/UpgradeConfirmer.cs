@@ -8,7 +8,7 @@ namespace Coordinator.Simulation.Cluster;
 /// Simulates an operator who confirms the upgrade to the new version. The first attempt can be too early, and it is
 /// retried until the group accepts it.
 /// </summary>
-internal sealed class UpgradeConfirmer(World world, Prng random)
+internal sealed class UpgradeConfirmer(SimulatedWorld world, Prng random)
 {
     private bool _isOver;
 

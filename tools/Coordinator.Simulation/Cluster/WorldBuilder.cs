@@ -21,18 +21,18 @@ internal static class WorldBuilder
 {
     private static readonly Term FirstTerm = new(1);
 
-    public static World Build(Scenario scenario, PlantedBug bug, Prng random, EventQueue events, Trace trace)
+    public static SimulatedWorld Build(Scenario scenario, PlantedBug bug, Prng random, EventQueue events, Trace trace)
     {
-        var happenings = new Happenings();
+        var happenings = new CoverageCounter();
         GroupMembership membership = FirstMembership(scenario, random);
-        World? world = null;
-        world = new World
+        SimulatedWorld? world = null;
+        world = new SimulatedWorld
         {
             Scenario = scenario,
             Bug = bug,
             Events = events,
             Trace = trace,
-            Happenings = happenings,
+            Coverage = happenings,
             Scheduling = random.Fork(),
             Network = new SimulatedNetwork(scenario.MaxPeers + scenario.Clients, events, random.Fork(), happenings)
             {
@@ -41,10 +41,10 @@ internal static class WorldBuilder
             Invariants = new InvariantSet(
                 scenario, membership, events, trace, happenings, () => world!, bug.IsJudgedByHistoriesAlone),
         };
-        world.Operator = new Operator(world, random.Fork());
+        world.Operator = new MembershipOperator(world, random.Fork());
         world.Upgrade = new UpgradeConfirmer(world, scenario.StreamOf(nameof(UpgradeConfirmer)));
         if (scenario.Guests > 0)
-            world.Access = new AccessOfficer(world, scenario.StreamOf(nameof(AccessOfficer)));
+            world.Access = new AccessPolicyAdministrator(world, scenario.StreamOf(nameof(AccessPolicyAdministrator)));
         if (scenario.HasJobs)
             world.Jobs = new JobDeployments(world, scenario.StreamOf(nameof(JobDeployments)));
         if (scenario.Options.QuiesceElections > 0)
@@ -53,10 +53,10 @@ internal static class WorldBuilder
         for (int i = 0; i < scenario.Clients; i++)
         {
             NodeClock clock = DrawClock(world, random);
-            SimulatedClient? special = scenario.HasPartitions ? PartitionWorkload.MakeClient(world, i, clock, random)
-                : scenario.HasReleases ? RolloutWorkload.MakeClient(world, i, clock, random) : null;
+            SimulatedClient? special = scenario.HasPartitions ? PartitionWorkload.CreateClient(world, i, clock, random)
+                : scenario.HasReleases ? RolloutWorkload.CreateClient(world, i, clock, random) : null;
             world.Clients.Add(special ?? (random.Chance(0.5)
-                ? new PlainClient(world, i, clock, random.Fork())
+                ? new DirectClient(world, i, clock, random.Fork())
                 : new LibraryClient(world, i, clock, random.Fork())));
         }
         return world;
@@ -66,7 +66,7 @@ internal static class WorldBuilder
     /// Creates a peer that will join the group. Its row has an empty state and is created before the addition is
     /// proposed (safety rule 1).
     /// </summary>
-    public static SimulatedPeer AddPeer(World world, Prng random, PeerRecord record)
+    public static SimulatedPeer AddPeer(SimulatedWorld world, Prng random, PeerRecord record)
     {
         GroupMembership membership = world.Invariants.Membership;
         var bytes = new ArrayBufferWriter<byte>();
@@ -78,7 +78,7 @@ internal static class WorldBuilder
         return peer;
     }
 
-    private static void AddFirstPeers(World world, Prng random, GroupMembership membership)
+    private static void AddFirstPeers(SimulatedWorld world, Prng random, GroupMembership membership)
     {
         long index = world.Scenario.BaseIndex;
         var state = CoordinationState.Create(world.Scenario.State, membership, index, FirstTerm, baseRevision: index,
@@ -105,7 +105,7 @@ internal static class WorldBuilder
     }
 
     private static SimulatedPeer AddPeer(
-        World world, Prng random, PeerRecord record, HardState hardState, long index, Term term, ReadOnlyMemory<byte> snapshot)
+        SimulatedWorld world, Prng random, PeerRecord record, HardState hardState, long index, Term term, ReadOnlyMemory<byte> snapshot)
     {
         var row = new SimulatedRow
         {
@@ -130,12 +130,12 @@ internal static class WorldBuilder
         return peer;
     }
 
-    private static SimulatedDatabase AddDatabase(World world, Prng random)
+    private static SimulatedDatabase AddDatabase(SimulatedWorld world, Prng random)
     {
-        var database = new SimulatedDatabase($"{world.Databases.Count + 1}", world.Events, random.Fork(), world.Trace, world.Happenings)
+        var database = new SimulatedDatabase($"{world.Databases.Count + 1}", world.Events, random.Fork(), world.Trace, world.Coverage)
         {
             Plants = world.Bug.Storage,
-            Landing = world.Invariants.Landing,
+            OnWriteCommitted = world.Invariants.OnWriteCommitted,
             Rejecting = InvariantSet.Rejecting,
             Activating = world.Invariants.RowActivated,
         };
@@ -143,6 +143,6 @@ internal static class WorldBuilder
         return database;
     }
 
-    private static NodeClock DrawClock(World world, Prng random) => new(
+    private static NodeClock DrawClock(SimulatedWorld world, Prng random) => new(
         world.Events, 1 + (world.Scenario.MaxDrift * ((2 * random.Fraction()) - 1)), random.Below(1L << 40));
 }

@@ -10,7 +10,7 @@ internal sealed class EventQueue
 {
     private const long MaxEventsPerSecond = 500_000;
 
-    private readonly PriorityQueue<Action, Moment> _events = new();
+    private readonly PriorityQueue<Action, EventTime> _events = new();
     private long _sequence;
     private long _second;
     private long _executedBefore;
@@ -22,7 +22,7 @@ internal sealed class EventQueue
     public void After(long delayUs, Action action) => At(NowUs + Math.Max(0, delayUs), action);
 
     public void At(long timeUs, Action action) =>
-        _events.Enqueue(action, new Moment(Math.Max(NowUs, timeUs), _sequence++));
+        _events.Enqueue(action, new EventTime(Math.Max(NowUs, timeUs), _sequence++));
 
     /// <summary>
     /// Runs events until <paramref name="timeUs"/>, or until <paramref name="done"/> returns <see langword="true"/>.
@@ -30,7 +30,7 @@ internal sealed class EventQueue
     /// <returns>Whether <paramref name="done"/> ended the run.</returns>
     public bool RunUntil(long timeUs, Func<bool>? done = null)
     {
-        while (_events.TryPeek(out _, out Moment next) && next.TimeUs <= timeUs)
+        while (_events.TryPeek(out _, out EventTime next) && next.TimeUs <= timeUs)
         {
             Action action = _events.Dequeue();
             NowUs = next.TimeUs;

@@ -5,7 +5,7 @@ using Coordinator.Simulation.Network;
 namespace Coordinator.Simulation.Faults;
 
 /// <summary>Injects the planned faults, restarts crashed peers, and heals all faults at the end.</summary>
-internal sealed class FaultInjector(World world, IReadOnlyList<PlannedFault> plan, Prng random)
+internal sealed class FaultInjector(SimulatedWorld world, IReadOnlyList<PlannedFault> plan, Prng random)
 {
     private bool _isOver;
 
@@ -29,19 +29,19 @@ internal sealed class FaultInjector(World world, IReadOnlyList<PlannedFault> pla
     public void Heal()
     {
         _isOver = true;
-        world.Happenings.Count(Happening.Healed);
+        world.Coverage.Count(CoverageEvent.Healed);
         world.Trace.Add($"healed");
         world.Operator.Stop();
         world.Upgrade.Stop();
         world.Access?.Stop();
         world.Jobs?.Stop();
-        world.Network.Mend();
+        world.Network.Heal();
         world.IsSplitByAge = false;
         world.SnapshotSent = null;
         world.Network.Faults = new NetworkFaults();
         foreach (Storage.SimulatedDatabase database in world.Databases)
         {
-            database.ComeUp();
+            database.Start();
             database.Resume();
             database.Faults = Storage.StorageFaults.None;
         }
@@ -73,7 +73,7 @@ internal sealed class FaultInjector(World world, IReadOnlyList<PlannedFault> pla
             bool isStartable = !peer.IsRetired && (!peer.IsLost || isUnfound || (peer.IsEmptied && random.Chance(0.2)));
             if (peer.Newest is null && isStartable && !peer.IsHeldDown)
             {
-                world.Happenings.Count(Happening.Restart);
+                world.Coverage.Count(CoverageEvent.Restart);
                 peer.Start();
             }
         }
@@ -92,7 +92,7 @@ internal sealed class FaultInjector(World world, IReadOnlyList<PlannedFault> pla
     {
         world.Trace.Add($"fault {fault.Number}: {fault.Kind}");
         if (new InjectedFault(world, new Prng(fault.Seed)).TryInject(fault.Kind))
-            world.Happenings.Count(fault.Kind);
+            world.Coverage.Count(fault.Kind);
         else
             world.Trace.Add($"fault {fault.Number}: no target");
     }

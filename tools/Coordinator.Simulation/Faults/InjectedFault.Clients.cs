@@ -10,7 +10,7 @@ internal sealed partial class InjectedFault
     {
         if (kind == FaultKind.ClientVanishes)
         {
-            random.Pick(world.Clients).Vanish();
+            random.Pick(world.Clients).Kill();
             return true;
         }
         // The other client faults need a client that uses the client library, because only the library reads the wall

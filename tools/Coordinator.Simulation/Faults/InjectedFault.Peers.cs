@@ -176,7 +176,7 @@ internal sealed partial class InjectedFault
     private int NextProgramLevel(SimulatedPeer peer)
     {
         bool mayGoBack = Scenario.FirstLevel < FeatureLevels.Known && peer.ProgramLevel == FeatureLevels.Known
-            && world.Happenings[Happening.FeatureLevelRaised] == 0;
+            && world.Coverage[CoverageEvent.FeatureLevelRaised] == 0;
         return mayGoBack && random.Chance(0.3) ? Scenario.FirstLevel : FeatureLevels.Known;
     }
 

@@ -11,8 +11,8 @@ internal sealed partial class InjectedFault
         switch (kind)
         {
             case FaultKind.DatabaseOutage when database.IsUp:
-                database.GoDown();
-                Events.After(Duration(), database.ComeUp);
+                database.Stop();
+                Events.After(Duration(), database.Start);
                 return true;
             case FaultKind.DatabaseSlow:
                 Misbehave(database, new StorageFaults { SlowChance = random.Fraction(), SlowMaxUs = random.Skewed(5_000, 4_000_000) });
@@ -61,7 +61,7 @@ internal sealed partial class InjectedFault
     /// </summary>
     private bool TryDamage(SimulatedPeer peer)
     {
-        if (!world.IsSound(peer) || !IsMinority([peer]) || peer.Database.Find(peer.Key) is not { } row)
+        if (!world.IsIntactMember(peer) || !IsMinority([peer]) || peer.Database.Find(peer.Key) is not { } row)
             return false;
         world.Trace.Add($"peer {peer.Id}: a storage page is damaged");
         row.IsDamaged = peer.IsLost = peer.IsDamaged = true;
@@ -104,7 +104,7 @@ internal sealed partial class InjectedFault
             return false;
         // Allow no further loss in two cases. First, a peer whose durability marker does not match its database needs
         // responses from all other voters to restart. Second, an earlier rollback must be detected before the next one.
-        if (world.Peers.Exists(peer => (world.IsSound(peer) && !peer.IsVouchedFor) || peer is { IsOld: true, IsFound: false }))
+        if (world.Peers.Exists(peer => (world.IsIntactMember(peer) && !peer.IsConfirmedByMarker) || peer is { IsOld: true, IsFound: false }))
             return false;
         IReadOnlyList<Raft.PeerId> voters = world.Invariants.Membership.ConfState.Voters;
         int lost = voters.Count(id => world.PeerOf(id) is { } voter && (voter.IsLost || peers.Contains(voter)));

@@ -7,7 +7,7 @@ namespace Coordinator.Simulation.Faults;
 /// Injects one fault, with its own random stream. At most a minority of the voters ever loses its storage, so the group
 /// can always recover.
 /// </summary>
-internal sealed partial class InjectedFault(World world, Prng random)
+internal sealed partial class InjectedFault(SimulatedWorld world, Prng random)
 {
     private Scenario Scenario => world.Scenario;
 

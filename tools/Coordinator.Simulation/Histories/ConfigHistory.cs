@@ -18,25 +18,25 @@ internal sealed class ConfigHistory(EventQueue events)
 
     public void Sent(int client, Command command)
     {
-        if (InputOf(command) is { } input && KeyFamilies.IsChangedAlone(input.Key))
+        if (InputOf(command) is { } input && KeyPrefixes.IsChangedAlone(input.Key))
             _requests.Sent(client, command, input);
     }
 
     public void Sent(int client, Query query)
     {
-        if (query is { GetConfig: { Revision: 0 } get, Serializable: false } && KeyFamilies.IsChangedAlone(get.Key))
+        if (query is { GetConfig: { Revision: 0 } get, Serializable: false } && KeyPrefixes.IsChangedAlone(get.Key))
             _requests.Sent(client, query, new ConfigInput.Get(get.Key));
     }
 
     public void Responded(Command command, CommandResult result)
     {
-        if (InputOf(command) is { } input && KeyFamilies.IsChangedAlone(input.Key) && OutputOf(input, result) is { } output)
+        if (InputOf(command) is { } input && KeyPrefixes.IsChangedAlone(input.Key) && OutputOf(input, result) is { } output)
             _requests.Responded(command, output);
     }
 
     public void Responded(Query query, QueryAnswer response)
     {
-        if (query is not { GetConfig: { Revision: 0 } get } || !KeyFamilies.IsChangedAlone(get.Key))
+        if (query is not { GetConfig: { Revision: 0 } get } || !KeyPrefixes.IsChangedAlone(get.Key))
             return;
         if (FoundBy(response) is { } output)
             _requests.Responded(query, output);

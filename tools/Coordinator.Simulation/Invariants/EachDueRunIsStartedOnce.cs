@@ -17,16 +17,16 @@ namespace Coordinator.Simulation.Invariants;
 /// </remarks>
 internal sealed class EachDueRunIsStartedOnce : Invariant
 {
-    private readonly HoldingLedger _ledger;
-    private readonly Func<World> _world;
-    private readonly Happenings _happenings;
-    private readonly PlainJobs _jobs;
+    private readonly LockReferenceModel _ledger;
+    private readonly Func<SimulatedWorld> _world;
+    private readonly CoverageCounter _happenings;
+    private readonly JobsReferenceModel _jobs;
     private readonly HashSet<(long Session, long Request)> _asked = [];
 
-    public EachDueRunIsStartedOnce(HoldingLedger ledger, Func<World> world, Happenings happenings)
+    public EachDueRunIsStartedOnce(LockReferenceModel ledger, Func<SimulatedWorld> world, CoverageCounter happenings)
     {
         (_ledger, _world, _happenings) = (ledger, world, happenings);
-        _jobs = new PlainJobs((name, token) => ledger.View(HoldingKind.Lock, name).Holders.Exists(held => held.Token == token));
+        _jobs = new JobsReferenceModel((name, token) => ledger.View(HoldingKind.Lock, name).Holders.Exists(held => held.Token == token));
     }
 
     protected override string Name => "each due run is started once";
@@ -36,7 +36,7 @@ internal sealed class EachDueRunIsStartedOnce : Invariant
         if (_world().Jobs is null)
             return;
         Command? command = entry.Command;
-        bool isExecuted = command is not null && HoldingLedger.IsExecuted(entry.Result.Error) && _ledger.Level >= FeatureLevels.Jobs
+        bool isExecuted = command is not null && LockReferenceModel.IsExecuted(entry.Result.Error) && _ledger.Level >= FeatureLevels.Jobs
             && (command.RequestId == 0 || command.CancelWait is not null || _asked.Add((command.SessionId, command.RequestId)));
         Count(entry, isExecuted);
         string? wrong = _jobs.Follow(entry.Index, _ledger.LogTimeUs, isExecuted ? command : null, entry.Result, entry.SessionsEnded);
@@ -68,15 +68,15 @@ internal sealed class EachDueRunIsStartedOnce : Invariant
 
     private void Count(CommittedEntry entry, bool isExecuted)
     {
-        Happening? what = (entry.Command, entry.Result) switch
+        CoverageEvent? what = (entry.Command, entry.Result) switch
         {
             ({ AcquireLock.Run: { } run }, { Outcome: Outcome.Granted }) when isExecuted => _jobs.All.Any(job => job.Waiting?.DueMs == run.DueUnixMs)
-                ? Happening.RunStartedAgain
-                : Happening.RunStarted,
-            (_, { Error: ErrorCode.RunAlreadyStarted }) => Happening.RunStartedBefore,
-            ({ PutJob: not null }, { Error: ErrorCode.ScheduleReplaced }) => Happening.ScheduleStaysOut,
-            ({ AcquireLock.Run: not null }, { Error: ErrorCode.ScheduleReplaced }) => Happening.RunOfReplacedSchedule,
-            (_, { Error: ErrorCode.JobPaused }) => Happening.RunInPause,
+                ? CoverageEvent.RunStartedAgain
+                : CoverageEvent.RunStarted,
+            (_, { Error: ErrorCode.RunAlreadyStarted }) => CoverageEvent.RunStartedBefore,
+            ({ PutJob: not null }, { Error: ErrorCode.ScheduleReplaced }) => CoverageEvent.ScheduleStaysOut,
+            ({ AcquireLock.Run: not null }, { Error: ErrorCode.ScheduleReplaced }) => CoverageEvent.RunOfReplacedSchedule,
+            (_, { Error: ErrorCode.JobPaused }) => CoverageEvent.RunInPause,
             _ => null,
         };
         if (what is { } happening)

@@ -8,7 +8,7 @@ namespace Coordinator.Simulation.Invariants;
 /// Checks that a request is executed at most once, no matter how often it arrives (safety rules 14 and 15). No value is
 /// written twice, a retry returns the first result, and every client response matches the log.
 /// </summary>
-internal sealed class ExactlyOnce(HoldingLedger ledger) : Invariant
+internal sealed class ExactlyOnce(LockReferenceModel ledger) : Invariant
 {
     private readonly Dictionary<(long Session, long Request), CommandResult> _first = [];
     private readonly Dictionary<string, long> _revisionOfValue = new(StringComparer.Ordinal);
@@ -20,7 +20,7 @@ internal sealed class ExactlyOnce(HoldingLedger ledger) : Invariant
     {
         if (entry.Command is { CancelWait: { } cancel } revoke)
             _revoked.Add((revoke.SessionId, cancel.RequestId));
-        if (entry.Command is not { } command || !IsWrite(command) || !HoldingLedger.IsExecuted(entry.Result.Error))
+        if (entry.Command is not { } command || !IsWrite(command) || !LockReferenceModel.IsExecuted(entry.Result.Error))
             return;
         CommandResult result = entry.Result;
         bool isRepeat = command.RequestId != 0 && !_first.TryAdd((command.SessionId, command.RequestId), result);
@@ -80,7 +80,7 @@ internal sealed class ExactlyOnce(HoldingLedger ledger) : Invariant
     {
         { PutConfig: { } put } => [put.Value.ToStringUtf8()],
         { Transaction: { } transaction } => (outcome == Outcome.Done ? transaction.Then : transaction.Else)
-            .Where(operation => operation.Put is { } put && !put.Key.StartsWith(KeyFamilies.Settings, StringComparison.Ordinal))
+            .Where(operation => operation.Put is { } put && !put.Key.StartsWith(KeyPrefixes.Settings, StringComparison.Ordinal))
             .Select(operation => operation.Put.Value.ToStringUtf8()),
         _ => [],
     };

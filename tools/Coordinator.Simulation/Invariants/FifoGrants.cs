@@ -7,13 +7,13 @@ namespace Coordinator.Simulation.Invariants;
 /// ahead. The first is an upgrade to a write lock. The second is the candidate that receives leadership in a handover.
 /// The third is a request that is allowed to overtake a multi-resource request.
 /// </summary>
-internal sealed class FifoGrants(HoldingLedger ledger) : Invariant
+internal sealed class FifoGrants(LockReferenceModel ledger) : Invariant
 {
     protected override string Name => "first in, first out";
 
     public override void Granting(long index, ObservedClaim claim)
     {
-        if (claim.IsUpgrade || claim.View.HeirSessionId == claim.SessionId)
+        if (claim.IsUpgrade || claim.View.SuccessorSessionId == claim.SessionId)
             return;
         ObservedClaim? passed = claim.View.Waiting
             .TakeWhile(ahead => ahead.WaitIndex != claim.WaitIndex && !IsBlockedBy(ahead, claim.SessionId))

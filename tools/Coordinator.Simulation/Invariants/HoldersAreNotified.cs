@@ -12,7 +12,7 @@ namespace Coordinator.Simulation.Invariants;
 /// must receive no false notifications. A session watch must report such an event immediately, without waiting for the
 /// next progress notification.
 /// </summary>
-internal sealed class HoldersAreNotified(HoldingLedger ledger) : Invariant
+internal sealed class HoldersAreNotified(LockReferenceModel ledger) : Invariant
 {
     protected override string Name => "holders are notified";
 
@@ -31,11 +31,11 @@ internal sealed class HoldersAreNotified(HoldingLedger ledger) : Invariant
         holding.Lifetime is not null || holding.ReleaseAt != TimeSpan.MaxValue || PartsOf(holding).Any(part => part is null),
         () => $"client {client.Number} was notified that {Describe(holding)} is lost, but still holds it");
 
-    public override void ReleaseAsked(LibraryClient client, HeldGrant holding) => Require(
-        PartsOf(holding).Any(part => part is null or { IsAsked: true }),
+    public override void ReleaseRequested(LibraryClient client, HeldGrant holding) => Require(
+        PartsOf(holding).Any(part => part is null or { IsReleaseRequested: true }),
         () => $"client {client.Number} was asked to release {Describe(holding)}, but the log has no such request");
 
-    public override string? FindMissingNotification(World world)
+    public override string? FindMissingNotification(SimulatedWorld world)
     {
         foreach (LibraryClient client in world.Clients.OfType<LibraryClient>())
         {
@@ -43,7 +43,7 @@ internal sealed class HoldersAreNotified(HoldingLedger ledger) : Invariant
             {
                 if (PartsOf(holding).Any(part => part is null))
                     return $"client {client.Number} was not notified that {Describe(holding)} has ended";
-                if (!holding.IsReleaseRequested && PartsOf(holding).Any(part => part!.IsAsked))
+                if (!holding.IsReleaseRequested && PartsOf(holding).Any(part => part!.IsReleaseRequested))
                     return $"client {client.Number} was not notified of the request to release {Describe(holding)}";
             }
         }

@@ -15,7 +15,7 @@ namespace Coordinator.Simulation.Invariants;
 /// the keys in a single revision. At the end of the run, each instance must have the latest keys. It must also have
 /// every active rollout that targets it, unless it rejected the rollout.
 /// </remarks>
-internal sealed class InstancesHaveOneVersion(RolloutModel rollouts, ConfigLedger config, Happenings happenings) : Invariant
+internal sealed class InstancesHaveOneVersion(RolloutModel rollouts, ConfigReferenceModel config, CoverageCounter happenings) : Invariant
 {
     protected override string Name => "instances have one released version";
 
@@ -27,16 +27,16 @@ internal sealed class InstancesHaveOneVersion(RolloutModel rollouts, ConfigLedge
                 continue;
             happenings.Count(state switch
             {
-                "out" => Happening.RolloutStarted,
-                "published" => rollout.First is null ? Happening.RolloutPublishedDirectly : Happening.RolloutPublished,
-                _ => rollout.WasPublished ? Happening.PublishedRolloutDropped : Happening.RolloutDropped,
+                "out" => CoverageEvent.RolloutStarted,
+                "published" => rollout.First is null ? CoverageEvent.RolloutPublishedDirectly : CoverageEvent.RolloutPublished,
+                _ => rollout.WasPublished ? CoverageEvent.PublishedRolloutDropped : CoverageEvent.RolloutDropped,
             });
             Require(
                 state != "published" || rollout.Changes.All(change => ValueAt(change.Key, version.Revision) == change.Value),
                 () => $"revision {version.Revision} publishes {rollout.Id} without all of its changes");
         }
         foreach ((string key, ConfigVersion version) in config.LastChanges.Where(
-            change => change.Key.StartsWith(KeyFamilies.Settings, StringComparison.Ordinal)))
+            change => change.Key.StartsWith(KeyPrefixes.Settings, StringComparison.Ordinal)))
         {
             IntendedRollout? rollout = version.Entry is { } put ? rollouts.RolloutOf(put.Value.ToStringUtf8()) : null;
             Require(rollout is not { WasPublished: false },
@@ -51,12 +51,12 @@ internal sealed class InstancesHaveOneVersion(RolloutModel rollouts, ConfigLedge
         Require(found is not null,
             () => $"{Describe(instance)}. The keys at its revision {revision} are {string.Join(' ', Version(instance, revision, []))}, "
                 + $"and the active rollouts for it are: {string.Join(' ', live.Select(rollout => rollout.Id).DefaultIfEmpty("none"))}");
-        happenings.Count(found!.Length == 0 ? Happening.InstanceHadKeysAlone : Happening.InstanceUsedRollout);
+        happenings.Count(found!.Length == 0 ? CoverageEvent.InstanceHadKeysAlone : CoverageEvent.InstanceUsedRollout);
         if (found.Length > 1)
-            happenings.Count(Happening.InstanceUsedTwoRollouts);
+            happenings.Count(CoverageEvent.InstanceUsedTwoRollouts);
     }
 
-    public override string? FindMissingNotification(World world)
+    public override string? FindMissingNotification(SimulatedWorld world)
     {
         if (world.Clients.OfType<RolloutClient>().FirstOrDefault(rolloutClient => rolloutClient.IsBusy) is { } busy)
             return $"releaser {busy.Number} has not finished";

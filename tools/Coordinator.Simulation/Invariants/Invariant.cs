@@ -30,7 +30,7 @@ internal abstract class Invariant
     }
 
     /// <summary>Called when a write commits in the database.</summary>
-    public virtual void Landing(SimulatedRow before, PeerWrite write)
+    public virtual void OnWriteCommitted(SimulatedRow before, PeerWrite write)
     {
     }
 
@@ -99,7 +99,7 @@ internal abstract class Invariant
     {
     }
 
-    public virtual void SessionCompleted(SessionBelief session, long sentUs)
+    public virtual void SessionCompleted(ClientSessionView session, long sentUs)
     {
     }
 
@@ -201,7 +201,7 @@ internal abstract class Invariant
     }
 
     /// <summary>Called when the library reports a request to release a grant.</summary>
-    public virtual void ReleaseAsked(LibraryClient client, HeldGrant holding)
+    public virtual void ReleaseRequested(LibraryClient client, HeldGrant holding)
     {
     }
 
@@ -218,19 +218,19 @@ internal abstract class Invariant
     /// <returns>
     /// A description of a notification that is still outstanding, or <see langword="null"/> if there is none.
     /// </returns>
-    public virtual string? FindMissingNotification(World world) => null;
+    public virtual string? FindMissingNotification(SimulatedWorld world) => null;
 
     /// <summary>
     /// Fails if <see cref="FindMissingNotification"/> still reports an outstanding notification after the time limit.
     /// </summary>
-    public void RequireNotified(World world)
+    public void RequireNotified(SimulatedWorld world)
     {
         string? untold = FindMissingNotification(world);
         Require(untold is null, () => untold!);
     }
 
     /// <summary>Called after the cluster has been healed, has served requests again and is idle.</summary>
-    public virtual void AtEnd(World world)
+    public virtual void AtEnd(SimulatedWorld world)
     {
     }
 

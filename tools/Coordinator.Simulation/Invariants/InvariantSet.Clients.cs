@@ -12,7 +12,7 @@ namespace Coordinator.Simulation.Invariants;
 
 internal sealed partial class InvariantSet
 {
-    public void SessionCompleted(SessionBelief session, long sentUs)
+    public void SessionCompleted(ClientSessionView session, long sentUs)
     {
         foreach (Invariant invariant in _all)
             invariant.SessionCompleted(session, sentUs);
@@ -101,7 +101,7 @@ internal sealed partial class InvariantSet
         ReplicaMachine machine = process.Machine!;
         _trace.Add($"peer {process.Peer}.{process.Epoch}: {machine.Service}: {machine.Detail}");
         bool isQuarantine = machine.Service == ServiceState.Quarantined;
-        _happenings.Count(isQuarantine ? Happening.Quarantined : Happening.Superseded);
+        _happenings.Count(isQuarantine ? CoverageEvent.Quarantined : CoverageEvent.Superseded);
         long stored = process.Owner.Database.Find(process.Owner.Key)?.Epoch ?? 0;
         bool isOutdated = machine.Detail == FeatureLevels.Unsupported(FeatureLevels.Known, process.ProgramLevel);
         if (isQuarantine ? !process.Owner.IsLost : stored <= process.Epoch && !process.Owner.IsLost && !isOutdated)
@@ -112,19 +112,19 @@ internal sealed partial class InvariantSet
         if (isQuarantine && process.Owner.IsOld)
         {
             bool byFile = machine.Detail!.Contains(StorageWitness.Title, StringComparison.Ordinal);
-            _happenings.Count(byFile ? Happening.BackInTimeFoundByFile : Happening.BackInTimeFoundByOthers);
+            _happenings.Count(byFile ? CoverageEvent.BackInTimeFoundByFile : CoverageEvent.BackInTimeFoundByOthers);
             process.Owner.IsFound = true;
         }
         if (isQuarantine && process.Owner.IsDamaged)
         {
-            _happenings.Count(Happening.DamageFound);
+            _happenings.Count(CoverageEvent.DamageFound);
             process.Owner.IsFound = true;
         }
         if (isOutdated)
             process.Owner.ProgramLevel = FeatureLevels.Known;
         if (isQuarantine && process.Owner.IsAltered)
         {
-            _happenings.Count(Happening.DivergenceFound);
+            _happenings.Count(CoverageEvent.DivergenceFound);
             process.Owner.IsFound = true;
         }
         process.Owner.Remove(process);

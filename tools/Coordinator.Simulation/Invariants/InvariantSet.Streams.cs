@@ -36,15 +36,15 @@ internal sealed partial class InvariantSet
         Report(invariant => invariant.HoldingLost(client, holding));
     }
 
-    public void ReleaseAsked(LibraryClient client, HeldGrant holding)
+    public void ReleaseRequested(LibraryClient client, HeldGrant holding)
     {
         _trace.Add($"client {client.Number}: is asked to release {holding.Name} with token {holding.Token}");
-        Report(invariant => invariant.ReleaseAsked(client, holding));
+        Report(invariant => invariant.ReleaseRequested(client, holding));
     }
 
     public void SettingsTaken(InstanceProcess instance, long revision) => Report(invariant => invariant.SettingsTaken(instance, revision));
 
-    public bool HasNotifiedAll(World world) => Array.TrueForAll(_all, invariant => invariant.FindMissingNotification(world) is null);
+    public bool HasNotifiedAll(SimulatedWorld world) => Array.TrueForAll(_all, invariant => invariant.FindMissingNotification(world) is null);
 
-    public void RequireNotified(World world) => Report(invariant => invariant.RequireNotified(world));
+    public void RequireNotified(SimulatedWorld world) => Report(invariant => invariant.RequireNotified(world));
 }

@@ -16,11 +16,11 @@ internal sealed partial class InvariantSet
 {
     private readonly EventQueue _events;
     private readonly Trace _trace;
-    private readonly Happenings _happenings;
+    private readonly CoverageCounter _happenings;
     private readonly Invariant[] _all;
-    private readonly ClientBeliefs _beliefs = new();
-    private readonly BranchCounter _branches;
-    private readonly ConfigBranchCounter _configBranches;
+    private readonly ClientsAgreeOnLockHolder _beliefs = new();
+    private readonly BranchCoverageCounter _branches;
+    private readonly ConfigCoverageCounter _configBranches;
     private CommittedEntry? _committing;
 
     /// <summary>Creates the invariants for one simulation run.</summary>
@@ -28,16 +28,16 @@ internal sealed partial class InvariantSet
     /// Whether to check only the linearizability of the client histories and skip all other invariants.
     /// </param>
     public InvariantSet(
-        Scenario scenario, GroupMembership membership, EventQueue events, Trace trace, Happenings happenings,
-        Func<World> world, bool historiesAlone)
+        Scenario scenario, GroupMembership membership, EventQueue events, Trace trace, CoverageCounter happenings,
+        Func<SimulatedWorld> world, bool historiesAlone)
     {
         Membership = EarlierMembership = membership;
         _events = events;
         _trace = trace;
         _happenings = happenings;
-        _branches = new BranchCounter(happenings);
+        _branches = new BranchCoverageCounter(happenings);
         Log = new CommittedLog(scenario.BaseIndex);
-        Ledger = new HoldingLedger
+        Ledger = new LockReferenceModel
         {
             Level = scenario.FirstLevel,
             Granting = claim =>
@@ -49,44 +49,47 @@ internal sealed partial class InvariantSet
             Ended = claim => Report(invariant => invariant.ClaimEnded(claim)),
             RanOut = claim => Report(invariant => invariant.RanOut(Index, claim)),
         };
-        Config = new ConfigLedger(scenario.State, scenario.BaseIndex)
+        Config = new ConfigReferenceModel(scenario.State, scenario.BaseIndex)
         {
             Archive = scenario.Archive,
             Executing = () => Report(invariant => invariant.Configuring(_committing!)),
         };
-        _configBranches = new ConfigBranchCounter(Config, happenings);
+        _configBranches = new ConfigCoverageCounter(Config, happenings);
         var histories = new LinearizableHistories(scenario, events, happenings);
         _all = historiesAlone ? [histories] :
         [
-            new StoredLogIsWhole(), new ElectionSafety(), new LeaderAppendOnly(), new CommitsInOwnTerm(), new LogMatching(), new LeaderCompleteness(Log, world),
-            new StateMachineSafety(Log), new CommittedNeverLost(Log, world), new OneVotePerTerm(), new AckedIsDurable(),
-            new EpochFence(), new MonotoneProgress(), new LinearizableReads(Log, Ledger, Config), new MutualExclusion(), new OneMayUpgrade(),
+            new StoredLogHasNoGaps(), new ElectionSafety(), new LeaderAppendOnly(), new CommitsInOwnTerm(), new LogMatching(),
+            new LeaderCompleteness(Log, world),
+            new StateMachineSafety(Log), new CommittedEntriesAreNeverLost(Log, world), new OneVotePerTerm(), new AcknowledgedWritesAreDurable(),
+            new OldActivationsCannotWrite(), new TermsAndIndexesNeverDecrease(), new LinearizableReads(Log, Ledger, Config), new MutualExclusion(),
+            new AtMostOneUpgradeableReader(),
             new TokensIncrease(), new FifoGrants(Ledger), new NoGrantToEndedSession(Ledger), new NoEarlyExpiry(scenario, events),
-            new LogTimeBehindRealTime(scenario, events), new ExactlyOnce(Ledger), new NoLeakedHolding(Ledger),
-            new LockDelays(Ledger), new HoldingsEndInTime(Ledger), new NoDeadlock(Ledger),
-            new ClientDeadlineFirst(events), new HolderDeadlineFirst(world), new WritersAreAlone(),
-            new GivingBackPasses(Ledger), new MembershipChanges(membership, happenings), new SnapshotsAgree(), histories,
-            new GivenUpIsNotAppliedLate(Ledger), new WritersStayExclusive(Ledger, world), new ReentriesDoNotWait(), new NotAcquiredMeansConflict(),
+            new LogTimeBehindRealTime(scenario, events), new ExactlyOnce(Ledger), new NoLeakedGrant(Ledger),
+            new LockDelays(Ledger), new GrantsExpireOnTime(Ledger), new NoDeadlock(Ledger),
+            new ClientDeadlinePrecedesExpiry(events), new HolderDeadlinePrecedesExpiry(world), new WriteLocksExcludeLocalCallers(),
+            new ReleasesSucceedWhenTableIsFull(Ledger), new MembershipChanges(membership, happenings), new SnapshotsAgree(), histories,
+            new AbandonedWritesAreNotAppliedLate(Ledger), new WritersStayExclusive(Ledger, world), new ReentriesDoNotWait(), new NotAcquiredMeansConflict(),
             new MonotonicReads(), new WatchersSeeEachRevisionOnce(Config, happenings),
-            new StreamsReportEachRevisionOnce(Config, happenings), new ObservedElectionsGoForward(Ledger, happenings), new HoldersAreNotified(Ledger),
-            new TransactionsAreWhole(Config), new ConditionsDecide(Config), new BoundKeysEndWithSession(), new RollBackRestores(Config),
-            new ReadsAtRevision(Config, happenings), new CompactionAgrees(Log, Config), new RevisionsRiseByOne(Log, Config),
-            new StoreFollowsLog(Config),
-            new LevelSupportedByAll(world), new LevelConfirmed(world), new DivergenceIsFound(), new OldStorageSendsNothing(),
-            new QuiescedPeersHaveNothingPending(world), new PermissionsAreEnforced(Rights, Ledger, happenings),
-            new QuotasAreEnforced(Rights, Ledger, Config, happenings), new EachDueRunIsStartedOnce(Ledger, world, happenings),
-            new PartitionsHaveOneOwner(), new OrderedReleasesTakeEffect(Ledger, happenings),
+            new StreamsReportEachRevisionOnce(Config, happenings), new ObservedLeadersAreMonotonic(Ledger, happenings), new HoldersAreNotified(Ledger),
+            new TransactionsAreAtomic(Config), new ConditionalWritesFollowConditions(Config), new BoundKeysEndWithSession(), new RollbackRestoresValues(Config),
+            new ReadsAtRevision(Config, happenings), new CompactionMatchesOnAllReplicas(Log, Config), new RevisionsRiseByOne(Log, Config),
+            new ConfigStoreMatchesModel(Config),
+            new FeatureLevelIsSupportedByAll(world), new FeatureLevelNeedsConfirmation(world), new ReplicaDivergenceIsDetected(),
+            new RolledBackPeersSendNothing(),
+            new QuiescedPeersHaveNothingPending(world), new PermissionsAreEnforced(AccessHistory, Ledger, happenings),
+            new QuotasAreEnforced(AccessHistory, Ledger, Config, happenings), new EachDueRunIsStartedOnce(Ledger, world, happenings),
+            new PartitionsHaveOneOwner(), new AcknowledgedReleasesTakeEffect(Ledger, happenings),
             new InstancesHaveOneVersion(Rollouts, Config, happenings), new SupersededPeersConfirmNoReads(),
         ];
     }
 
     public CommittedLog Log { get; }
 
-    public HoldingLedger Ledger { get; }
+    public LockReferenceModel Ledger { get; }
 
-    public ConfigLedger Config { get; }
+    public ConfigReferenceModel Config { get; }
 
-    public RightsLedger Rights { get; } = new();
+    public AccessPolicyHistory AccessHistory { get; } = new();
 
     public RolloutModel Rollouts { get; } = new();
 
@@ -118,11 +121,11 @@ internal sealed partial class InvariantSet
             invariant.RowActivated(key, epoch);
     }
 
-    public void Landing(SimulatedRow before, PeerWrite write)
+    public void OnWriteCommitted(SimulatedRow before, PeerWrite write)
     {
-        _branches.Landing(before, write);
+        _branches.OnWriteCommitted(before, write);
         foreach (Invariant invariant in _all)
-            invariant.Landing(before, write);
+            invariant.OnWriteCommitted(before, write);
     }
 
     /// <summary>
@@ -159,7 +162,7 @@ internal sealed partial class InvariantSet
             invariant.AfterTurn(process, effects);
     }
 
-    public void AtEnd(World world)
+    public void AtEnd(SimulatedWorld world)
     {
         foreach (Invariant invariant in _all)
             invariant.AtEnd(world);
@@ -194,7 +197,7 @@ internal sealed partial class InvariantSet
         _committing = committed;
         _trace.Add($"peer {process.Peer}.{process.Epoch}: first to apply {entry.Index}/{entry.Term} at {entry.Stamp}: "
             + $"{committed.Command?.OperationCase} {committed.Command?.SessionId}.{committed.Command?.RequestId} {result.Result}");
-        Rights.Follow(committed);
+        AccessHistory.Follow(committed);
         _branches.Committed(committed, Ledger);
         _branches.Ended(effects.HoldingsEnded);
         bool isNew = committed.Command is not { RequestId: not 0 } command || !Ledger.HasExecuted(command.SessionId, command.RequestId);

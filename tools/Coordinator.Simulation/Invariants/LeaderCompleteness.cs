@@ -7,7 +7,7 @@ namespace Coordinator.Simulation.Invariants;
 /// <summary>
 /// Checks that the log of every leader contains all entries that were committed in earlier terms (Raft §5.4).
 /// </summary>
-internal sealed class LeaderCompleteness(CommittedLog log, Func<World> world) : Invariant
+internal sealed class LeaderCompleteness(CommittedLog log, Func<SimulatedWorld> world) : Invariant
 {
     private readonly HashSet<(PeerProcess, Term)> _checked = [];
 

@@ -14,7 +14,7 @@ namespace Coordinator.Simulation.Invariants;
 /// The check runs at the end and uses only the client histories, not logs, leaders or positions. Prefix lists span
 /// several keys, so <see cref="LinearizableReads"/> checks them instead.
 /// </remarks>
-internal sealed class LinearizableHistories(Scenario scenario, EventQueue events, Happenings happenings) : Invariant
+internal sealed class LinearizableHistories(Scenario scenario, EventQueue events, CoverageCounter happenings) : Invariant
 {
     /// <summary>
     /// The maximum number of search steps that the linearizability checker can take for one key. It is far above the
@@ -58,7 +58,7 @@ internal sealed class LinearizableHistories(Scenario scenario, EventQueue events
     /// Records the earliest time at which a session is allowed to expire. This is one TTL after its last acknowledged
     /// keep-alive was sent, adjusted for clock drift (safety rule 11).
     /// </summary>
-    public override void SessionCompleted(SessionBelief session, long sentUs)
+    public override void SessionCompleted(ClientSessionView session, long sentUs)
     {
         long earliestUs = sentUs + (long)(session.TtlUs / (1 + scenario.MaxDrift)) - 1;
         if (_earliestEndUs.TryAdd(session.Id, earliestUs))
@@ -69,7 +69,7 @@ internal sealed class LinearizableHistories(Scenario scenario, EventQueue events
 
     public override void SessionGone(long session) => _locks.SessionHasEnded(session);
 
-    public override void AtEnd(World world)
+    public override void AtEnd(SimulatedWorld world)
     {
         Check(new ConfigModel(), _config.Events);
         Check(new LockModel(), _locks.Events);
@@ -84,15 +84,15 @@ internal sealed class LinearizableHistories(Scenario scenario, EventQueue events
     });
 
     private void Check<TInput, TOutput, TState>(
-        Model<TInput, TOutput, TState> model, IReadOnlyList<HistoryEvent<TInput, TOutput>> history)
+        SequentialModel<TInput, TOutput, TState> model, IReadOnlyList<HistoryEvent<TInput, TOutput>> history)
         where TInput : class
         where TOutput : class
     {
         CheckResult result = LinearizabilityChecker.Check(model, history, MaxSteps);
-        happenings.Count(Happening.HistoryChecked, result.Partitions.Count);
-        happenings.Count(Happening.HistoryOperationChecked, result.Partitions.Sum(partition => partition.Operations));
-        if (result.Verdict == Verdict.Undecided)
+        happenings.Count(CoverageEvent.HistoryChecked, result.Partitions.Count);
+        happenings.Count(CoverageEvent.HistoryOperationChecked, result.Partitions.Sum(partition => partition.Operations));
+        if (result.Verdict == LinearizabilityVerdict.Undecided)
             throw new InvariantViolation("histories are decided", result.ToString());
-        Require(result.Verdict == Verdict.Linearizable, result.ToString);
+        Require(result.Verdict == LinearizabilityVerdict.Linearizable, result.ToString);
     }
 }

@@ -8,7 +8,7 @@ namespace Coordinator.Simulation.Invariants;
 /// rule 6), and that every read returns the state at the index that it reports. The log orders all other operations, so
 /// this is sufficient for linearizability.
 /// </summary>
-internal sealed class LinearizableReads(CommittedLog log, HoldingLedger ledger, ConfigLedger config) : Invariant
+internal sealed class LinearizableReads(CommittedLog log, LockReferenceModel ledger, ConfigReferenceModel config) : Invariant
 {
     protected override string Name => "linearizable reads";
 

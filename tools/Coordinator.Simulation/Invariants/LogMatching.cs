@@ -16,7 +16,7 @@ internal sealed class LogMatching : Invariant
 
     protected override string Name => "log matching";
 
-    public override void Landing(SimulatedRow before, PeerWrite write)
+    public override void OnWriteCommitted(SimulatedRow before, PeerWrite write)
     {
         if (write.Entries.Count == 0)
             return;

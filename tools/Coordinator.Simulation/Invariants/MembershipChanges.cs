@@ -11,7 +11,7 @@ namespace Coordinator.Simulation.Invariants;
 /// configuration (Raft §6). It also checks that a peer ID is never reused (safety rule 1) and that Raft's configuration
 /// equals the replicated membership.
 /// </summary>
-internal sealed class MembershipChanges(GroupMembership first, Happenings happenings) : Invariant
+internal sealed class MembershipChanges(GroupMembership first, CoverageCounter happenings) : Invariant
 {
     private readonly Dictionary<PeerId, Guid> _storages = first.Peers.ToDictionary(peer => peer.Id, peer => peer.StorageId);
     private GroupMembership _last = first;
@@ -40,7 +40,7 @@ internal sealed class MembershipChanges(GroupMembership first, Happenings happen
         // Count the case in which a leader removed itself from the group. The peer has already stepped down when it
         // applies this entry. Identify the former leader by checking that it voted for itself in the entry's term.
         if (process.Machine!.Raft.Vote == process.Peer && process.Machine.Raft.Term == entry.Entry.Term && !to.Contains(process.Peer))
-            happenings.Count(Happening.LeaderLeft);
+            happenings.Count(CoverageEvent.LeaderLeft);
     }
 
     public override void AfterTurn(PeerProcess process, ReplicaEffects effects)

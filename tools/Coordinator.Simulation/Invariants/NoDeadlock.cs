@@ -4,7 +4,7 @@ namespace Coordinator.Simulation.Invariants;
 /// Checks that an acquire request is rejected as a deadlock if and only if it would create a wait cycle. In such a
 /// cycle, every session is blocked by another and has no other work.
 /// </summary>
-internal sealed class NoDeadlock(HoldingLedger ledger) : Invariant
+internal sealed class NoDeadlock(LockReferenceModel ledger) : Invariant
 {
     protected override string Name => "no deadlock";
 

@@ -15,7 +15,7 @@ internal sealed class NoEarlyExpiry(Scenario scenario, EventQueue events) : Inva
 
     protected override string Name => "no early expiry";
 
-    public override void SessionCompleted(SessionBelief session, long sentUs)
+    public override void SessionCompleted(ClientSessionView session, long sentUs)
     {
         if (!_responded.TryGetValue(session.Id, out (long SentUs, long TtlUs) last) || last.SentUs < sentUs)
             _responded[session.Id] = (sentUs, session.TtlUs);

@@ -1,7 +1,7 @@
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>Checks that nothing is granted to a session that has ended (safety rule 17).</summary>
-internal sealed class NoGrantToEndedSession(HoldingLedger ledger) : Invariant
+internal sealed class NoGrantToEndedSession(LockReferenceModel ledger) : Invariant
 {
     protected override string Name => "no grant to an ended session";
 

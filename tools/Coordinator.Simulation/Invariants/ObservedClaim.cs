@@ -8,7 +8,7 @@ namespace Coordinator.Simulation.Invariants;
 /// </summary>
 internal sealed class ObservedClaim
 {
-    public required HoldingView View { get; init; }
+    public required LockResourceModel View { get; init; }
 
     /// <summary>The log index of the acquire request.</summary>
     public required long WaitIndex { get; init; }
@@ -69,10 +69,10 @@ internal sealed class ObservedClaim
     /// Whether the session can cache the lock. The session is asked to release a cached lock when another session
     /// requests that lock.
     /// </summary>
-    public bool IsKept { get; set; }
+    public bool IsCacheable { get; set; }
 
     /// <summary>Whether the holder was asked to release the grant.</summary>
-    public bool IsAsked { get; set; }
+    public bool IsReleaseRequested { get; set; }
 
     /// <summary>The fencing token, or 0 while the claim is waiting.</summary>
     public long Token { get; set; }
@@ -107,7 +107,7 @@ internal sealed class ObservedClaim
     public bool IsOwnShared { get; set; }
 
     /// <summary>Downgrades an exclusive grant to a shared grant.</summary>
-    public void MakeShared() => (IsShared, IsUpgradeable, IsKept) = (true, IsUpgradeable || WasUpgradeable, false);
+    public void MakeShared() => (IsShared, IsUpgradeable, IsCacheable) = (true, IsUpgradeable || WasUpgradeable, false);
 
     /// <summary>Sets the grant's expiration time to the latest expiration time among its acquisitions.</summary>
     public void SetEnd() => EndsUs = Entered.Select(one => one.EndsUs).Append(IsOwnOver ? 0 : OwnEndsUs).Max();
@@ -140,7 +140,7 @@ internal sealed class ObservedClaim
             IsOwnShared = true;
         else
             Entered[entered] = Entered[entered] with { IsShared = true };
-        IsKept = false;
+        IsCacheable = false;
         ShareUnlessNeeded();
     }
 
@@ -153,10 +153,10 @@ internal sealed class ObservedClaim
     public override string ToString() =>
         $"{View} by session {SessionId}, request {RequestId}, entry {WaitIndex}{(IsHeld ? $", token {Token}" : "")}";
 
-    public static IEnumerable<ObservedClaim> Of(Command command, long index, Func<HoldingKind, string, HoldingView> view)
+    public static IEnumerable<ObservedClaim> Of(Command command, long index, Func<HoldingKind, string, LockResourceModel> view)
     {
         AcquireLock acquire = command.AcquireLock;
-        HoldingView first = view(acquire.Kind, acquire.Name);
+        LockResourceModel first = view(acquire.Kind, acquire.Name);
         yield return Of(command, index, 0, first, acquire.Shared, acquire.Permits, acquire.Limit);
         for (int i = 0; i < acquire.Also.Count; i++)
         {
@@ -165,7 +165,7 @@ internal sealed class ObservedClaim
         }
     }
 
-    private static ObservedClaim Of(Command command, long index, int position, HoldingView view, bool shared, int permits, int limit) => new()
+    private static ObservedClaim Of(Command command, long index, int position, LockResourceModel view, bool shared, int permits, int limit) => new()
     {
         View = view,
         WaitIndex = index,

@@ -15,14 +15,14 @@ internal sealed class PartitionsHaveOneOwner : Invariant
     protected override string Name => Title;
 
     /// <summary>Checks a partition whose work has just started.</summary>
-    public static void Check(World world, string partition)
+    public static void Check(SimulatedWorld world, string partition)
     {
         string[] owners = [.. world.Clients.OfType<PartitionInstance>().Where(one => one.Process.Working.Contains(partition)).Select(one => one.Process.Id)];
         if (owners.Length > 1)
             throw new InvariantViolation(Title, $"partition {partition} runs on {string.Join(" and ", owners)}");
     }
 
-    public override string? FindMissingNotification(World world)
+    public override string? FindMissingNotification(SimulatedWorld world)
     {
         PartitionInstance[] instances = [.. world.Clients.OfType<PartitionInstance>()];
         int[] counts = [.. instances.Select(one => one.Process.Working.Count())];

@@ -14,7 +14,7 @@ namespace Coordinator.Simulation.Invariants;
 /// A policy change must end exactly those sessions, waits and grants that the new policy forbids. A retry must get the
 /// result of the first attempt.
 /// </remarks>
-internal sealed class PermissionsAreEnforced(RightsLedger rights, HoldingLedger holdings, Happenings happenings) : Invariant
+internal sealed class PermissionsAreEnforced(AccessPolicyHistory rights, LockReferenceModel holdings, CoverageCounter happenings) : Invariant
 {
     /// <summary>
     /// Whether each request was allowed. For a request that waited, the value is whether the request was still allowed
@@ -26,9 +26,9 @@ internal sealed class PermissionsAreEnforced(RightsLedger rights, HoldingLedger 
 
     public override void Committed(PeerProcess process, CommittedEntry entry)
     {
-        foreach (WaitEnded ended in entry.WaitsEnded.Where(ended => HoldingLedger.IsForbidden(ended.Result.Error)))
+        foreach (WaitEnded ended in entry.WaitsEnded.Where(ended => LockReferenceModel.IsForbidden(ended.Result.Error)))
         {
-            happenings.Count(Happening.WaitForbidden);
+            happenings.Count(CoverageEvent.WaitForbidden);
             _allowed[(ended.SessionId, ended.RequestId)] = false;
         }
         if (entry.Command is not { Identity: { } who } command)
@@ -59,36 +59,36 @@ internal sealed class PermissionsAreEnforced(RightsLedger rights, HoldingLedger 
             if (ticket.Watch is not { Identity: { Operator: false } who } watch)
                 continue;
             CheckResponse(process, watch, page.Error, MayWatch(rights.PolicyAt(page.Position?.Index ?? 0), who, watch));
-            if (HoldingLedger.IsForbidden(page.Error) && watch.Config is { FromRevision: > 0 })
-                happenings.Count(Happening.WatchForbidden);
+            if (LockReferenceModel.IsForbidden(page.Error) && watch.Config is { FromRevision: > 0 })
+                happenings.Count(CoverageEvent.WatchForbidden);
         }
     }
 
     private void CheckCommand(CommittedEntry entry, Command command, Identity who)
     {
-        PlainPolicy before = rights.PolicyAt(entry.Index - 1);
+        AccessPolicyModel before = rights.PolicyAt(entry.Index - 1);
         ErrorCode error = entry.Result.Error;
         if (command.SessionId != 0 && !IsOwn(before, command.SessionId, who))
         {
             Require(error == ErrorCode.SessionNotFound, () => $"entry {entry.Index} has the result {error} in another identity's session: {command}");
             return;
         }
-        if (!HoldingLedger.IsExecuted(error))
+        if (!LockReferenceModel.IsExecuted(error))
             return;
         bool isAllowed = CanExecute(before, who, command);
         if (command.RequestId != 0 && !_allowed.TryAdd((command.SessionId, command.RequestId), isAllowed))
             isAllowed = _allowed[(command.SessionId, command.RequestId)];
         Require(
-            HoldingLedger.IsForbidden(error) != isAllowed,
+            LockReferenceModel.IsForbidden(error) != isAllowed,
             () => $"entry {entry.Index} has the result {error}, but {(isAllowed ? "is" : "is not")} allowed: {command}");
         if (!isAllowed)
-            happenings.Count(Happening.RequestForbidden);
+            happenings.Count(CoverageEvent.RequestForbidden);
     }
 
     private void CheckPolicy(CommittedEntry entry)
     {
-        happenings.Count(Happening.AccessPolicyPut);
-        PlainPolicy now = rights.PolicyAt(entry.Index);
+        happenings.Count(CoverageEvent.AccessPolicyPut);
+        AccessPolicyModel now = rights.PolicyAt(entry.Index);
         foreach (ObservedClaim claim in holdings.Held.Concat(holdings.Waiting))
             Require(CanHold(entry.Index, claim), () => $"{claim} outlives its permission, which entry {entry.Index} revoked");
         foreach (long session in rights.Owned.Where(holdings.IsAlive))
@@ -109,9 +109,9 @@ internal sealed class PermissionsAreEnforced(RightsLedger rights, HoldingLedger 
             // renewed.
             if (rights.OwnerOf(ended.SessionId != 0 ? ended.SessionId : ended.Token) is not { Operator: false } owner)
                 continue;
-            happenings.Count(Happening.HoldingForbidden);
+            happenings.Count(CoverageEvent.HoldingForbidden);
             Require(
-                !now.May(owner, Permission.Hold, ended.Kind, ended.Name),
+                !now.Allows(owner, Permission.Hold, ended.Kind, ended.Name),
                 () => $"entry {entry.Index} ends {ended}, which its owner is allowed to hold");
         }
     }
@@ -120,16 +120,16 @@ internal sealed class PermissionsAreEnforced(RightsLedger rights, HoldingLedger 
     {
         bool isReported = error is ErrorCode.Ok or ErrorCode.KeyNotFound or ErrorCode.LockNotFound or ErrorCode.Compacted;
         Require(isAllowed || !isReported, () => $"peer {process.Peer} responds with {error} to a request that is not allowed: {asked}");
-        Require(!isAllowed || !HoldingLedger.IsForbidden(error), () => $"peer {process.Peer} responds with {error} to a request that is allowed: {asked}");
+        Require(!isAllowed || !LockReferenceModel.IsForbidden(error), () => $"peer {process.Peer} responds with {error} to a request that is allowed: {asked}");
     }
 
     private bool CanHold(long index, ObservedClaim claim) =>
         rights.OwnerOf(claim.SessionId != 0 ? claim.SessionId : claim.WaitIndex) is not { } owner
-        || rights.PolicyAt(index).May(owner, Permission.Hold, claim.View.Kind, claim.View.Name);
+        || rights.PolicyAt(index).Allows(owner, Permission.Hold, claim.View.Kind, claim.View.Name);
 
-    private bool IsOwn(PlainPolicy policy, long session, Identity who) => rights.OwnerOf(session) is { } owner && policy.IsOwn(owner, who);
+    private bool IsOwn(AccessPolicyModel policy, long session, Identity who) => rights.OwnerOf(session) is { } owner && policy.IsOwn(owner, who);
 
-    private static bool CanExecute(PlainPolicy policy, Identity who, Command command)
+    private static bool CanExecute(AccessPolicyModel policy, Identity who, Command command)
     {
         return command switch
         {
@@ -138,23 +138,23 @@ internal sealed class PermissionsAreEnforced(RightsLedger rights, HoldingLedger 
             { AcquireLease: { } lease } => CanHold(HoldingKind.Lease, lease.Name),
             { RenewLease: { } lease } => CanHold(HoldingKind.Lease, lease.Name),
             { ReleaseLease: { } lease } => CanHold(HoldingKind.Lease, lease.Name),
-            { PutConfig: { } put } => policy.May(who, Permission.Write, AccessKind.Config, put.Key),
-            { DeleteConfig: { } delete } => policy.May(who, Permission.Write, AccessKind.Config, delete.Key),
+            { PutConfig: { } put } => policy.Allows(who, Permission.Write, AccessKind.Config, put.Key),
+            { DeleteConfig: { } delete } => policy.Allows(who, Permission.Write, AccessKind.Config, delete.Key),
             // Any other command either comes from an operator or ends something that the caller owns.
             _ => true,
         };
 
-        bool CanHold(HoldingKind kind, string name) => policy.May(who, Permission.Hold, kind, name);
+        bool CanHold(HoldingKind kind, string name) => policy.Allows(who, Permission.Hold, kind, name);
     }
 
-    private static bool CanQuery(PlainPolicy policy, Identity who, Query query) => query switch
+    private static bool CanQuery(AccessPolicyModel policy, Identity who, Query query) => query switch
     {
-        { GetConfig: { } get } => policy.May(who, Permission.Read, AccessKind.Config, get.Key),
-        { ListConfig: { } list } => policy.May(who, Permission.Read, AccessKind.Config, list.Prefix),
-        _ => policy.May(who, Permission.Observe, query.GetLock.Kind, query.GetLock.Name),
+        { GetConfig: { } get } => policy.Allows(who, Permission.Read, AccessKind.Config, get.Key),
+        { ListConfig: { } list } => policy.Allows(who, Permission.Read, AccessKind.Config, list.Prefix),
+        _ => policy.Allows(who, Permission.Observe, query.GetLock.Kind, query.GetLock.Name),
     };
 
-    private bool MayWatch(PlainPolicy policy, Identity who, Watch watch) => watch.Session is { } session
+    private bool MayWatch(AccessPolicyModel policy, Identity who, Watch watch) => watch.Session is { } session
         ? IsOwn(policy, session.SessionId, who)
-        : policy.May(who, Permission.Read, AccessKind.Config, watch.Config.Key);
+        : policy.Allows(who, Permission.Read, AccessKind.Config, watch.Config.Key);
 }

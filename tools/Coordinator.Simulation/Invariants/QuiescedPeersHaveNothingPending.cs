@@ -11,7 +11,7 @@ namespace Coordinator.Simulation.Invariants;
 /// storage operations. When the leader quiesces, all members must have stored the whole log and its commit index
 /// (safety rule 24).
 /// </summary>
-internal sealed class QuiescedPeersHaveNothingPending(Func<World> world) : Invariant
+internal sealed class QuiescedPeersHaveNothingPending(Func<SimulatedWorld> world) : Invariant
 {
     protected override string Name => "quiesced peers have nothing pending";
 

@@ -8,7 +8,8 @@ namespace Coordinator.Simulation.Invariants;
 /// Checks that no log entry makes an identity or prefix exceed the quota that applies at that entry. A request must not
 /// be rejected for a quota that it would not exceed. Each replica's usage counts must match the actual usage.
 /// </summary>
-internal sealed class QuotasAreEnforced(RightsLedger rights, HoldingLedger holdings, ConfigLedger config, Happenings happenings) : Invariant
+internal sealed class QuotasAreEnforced(AccessPolicyHistory rights, LockReferenceModel holdings, ConfigReferenceModel config, CoverageCounter happenings)
+    : Invariant
 {
     private const int EntriesPerRecount = 8;
 
@@ -29,7 +30,7 @@ internal sealed class QuotasAreEnforced(RightsLedger rights, HoldingLedger holdi
         Identity? who = entry.Command?.Identity;
         foreach ((string key, ConfigVersion version) in config.LastChanges.Where(change => change.Version.Entry is not null))
             _writers[key] = who is { Operator: false } ? who.Name : null;
-        bool isRepeated = entry.Command is { RequestId: not 0 } command && HoldingLedger.IsExecuted(entry.Result.Error)
+        bool isRepeated = entry.Command is { RequestId: not 0 } command && LockReferenceModel.IsExecuted(entry.Result.Error)
             && !_asked.Add((command.SessionId, command.RequestId));
         AccessPolicy policy = rights.PolicyAt(entry.Index - 1).Source;
         if (policy is { Enabled: true, Quotas.Count: > 0 } && who is { Operator: false } && !isRepeated)
@@ -40,7 +41,7 @@ internal sealed class QuotasAreEnforced(RightsLedger rights, HoldingLedger holdi
             CheckCounts(process);
     }
 
-    public override void AtEnd(World world)
+    public override void AtEnd(SimulatedWorld world)
     {
         foreach (PeerProcess process in world.Peers.Where(peer => !peer.IsAltered).SelectMany(peer => peer.Processes))
             CheckCounts(process);
@@ -58,14 +59,14 @@ internal sealed class QuotasAreEnforced(RightsLedger rights, HoldingLedger holdi
     {
         if (entry.Result.Error == ErrorCode.QuotaExceeded)
         {
-            happenings.Count(Happening.QuotaExceeded);
+            happenings.Count(CoverageEvent.QuotaExceeded);
             CheckRejection(entry, policy, who, entry.Result.Quota);
             return;
         }
         foreach ((var what, long now) in Count(policy))
         {
-            long? limit = what.Prefix is { } prefix ? PlainQuotas.LimitOf(policy, prefix, what.Kind)
-                : what.Identity == who.Name ? PlainQuotas.LimitOf(policy, who, what.Kind)
+            long? limit = what.Prefix is { } prefix ? QuotaModel.LimitOf(policy, prefix, what.Kind)
+                : what.Identity == who.Name ? QuotaModel.LimitOf(policy, who, what.Kind)
                 : null;
             Require(
                 now <= Math.Max(limit ?? long.MaxValue, _before.GetValueOrDefault(what)),
@@ -76,7 +77,7 @@ internal sealed class QuotasAreEnforced(RightsLedger rights, HoldingLedger holdi
     private void CheckRejection(CommittedEntry entry, AccessPolicy policy, Identity who, ExceededQuota quota)
     {
         string? prefix = quota.HasPrefix ? quota.Prefix : null;
-        long? limit = prefix is null ? PlainQuotas.LimitOf(policy, who, quota.Kind) : PlainQuotas.LimitOf(policy, prefix, quota.Kind);
+        long? limit = prefix is null ? QuotaModel.LimitOf(policy, who, quota.Kind) : QuotaModel.LimitOf(policy, prefix, quota.Kind);
         long before = _before.GetValueOrDefault((quota.HasPrefix ? "" : who.Name, prefix, quota.Kind));
         Require(
             quota.Limit == limit && before + AddedBy(entry.Command!, quota.Kind) > limit,
@@ -87,7 +88,7 @@ internal sealed class QuotasAreEnforced(RightsLedger rights, HoldingLedger holdi
     private static long AddedBy(Command command, QuotaKind kind) => command switch
     {
         { AcquireLock: { } acquire } => 1 + acquire.Also.Count,
-        { PutConfig: { } put } when kind == QuotaKind.Bytes => PlainQuotas.BytesOf(put.Key, put.Value.Length, put.ContentType),
+        { PutConfig: { } put } when kind == QuotaKind.Bytes => QuotaModel.BytesOf(put.Key, put.Value.Length, put.ContentType),
         _ => 1,
     };
 
@@ -110,7 +111,7 @@ internal sealed class QuotasAreEnforced(RightsLedger rights, HoldingLedger holdi
             ConfigEntry present = config.Find(key)!;
             var writer = _writers.GetValueOrDefault(key) is { } name ? new Identity { Name = name } : null;
             Add(writer, key, QuotaKind.Keys, 1);
-            Add(writer, key, QuotaKind.Bytes, PlainQuotas.BytesOf(key, present.Value.Length, present.ContentType));
+            Add(writer, key, QuotaKind.Bytes, QuotaModel.BytesOf(key, present.Value.Length, present.ContentType));
         }
         return counts;
 
@@ -120,7 +121,7 @@ internal sealed class QuotasAreEnforced(RightsLedger rights, HoldingLedger holdi
                 counts[(owner.Name, null, kind)] = counts.GetValueOrDefault((owner.Name, null, kind)) + amount;
             if (!QuotaRules.CountsForPrefixes(kind))
                 return;
-            foreach (string prefix in PlainQuotas.PrefixesOf(policy).Where(prefix => name.StartsWith(prefix, StringComparison.Ordinal)))
+            foreach (string prefix in QuotaModel.PrefixesOf(policy).Where(prefix => name.StartsWith(prefix, StringComparison.Ordinal)))
                 counts[("", prefix, kind)] = counts.GetValueOrDefault(("", prefix, kind)) + amount;
         }
     }

@@ -10,7 +10,7 @@ namespace Coordinator.Simulation.Invariants;
 /// with <c>RevisionInFuture</c> only if the whole group, and not just the replica, had not reached that revision
 /// (safety rule 22).
 /// </remarks>
-internal sealed class ReadsAtRevision(ConfigLedger ledger, Happenings happenings) : Invariant
+internal sealed class ReadsAtRevision(ConfigReferenceModel ledger, CoverageCounter happenings) : Invariant
 {
     protected override string Name => "reads at a revision";
 
@@ -32,13 +32,13 @@ internal sealed class ReadsAtRevision(ConfigLedger ledger, Happenings happenings
             () => $"{asked}: got {response.Error}, but the history was compacted up to {compacted}");
         if (response.Error == ErrorCode.Compacted)
         {
-            happenings.Count(Happening.ReadCompacted);
+            happenings.Count(CoverageEvent.ReadCompacted);
             Require(response.CompactedRevision == compacted,
                 () => $"{asked}: got the compacted revision {response.CompactedRevision}, but expected {compacted}");
         }
         else if (response.Error is ErrorCode.Ok or ErrorCode.KeyNotFound)
         {
-            happenings.Count(Happening.ReadAtRevision);
+            happenings.Count(CoverageEvent.ReadAtRevision);
             CheckContents(query, revision, response, asked);
         }
     }
@@ -50,7 +50,7 @@ internal sealed class ReadsAtRevision(ConfigLedger ledger, Happenings happenings
             () => $"{asked}: got {response.Error}, but the group was at revision {ledger.RevisionAt(response.Position.Index)}");
         if (!isFuture)
             return;
-        happenings.Count(Happening.ReadInFuture);
+        happenings.Count(CoverageEvent.ReadInFuture);
         Require(!query.Serializable, () => $"{asked}: a serializable read reported a future revision without consulting the group");
         Require(revision > ledger.RevisionAt(floorIndex), () => $"{asked}: reported as a future revision, but it was acknowledged before the read started");
     }
@@ -64,11 +64,11 @@ internal sealed class ReadsAtRevision(ConfigLedger ledger, Happenings happenings
         {
             Require(isRetained != true || (query.GetConfig is not null && expected is [{ SessionId: not 0 }]), () => $"{asked}: the archive lost the revision");
             if (isRetained is null)
-                happenings.Count(Happening.ArchiveEvicted);
+                happenings.Count(CoverageEvent.ArchiveEvicted);
         }
         else if (response.Error is ErrorCode.Ok or ErrorCode.KeyNotFound)
         {
-            happenings.Count(Happening.ArchiveRead);
+            happenings.Count(CoverageEvent.ArchiveRead);
             Require(isRetained != false, () => $"{asked}: got {response.Error} for a revision that was compacted");
             Require(
                 query.ListConfig is { CountOnly: true }

@@ -10,7 +10,7 @@ namespace Coordinator.Simulation.Invariants;
 /// ends. No other event may create a revision. All replicas must agree on the revision, and each command's result must
 /// report the revision that the command created.
 /// </summary>
-internal sealed class RevisionsRiseByOne(CommittedLog log, ConfigLedger ledger) : Invariant
+internal sealed class RevisionsRiseByOne(CommittedLog log, ConfigReferenceModel ledger) : Invariant
 {
     protected override string Name => "revisions rise by one";
 

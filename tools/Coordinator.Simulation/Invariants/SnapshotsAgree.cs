@@ -26,7 +26,7 @@ internal sealed class SnapshotsAgree : Invariant
     }
 
     /// <summary>Checks the remaining snapshots, whose replicas processed no further input after taking them.</summary>
-    public override void AtEnd(World world)
+    public override void AtEnd(SimulatedWorld world)
     {
         foreach ((PeerProcess process, SnapshotSource taken) in _taken)
             Check(process, taken);

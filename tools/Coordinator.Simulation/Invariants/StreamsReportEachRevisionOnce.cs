@@ -10,7 +10,7 @@ namespace Coordinator.Simulation.Invariants;
 /// Checks that the library delivers each watched revision completely, once and in order, regardless of lost connections
 /// or a slow consumer. Only compaction ends a watch, and the consumer eventually receives everything (safety rule 22).
 /// </summary>
-internal sealed class StreamsReportEachRevisionOnce(ConfigLedger ledger, Happenings happenings) : Invariant
+internal sealed class StreamsReportEachRevisionOnce(ConfigReferenceModel ledger, CoverageCounter happenings) : Invariant
 {
     protected override string Name => "streams deliver each revision once";
 
@@ -34,14 +34,14 @@ internal sealed class StreamsReportEachRevisionOnce(ConfigLedger ledger, Happeni
             () => $"{Where(watch)}: received {string.Join(' ', item.Events)} up to revision {item.Number}, "
                 + $"but expected {string.Join(' ', expected.AsEnumerable())}");
         watch.NextRevision = item.Number + 1;
-        happenings.Count(Happening.StreamTold);
+        happenings.Count(CoverageEvent.StreamTold);
     }
 
     public override void StreamEnded(LibraryWatch watch, CallResult.StreamEnded ended) => Require(
         watch is ConfigWatch config && ended.Code == ErrorCode.Compacted && ended.CompactedRevision >= config.NextRevision,
         () => $"client {watch.Client.Number}: a watch ended unexpectedly with {ended}");
 
-    public override string? FindMissingNotification(World world)
+    public override string? FindMissingNotification(SimulatedWorld world)
     {
         ConfigWatch? behind = world.Clients.OfType<LibraryClient>().SelectMany(client => client.Watches).OfType<ConfigWatch>()
             .FirstOrDefault(watch => watch.NextRevision == 0 || ledger.LastChange(watch.Config) >= watch.NextRevision);

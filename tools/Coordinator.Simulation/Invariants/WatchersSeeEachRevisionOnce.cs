@@ -9,7 +9,7 @@ namespace Coordinator.Simulation.Invariants;
 /// batch's next revision, in order. A watch from the current state must start after every revision that any client had
 /// seen. A watch may be rejected only if its revision was compacted (safety rule 22).
 /// </summary>
-internal sealed class WatchersSeeEachRevisionOnce(ConfigLedger ledger, Happenings happenings) : Invariant
+internal sealed class WatchersSeeEachRevisionOnce(ConfigReferenceModel ledger, CoverageCounter happenings) : Invariant
 {
     protected override string Name => "watchers see each revision once";
 
@@ -20,7 +20,7 @@ internal sealed class WatchersSeeEachRevisionOnce(ConfigLedger ledger, Happening
         long compacted = ledger.CompactedAt(page.Position.Index);
         if (page.Error == ErrorCode.Compacted)
         {
-            happenings.Count(Happening.WatchCompacted);
+            happenings.Count(CoverageEvent.WatchCompacted);
             Require(config.FromRevision != 0 && config.FromRevision <= compacted,
                 () => $"{Where()}: reported as compacted, but the revision was not compacted");
             Require(page.CompactedRevision == compacted, () => $"{Where()}: got the compacted revision {page.CompactedRevision}, but expected {compacted}");
@@ -38,6 +38,6 @@ internal sealed class WatchersSeeEachRevisionOnce(ConfigLedger ledger, Happening
         Require(page.NextRevision >= from, Where);
         ConfigEvent[] expected = [.. ledger.Changes(config, from, page.NextRevision)];
         Require(page.Events.SequenceEqual(expected), () => $"{Where()}: got {page.Events}, but expected {string.Join(' ', expected.AsEnumerable())}");
-        happenings.Count(expected.Length > 0 ? Happening.WatchTold : Happening.WatchMarked);
+        happenings.Count(expected.Length > 0 ? CoverageEvent.WatchTold : CoverageEvent.WatchMarked);
     }
 }

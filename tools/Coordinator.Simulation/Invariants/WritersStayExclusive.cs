@@ -10,7 +10,7 @@ namespace Coordinator.Simulation.Invariants;
 /// Checks that a downgrade never makes a lock shared while a handle of that grant reports that it is exclusive (rule
 /// 30).
 /// </summary>
-internal sealed class WritersStayExclusive(HoldingLedger ledger, Func<World> world) : Invariant
+internal sealed class WritersStayExclusive(LockReferenceModel ledger, Func<SimulatedWorld> world) : Invariant
 {
     /// <summary>The grants that a downgrade made shared below <see cref="FeatureLevels.HoldsApart"/>.</summary>
     private readonly HashSet<(string Name, long Token)> _sharedAsWhole = [];

@@ -4,18 +4,18 @@ namespace Coordinator.Simulation.Linearizability;
 /// The result of checking a history, per key and ordered by each key's first operation. A history is linearizable if
 /// and only if every key is.
 /// </summary>
-internal sealed record CheckResult(IReadOnlyList<PartitionResult> Partitions)
+internal sealed record CheckResult(IReadOnlyList<KeyCheckResult> Partitions)
 {
     private const int MaxLines = 40;
 
-    public Verdict Verdict =>
-        Partitions.Any(p => p.Verdict == Verdict.NotLinearizable) ? Verdict.NotLinearizable
-        : Partitions.Any(p => p.Verdict == Verdict.Undecided) ? Verdict.Undecided
-        : Verdict.Linearizable;
+    public LinearizabilityVerdict Verdict =>
+        Partitions.Any(p => p.Verdict == LinearizabilityVerdict.NotLinearizable) ? LinearizabilityVerdict.NotLinearizable
+        : Partitions.Any(p => p.Verdict == LinearizabilityVerdict.Undecided) ? LinearizabilityVerdict.Undecided
+        : LinearizabilityVerdict.Linearizable;
 
     /// <summary>The keys that were not shown to be linearizable, with proven failures first.</summary>
-    public IEnumerable<PartitionResult> Failing => Partitions
-        .Where(p => p.Verdict != Verdict.Linearizable).OrderBy(p => p.Verdict == Verdict.Undecided);
+    public IEnumerable<KeyCheckResult> Failing => Partitions
+        .Where(p => p.Verdict != LinearizabilityVerdict.Linearizable).OrderBy(p => p.Verdict == LinearizabilityVerdict.Undecided);
 
     public long Steps => Partitions.Sum(p => p.Steps);
 

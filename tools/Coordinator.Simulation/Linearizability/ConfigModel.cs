@@ -4,7 +4,7 @@ namespace Coordinator.Simulation.Linearizability;
 /// Models a configuration key as a register. An absent key has version 0, and each change increases the version by one.
 /// A change can increase the revision by more than one, because all keys share the group's revision counter.
 /// </summary>
-internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState>
+internal sealed class ConfigModel : SequentialModel<ConfigInput, ConfigOutput, ConfigState>
 {
     public override string Name => "config";
 
@@ -161,8 +161,8 @@ internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState
 
     public override Int128 RankOf(ConfigState state) => state.Revision;
 
-    public override IReadOnlyList<Operation<ConfigInput, ConfigOutput>> Resolve(
-        IReadOnlyList<Operation<ConfigInput, ConfigOutput>> operations) => UnheardPuts.Resolve(operations);
+    public override IReadOnlyList<HistoryOperation<ConfigInput, ConfigOutput>> Resolve(
+        IReadOnlyList<HistoryOperation<ConfigInput, ConfigOutput>> operations) => UnknownPutResolver.Resolve(operations);
 
-    public override string Describe(ConfigInput input, ConfigOutput? output) => ConfigWords.Of(input, output);
+    public override string Describe(ConfigInput input, ConfigOutput? output) => ConfigOperationFormatter.Of(input, output);
 }

@@ -21,7 +21,7 @@ internal static class HistoryFile
     };
 
     public static void Write<TInput, TOutput, TState>(
-        TextWriter writer, Model<TInput, TOutput, TState> model, IReadOnlyList<HistoryEvent<TInput, TOutput>> history)
+        TextWriter writer, SequentialModel<TInput, TOutput, TState> model, IReadOnlyList<HistoryEvent<TInput, TOutput>> history)
         where TInput : class
         where TOutput : class
     {
@@ -56,7 +56,7 @@ internal static class HistoryFile
     /// <summary>Reads the events that follow the header line.</summary>
     /// <exception cref="FormatException">A line is not a valid event. The message identifies the line.</exception>
     public static IReadOnlyList<HistoryEvent<TInput, TOutput>> Read<TInput, TOutput, TState>(
-        TextReader reader, Model<TInput, TOutput, TState> model)
+        TextReader reader, SequentialModel<TInput, TOutput, TState> model)
         where TInput : class
         where TOutput : class
     {

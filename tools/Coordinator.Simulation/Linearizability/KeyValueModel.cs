@@ -17,7 +17,7 @@ internal abstract record KeyValueOutput
 }
 
 /// <summary>Models keys with text values that are initially empty and support get, put and append.</summary>
-internal sealed class KeyValueModel : Model<KeyValueInput, KeyValueOutput, string>
+internal sealed class KeyValueModel : SequentialModel<KeyValueInput, KeyValueOutput, string>
 {
     public override string Name => "key-value";
 

@@ -21,16 +21,16 @@ internal static class LinearizabilityChecker
     /// <param name="maxSteps">The budget per key, in calls to the model. A key that exceeds it is undecided.</param>
     /// <exception cref="FormatException">The events do not form a valid history.</exception>
     public static CheckResult Check<TInput, TOutput, TState>(
-        Model<TInput, TOutput, TState> model, IReadOnlyList<HistoryEvent<TInput, TOutput>> history,
+        SequentialModel<TInput, TOutput, TState> model, IReadOnlyList<HistoryEvent<TInput, TOutput>> history,
         long maxSteps = StepsMaxDefault)
         where TInput : class
         where TOutput : class
     {
-        List<Operation<TInput, TOutput>> operations = Operation<TInput, TOutput>.FromHistory(history);
+        List<HistoryOperation<TInput, TOutput>> operations = HistoryOperation<TInput, TOutput>.FromHistory(history);
         IEnumerable<string> keys = operations.Select(o => model.KeyOf(o.Input)).OfType<string>().Distinct();
-        ILookup<string?, Operation<TInput, TOutput>> byKey = operations.ToLookup(o => model.KeyOf(o.Input));
-        List<Operation<TInput, TOutput>> everywhere = byKey[null].ToList();
-        return new CheckResult(keys.Select(key => new PartitionSearch<TInput, TOutput, TState>(
+        ILookup<string?, HistoryOperation<TInput, TOutput>> byKey = operations.ToLookup(o => model.KeyOf(o.Input));
+        List<HistoryOperation<TInput, TOutput>> everywhere = byKey[null].ToList();
+        return new CheckResult(keys.Select(key => new KeyOrderSearch<TInput, TOutput, TState>(
             model, model.Resolve(byKey[key].Concat(everywhere).OrderBy(o => o.Invocation).ToList()), maxSteps)
             .Run(key)).ToList());
     }

@@ -25,7 +25,7 @@ internal sealed class LinearizedSet
 
     public bool ContainsUnknown(int index) => (unknown[index / 64] & Bit(index)) != 0;
 
-    public void Add(Candidate candidate)
+    public void Add(CandidateOperation candidate)
     {
         int word = candidate.Index / 64;
         if (candidate.OutcomeIsUnknown)
@@ -39,7 +39,7 @@ internal sealed class LinearizedSet
             firstOpen++;
     }
 
-    public void Remove(Candidate candidate)
+    public void Remove(CandidateOperation candidate)
     {
         int word = candidate.Index / 64;
         if (candidate.OutcomeIsUnknown)

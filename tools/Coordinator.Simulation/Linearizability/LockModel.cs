@@ -4,7 +4,7 @@ namespace Coordinator.Simulation.Linearizability;
 /// Models a lock as a fenced mutex. It is granted only while it is free, never to a session that has ended (safety rule
 /// 17), and always with a higher token than before (safety rule 18).
 /// </summary>
-internal sealed class LockModel : Model<LockInput, LockOutput, LockState>
+internal sealed class LockModel : SequentialModel<LockInput, LockOutput, LockState>
 {
     public override string Name => "lock";
 
@@ -135,8 +135,8 @@ internal sealed class LockModel : Model<LockInput, LockOutput, LockState>
         ? state.IsFree && other.Token <= state.Token && other.Ended.IsSubsetOf(state.Ended)
         : other == state;
 
-    public override IReadOnlyList<Operation<LockInput, LockOutput>> Resolve(
-        IReadOnlyList<Operation<LockInput, LockOutput>> operations) => UnheardAcquires.Resolve(operations);
+    public override IReadOnlyList<HistoryOperation<LockInput, LockOutput>> Resolve(
+        IReadOnlyList<HistoryOperation<LockInput, LockOutput>> operations) => UnknownAcquireResolver.Resolve(operations);
 
     public override string Describe(LockInput input, LockOutput? output)
     {

@@ -19,7 +19,7 @@ internal abstract record RegisterOutput
 }
 
 /// <summary>Models a single integer register that is initially empty and holds the last written value.</summary>
-internal sealed class RegisterModel : Model<RegisterInput, RegisterOutput, int?>
+internal sealed class RegisterModel : SequentialModel<RegisterInput, RegisterOutput, int?>
 {
     public override string Name => "register";
 

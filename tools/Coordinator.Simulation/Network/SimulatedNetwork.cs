@@ -7,7 +7,7 @@ namespace Coordinator.Simulation.Network;
 /// can lose, duplicate, delay and reorder messages, but never invents or modifies a message. One direction of a link
 /// can also be "cut", which drops its messages, or "clogged", which delays them.
 /// </summary>
-internal sealed class SimulatedNetwork(int places, EventQueue events, Prng random, Happenings happenings)
+internal sealed class SimulatedNetwork(int places, EventQueue events, Prng random, CoverageCounter happenings)
 {
     private readonly long[] _cutUntilUs = new long[places * places];
     private readonly long[] _cloggedUntilUs = new long[places * places];
@@ -37,7 +37,7 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
 
     public bool IsRejected(int one, int other) => events.NowUs < _rejectedUntilUs[LinkOf(one, other)];
 
-    public void Mend()
+    public void Heal()
     {
         Array.Clear(_rejectedUntilUs);
         Array.Clear(_cutUntilUs);
@@ -54,18 +54,18 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
         int link = LinkOf(from, to);
         if (IsRejected(from, to))
         {
-            happenings.Count(Happening.ConnectionRefused);
+            happenings.Count(CoverageEvent.ConnectionRefused);
             return false;
         }
         if (random.Chance(Faults.LossChance))
         {
-            happenings.Count(Happening.MessageLost);
+            happenings.Count(CoverageEvent.MessageLost);
             return false;
         }
         Deliver(link, deliver);
         if (random.Chance(Faults.DuplicationChance) && mayRepeat)
         {
-            happenings.Count(Happening.MessageDuplicated);
+            happenings.Count(CoverageEvent.MessageDuplicated);
             Deliver(link, deliver);
         }
         return true;
@@ -103,11 +103,11 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
         long arrivalUs = events.NowUs + delayUs;
         if (arrivalUs < _cloggedUntilUs[link])
         {
-            happenings.Count(Happening.MessageClogged);
+            happenings.Count(CoverageEvent.MessageClogged);
             arrivalUs = _cloggedUntilUs[link] + random.Below(1_000);
         }
         if (arrivalUs < _lastArrivalUs[link])
-            happenings.Count(Happening.MessageReordered);
+            happenings.Count(CoverageEvent.MessageReordered);
         _lastArrivalUs[link] = Math.Max(_lastArrivalUs[link], arrivalUs);
         events.At(arrivalUs, () => Arrive(link, deliver));
     }
@@ -118,7 +118,7 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
     private void Arrive(int link, Action deliver)
     {
         if (IsCut(link))
-            happenings.Count(Happening.MessageCut);
+            happenings.Count(CoverageEvent.MessageCut);
         else
             deliver();
     }

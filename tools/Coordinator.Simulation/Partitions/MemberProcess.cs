@@ -10,12 +10,12 @@ using Coordinator.Simulation.Rollouts;
 namespace Coordinator.Simulation.Partitions;
 
 /// <summary>
-/// Drives the production <see cref="PartitionMemberMachine"/> on the simulated cluster. Until <see cref="Rest"/>,
-/// members disagree about the partition count, and their work fails or is slow to stop.
+/// Drives the production <see cref="PartitionMemberMachine"/> on the simulated cluster. Until
+/// <see cref="StopNewWork"/>, members disagree about the partition count, and their work fails or is slow to stop.
 /// </summary>
 internal sealed class MemberProcess
 {
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly Prng _random;
     private readonly AsyncClient _client;
     private readonly PartitionMemberMachine _machine;
@@ -27,7 +27,7 @@ internal sealed class MemberProcess
     private int _writes;
     private bool _isResting;
 
-    public MemberProcess(World world, int number, string id, Prng random, Action stopped)
+    public MemberProcess(SimulatedWorld world, int number, string id, Prng random, Action stopped)
     {
         (_world, Id, _random, _stopped) = (world, id, random, stopped);
         _client = new AsyncClient(world, number, random.Fork()) { Lost = OnLost };
@@ -57,7 +57,7 @@ internal sealed class MemberProcess
 
     public void Stop() => _client.Process.After(0, () => Input(_machine.Stop));
 
-    public void Rest()
+    public void StopNewWork()
     {
         _isResting = true;
         _client.Process.After(0, () => Input(() => _machine.SetPartitions(PartitionSet.OfCount(PartitionWorkload.Count))));

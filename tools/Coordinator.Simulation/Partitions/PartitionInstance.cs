@@ -5,7 +5,7 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Partitions;
 
 /// <summary>An instance of a partitioned service that occasionally dies or stops, and is then replaced.</summary>
-internal sealed class PartitionInstance(World world, int number, NodeClock clock, Prng random) : SimulatedClient(number, clock)
+internal sealed class PartitionInstance(SimulatedWorld world, int number, NodeClock clock, Prng random) : SimulatedClient(number, clock)
 {
     private int _starts;
     private bool _isResting;
@@ -19,7 +19,7 @@ internal sealed class PartitionInstance(World world, int number, NodeClock clock
         MemberProcess process = Process = new MemberProcess(world, Number, $"i{Number}-{++_starts}", random.Fork(), Start);
         if (_isResting)
         {
-            process.Rest();
+            process.StopNewWork();
             return;
         }
         world.Events.After(random.Between(2_000, 40_000) * 1_000, () =>
@@ -27,21 +27,21 @@ internal sealed class PartitionInstance(World world, int number, NodeClock clock
             if (process != Process || _isResting)
                 return;
             if (random.Chance(0.5))
-                Vanish();
+                Kill();
             else
                 process.Stop();
         });
     }
 
-    public override void Rest()
+    public override void StopNewWork()
     {
         _isResting = true;
-        Process.Rest();
+        Process.StopNewWork();
     }
 
     public override void Drain() => Process.Kill();
 
-    public override void Vanish()
+    public override void Kill()
     {
         if (_isResting)
             return;

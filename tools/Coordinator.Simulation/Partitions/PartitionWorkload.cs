@@ -18,6 +18,6 @@ internal static class PartitionWorkload
     public static Scenario Of(Scenario drawn) => RolloutWorkload.Of(drawn) with { Clients = UsualClients + Instances };
 
     /// <summary>Creates an instance, or returns <see langword="null"/> for an ordinary client.</summary>
-    public static SimulatedClient? MakeClient(World world, int number, NodeClock clock, Prng random) =>
+    public static SimulatedClient? CreateClient(SimulatedWorld world, int number, NodeClock clock, Prng random) =>
         number < UsualClients ? null : new PartitionInstance(world, number, clock, random.Fork());
 }

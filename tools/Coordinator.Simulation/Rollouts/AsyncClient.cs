@@ -16,7 +16,7 @@ namespace Coordinator.Simulation.Rollouts;
 /// </summary>
 internal sealed class AsyncClient
 {
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly int _number;
     private readonly Prng _random;
     private readonly ClientMachine _machine;
@@ -24,7 +24,7 @@ internal sealed class AsyncClient
     private SiloConnection? _connection;
     private long _tick;
 
-    public AsyncClient(World world, int number, Prng random)
+    public AsyncClient(SimulatedWorld world, int number, Prng random)
     {
         (_world, _number, _random) = (world, number, random);
         Process = new AsyncProcess(world);
@@ -150,7 +150,7 @@ internal sealed class AsyncClient
     private void Connect(int link, PeerId to)
     {
         _connection = null;
-        _stream = SiloDialer.Connect(
+        _stream = SiloConnector.Connect(
             _world, _random, _number, to,
             connected: (stream, connection) =>
             {

@@ -6,7 +6,7 @@ namespace Coordinator.Simulation.Rollouts;
 /// Runs async code on the simulation's virtual time and single thread. Continuations run only inside simulation events.
 /// After the process is killed, no continuation runs, not even a <c>finally</c> block.
 /// </summary>
-internal sealed class AsyncProcess(World world) : TimeProvider
+internal sealed class AsyncProcess(SimulatedWorld world) : TimeProvider
 {
     public bool IsKilled { get; private set; }
 

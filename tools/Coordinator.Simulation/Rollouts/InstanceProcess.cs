@@ -13,7 +13,7 @@ namespace Coordinator.Simulation.Rollouts;
 /// </summary>
 internal sealed class InstanceProcess
 {
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly AsyncClient _client;
     private readonly Prng _random;
     private readonly InstanceRolloutMachine _machine;
@@ -23,7 +23,7 @@ internal sealed class InstanceProcess
     private readonly HashSet<string> _harmful = new(StringComparer.Ordinal);
     private bool _isRenewing;
 
-    public InstanceProcess(World world, AsyncClient client, string name, string prefix, IReadOnlyList<string> labels, Prng random)
+    public InstanceProcess(SimulatedWorld world, AsyncClient client, string name, string prefix, IReadOnlyList<string> labels, Prng random)
     {
         (_world, _client, _random) = (world, client, random);
         (Name, Prefix, Labels) = (name, prefix, labels);
@@ -66,7 +66,7 @@ internal sealed class InstanceProcess
         while (settings is null && Copy is null);
         bool isFromCopy = settings is null || settings.Revision < Copy?.Settings.Revision;
         if (isFromCopy)
-            _world.Happenings.Count(Happening.InstanceStartedFromCopy);
+            _world.Coverage.Count(CoverageEvent.InstanceStartedFromCopy);
         ConfigSnapshot? rollouts = isFromCopy || Labels.Count == 0 ? null : await ReadAsync(RolloutWorkload.Folder);
         _machine.Start(rollouts ?? new ConfigSnapshot(Copy?.Settings.Revision ?? 0, Copy?.Rollouts ?? []), Now);
         Replace(isFromCopy ? Copy!.Settings : settings!);
@@ -162,7 +162,7 @@ internal sealed class InstanceProcess
     {
         foreach (InstanceRolloutEvent.Rejected rejected in _machine.TakeEvents().OfType<InstanceRolloutEvent.Rejected>())
         {
-            _world.Happenings.Count(Happening.RolloutRejectedByInstance);
+            _world.Coverage.Count(CoverageEvent.RolloutRejectedByInstance);
             _world.Trace.Add($"{Name}: rejects {rejected.Id}: {rejected.Problem}");
             Rejected.Add(rejected.Id);
         }
@@ -200,7 +200,7 @@ internal sealed class InstanceProcess
         change();
         if (_machine.IsAhead(Revision, isForOthersToo: true) && await ReadAsync(Prefix) is { } settings && settings.Revision > Revision)
         {
-            _world.Happenings.Count(Happening.InstanceCaughtUpWithRollout);
+            _world.Coverage.Count(CoverageEvent.InstanceCaughtUpWithRollout);
             Replace(settings);
         }
         if (_machine.IsBehind(Revision) && await ReadAsync(RolloutWorkload.Folder) is { } rollouts)

@@ -12,7 +12,7 @@ namespace Coordinator.Simulation.Rollouts;
 /// <see cref="RolloutWorkflow"/>. Any such client can publish or drop any rollout, and can crash at any point. Every
 /// value that it generates is unique.
 /// </summary>
-internal sealed class RolloutClient(World world, int number, NodeClock clock, Prng random) : SimulatedClient(number, clock)
+internal sealed class RolloutClient(SimulatedWorld world, int number, NodeClock clock, Prng random) : SimulatedClient(number, clock)
 {
     private AsyncClient _client = null!;
     private int _made;
@@ -29,17 +29,17 @@ internal sealed class RolloutClient(World world, int number, NodeClock clock, Pr
         _client.Process.Start(RunAsync);
     }
 
-    public override void Rest() => _isResting = true;
+    public override void StopNewWork() => _isResting = true;
 
     public override void Drain() => _client.Kill();
 
-    public override void Vanish()
+    public override void Kill()
     {
         if (_isResting)
             return;
         world.Trace.Add($"releaser {Number}: dies");
         if (_isBusy)
-            world.Happenings.Count(Happening.RolloutClientDiedMidway);
+            world.Coverage.Count(CoverageEvent.RolloutClientDiedMidway);
         _isBusy = false;
         _client.Kill();
         Start();
@@ -53,7 +53,7 @@ internal sealed class RolloutClient(World world, int number, NodeClock clock, Pr
         while (!_isResting)
         {
             if (random.Chance(0.05))
-                _client.Process.After(random.Skewed(1_000, 1_000_000), Vanish);
+                _client.Process.After(random.Skewed(1_000, 1_000_000), Kill);
             _isBusy = true;
             try
             {

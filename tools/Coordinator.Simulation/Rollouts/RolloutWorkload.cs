@@ -21,14 +21,14 @@ internal static class RolloutWorkload
     /// The settings prefixes that are rolled out. The second prefix is nested in the first, so two rollouts can change
     /// the same setting.
     /// </summary>
-    public static readonly string[] Prefixes = [KeyFamilies.Settings, KeyFamilies.Settings + "db/"];
+    public static readonly string[] Prefixes = [KeyPrefixes.Settings, KeyPrefixes.Settings + "db/"];
 
     public static readonly string[] Keys = [.. Prefixes.SelectMany(prefix => new[] { prefix + "a", prefix + "b", prefix + "c" })];
 
     public static readonly string[] Labels = ["canary", "eu"];
 
     /// <summary>The prefix that instances watch for rollouts.</summary>
-    public static readonly string Folder = ReleaseNames.FolderOfGroup(0, 1) + KeyFamilies.Settings;
+    public static readonly string Folder = ReleaseNames.FolderOfGroup(0, 1) + KeyPrefixes.Settings;
 
     private const int UsualClients = 2;
     private const int RolloutClients = 2;
@@ -50,7 +50,7 @@ internal static class RolloutWorkload
 
     /// <summary>Creates a rollout client.</summary>
     /// <returns>The client, or <see langword="null"/> if this number belongs to an ordinary client.</returns>
-    public static SimulatedClient? MakeClient(World world, int number, NodeClock clock, Prng random) => number switch
+    public static SimulatedClient? CreateClient(SimulatedWorld world, int number, NodeClock clock, Prng random) => number switch
     {
         < UsualClients => null,
         < UsualClients + RolloutClients => new RolloutClient(world, number, clock, random.Fork()),

@@ -9,7 +9,7 @@ namespace Coordinator.Simulation.Rollouts;
 /// Runs one simulated application instance that reads settings. Its process dies occasionally, and is then either
 /// restarted with its cached settings or replaced by a new instance.
 /// </summary>
-internal sealed class SettingsInstance(World world, int number, NodeClock clock, Prng random) : SimulatedClient(number, clock)
+internal sealed class SettingsInstance(SimulatedWorld world, int number, NodeClock clock, Prng random) : SimulatedClient(number, clock)
 {
     private AsyncClient _client = null!;
     private bool _isResting;
@@ -20,11 +20,11 @@ internal sealed class SettingsInstance(World world, int number, NodeClock clock,
 
     public override void Start() => Start(random.Pick(RolloutWorkload.Prefixes), [.. RolloutWorkload.Labels.Where(_ => random.Chance(0.5))], copy: null);
 
-    public override void Rest() => _isResting = Process.IsQuick = true;
+    public override void StopNewWork() => _isResting = Process.IsQuick = true;
 
     public override void Drain() => _client.Kill();
 
-    public override void Vanish()
+    public override void Kill()
     {
         if (_isResting)
             return;
@@ -52,6 +52,6 @@ internal sealed class SettingsInstance(World world, int number, NodeClock clock,
         _client = new AsyncClient(world, Number, random.Fork());
         Process = new InstanceProcess(world, _client, $"instance {Number}", prefix, labels, random.Fork()) { Copy = copy };
         _client.Process.Start(Process.RunAsync);
-        _client.Process.After(random.Between(200, 25_000) * 1_000, Vanish);
+        _client.Process.After(random.Between(200, 25_000) * 1_000, Kill);
     }
 }

@@ -53,10 +53,10 @@ internal static class CommandLine
             return 2;
         }
         if (asked.Bugs)
-            return BugHunt.Run(planted, asked.Limit ?? MaxSeedsPerBug, output);
+            return PlantedBugSearch.Run(planted, asked.Limit ?? MaxSeedsPerBug, output);
         PlantedBug bug = asked.Only is null ? PlantedBug.None : planted[0];
-        if (!PlantedProgram.Is(bug))
-            return PlantedProgram.With(bug).Run(args, output, errors);
+        if (!PlantedBugBuild.Is(bug))
+            return PlantedBugBuild.With(bug).Run(args, output, errors);
         if (asked.Shrink is { } failing)
             return SeedRunner.Shrink(failing, bug, asked.Limit ?? MaxRunsPerShrink, output);
         return asked.Seed is { } seed
@@ -91,7 +91,7 @@ internal static class CommandLine
         "--trace" => asked with { Trace = true },
         "--twice" => asked with { Twice = true },
         "--bugs" => asked with { Bugs = true },
-        "--calm" => asked with { Reduction = asked.Reduction with { IsCalm = true } },
+        "--calm" => asked with { Reduction = asked.Reduction with { IsNetworkReliable = true } },
         _ => null,
     };
 

@@ -17,14 +17,14 @@ internal static class HistoryCheck
         {
             using StreamReader reader = File.OpenText(path);
             CheckResult result = HistoryFile.Check(reader, model);
-            foreach (PartitionResult partition in result.Partitions)
-                output.WriteLine(partition.Verdict == Verdict.Linearizable ? partition.Headline : partition.Report(int.MaxValue));
+            foreach (KeyCheckResult partition in result.Partitions)
+                output.WriteLine(partition.Verdict == LinearizabilityVerdict.Linearizable ? partition.Headline : partition.Report(int.MaxValue));
             output.WriteLine(
                 $"{result.Verdict}: {result.Partitions.Count} keys, {result.Partitions.Sum(p => (long)p.Operations)} operations, {result.Steps} steps");
             return result.Verdict switch
             {
-                Verdict.Linearizable => 0,
-                Verdict.NotLinearizable => 1,
+                LinearizabilityVerdict.Linearizable => 0,
+                LinearizabilityVerdict.NotLinearizable => 1,
                 _ => 3,
             };
         }

@@ -13,7 +13,7 @@ namespace Coordinator.Simulation.Running;
 /// <remarks>
 /// This is a separate phase because the group is not required to quiesce while the clients are active.
 /// </remarks>
-internal sealed class QuiescenceRounds(World world, Prng random)
+internal sealed class QuiescenceRounds(SimulatedWorld world, Prng random)
 {
     private const int Rounds = 4;
     private const long TicksToRest = 400;
@@ -28,7 +28,7 @@ internal sealed class QuiescenceRounds(World world, Prng random)
     /// </summary>
     private const long MaxFaultEffectUs = 10_000_000;
 
-    private readonly Prober _prober = new(world, random.Fork());
+    private readonly AvailabilityProbe _prober = new(world, random.Fork());
 
     private EventQueue Events => world.Events;
 
@@ -127,7 +127,7 @@ internal sealed class QuiescenceRounds(World world, Prng random)
                 "no new leader was elected after the leader was partitioned");
             Serve();
         }
-        world.Network.Mend();
+        world.Network.Heal();
         Serve();
     }
 
@@ -138,7 +138,7 @@ internal sealed class QuiescenceRounds(World world, Prng random)
     private void Storm()
     {
         world.Network.Faults = world.Scenario.Network with { LossChance = random.Fraction() * 0.2, DuplicationChance = random.Fraction() * 0.2 };
-        _prober.Ask();
+        _prober.Probe();
         Events.RunUntil(Events.NowUs + random.Below(20 * ElectionTimeoutUs));
         SimulatedPeer struck = random.Chance(0.5) && world.Leader() is { } leader ? leader : random.Pick(world.Members());
         switch (random.Below(4))
@@ -159,14 +159,14 @@ internal sealed class QuiescenceRounds(World world, Prng random)
         }
         Events.RunUntil(Events.NowUs + random.Below(20 * ElectionTimeoutUs));
         _prober.GiveUp();
-        world.Network.Mend();
+        world.Network.Heal();
         world.Network.Faults = new NetworkFaults();
     }
 
     /// <summary>Verifies that a request is served and that the session it creates expires when it is due.</summary>
     private void Serve()
     {
-        _prober.Ask();
+        _prober.Probe();
         Require(TicksToServe, () => _prober.IsServed, "the group did not serve a request after quiescing");
         Require(
             TicksToServe, () => world.Leader()?.Newest?.Machine?.State is { SessionCount: 0 }, "a session did not expire in a group that can quiesce");

@@ -14,9 +14,9 @@ internal static class SeedRunner
     /// The minimum number of seeds for which full coverage is required. A run with at least this many seeds fails if
     /// any fault kind or coverage event never occurred.
     /// </summary>
-    public const long SeedsForAllHappenings = 300;
+    public const long SeedsForFullCoverage = 300;
 
-    public static int RunOne(ulong seed, PlantedBug bug, Reduction reduction, bool traces, TextWriter output)
+    public static int RunOne(ulong seed, PlantedBug bug, RunReduction reduction, bool traces, TextWriter output)
     {
         try
         {
@@ -46,7 +46,7 @@ internal static class SeedRunner
 
     public static int RunMany(ulong from, long count, bool twice, TextWriter output)
     {
-        var total = new Happenings();
+        var total = new CoverageCounter();
         double hours = 0;
         double peerHours = 0;
         TimeSpan before = Environment.CpuUsage.TotalTime;
@@ -63,7 +63,7 @@ internal static class SeedRunner
             }
             catch (InvariantViolation violation)
             {
-                FailureReport.Print(seed, PlantedBug.None, Reduction.None, violation, output);
+                FailureReport.Print(seed, PlantedBug.None, RunReduction.None, violation, output);
                 return 1;
             }
         }
@@ -86,9 +86,9 @@ internal static class SeedRunner
         return false;
     }
 
-    private static bool AllHappened(long count, bool ofReleases, Happenings total, TextWriter output)
+    private static bool AllHappened(long count, bool ofReleases, CoverageCounter total, TextWriter output)
     {
-        if (count < SeedsForAllHappenings)
+        if (count < SeedsForFullCoverage)
             return true;
         string[] missing = [.. total.MissingFaults().Select(kind => $"fault {kind}"), .. total.Missing(ofReleases).Select(happening => $"{happening}")];
         foreach (string what in missing)
@@ -96,11 +96,11 @@ internal static class SeedRunner
         return missing.Length == 0;
     }
 
-    private static void PrintTable(Happenings total, TextWriter output)
+    private static void PrintTable(CoverageCounter total, TextWriter output)
     {
-        foreach (FaultKind kind in Happenings.AllFaults)
+        foreach (FaultKind kind in CoverageCounter.AllFaults)
             output.WriteLine($"fault {kind,-22}{total[kind],12}");
-        foreach (Happening happening in Happenings.All)
+        foreach (CoverageEvent happening in CoverageCounter.All)
             output.WriteLine($"{happening,-28}{total[happening],12}");
     }
 }

@@ -15,7 +15,7 @@ internal sealed class Shrinker(ulong seed, PlantedBug bug, long maxRuns)
     /// <summary>The smallest reduction in duration that is worth another run.</summary>
     private const long UntilStepMs = 100;
 
-    private Reduction _best = Reduction.None;
+    private RunReduction _best = RunReduction.None;
     private InvariantViolation? _violation;
 
     public long Runs { get; private set; }
@@ -28,7 +28,7 @@ internal sealed class Shrinker(ulong seed, PlantedBug bug, long maxRuns)
             return null;
         _violation = whole;
         (Scenario scenario, IReadOnlyList<PlannedFault> plan) = SimulationRun.Plan(seed);
-        Reduction before;
+        RunReduction before;
         TryEndAtViolation(scenario, plan);
         DropKinds(plan);
         do
@@ -36,14 +36,14 @@ internal sealed class Shrinker(ulong seed, PlantedBug bug, long maxRuns)
             before = _best;
             DropFaults();
             DropClients(scenario);
-            Try(_best with { IsCalm = true });
+            Try(_best with { IsNetworkReliable = true });
             EndEarlier(scenario);
         }
         while (_best != before && Runs < maxRuns);
         return new ShrunkRun(scenario, plan, whole, _best, _violation, Runs);
     }
 
-    private InvariantViolation? Violation(Reduction reduction)
+    private InvariantViolation? Violation(RunReduction reduction)
     {
         Runs++;
         try
@@ -57,7 +57,7 @@ internal sealed class Shrinker(ulong seed, PlantedBug bug, long maxRuns)
         }
     }
 
-    private bool Try(Reduction smaller)
+    private bool Try(RunReduction smaller)
     {
         if (smaller == _best || Runs >= maxRuns || Violation(smaller) is not { } violation
             || violation.Invariant != _violation!.Invariant)
@@ -88,7 +88,7 @@ internal sealed class Shrinker(ulong seed, PlantedBug bug, long maxRuns)
 
     private void DropKinds(IReadOnlyList<PlannedFault> plan)
     {
-        PlannedFault[] kept = [.. Reduction.None.Of(plan).Where(fault => _best.Faults!.Contains(fault.Number))];
+        PlannedFault[] kept = [.. RunReduction.None.Of(plan).Where(fault => _best.Faults!.Contains(fault.Number))];
         FaultKind[] kinds = [.. kept.Select(fault => fault.Kind).Distinct()];
         DeltaDebugging.Minimize(kinds, some => Try(_best with
         {

@@ -13,7 +13,7 @@ internal sealed record ShrunkRun(
     Scenario Scenario,
     IReadOnlyList<PlannedFault> Plan,
     InvariantViolation Whole,
-    Reduction Smallest,
+    RunReduction Smallest,
     InvariantViolation Violation,
     long Runs)
 {
@@ -29,7 +29,7 @@ internal sealed record ShrunkRun(
         output.WriteLine(string.Create(
             CultureInfo.InvariantCulture,
             $"smallest of {Runs} runs: {Faults.Count} of {Plan.Count} faults, {Clients} of {Scenario.Clients} clients, "
-            + $"{SafetyUs / 1e6:0.000} of {Scenario.SafetyUs / 1e6:0} s, {(Smallest.IsCalm ? "a calm network" : "the original network")}"));
+            + $"{SafetyUs / 1e6:0.000} of {Scenario.SafetyUs / 1e6:0} s, {(Smallest.IsNetworkReliable ? "a calm network" : "the original network")}"));
         output.WriteLine($"  {Scenario.Peers} peers, {(Scenario.SharesDatabase ? "one database" : "a database each")}");
         foreach (PlannedFault fault in Faults)
             output.WriteLine($"  {fault}");

@@ -20,7 +20,7 @@ internal sealed record SimulationOptions
 
     public string? Model { get; init; }
 
-    public Reduction Reduction { get; init; } = Reduction.None;
+    public RunReduction Reduction { get; init; } = RunReduction.None;
 
     public bool Trace { get; init; }
 

@@ -26,9 +26,9 @@ internal static class SimulationRun
     /// <summary>Runs the simulation for one seed.</summary>
     /// <exception cref="InvariantViolation">The run detected a bug.</exception>
     public static RunResult Run(
-        ulong seed, PlantedBug bug, TextWriter? traceOutput = null, bool hashesTrace = false, Reduction? reduction = null)
+        ulong seed, PlantedBug bug, TextWriter? traceOutput = null, bool hashesTrace = false, RunReduction? reduction = null)
     {
-        if (!PlantedProgram.Is(bug))
+        if (!PlantedBugBuild.Is(bug))
             throw new ArgumentException($"This build does not contain the planted bug \"{bug.Name}\".", nameof(bug));
         var events = new EventQueue();
         var trace = new Trace(events, traceOutput, hashesTrace);
@@ -40,10 +40,10 @@ internal static class SimulationRun
                     new RegisterSimulation(seed, events).Run();
                 else
                     new FailoverRun(seed, events, trace).Run();
-                return new RunResult(new Happenings(), events.NowUs, Peers: 0, events.Executed, trace.Hash, trace.Lines);
+                return new RunResult(new CoverageCounter(), events.NowUs, Peers: 0, events.Executed, trace.Hash, trace.Lines);
             }
-            World world = Run(seed, bug, reduction ?? Reduction.None, events, trace);
-            return new RunResult(world.Happenings, events.NowUs, world.Scenario.Peers, events.Executed, trace.Hash, trace.Lines);
+            SimulatedWorld world = Run(seed, bug, reduction ?? RunReduction.None, events, trace);
+            return new RunResult(world.Coverage, events.NowUs, world.Scenario.Peers, events.Executed, trace.Hash, trace.Lines);
         }
         catch (InvariantViolation violation)
         {
@@ -65,12 +65,12 @@ internal static class SimulationRun
         return (scenario, FaultPlan.Draw(scenario, random.Fork()));
     }
 
-    private static World Run(ulong seed, PlantedBug bug, Reduction reduction, EventQueue events, Trace trace)
+    private static SimulatedWorld Run(ulong seed, PlantedBug bug, RunReduction reduction, EventQueue events, Trace trace)
     {
         var random = new Prng(seed);
         (Scenario drawn, IReadOnlyList<PlannedFault> plan) = Plan(seed, random);
         Scenario scenario = reduction.Of(drawn);
-        World world = WorldBuilder.Build(scenario, bug, random, events, trace);
+        SimulatedWorld world = WorldBuilder.Build(scenario, bug, random, events, trace);
         world.Clients.RemoveAll(client => !reduction.KeepsClient(client.Number));
         trace.Add($"seed {seed}: {scenario.Peers} peers, {world.Clients.Count} clients, shared database {scenario.SharesDatabase}, "
             + $"drift {scenario.MaxDrift}, {scenario.Options}, {scenario.Network}, faults {string.Join(' ', scenario.Faults)}");
@@ -88,7 +88,7 @@ internal static class SimulationRun
         return world;
     }
 
-    private static void Run(World world, FaultInjector faults)
+    private static void Run(SimulatedWorld world, FaultInjector faults)
     {
         faults.Start();
         foreach (SimulatedClient client in world.Clients)
@@ -96,7 +96,7 @@ internal static class SimulationRun
         world.Events.RunUntil(world.Scenario.SafetyUs);
         faults.Heal();
         Converge(world);
-        new QuietRounds(world, world.Scenario.StreamOf(nameof(QuietRounds))).Run();
+        new IdleLeaderChangeRounds(world, world.Scenario.StreamOf(nameof(IdleLeaderChangeRounds))).Run();
         RequireRest(world);
         if (world.Scenario.Options.QuiesceElections > 0)
         {
@@ -106,10 +106,10 @@ internal static class SimulationRun
             RequireRest(world);
         }
         world.Invariants.AtEnd(world);
-        world.Happenings.Count(Happening.Converged);
+        world.Coverage.Count(CoverageEvent.Converged);
     }
 
-    private static void Converge(World world)
+    private static void Converge(SimulatedWorld world)
     {
         long tickUs = world.Scenario.Options.TickUs;
         long known = world.Invariants.KnownIndex;
@@ -117,7 +117,7 @@ internal static class SimulationRun
             world.Events.NowUs + (TicksToServe * tickUs), () => world.Invariants.KnownIndex > known);
         Require(serves, world, $"the healed cluster acknowledged no new write within {TicksToServe} ticks");
         foreach (SimulatedClient client in world.Clients)
-            client.Rest();
+            client.StopNewWork();
         world.Events.RunUntil(world.Events.NowUs + FinalOperationsUs);
         if (!world.Events.RunUntil(
             world.Events.NowUs + (TicksToNotify * tickUs) + ReconnectUs, Every(world, 100_000, () => world.Invariants.HasNotifiedAll(world))))
@@ -130,7 +130,7 @@ internal static class SimulationRun
         RequireRest(world);
     }
 
-    private static void RequireRest(World world)
+    private static void RequireRest(SimulatedWorld world)
     {
         bool rests = world.Events.RunUntil(
             world.Events.NowUs + (TicksToRest * world.Scenario.Options.TickUs) + RestUs, Every(world, 100_000, () => IsAtRest(world)));
@@ -149,18 +149,18 @@ internal static class SimulationRun
     /// <summary>The time allowed for the clients' last operations to complete.</summary>
     private const long FinalOperationsUs = 2_000_000;
 
-    private static bool IsAtRest(World world) =>
+    private static bool IsAtRest(SimulatedWorld world) =>
         world.Clients.TrueForAll(client => client.IsIdle)
         && world.Operator.IsIdle
-        && world.Peers.TrueForAll(peer => !world.IsSound(peer) || HasCaughtUp(world, peer));
+        && world.Peers.TrueForAll(peer => !world.IsIntactMember(peer) || HasCaughtUp(world, peer));
 
-    private static bool HasCaughtUp(World world, SimulatedPeer peer) =>
+    private static bool HasCaughtUp(SimulatedWorld world, SimulatedPeer peer) =>
         peer is { Processes: [{ Machine: { Service: Replica.ServiceState.Running } machine }] }
         && machine.State.AppliedIndex == world.Invariants.Log.LastIndex
         && machine.State.NextDueUs == long.MaxValue;
 
     /// <summary>Wraps an expensive condition so that it is evaluated at most once per interval.</summary>
-    private static Func<bool> Every(World world, long intervalUs, Func<bool> ask)
+    private static Func<bool> Every(SimulatedWorld world, long intervalUs, Func<bool> ask)
     {
         long nextUs = 0;
         return () =>
@@ -172,13 +172,13 @@ internal static class SimulationRun
         };
     }
 
-    private static void Require(bool condition, World world, string message)
+    private static void Require(bool condition, SimulatedWorld world, string message)
     {
         if (!condition)
             throw new InvariantViolation("liveness", $"{message}: {Describe(world)}");
     }
 
-    public static string Describe(World world) => string.Join(
+    public static string Describe(SimulatedWorld world) => string.Join(
         "; ",
         [
             .. world.Peers.Select(peer => $"peer {peer.Id}{(peer.IsLost ? " (lost)" : "")}: "
@@ -190,4 +190,4 @@ internal static class SimulationRun
 /// <summary>The result of a run that passed.</summary>
 /// <param name="SimulatedUs">The virtual time from the first event to the last.</param>
 internal sealed record RunResult(
-    Happenings Happenings, long SimulatedUs, int Peers, long Events, ulong TraceHash, long TraceLines);
+    CoverageCounter Happenings, long SimulatedUs, int Peers, long Events, ulong TraceHash, long TraceLines);

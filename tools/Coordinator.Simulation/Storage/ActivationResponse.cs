@@ -18,7 +18,7 @@ internal abstract record ActivationResponse
 
     internal sealed record Superseded(long Epoch) : ActivationResponse;
 
-    internal sealed record WentBack(string Detail) : ActivationResponse;
+    internal sealed record RolledBack(string Detail) : ActivationResponse;
 
     internal sealed record Unavailable : ActivationResponse;
 }

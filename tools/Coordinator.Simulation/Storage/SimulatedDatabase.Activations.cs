@@ -30,7 +30,7 @@ internal sealed partial class SimulatedDatabase
     /// <summary>Reads the last committed epoch of the row (safety rule 6).</summary>
     public void ReadEpoch(PeerKey key, Action<(bool IsAvailable, long? Epoch)> response) => Send(
         response, (false, null), reply => reply((true, Find(key)?.Epoch)),
-        Happening.EpochReadFailed);
+        CoverageEvent.EpochReadFailed);
 
     /// <summary>Writes snapshot chunks without checking the epoch in the peer's row (safety rule 8).</summary>
     /// <param name="chunks">The chunks, which are produced lazily as they are written.</param>
@@ -47,7 +47,7 @@ internal sealed partial class SimulatedDatabase
                 row.Chunks[(epoch, id)] = data;
             reply(data.Length);
         },
-        Happening.ChunkWriteFailed);
+        CoverageEvent.ChunkWriteFailed);
 
     /// <summary>Deletes the chunks of the snapshots that can no longer become the peer's current snapshot.</summary>
     public void DeleteChunksExcept(PeerKey key, SnapshotPointer keep)
@@ -64,7 +64,7 @@ internal sealed partial class SimulatedDatabase
     }
 
     /// <summary>Sends a standalone request that executes at most once and whose response can be lost.</summary>
-    private void Send<T>(Action<T> response, T unavailable, Action<Action<T>> execute, Happening lost = Happening.ActivationAnswerLost)
+    private void Send<T>(Action<T> response, T unavailable, Action<Action<T>> execute, CoverageEvent lost = CoverageEvent.ActivationAnswerLost)
     {
         long generation = _generation;
         bool isLost = random.Chance(Faults.ResponseLostChance);
@@ -140,7 +140,7 @@ internal sealed partial class SimulatedDatabase
         bool isMine = IsMine(row, epoch, earlier);
         bool wentBack = row.Epoch < epoch || row.WriteSeq < acknowledgedWriteSeq;
         if (wentBack && !Plants.ReactivationIgnoresRollback)
-            reply(new ActivationResponse.WentBack($"{row.Epoch}.{row.WriteSeq} is stored, {epoch}.{acknowledgedWriteSeq} was acknowledged"));
+            reply(new ActivationResponse.RolledBack($"{row.Epoch}.{row.WriteSeq} is stored, {epoch}.{acknowledgedWriteSeq} was acknowledged"));
         else if (Plants.ReactivationOnlyLooks && isMine)
             Load(key, row.Epoch, reply);
         else if (isMine || wentBack)
@@ -180,7 +180,7 @@ internal sealed partial class SimulatedDatabase
         else if (row.Epoch > epoch)
             reply(new ActivationResponse.Superseded(row.Epoch));
         else if (row.Epoch < epoch)
-            reply(new ActivationResponse.WentBack($"epoch {row.Epoch} is stored, {epoch} was committed"));
+            reply(new ActivationResponse.RolledBack($"epoch {row.Epoch} is stored, {epoch} was committed"));
         else
             reply(new ActivationResponse.Activated(Loaded(row)));
     }

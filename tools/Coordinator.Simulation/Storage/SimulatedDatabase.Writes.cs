@@ -16,7 +16,7 @@ internal sealed partial class SimulatedDatabase
 
     public void Write(PeerWrite write, Action<WriteOutcome> response)
     {
-        if (WriteRules.Problem(write) is { } problem)
+        if (SimulatedWriteValidator.Problem(write) is { } problem)
             throw new InvariantViolation("well-formed writes", $"write {write.WriteSeq} of peer {write.Key}: {problem}");
         if (Plants.AcknowledgesEarly)
             Respond(response, WriteOutcome.Committed, 0);
@@ -24,26 +24,26 @@ internal sealed partial class SimulatedDatabase
         WriteFate fate = !IsUp ? WriteFate.Failed : losesTailReplacement ? WriteFate.UnknownNotExecuted : DrawFate();
         long sentDelay = losesTailReplacement ? random.Between(50_000, 2_000_000) : Delay();
         if (losesTailReplacement)
-            happenings.Count(Happening.TailReplacementLost);
+            happenings.Count(CoverageEvent.TailReplacementLost);
         long generation = _generation;
         switch (fate)
         {
             case WriteFate.Failed:
-                happenings.Count(Happening.WriteFailed);
+                happenings.Count(CoverageEvent.WriteFailed);
                 Respond(response, WriteOutcome.Failed, sentDelay);
                 break;
             case WriteFate.UnknownNotExecuted:
-                happenings.Count(Happening.WriteUnknownNotExecuted);
+                happenings.Count(CoverageEvent.WriteUnknownNotExecuted);
                 Respond(response, WriteOutcome.Unknown, sentDelay);
                 break;
             case WriteFate.UnknownLate:
-                happenings.Count(Happening.WriteUnknownLate);
+                happenings.Count(CoverageEvent.WriteUnknownLate);
                 Respond(response, WriteOutcome.Unknown, sentDelay);
                 // The write stays in a server buffer and executes after its client has given up.
                 Later(sentDelay + random.Skewed(Faults.LateMinUs, Faults.LateMaxUs), () => Begin(write, generation, LateOutcome));
                 break;
             case WriteFate.UnknownExecuted:
-                happenings.Count(Happening.WriteUnknownExecuted);
+                happenings.Count(CoverageEvent.WriteUnknownExecuted);
                 Later(sentDelay, () => Begin(write, generation, _ => Respond(response, WriteOutcome.Unknown, Delay())));
                 break;
             default:
@@ -68,9 +68,9 @@ internal sealed partial class SimulatedDatabase
     private void LateOutcome(WriteOutcome outcome)
     {
         if (outcome == WriteOutcome.Committed)
-            happenings.Count(Happening.LateWriteLanded);
+            happenings.Count(CoverageEvent.LateWriteLanded);
         else if (outcome == WriteOutcome.Fenced)
-            happenings.Count(Happening.LateWriteFenced);
+            happenings.Count(CoverageEvent.LateWriteFenced);
     }
 
     /// <summary>
@@ -93,7 +93,7 @@ internal sealed partial class SimulatedDatabase
         bool admitted = Admits(row, write);
         if (row.LockedUntilUs >= events.NowUs && !(Plants.FenceWithoutRowLock && admitted))
         {
-            happenings.Count(Happening.WriteBusy);
+            happenings.Count(CoverageEvent.WriteBusy);
             trace.Add($"db {Name}: write {write.Epoch}.{write.WriteSeq} of {write.Key} found its row locked");
             ended(WriteOutcome.Busy);
             return;
@@ -104,7 +104,7 @@ internal sealed partial class SimulatedDatabase
                 Rejecting?.Invoke(row, write);
             if (Plants.InsertsWithoutUpdate)
                 row.Log.AddRange(write.Entries.Where(entry => entry.Index > row.LastIndex && write.Entries[0].Index <= row.LastIndex + 1).ToArray());
-            happenings.Count(Happening.WriteFenced);
+            happenings.Count(CoverageEvent.WriteFenced);
             trace.Add($"db {Name}: write {write.Epoch}.{write.WriteSeq} of {write.Key} fenced by {row.Epoch}.{row.WriteSeq}");
             ended(WriteOutcome.Fenced);
             return;
@@ -122,10 +122,10 @@ internal sealed partial class SimulatedDatabase
             ended(WriteOutcome.Unknown);
             return;
         }
-        Landing?.Invoke(row, write);
-        RowFence.Apply(row, write, Plants);
+        OnWriteCommitted?.Invoke(row, write);
+        FencedWriteModel.Apply(row, write, Plants);
         Moment = Moment with { Lsn = Moment.Lsn + 1 };
-        happenings.Count(Happening.WriteLanded);
+        happenings.Count(CoverageEvent.WriteLanded);
         trace.Add($"db {Name}: write {write.Epoch}.{write.WriteSeq} of {write.Key} landed: "
             + $"{write.HardState.Term}/{write.HardState.Vote}/{write.HardState.Commit}, {write.Entries.Count} entries, "
             + $"last {row.LastIndex}{(write.Snapshot is { } snapshot ? $", snapshot {snapshot.Index}" : "")}"
@@ -135,7 +135,7 @@ internal sealed partial class SimulatedDatabase
 
     private bool Admits(SimulatedRow row, PeerWrite write) => Plants.FenceWithoutWriteSeq
         ? row.Epoch == write.Epoch
-        : RowFence.Admits(row, write);
+        : FencedWriteModel.Admits(row, write);
 
     private void Respond(Action<WriteOutcome> response, WriteOutcome outcome, long delayUs)
     {

@@ -10,7 +10,7 @@ namespace Coordinator.Simulation.Storage;
 /// still commit. Invariant: committed data is retained unless the database is restored from a backup or emptied.
 /// </remarks>
 internal sealed partial class SimulatedDatabase(
-    string name, EventQueue events, Prng random, Trace trace, Happenings happenings)
+    string name, EventQueue events, Prng random, Trace trace, CoverageCounter happenings)
 {
     private readonly SortedDictionary<long, SimulatedRow> _rows = [];
     private readonly SortedDictionary<long, SimulatedRow> _bootstrapRows = [];
@@ -34,12 +34,12 @@ internal sealed partial class SimulatedDatabase(
 
     public StorageFaults Faults { get; set; } = StorageFaults.None;
 
-    public StoragePlants Plants { get; init; } = StoragePlants.None;
+    public PlantedStorageBugs Plants { get; init; } = PlantedStorageBugs.None;
 
     /// <summary>
     /// Gets or sets the callback that is invoked as each write commits. It receives the row as it was before the write.
     /// </summary>
-    public Action<SimulatedRow, PeerWrite>? Landing { get; set; }
+    public Action<SimulatedRow, PeerWrite>? OnWriteCommitted { get; set; }
 
     /// <summary>
     /// Gets or sets the callback that is invoked when the database rejects a write from the current activation because
@@ -69,7 +69,7 @@ internal sealed partial class SimulatedDatabase(
 
     public long NewMark() => ++_lastMark;
 
-    public void GoDown()
+    public void Stop()
     {
         IsUp = false;
         _generation++;
@@ -77,7 +77,7 @@ internal sealed partial class SimulatedDatabase(
             row.LockedUntilUs = 0;
     }
 
-    public void ComeUp() => IsUp = true;
+    public void Start() => IsUp = true;
 
     /// <summary>Delays all requests and responses for the specified duration.</summary>
     public void Stall(long durationUs)
@@ -172,7 +172,7 @@ internal sealed partial class SimulatedDatabase(
     {
         if (random.Chance(Faults.SlowChance))
         {
-            happenings.Count(Happening.WriteSlow);
+            happenings.Count(CoverageEvent.WriteSlow);
             return random.Skewed(1_000, Faults.SlowMaxUs);
         }
         return random.Between(60, 350);

@@ -27,7 +27,7 @@ public sealed class SiloWarningChecksTests : IDisposable
 
     private readonly string _folder = Directory.CreateTempSubdirectory("monitor-").FullName;
     private readonly ConcurrentDictionary<int, int> _events = new();
-    private readonly StoppedTime _time = new();
+    private readonly FrozenTimeProvider _time = new();
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
@@ -154,7 +154,7 @@ public sealed class SiloWarningChecksTests : IDisposable
     public async Task A_warning_is_shown_while_every_authenticated_caller_can_administer_the_cluster(
         bool requiresAuthentication, bool operatorsAdminister, bool isWarned)
     {
-        await using StateGateway group = new(StateSettings.Default with { OperatorsAdminister = operatorsAdminister });
+        await using StateMachineGateway group = new(StateSettings.Default with { OperatorsAdminister = operatorsAdminister });
         using EventLog log = new(_events);
         SiloWarnings warnings = new();
         await using SiloWarningChecks monitor = new([], null, warnings, log, _time)
@@ -178,7 +178,7 @@ public sealed class SiloWarningChecksTests : IDisposable
     [Fact]
     public async Task A_warning_is_shown_when_the_silo_lacks_the_secret_key_of_another_silo()
     {
-        await using StateGateway group = new() { SecretKeys = () => [new SiloSecretKey("other", 7)] };
+        await using StateMachineGateway group = new() { SecretKeys = () => [new SiloSecretKey("other", 7)] };
         using EventLog log = new(_events);
         SiloWarnings warnings = new();
         await using SiloWarningChecks lacking = new([], null, warnings, log, _time) { SecretKeys = [6], Host = new HostOf(group) };
@@ -224,7 +224,7 @@ public sealed class SiloWarningChecksTests : IDisposable
     public async Task Deadlock_and_long_wait_warnings_are_shown_until_the_waits_end()
     {
         LongWaits? waits = null;
-        await using StateGateway group = new() { LongWaits = () => waits };
+        await using StateMachineGateway group = new() { LongWaits = () => waits };
         using EventLog log = new(_events);
         SiloWarnings warnings = new();
         HostOf host = new(group);

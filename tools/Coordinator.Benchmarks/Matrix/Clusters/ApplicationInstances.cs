@@ -3,7 +3,8 @@ using Coordinator.Benchmarks.Matrix.Machines;
 namespace Coordinator.Benchmarks.Matrix.Clusters;
 
 /// <summary>Three instances of <see cref="MatrixApplication"/>.</summary>
-internal sealed class ApplicationInstances(Deployment deployment, MatrixOptions options) : CoordinatorMachines(deployment, options, new SocketsHttpHandler())
+internal sealed class ApplicationInstances(MatrixDeployment deployment, MatrixOptions options)
+    : CoordinatorMachineCluster(deployment, options, new SocketsHttpHandler())
 {
     private const string Program = "Coordinator.Benchmarks.dll";
 
@@ -11,24 +12,24 @@ internal sealed class ApplicationInstances(Deployment deployment, MatrixOptions 
 
     public override int PeerPort => 17400;
 
-    public override string UrlOf(Machine server) => $"{RootOf(server)}/coordinator";
+    public override string UrlOf(TestMachine server) => $"{RootOf(server)}/coordinator";
 
     /// <summary>Starts no client, because each instance probes its own client and reports on standard output.</summary>
-    public override Task ProbeAsync(Machine server, CancellationToken cancellationToken) => Task.CompletedTask;
+    public override Task ProbeAsync(TestMachine server, CancellationToken cancellationToken) => Task.CompletedTask;
 
-    public override async Task<string[]> ProblemsAsync(Machine server) =>
+    public override async Task<string[]> ProblemsAsync(TestMachine server) =>
     [
         .. await base.ProblemsAsync(server),
         .. (await RequestAsync($"{RootOf(server)}/problems"))?.AsArray().Select(problem => $"{server.Name}: {problem}") ?? [],
     ];
 
-    protected override string[] CommandOf(Machine server) =>
+    protected override string[] CommandOf(TestMachine server) =>
     [
         "dotnet", Path.Combine(ApplicationWith(BinariesOf(server)), Program), MatrixApplication.Command,
         RootOf(server), MachineDatabase.ConnectionString(DatabaseOf(server)), $"{Deployment.Host}",
     ];
 
-    private static string RootOf(Machine server) => $"http://{server.Address}:8080";
+    private static string RootOf(TestMachine server) => $"http://{server.Address}:8080";
 
     /// <summary>Returns a folder that contains this application with the libraries of the given build.</summary>
     private string ApplicationWith(string binaries)

@@ -4,7 +4,7 @@ using Coordinator.Benchmarks.Matrix.Machines;
 namespace Coordinator.Benchmarks.Matrix.Clusters;
 
 /// <summary>Three etcd members, whose availability is the reference. Their safety and locks are not checked.</summary>
-internal sealed class EtcdMembers(Deployment deployment, MatrixOptions options)
+internal sealed class EtcdMembers(MatrixDeployment deployment, MatrixOptions options)
     : MachineCluster(deployment, options, new SocketsHttpHandler { ConnectTimeout = AttemptTimeout })
 {
     // A member without a leader blocks a request for seconds, so the best client switches members early.
@@ -12,7 +12,7 @@ internal sealed class EtcdMembers(Deployment deployment, MatrixOptions options)
 
     public override int PeerPort => 2380;
 
-    public override Task ProbeAsync(Machine server, CancellationToken cancellationToken)
+    public override Task ProbeAsync(TestMachine server, CancellationToken cancellationToken)
     {
         return Task.WhenAll(RepeatAsync("put", ClientEvent.Wrote), RepeatAsync("range", ClientEvent.Read));
 
@@ -29,9 +29,9 @@ internal sealed class EtcdMembers(Deployment deployment, MatrixOptions options)
         }
     }
 
-    public override Task<JsonNode?> StatusAsync(Machine server) => RequestAsync($"{UrlOf(server)}/v3/maintenance/status", "{}");
+    public override Task<JsonNode?> StatusAsync(TestMachine server) => RequestAsync($"{UrlOf(server)}/v3/maintenance/status", "{}");
 
-    protected override string[] CommandOf(Machine server) =>
+    protected override string[] CommandOf(TestMachine server) =>
     [
         "etcd", "--name", server.Name, "--data-dir", $"{server.Disk}/etcd", "--logger", "zap",
         "--listen-client-urls", UrlOf(server), "--advertise-client-urls", UrlOf(server),
@@ -39,12 +39,12 @@ internal sealed class EtcdMembers(Deployment deployment, MatrixOptions options)
         "--initial-cluster", string.Join(',', Servers.Select(member => $"{member.Name}={PeerUrlOf(member)}")),
     ];
 
-    protected override Machine? LeaderIfHealthy(JsonNode?[] statuses) =>
+    protected override TestMachine? LeaderIfHealthy(JsonNode?[] statuses) =>
         statuses.Select(status => (string?)status?["leader"]).Distinct().ToArray() is [{ } leader]
             ? Servers[Array.FindIndex(statuses, status => (string?)status!["header"]!["member_id"] == leader)]
             : null;
 
-    private static string UrlOf(Machine server) => $"http://{server.Address}:2379";
+    private static string UrlOf(TestMachine server) => $"http://{server.Address}:2379";
 
-    private string PeerUrlOf(Machine server) => $"http://{server.Address}:{PeerPort}";
+    private string PeerUrlOf(TestMachine server) => $"http://{server.Address}:{PeerPort}";
 }

@@ -5,20 +5,20 @@ using Coordinator.Installation.Postgres;
 namespace Coordinator.Benchmarks.Matrix.Clusters;
 
 /// <summary>A deployment that runs on test machines. Disposing it erases the machines.</summary>
-internal abstract class MachineCluster(Deployment deployment, MatrixOptions options, HttpMessageHandler handler) : IAsyncDisposable
+internal abstract class MachineCluster(MatrixDeployment deployment, MatrixOptions options, HttpMessageHandler handler) : IAsyncDisposable
 {
     private const int MaxExits = 5;
 
     private readonly HttpClient _http = new(handler) { Timeout = TimeSpan.FromSeconds(5) };
     private readonly Lock _logging = new();
 
-    public Deployment Deployment => deployment;
+    public MatrixDeployment Deployment => deployment;
 
     public MatrixOptions Options => options;
 
-    public Machine[] Machines { get; } = [.. "abc".Union(deployment.Databases).Select(letter => new Machine(letter))];
+    public TestMachine[] Machines { get; } = [.. "abc".Union(deployment.Databases).Select(letter => new TestMachine(letter))];
 
-    public Machine[] Servers => Machines[..3];
+    public TestMachine[] Servers => Machines[..3];
 
     public ClientTimeline Timeline { get; } = new(TimeProvider.System);
 
@@ -27,31 +27,31 @@ internal abstract class MachineCluster(Deployment deployment, MatrixOptions opti
 
     public async Task StartAsync()
     {
-        foreach (Machine machine in Servers)
-            machine.Server = new Service(machine, () => CommandOf(machine), line => OnOutput(machine, line));
+        foreach (TestMachine machine in Servers)
+            machine.Server = new SupervisedProcess(machine, () => CommandOf(machine), line => OnOutput(machine, line));
         string? programs = null;
-        foreach (Machine machine in deployment.Databases.Select(MachineOf))
+        foreach (TestMachine machine in deployment.Databases.Select(MachineOf))
         {
             string folder = programs ??= (await PostgresBinarySearch.OfThisMachine(null).FindAsync(null, CancellationToken.None)).Folder;
-            machine.Database = new Service(machine, () => MachineDatabase.Command(machine, folder), line => Log($"{machine.Letter}-postgres", line));
+            machine.Database = new SupervisedProcess(machine, () => MachineDatabase.Command(machine, folder), line => Log($"{machine.Letter}-postgres", line));
         }
         await RepairAsync();
         await AwaitHealthyAsync();
     }
 
-    public Machine MachineOf(char letter) => Machines[letter - 'a'];
+    public TestMachine MachineOf(char letter) => Machines[letter - 'a'];
 
     /// <summary>Returns the server's own machine if it has a database, and otherwise the shared database's.</summary>
-    public Machine DatabaseOf(Machine server) => server.Database is null ? Machines[^1] : server;
+    public TestMachine DatabaseOf(TestMachine server) => server.Database is null ? Machines[^1] : server;
 
     public Task RepairAsync() => Task.WhenAll(Machines.Select(machine => machine.RepairAsync()));
 
     /// <summary>
     /// Waits until all servers are healthy and agree on the leader, and returns the leader's machine.
     /// </summary>
-    public async Task<Machine> AwaitHealthyAsync()
+    public async Task<TestMachine> AwaitHealthyAsync()
     {
-        Machine? leader = null;
+        TestMachine? leader = null;
         JsonNode?[] statuses = [];
         if (await Poll.UntilAsync(IsHealthyAsync, options.HealTimeout))
             return leader!;
@@ -69,10 +69,10 @@ internal abstract class MachineCluster(Deployment deployment, MatrixOptions opti
     }
 
     /// <summary>Runs the client that prefers a server, and records its progress in <see cref="Timeline"/>.</summary>
-    public abstract Task ProbeAsync(Machine server, CancellationToken cancellationToken);
+    public abstract Task ProbeAsync(TestMachine server, CancellationToken cancellationToken);
 
     /// <summary>Returns a server's status, or null if the server does not respond.</summary>
-    public abstract Task<JsonNode?> StatusAsync(Machine server);
+    public abstract Task<JsonNode?> StatusAsync(TestMachine server);
 
     public void Log(string file, string line)
     {
@@ -89,19 +89,19 @@ internal abstract class MachineCluster(Deployment deployment, MatrixOptions opti
         _http.Dispose();
     }
 
-    protected abstract string[] CommandOf(Machine server);
+    protected abstract string[] CommandOf(TestMachine server);
 
-    protected abstract Machine? LeaderIfHealthy(JsonNode?[] statuses);
+    protected abstract TestMachine? LeaderIfHealthy(JsonNode?[] statuses);
 
     /// <summary>Handles a line from a server or from its client.</summary>
-    protected void OnOutput(Machine server, string line)
+    protected void OnOutput(TestMachine server, string line)
     {
         if (!Timeline.TryRecord(server.Letter, line))
             Log($"{server.Letter}", line);
     }
 
     /// <summary>Returns all servers in the order in which a client of the given server tries them.</summary>
-    protected Machine[] StartingAt(Machine server) => [.. Servers.OrderBy(other => (other.Letter - server.Letter + 3) % 3)];
+    protected TestMachine[] StartingAt(TestMachine server) => [.. Servers.OrderBy(other => (other.Letter - server.Letter + 3) % 3)];
 
     /// <summary>
     /// Sends a GET request, or a POST request if there is a body. A failure is logged and returns null.

@@ -6,29 +6,30 @@ using Coordinator.Silo.Hosting;
 namespace Coordinator.Benchmarks.Matrix.Clusters;
 
 /// <summary>Three servers of the Orleans host or the cluster host. Their clients run outside the machines.</summary>
-internal sealed class StandaloneServers(Deployment deployment, MatrixOptions options) : CoordinatorMachines(deployment, options, NewHandler(options))
+internal sealed class StandaloneServers(MatrixDeployment deployment, MatrixOptions options)
+    : CoordinatorMachineCluster(deployment, options, NewHandler(options))
 {
     private const string Certificates = "/run/certificates";
     private const string Authority = $"{Certificates}/{CertificatesCommand.Authority}";
 
     public override int PeerPort => Deployment.Host == HostKind.Orleans ? 11111 : 7500;
 
-    public override string UrlOf(Machine server) => $"{(Options.UsesTls ? "https" : "http")}://{server.Address}:7400";
+    public override string UrlOf(TestMachine server) => $"{(Options.UsesTls ? "https" : "http")}://{server.Address}:7400";
 
-    public override CoordinatorClientOptions ClientOptions(Machine server)
+    public override CoordinatorClientOptions ClientOptions(TestMachine server)
     {
         CoordinatorClientOptions client = base.ClientOptions(server);
         client.CertificateAuthority = Options.UsesTls ? Authority : null;
         return client;
     }
 
-    public override async Task ProbeAsync(Machine server, CancellationToken cancellationToken)
+    public override async Task ProbeAsync(TestMachine server, CancellationToken cancellationToken)
     {
         await using CoordinatorClient client = new(ClientOptions(server));
         await new ClientProbe(client, Options.Groups, line => OnOutput(server, line)).RunAsync(cancellationToken);
     }
 
-    protected override string[] CommandOf(Machine server) =>
+    protected override string[] CommandOf(TestMachine server) =>
     [
         "dotnet", Path.Combine(BinariesOf(server), "Coordinator.Silo.dll"),
         "--data", $"{server.Folder}/data", "--listen", UrlOf(server), "--allow-insecure", "true", $"--Coordinator:Groups={Options.Groups}",
@@ -41,7 +42,7 @@ internal sealed class StandaloneServers(Deployment deployment, MatrixOptions opt
         SocketsHttpHandler handler = new();
         if (options.UsesTls)
         {
-            CertificatesCommand.Create(Certificates, [.. "abc".Select(letter => new Machine(letter).Address)], DateTimeOffset.UtcNow);
+            CertificatesCommand.Create(Certificates, [.. "abc".Select(letter => new TestMachine(letter).Address)], DateTimeOffset.UtcNow);
             OutgoingTlsOptions.Trust(handler, Authority);
         }
         return handler;
@@ -51,7 +52,7 @@ internal sealed class StandaloneServers(Deployment deployment, MatrixOptions opt
     {
         if (Deployment.CommonDatabase is { } common)
             yield return $"--ConnectionStrings:Coordinator={MachineDatabase.ConnectionString(MachineOf(common))}";
-        foreach (Machine machine in Servers.Where(machine => machine.Database is not null))
+        foreach (TestMachine machine in Servers.Where(machine => machine.Database is not null))
             yield return $"--Coordinator:Orleans:Databases:{machine.Letter}={MachineDatabase.ConnectionString(machine)}";
         if (Options.UsesTls)
         {
@@ -60,13 +61,13 @@ internal sealed class StandaloneServers(Deployment deployment, MatrixOptions opt
         }
     }
 
-    private IEnumerable<string> ClusterArguments(Machine server)
+    private IEnumerable<string> ClusterArguments(TestMachine server)
     {
         yield return "--Coordinator:Host=Cluster";
         yield return $"--ConnectionStrings:Coordinator={MachineDatabase.ConnectionString(server)}";
         yield return $"--Coordinator:Cluster:SiloId={server.Name}";
         yield return "--Coordinator:Cluster:Secret=the secret of the failure matrix";
-        foreach ((int index, Machine machine) in Servers.Index())
+        foreach ((int index, TestMachine machine) in Servers.Index())
         {
             yield return $"--Coordinator:Cluster:Silos:{index}:Id={machine.Name}";
             yield return $"--Coordinator:Cluster:Silos:{index}:Url={UrlOf(machine)}";

@@ -45,7 +45,7 @@ internal sealed class ChaosLoad(
 
     public FencedLedger Ledger { get; } = new();
 
-    public WriteGaps Gaps { get; } = new();
+    public WriteGapMeter Gaps { get; } = new();
 
     /// <summary>
     /// The number of failed writes and configuration operations. An operation fails if the client cannot retry it or
@@ -60,8 +60,8 @@ internal sealed class ChaosLoad(
     public async Task StartAsync()
     {
         ConfigRevision before = await _clients[0].Configuration.PutAsync($"{space}/start", "");
-        var settings = new RecordedSettings(_clients[1].Configuration, _settings);
-        var locks = new RecordedLocks(_locks);
+        var settings = new RecordingConfigClient(_clients[1].Configuration, _settings);
+        var locks = new RecordingLockClient(_locks);
         for (int worker = 0; worker < Writers; worker++)
             Run(worker, (number, _) => WriteAsync(number));
         for (int worker = Writers; worker < Writers + Changers; worker++)
@@ -162,7 +162,7 @@ internal sealed class ChaosLoad(
             Gaps.Acknowledged();
     }
 
-    private async Task ChangeAsync(RecordedSettings settings, int worker, Random random)
+    private async Task ChangeAsync(RecordingConfigClient settings, int worker, Random random)
     {
         string key = $"{space}/setting/{Volatile.Read(ref _round)}/{random.Next(Names)}";
         await (random.Next(10) switch
@@ -173,12 +173,12 @@ internal sealed class ChaosLoad(
         });
     }
 
-    private async Task LockAsync(RecordedLocks locks, int worker, Random random)
+    private async Task LockAsync(RecordingLockClient locks, int worker, Random random)
     {
         int holder = worker - Writers - Changers;
         FencedResource resource = _resources[random.Next(Names)];
         TimeSpan wait = random.Next(3) == 0 ? TimeSpan.Zero : TimeSpan.FromMilliseconds(random.Next(1, 5_000));
-        RecordedHolding? held = await locks.AcquireAsync(
+        RecordingLockHandle? held = await locks.AcquireAsync(
             _holders[holder], worker, resource.Name, wait, random.Next(12) == 0 ? TimeSpan.FromMilliseconds(10) : HangAfter);
         if (held is null)
             return;

@@ -9,19 +9,19 @@ internal static class HistoryAssert
     /// you can pass to <c>Coordinator.Simulation --check</c>.
     /// </summary>
     public static CheckResult IsLinearizable<TInput, TOutput, TState>(
-        Model<TInput, TOutput, TState> model, OperationRecorder<TInput, TOutput> recorder)
+        SequentialModel<TInput, TOutput, TState> model, OperationRecorder<TInput, TOutput> recorder)
         where TInput : class
         where TOutput : class
     {
         IReadOnlyList<HistoryEvent<TInput, TOutput>> history = recorder.History();
         CheckResult result = LinearizabilityChecker.Check(model, history);
-        if (result.Verdict == Verdict.Linearizable)
+        if (result.Verdict == LinearizabilityVerdict.Linearizable)
             return result;
         string folder = Directory.CreateDirectory(Path.Combine(AppContext.BaseDirectory, "histories")).FullName;
         string path = Path.Combine(folder, $"{model.Name}-{Guid.NewGuid():N}.jsonl");
         using (StreamWriter writer = File.CreateText(path))
             HistoryFile.Write(writer, model, history);
         string report = $"{result}\ndotnet run -c Release --project tools/Coordinator.Simulation -- --check {path}";
-        throw result.Verdict == Verdict.NotLinearizable ? new SafetyViolationException(report) : new InvalidOperationException(report);
+        throw result.Verdict == LinearizabilityVerdict.NotLinearizable ? new SafetyViolationException(report) : new InvalidOperationException(report);
     }
 }

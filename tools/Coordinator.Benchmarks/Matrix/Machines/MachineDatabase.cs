@@ -12,10 +12,10 @@ internal static class MachineDatabase
         ? ["unshare", "--map-user=65534", "--map-group=65534"]
         : ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"];
 
-    public static string ConnectionString(Machine machine) => $"Host={machine.Address};Username=coordinator;Database=postgres";
+    public static string ConnectionString(TestMachine machine) => $"Host={machine.Address};Username=coordinator;Database=postgres";
 
     /// <summary>Returns the command that runs the server, after initializing an empty disk.</summary>
-    public static string[] Command(Machine machine, string programs) => [.. AsNobody, "sh", "-ec", $"""
+    public static string[] Command(TestMachine machine, string programs) => [.. AsNobody, "sh", "-ec", $"""
         export PGDATA={machine.Disk}/postgres
         if [ ! -d $PGDATA ]; then
           "$0/initdb" --no-sync --no-locale --encoding UTF8 --auth trust --username coordinator >/dev/null
@@ -26,7 +26,7 @@ internal static class MachineDatabase
         """, programs];
 
     /// <summary>Returns the client port of the connection on which a machine last wrote a Raft log, if any.</summary>
-    public static async Task<int?> FindWriterPortAsync(Machine database, Machine writer)
+    public static async Task<int?> FindWriterPortAsync(TestMachine database, TestMachine writer)
     {
         await using NpgsqlConnection connection = new($"{ConnectionString(database)};Pooling=false;GSS Encryption Mode=Disable");
         await connection.OpenAsync();

@@ -1,0 +1,265 @@
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
+
+namespace Coordinator.Tests.Client;
+
+/// <summary>
+/// Tests how the client detects revoked locks and permits. The client compares its own grants with the server's list of
+/// the session's grants.
+/// </summary>
+public sealed class ServerNotificationTests
+{
+    private static readonly TimeSpan FiveSeconds = TimeSpan.FromSeconds(5);
+    private readonly ClientMachineHost _host = new();
+
+    [Fact]
+    public void The_session_is_watched_from_its_first_grant_and_again_on_each_new_connection()
+    {
+        var (_, _, frame) = _host.StartAcquire(FiveSeconds, "a");
+        Assert.Empty(_host.Observers);
+        _host.Respond(frame, Outcome.Granted, 42);
+        Assert.Equal((7, 0), Observed(Assert.Single(_host.Observers)));
+        _host.AcquireNow("b", 43);
+        Assert.Single(_host.Observers);
+
+        _host.Disconnect();
+        _host.Connect();
+
+        Assert.Equal(2, _host.Observers.Count);
+        Assert.Equal((7, 0), Observed(_host.Observers[1]));
+    }
+
+    [Fact]
+    public void Only_grants_missing_from_the_server_list_are_lost()
+    {
+        var (gone, _) = _host.AcquireNow("a", 42);
+        _host.AcquireNow("b", 43);
+
+        Report(index: 50, new SessionHolding { Name = "b", Token = 43 });
+
+        Assert.Equal([gone], _host.LostHoldings);
+        Assert.Empty(_host.Sent);
+        _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
+        Assert.Equal("a", _host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
+    }
+
+    [Fact]
+    public void A_lock_stays_held_when_it_is_missing_from_an_outdated_server_list_of_locks()
+    {
+        _host.AcquireNow("a", 42);
+        Report(index: 41);
+        Assert.Empty(_host.LostHoldings);
+        Report(index: 42);
+        Assert.Single(_host.LostHoldings);
+    }
+
+    [Fact]
+    public void A_release_request_is_reported_once_and_does_not_end_the_grant()
+    {
+        var (holding, _) = _host.AcquireNow("a", 42);
+        SessionHolding asked = new() { Name = "a", Token = 42, ReleaseRequested = true, ReleaseReason = "please" };
+        Report(50, asked);
+        Report(51, asked);
+
+        Assert.Equal([(holding, "please")], _host.Asked);
+        Assert.Empty(_host.LostHoldings);
+    }
+
+    [Fact]
+    public void A_reentering_reader_is_notified_of_an_earlier_release_request()
+    {
+        HeldGrant first = ReadNow();
+        Report(50, new SessionHolding { Name = "a", Token = 42, ReleaseRequested = true, ReleaseReason = "please" });
+
+        object caller = _host.Submit(new AcquireOperation(first.Request, TimeSpan.Zero));
+        _host.Respond(_host.Take(), Outcome.Granted, 42);
+
+        HeldGrant second = Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding;
+        Assert.Equal([(first, "please"), (second, "please")], _host.Asked);
+        Assert.Empty(_host.LostHoldings);
+    }
+
+    [Fact]
+    public void A_lock_is_lost_on_arrival_if_the_server_has_already_sent_a_newer_list_without_that_lock()
+    {
+        _host.AcquireNow("a", 42);
+        object caller = _host.Submit(new AcquireOperation("b", FiveSeconds));
+        ClientFrame late = _host.Take();
+        Report(50, new SessionHolding { Name = "a", Token = 42 });
+        Assert.Empty(_host.LostHoldings);
+
+        _host.Respond(late, Outcome.Granted, 45);
+
+        Assert.Equal([Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding], _host.LostHoldings);
+    }
+
+    [Theory]
+    [InlineData(42)]
+    [InlineData(50)]
+    public void During_a_lock_upgrade_the_server_list_of_grants_may_contain_the_old_or_the_new_token(long token)
+    {
+        HeldGrant read = ReadNow();
+        _host.Submit(new AcquireOperation(read, FiveSeconds));
+
+        Report(60, new SessionHolding { Name = "a", Token = token });
+
+        Assert.Empty(_host.LostHoldings);
+    }
+
+    [Fact]
+    public void An_upgrade_rejected_with_LockNotHeld_marks_the_read_lock_as_lost()
+    {
+        HeldGrant read = ReadNow();
+        _host.Submit(new AcquireOperation(read, FiveSeconds));
+        _host.Respond(_host.Take(), ErrorCode.LockNotHeld);
+        Assert.Equal([read], _host.LostHoldings);
+    }
+
+    [Fact]
+    public void A_read_lock_stays_held_when_the_server_reports_the_fencing_token_of_a_canceled_upgrade()
+    {
+        HeldGrant read = ReadNow();
+        AcquireOperation upgrade = new(read, FiveSeconds);
+        _host.Submit(upgrade);
+        _host.Take();
+        _host.Cancel(upgrade);
+        _host.Respond(_host.Take(Command.OperationOneofCase.CancelWait), Outcome.Cancelled, 50);
+
+        Report(60, new SessionHolding { Name = "a", Token = 50 });
+
+        Assert.Empty(_host.LostHoldings);
+    }
+
+    [Fact]
+    public void A_reentry_granted_with_a_new_token_marks_the_previous_read_lock_as_lost()
+    {
+        HeldGrant first = ReadNow();
+        object caller = _host.Submit(new AcquireOperation(first.Request, TimeSpan.Zero));
+        _host.Respond(_host.Take(), Outcome.Granted, 60);
+
+        Assert.Equal([first], _host.LostHoldings);
+        Assert.Equal(60, Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding.Token);
+        Assert.Empty(_host.Sent);
+    }
+
+    [Fact]
+    public void Losing_one_lock_of_a_multi_lock_grant_releases_the_others()
+    {
+        HeldGrant both = AcquireTwoNow();
+
+        Report(50, new SessionHolding { Name = "b", Token = 42 });
+
+        Assert.Equal([both], _host.LostHoldings);
+        Assert.Equal("a", TakeRelease().Command.ReleaseLock.Name);
+        Assert.Equal("b", TakeRelease().Command.ReleaseLock.Name);
+    }
+
+    [Fact]
+    public void Releasing_a_lost_multi_lock_grant_completes_when_every_lock_is_released()
+    {
+        HeldGrant both = AcquireTwoNow();
+        Report(50, new SessionHolding { Name = "b", Token = 42 });
+        ClientFrame a = TakeRelease(), b = TakeRelease();
+
+        object caller = _host.Submit(new ReleaseOperation(both));
+        Assert.Empty(_host.Sent);
+        _host.Respond(a, ErrorCode.LockNotHeld);
+        Assert.False(_host.Completed.ContainsKey(caller));
+        _host.Respond(b, Outcome.Released);
+
+        Assert.IsType<CallResult.Released>(_host.Completed[caller]);
+        object again = _host.Submit(new ReleaseOperation(both));
+        Assert.IsType<CallResult.Released>(_host.Completed[again]);
+    }
+
+    [Fact]
+    public void Releasing_several_locks_completes_at_the_request_timeout_if_one_release_is_not_confirmed()
+    {
+        HeldGrant both = AcquireTwoNow();
+        object caller = _host.Submit(new ReleaseOperation(both));
+        _host.Respond(TakeRelease(), Outcome.Released);
+        Assert.False(_host.Completed.ContainsKey(caller));
+
+        _host.PassTicking(_host.Options.RequestTimeout);
+
+        Assert.IsType<CallResult.Released>(_host.Completed[caller]);
+    }
+
+    [Fact]
+    public void Permits_with_the_same_token_are_distinguished_by_request_id()
+    {
+        AcquireRequest one = new() { Kind = HoldingKind.Semaphore, Names = ["s"], Permits = 1, Limit = 5 };
+        object first = _host.Submit(new AcquireOperation(one, FiveSeconds));
+        _host.Connect();
+        _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        object second = _host.Submit(new AcquireOperation(one, FiveSeconds));
+        _host.Respond(_host.Take(), Outcome.Granted, 42);
+        _host.Respond(_host.Take(), Outcome.Granted, 42);
+
+        Report(50, new SessionHolding { Kind = HoldingKind.Semaphore, Name = "s", Token = 42, RequestId = 2 });
+
+        Assert.Equal([Assert.IsType<CallResult.Acquired>(_host.Completed[first]).Holding], _host.LostHoldings);
+        Assert.True(_host.Completed.ContainsKey(second));
+    }
+
+    private HeldGrant AcquireTwoNow()
+    {
+        object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a", "b"] }, FiveSeconds));
+        _host.Connect();
+        _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Respond(_host.Take(), Outcome.Granted, 42);
+        return Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding;
+    }
+
+    private ClientFrame TakeRelease() => _host.Take(Command.OperationOneofCase.ReleaseLock);
+
+    private HeldGrant ReadNow()
+    {
+        object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a"], IsShared = true }, FiveSeconds));
+        _host.Connect();
+        _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Respond(_host.Take(), Outcome.Granted, 42);
+        return Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding;
+    }
+
+    [Fact]
+    public void Releasing_one_permit_does_not_mark_other_permits_with_the_same_token_as_lost()
+    {
+        AcquireRequest one = new() { Kind = HoldingKind.Semaphore, Names = ["s"], Permits = 1, Limit = 5 };
+        HeldGrant[] held = [Grant(), Grant(), Grant()];
+        _host.Submit(new ReleaseOperation(held[1]));
+
+        Report(50, Permit(held[1]), Permit(held[2]));
+        Assert.Empty(_host.LostHoldings);
+        Report(51, Permit(held[1]));
+        Assert.Equal([held[2]], _host.LostHoldings);
+
+        HeldGrant Grant()
+        {
+            object caller = _host.Submit(new AcquireOperation(one, FiveSeconds));
+            if (_host.Opened.Count == 0)
+            {
+                _host.Connect();
+                _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+            }
+            _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 42);
+            return Assert.IsType<CallResult.Acquired>(_host.Completed[caller]).Holding;
+        }
+
+        static SessionHolding Permit(HeldGrant holding) =>
+            new() { Kind = HoldingKind.Semaphore, Name = "s", Token = 42, RequestId = holding.RequestId };
+    }
+
+    private void Report(long index, params SessionHolding[] holdings) => _host.Receive(new ServerFrame
+    {
+        CorrelationId = _host.Observers[^1].CorrelationId,
+        WatchPage = new WatchPage
+        {
+            Position = new Position { Index = index },
+            Session = new SessionNotices { SessionId = 7, Notice = index, Holdings = { holdings } },
+        },
+    });
+
+    private static (long, long) Observed(ClientFrame frame) =>
+        (frame.Watch.Session.SessionId, frame.Watch.Session.SeenNotice);
+}

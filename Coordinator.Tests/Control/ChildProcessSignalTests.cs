@@ -1,0 +1,192 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Text.Json.Nodes;
+using Coordinator.Client;
+using Coordinator.Control;
+using Coordinator.Peers;
+using Coordinator.Tests.EndToEnd;
+using Coordinator.Tests.Integrations;
+
+namespace Coordinator.Tests.Control;
+
+/// <summary>
+/// Tests that coordctl keeps holding the lock after it sends a stop signal, until all signaled processes have exited.
+/// </summary>
+[LinuxOnly]
+public sealed class ChildProcessSignalTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>, IDisposable
+{
+    private readonly string _folder = Directory.CreateTempSubdirectory("coordctl-").FullName;
+
+    public void Dispose() => Directory.Delete(_folder, recursive: true);
+
+    /// <summary>
+    /// Creates the coordctl runner. On macOS, coordctl identifies the processes of a command by their process group, so
+    /// coordctl must run in a different process group than the tests.
+    /// </summary>
+    private CoordctlRunner Program(bool isMac)
+    {
+        if (!isMac)
+            return new CoordctlRunner(group.Address);
+        JsonNode config = JsonNode.Parse(File.ReadAllText(Path.ChangeExtension(CoordctlRunner.File, ".runtimeconfig.json")))!;
+        config["runtimeOptions"]!["configProperties"]![ChildProcessTree.AsOnMac] = true;
+        string file = Path.Combine(_folder, "mac.runtimeconfig.json");
+        File.WriteAllText(file, config.ToJsonString());
+        return new CoordctlRunner(group.Address) { Launcher = ["setsid", "dotnet", "exec", "--runtimeconfig", file] };
+    }
+
+    /// <summary>
+    /// Simulates a terminal that signals all processes at once, and a user who presses Ctrl-C repeatedly.
+    /// </summary>
+    [Theory]
+    [InlineData(false)]
+    [SimulatedMacData]
+    [Trait("Category", "Slow")]
+    public async Task The_lock_is_held_until_a_slow_child_process_exits_despite_repeated_termination_signals(bool isMac)
+    {
+        string started = Path.Combine(_folder, "started");
+        using Process holder = Program(isMac).Start(
+            "lock", "signals/a", "--", "sh", "-c", $"sh -c 'trap \"\" TERM; echo $PPID $$ > {started}.new; mv {started}.new {started}; exec sleep 300' & wait");
+        string[] ids = (await ReadAsync(started, holder)).Split(' ', StringSplitOptions.TrimEntries);
+
+        using (Process kill = Process.Start("sh", ["-c", $"kill -TERM {ids[0]} {holder.Id}"]))
+            await kill.WaitForExitAsync();
+        Task<string?> reported = holder.StandardError.ReadLineAsync();
+        while (!reported.IsCompleted)
+        {
+            await Task.Delay(100);
+            UnixSignals.Send(holder.Id, UnixSignal.Terminate);
+        }
+
+        Assert.False(Directory.Exists($"/proc/{ids[0]}"));
+        Assert.EndsWith($"before releasing the lock: {ids[1]}.", await reported, StringComparison.Ordinal);
+        Assert.Single((await group.Client.Locks.DescribeAsync("signals/a"))!.Holders);
+
+        UnixSignals.Send(int.Parse(ids[1], CultureInfo.InvariantCulture), UnixSignal.Kill);
+        await holder.WaitForExitAsync();
+        Assert.Equal(128 + (int)UnixSignal.Terminate, holder.ExitCode);
+        Assert.Null(await group.Client.Locks.DescribeAsync("signals/a"));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [SimulatedMacData]
+    [Trait("Category", "Slow")]
+    public async Task A_command_that_exits_normally_releases_the_lock_even_if_it_leaves_a_background_process(bool isMac)
+    {
+        string started = Path.Combine(_folder, "left");
+        CoordctlResult result = await Program(isMac).RunAsync(
+            "lock", "signals/b", "--", "sh", "-c", $"sleep 300 > {started} 2>&1 & echo $!");
+
+        int left = int.Parse(result.Output, CultureInfo.InvariantCulture);
+        UnixSignals.Send(left, UnixSignal.Kill);
+        Assert.Equal(0, result.Code);
+        Assert.Null(await group.Client.Locks.DescribeAsync("signals/b"));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [SimulatedMacData]
+    public async Task Orphaned_child_processes_are_also_killed_when_the_lock_is_lost(bool isMac)
+    {
+        string started = Path.Combine(_folder, "orphan");
+        using Process holder = Program(isMac).Start(
+            "lock", "signals/d", "--", "sh", "-c", $"(sleep 300 & echo $! > {started}.new); mv {started}.new {started}; exec sleep 300");
+        int orphan = int.Parse(await ReadAsync(started, holder), CultureInfo.InvariantCulture);
+
+        await group.Client.Locks.ForceReleaseAsync("signals/d", "test");
+        await holder.WaitForExitAsync();
+
+        Assert.Equal(137, holder.ExitCode);
+        while (LinuxProcess.StartOf(orphan) is not null)
+            await Task.Delay(10);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [SimulatedMacData]
+    public async Task A_process_started_before_coordctl_is_neither_signaled_nor_awaited(bool isMac)
+    {
+        string started = Path.Combine(_folder, "beside");
+        string[] command = [.. Program(isMac).Launcher.Except(["setsid"]),
+            CoordctlRunner.File, "lock", "signals/c", "--", "sh", "-c", "echo > \"$0\"; exec sleep 300", started];
+        ProcessStartInfo start = new("setsid", ["sh", "-c", "sleep 300 & echo $!; exec \"$0\" \"$@\"", .. command]) { RedirectStandardOutput = true };
+        start.Environment["COORDINATOR_ENDPOINTS"] = group.Address;
+        using Process holder = Process.Start(start)!;
+        int beside = int.Parse((await holder.StandardOutput.ReadLineAsync())!, CultureInfo.InvariantCulture);
+        await ReadAsync(started, holder);
+
+        UnixSignals.Send(holder.Id, UnixSignal.Terminate);
+        await holder.WaitForExitAsync();
+
+        Assert.True(Directory.Exists($"/proc/{beside}"));
+        UnixSignals.Send(beside, UnixSignal.Kill);
+        Assert.Null(await group.Client.Locks.DescribeAsync("signals/c"));
+    }
+
+    [Theory]
+    [InlineData("start-again", JobRunOutcome.HandedOver)]
+    [InlineData("give-up", JobRunOutcome.Stopped)]
+    public async Task A_run_interrupted_by_a_machine_shutdown_follows_the_lost_run_policy(string ifLost, JobRunOutcome outcome)
+    {
+        string started = Path.Combine(_folder, ifLost), job = $"signals/{ifLost}";
+        using Process machine = Program(isMac: false).Start(
+            "job", "run", job, "--schedule", "@daily", "--if-lost", ifLost, "--retries", "1", "--", "sh", "-c", "echo > \"$0\"; exec sleep 300", started);
+        await ReadAsync(started, machine);
+        UnixSignals.Send(machine.Id, UnixSignal.Terminate);
+        await machine.WaitForExitAsync();
+
+        Assert.Equal(128 + (int)UnixSignal.Terminate, machine.ExitCode);
+        JobDescription described = (await group.Client.Jobs.GetAsync(job))!;
+        Assert.Equal(outcome, Assert.Single(described.Runs).Outcome);
+        Assert.Equal(outcome == JobRunOutcome.HandedOver, described.Pending is not null);
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_job_that_is_signaled_after_its_time_limit_has_passed_is_not_retried()
+    {
+        for (int tries = 0; !await StopLateAsync($"limit{tries}"); tries++)
+            Assert.InRange(tries, 0, 20);
+    }
+
+    /// <summary>Signals a job after its time limit has passed.</summary>
+    /// <returns>
+    /// <see langword="false"/> if the time limit passed before the shell installed its signal handler.
+    /// </returns>
+    private async Task<bool> StopLateAsync(string name)
+    {
+        string job = $"signals/{name}", reported = Path.Combine(_folder, name), end = Path.Combine(_folder, "end");
+        using Process machine = Program(isMac: false).Start(
+            "job", "run", job, "--schedule", "@daily", "--time-limit", "1s", "--retries", "3", "--", "sh", "-c",
+            "trap 'echo >> \"$0\"' TERM; until [ -e \"$1\" ]; do sleep 0.05; done; exit 3", reported, end);
+        while (!File.Exists(reported))
+        {
+            if (machine.HasExited || await group.Client.Jobs.GetAsync(job) is { Runs.Count: > 0 })
+            {
+                machine.Kill();
+                return false;
+            }
+            await Task.Delay(10);
+        }
+        UnixSignals.Send(machine.Id, UnixSignal.Terminate);
+        while ((await File.ReadAllLinesAsync(reported)).Length < 2)
+            await Task.Delay(10);
+        await File.WriteAllTextAsync(end, "");
+        await machine.WaitForExitAsync();
+
+        Assert.Equal(3, machine.ExitCode);
+        JobDescription described = (await group.Client.Jobs.GetAsync(job))!;
+        Assert.Equal((JobRunOutcome.Stopped, null), (Assert.Single(described.Runs).Outcome, described.Pending));
+        return true;
+    }
+
+    private static async Task<string> ReadAsync(string file, Process holder)
+    {
+        while (!File.Exists(file))
+        {
+            Assert.False(holder.HasExited);
+            await Task.Delay(10);
+        }
+        return await File.ReadAllTextAsync(file);
+    }
+}

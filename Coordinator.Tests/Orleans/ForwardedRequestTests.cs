@@ -1,0 +1,85 @@
+using System.Net;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Orleans.Runtime;
+
+namespace Coordinator.Tests.Orleans;
+
+/// <summary>Tests calls between a local and a remote silo when responses are lost.</summary>
+public sealed class ForwardedRequestTests
+{
+    private static readonly SiloAddress Target = SiloAddress.New(IPAddress.Loopback, 1, 1);
+    private readonly ForwardedRequestTracker _here = new(), _there = new();
+    private readonly TaskCompletionSource<ForwardedAnswer> _response = new();
+
+    [Fact]
+    public async Task A_forwarded_call_whose_response_was_lost_times_out()
+    {
+        Task<byte[]> asked = SendAsync(isResponseLost: true);
+        for (int check = 0; check < 5; check++)
+            await CheckAsync();
+        Assert.False(asked.IsCompleted);
+        _response.SetResult(new ForwardedAnswer());
+        await CheckAsync();
+        // The response may still be in flight.
+        Assert.False(asked.IsCompleted);
+        while (!asked.IsCompleted)
+        {
+            await CheckAsync();
+            await Task.Yield();
+        }
+        await Assert.ThrowsAsync<TimeoutException>(() => asked);
+    }
+
+    [Fact]
+    public async Task A_late_response_is_accepted()
+    {
+        Task<byte[]> asked = SendAsync(isResponseLost: false);
+        await CheckAsync();
+        await CheckAsync();
+        _response.SetResult(new ForwardedAnswer { Last = true });
+        Assert.True(ForwardedAnswer.Parser.ParseFrom(await asked).Last);
+    }
+
+    [Fact]
+    public async Task A_call_is_not_considered_lost_while_the_remote_silo_does_not_report_its_open_calls()
+    {
+        Task<byte[]> asked = SendAsync(isResponseLost: true);
+        _response.SetResult(new ForwardedAnswer());
+        for (int check = 0; check < 5; check++)
+            await _here.CheckAsync(_ => Task.FromResult<long[]?>(null));
+        Assert.False(asked.IsCompleted);
+    }
+
+    [Fact]
+    public async Task A_canceled_call_reports_cancellation_instead_of_a_lost_response()
+    {
+        using CancellationTokenSource abandoned = new();
+        Task<byte[]> asked = SendAsync(isResponseLost: true, abandoned.Token);
+        await abandoned.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => asked);
+    }
+
+    private Task CheckAsync() => _here.CheckAsync(numbers => Task.FromResult<long[]?>(_there.FindOpen(numbers)));
+
+    [Fact]
+    public async Task Only_the_requests_to_an_unreachable_silo_fail()
+    {
+        Task<byte[]> asked = SendAsync(isResponseLost: true);
+        _here.Fail(SiloAddress.New(IPAddress.Loopback, 2, 1));
+        Assert.False(asked.IsCompleted);
+        _here.Fail(Target);
+        await Assert.ThrowsAsync<TimeoutException>(() => asked);
+    }
+
+    private Task<byte[]> SendAsync(bool isResponseLost, CancellationToken abandoned = default) => _here.SendAsync(
+        new ForwardedRequest(), Target,
+        async (request, ended) =>
+        {
+            ForwardedAnswer response = await _there.ServeAsync(request.Number, () => _response.Task);
+            if (isResponseLost)
+                await Task.Delay(Timeout.Infinite, ended);
+            return Google.Protobuf.MessageExtensions.ToByteArray(response);
+        },
+        abandoned);
+}

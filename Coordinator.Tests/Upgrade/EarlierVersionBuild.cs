@@ -1,0 +1,173 @@
+using System.Collections;
+using System.ComponentModel;
+using System.Diagnostics;
+using System.Formats.Tar;
+using Coordinator.Peers.Startup;
+using Coordinator.Tests.Architecture;
+
+namespace Coordinator.Tests.Upgrade;
+
+/// <summary>
+/// An earlier Coordinator release. It is built once from the repository's history, into its own folder under
+/// artifacts/.
+/// </summary>
+internal sealed class EarlierVersionBuild
+{
+    private const string LoadProject = "Load";
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(20);
+
+    private readonly string _commit;
+    private readonly string _folder;
+    private readonly Func<string, Task<string[]>> _prepare;
+    private readonly Lazy<Task> _built;
+
+    // Evaluated lazily. Waiting for git during static initialization would deadlock, because the thread that runs the
+    // continuation would wait for the initialization to finish.
+    private readonly Lazy<string?> _obstacle;
+
+    /// <param name="prepare">Adapts the sources in the given folder and returns the arguments for dotnet build.</param>
+    private EarlierVersionBuild(string commit, Func<string, Task<string[]>> prepare)
+    {
+        _commit = commit;
+        _folder = Path.Combine(RepositoryRoot.Path, "artifacts", "earlier", commit);
+        _prepare = prepare;
+        _built = new(BuildIfOutdatedAsync);
+        _obstacle = new(() => File.Exists(Marker) ? null : FindObstacle());
+    }
+
+    public static EarlierVersionBuild FirstRelease { get; } = new("d1c40026f0cff7a0502a32538fe16d9858c1e132", PrepareFirstReleaseAsync);
+
+    /// <summary>
+    /// The release that a cluster can be rolled back to until the upgrade is confirmed. Its build includes
+    /// <see cref="LoadProgram"/>.
+    /// </summary>
+    public static EarlierVersionBuild PreviousRelease { get; } = new("1229537c663f05b2e6650f39ddb57653e300ea20", AddLoadProjectAsync);
+
+    /// <summary>The reason why the release cannot be built, or null if it can.</summary>
+    public string? SkipReason => _obstacle.Value;
+
+    private static string LoadSource => Path.Combine(RepositoryRoot.Path, "Coordinator.Tests", "Upgrade", "LoadProgram.cs");
+
+    /// <summary>The path of the marker file that is written after each successful build.</summary>
+    private string Marker => Path.Combine(_folder, "complete");
+
+    /// <summary>
+    /// The build output folder. It is outside the source folder, because the .NET SDK excludes files under its output
+    /// path from compilation.
+    /// </summary>
+    private string Output => Path.Combine(_folder, "built");
+
+    /// <summary>Returns the folder that contains Coordinator.Silo.dll.</summary>
+    public Task<string> FolderAsync() => OutputOfAsync("Coordinator.Silo");
+
+    /// <summary>Returns the path of the assembly that runs <see cref="LoadProgram"/>.</summary>
+    public async Task<string> LoadProgramAsync() => Path.Combine(await OutputOfAsync(LoadProject), $"{LoadProject}.dll");
+
+    private async Task<string> OutputOfAsync(string project)
+    {
+        await _built.Value;
+        return Path.Combine(Output, "bin", project, "debug");
+    }
+
+    private async Task BuildIfOutdatedAsync()
+    {
+        Directory.CreateDirectory(Path.GetDirectoryName(_folder)!);
+        // Take a file lock, because another test run may be building the same release.
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        await using FileStream alone = await FileLock.TakeAsync(_folder + ".lock", timeout.Token);
+        string source = Path.Combine(_folder, "source");
+        if (!File.Exists(Marker))
+            await ExtractAsync(source);
+        else if (this != PreviousRelease || File.GetLastWriteTimeUtc(Marker) > File.GetLastWriteTimeUtc(LoadSource))
+            return;
+
+        // Do not treat warnings as errors, because a newer compiler may warn about the old code. The shared compiler
+        // server stays enabled, because it is already running.
+        await RunAsync(
+        [
+            "dotnet", "build", .. await _prepare(source), "--verbosity", "quiet", "--nologo", $"-p:ArtifactsPath={Output}",
+            "-p:TreatWarningsAsErrors=false", "-p:RunAnalyzers=false", "-nodeReuse:false",
+        ]);
+        await File.WriteAllTextAsync(Marker, _commit);
+    }
+
+    private async Task ExtractAsync(string source)
+    {
+        if (Directory.Exists(_folder))
+            Directory.Delete(_folder, recursive: true);
+        Directory.CreateDirectory(source);
+        string archive = Path.Combine(_folder, "source.tar");
+        await RunAsync("git", "-C", RepositoryRoot.Path, "archive", "--format=tar", "--output", archive, _commit);
+        await TarFile.ExtractToDirectoryAsync(archive, source, overwriteFiles: false);
+        File.Delete(archive);
+    }
+
+    private static async Task<string[]> PrepareFirstReleaseAsync(string source)
+    {
+        // The first release pins a package to exactly version 10.0.0, but the Orleans host's packages need a later
+        // version, so relax the constraint.
+        string packages = Path.Combine(source, "Directory.Packages.props");
+        await File.WriteAllTextAsync(
+            packages, (await File.ReadAllTextAsync(packages)).Replace("[10.0.0]", "10.0.0", StringComparison.Ordinal));
+        return [Path.Combine(source, "Coordinator.Silo"), "-p:Orleans=true"];
+    }
+
+    /// <summary>
+    /// Adds a project that compiles <see cref="LoadProgram"/> to the release's sources. The project references the
+    /// server, so one build produces the server, the client and the application instance.
+    /// </summary>
+    private static async Task<string[]> AddLoadProjectAsync(string source)
+    {
+        string project = Directory.CreateDirectory(Path.Combine(source, LoadProject)).FullName;
+        await File.WriteAllTextAsync(Path.Combine(project, "Program.cs"), $"await {typeof(LoadProgram).FullName}.RunAsync(args[1].Split('\\n'));");
+        await File.WriteAllTextAsync(Path.Combine(project, "LoadProgram.cs"), await File.ReadAllTextAsync(LoadSource));
+        await File.WriteAllTextAsync(Path.Combine(project, $"{LoadProject}.csproj"), """
+            <Project Sdk="Microsoft.NET.Sdk">
+              <PropertyGroup><OutputType>Exe</OutputType></PropertyGroup>
+              <ItemGroup>
+                <ProjectReference Include="../integrations/Coordinator.InApplication/Coordinator.InApplication.csproj" />
+                <ProjectReference Include="../Coordinator.Silo/Coordinator.Silo.csproj" ReferenceOutputAssembly="false" Private="false" />
+              </ItemGroup>
+            </Project>
+            """);
+        return [project];
+    }
+
+    private string? FindObstacle()
+    {
+        try
+        {
+            (int code, string output) = TryRunAsync("git", "-C", RepositoryRoot.Path, "cat-file", "-e", _commit + "^{commit}")
+                .GetAwaiter().GetResult();
+            return code == 0 ? null : $"The history of this checkout lacks {_commit[..7]} (a shallow clone, or no clone): {output.Trim()}";
+        }
+        catch (Win32Exception e)
+        {
+            return $"{_commit[..7]} must be built from the repository's history, but git could not be started: {e.Message}";
+        }
+    }
+
+    private static async Task RunAsync(params string[] words)
+    {
+        (int code, string output) = await TryRunAsync(words);
+        if (code != 0)
+            throw new InvalidOperationException($"{string.Join(' ', words)} exited with code {code}:\n{output}");
+    }
+
+    private static async Task<(int Code, string Output)> TryRunAsync(params string[] words)
+    {
+        ProcessStartInfo info = new(words[0], words[1..]) { RedirectStandardOutput = true, RedirectStandardError = true };
+        // The MSBuild variables that `dotnet test` sets for its own build must not affect this build.
+        foreach (string name in Environment.GetEnvironmentVariables().Cast<DictionaryEntry>().Select(variable => (string)variable.Key))
+        {
+            if (name.StartsWith("MSBuild", StringComparison.OrdinalIgnoreCase))
+                info.Environment.Remove(name);
+        }
+        using Process process = Process.Start(info)!;
+        Task<string> errors = process.StandardError.ReadToEndAsync();
+        string output = await process.StandardOutput.ReadToEndAsync().WaitAsync(WaitTimeout).ConfigureAwait(false);
+        output += await errors.WaitAsync(WaitTimeout).ConfigureAwait(false);
+        await process.WaitForExitAsync().WaitAsync(WaitTimeout).ConfigureAwait(false);
+        return (process.ExitCode, output);
+    }
+}

@@ -1,0 +1,113 @@
+using Coordinator.Benchmarks.Etcd;
+using Coordinator.Benchmarks.Rivals;
+using Coordinator.Client;
+
+namespace Coordinator.Benchmarks.Compare;
+
+/// <summary>
+/// The running systems of one comparison: a Coordinator cluster, etcd and the selected rivals. They alternate within
+/// each round, so that background load affects them equally.
+/// </summary>
+internal sealed class ComparedSystems : IAsyncDisposable
+{
+    private static readonly TimeSpan ColdPeriod = TimeSpan.FromSeconds(10);
+
+    // The first row uses every client, so that all of them find the leader, as long-lived busy clients do.
+    private static readonly BenchmarkCase[] WarmUpRows =
+    [
+        new("lock", 100) { Connections = BenchmarkCase.MaxConnections }, new("put-100", 100) { Connections = BenchmarkCase.MaxConnections },
+        new("get-linearizable", 100), new("lease-renew", 100), BenchmarkCase.All.Single(row => row.Name == "watch-fanout"),
+        BenchmarkCase.All.Single(row => row.Name == "lock-contended"), new("lock", 1), new("put-100", 1),
+    ];
+
+    private readonly CompareOptions _options;
+    private readonly ProgressBar _progress;
+    private readonly CancellationToken _stopped;
+    private readonly CoordinatorClient[] _clients;
+    private readonly CoordinatorTarget _coordinator;
+    private readonly EtcdCluster _etcdCluster;
+    private readonly EtcdTarget _etcd;
+    private readonly List<ComparedSystem> _rivals = [];
+
+    /// <summary>Creates a comparison.</summary>
+    /// <param name="endpoints">
+    /// The addresses of all silos, with the leader's first. The clients receive them in reverse order, so that they
+    /// start on a follower.
+    /// </param>
+    public ComparedSystems(
+        SiloCluster silos, string host, string[] endpoints, EtcdCluster etcd, CompareOptions options, ProgressBar progress, CancellationToken stopped)
+    {
+        (_options, _progress, _stopped) = (options, progress, stopped);
+        CoordinatorClientOptions client = new() { Endpoints = [.. Enumerable.Reverse(endpoints)], RequestTimeout = CoordinatorTarget.WaitTimeout };
+        _clients = [.. Enumerable.Range(0, BenchmarkCase.MaxConnections).Select(_ => new CoordinatorClient(client))];
+        _coordinator = new CoordinatorTarget(silos, host) { SharedClients = _clients };
+        (_etcdCluster, _etcd) = (etcd, new EtcdTarget(etcd));
+    }
+
+    public async Task StartRivalsAsync()
+    {
+        foreach (string name in _options.Rivals)
+        {
+            _progress.Begin($"starting {name}");
+            _rivals.Add(await ComparedSystem.StartAsync(name, _etcdCluster, _stopped));
+        }
+    }
+
+    /// <summary>Measures the first ten seconds of load on the new servers. This can be done only once.</summary>
+    public async Task<BenchmarkCaseResult> MeasureColdAsync() =>
+        await MeasureAsync(BenchmarkCase.Cold with { Name = "lock" }, rounds: 1, TimeSpan.Zero, ColdPeriod) with { Row = BenchmarkCase.Cold };
+
+    /// <summary>Puts load on the systems whose JIT compiler recompiles hot code. etcd is precompiled.</summary>
+    public async Task WarmUpAsync()
+    {
+        _progress.Begin("warming up");
+        TimeSpan share = _options.WarmUp / WarmUpRows.Length;
+        foreach (BenchmarkCase row in WarmUpRows)
+            await WorkloadRunner.WarmUpAsync(_coordinator, row, share, _stopped);
+        foreach (ComparedSystem rival in _rivals.Where(rival => rival.NeedsWarmUp))
+        {
+            BenchmarkCase[] rows = [.. WarmUpRows.Where(rival.Supports)];
+            foreach (BenchmarkCase row in rows)
+                await rival.MeasureAsync(row, _options.WarmUp / rows.Length, _stopped);
+        }
+    }
+
+    public Task<BenchmarkCaseResult> MeasureAsync(BenchmarkCase row) =>
+        MeasureAsync(row, _options.Rounds, WorkloadRunner.WarmUpOf(_options.Duration), _options.Duration);
+
+    public async ValueTask DisposeAsync() => await new ParallelDisposal([.. _clients, .. _rivals]).DisposeAsync();
+
+    private async Task<BenchmarkCaseResult> MeasureAsync(BenchmarkCase row, int rounds, TimeSpan warmUp, TimeSpan duration)
+    {
+        (string Name, Func<Task<BenchmarkResults>> MeasureAsync)[] systems =
+        [
+            (_coordinator.Name, () => WorkloadRunner.RunAsync(_coordinator, row, warmUp, duration, _stopped)),
+            (_etcd.Name, () => WorkloadRunner.RunAsync(_etcd, row, warmUp, duration, _stopped)),
+            .. _rivals.Where(rival => rival.Supports(row)).Select(rival => (rival.Name, (Func<Task<BenchmarkResults>>)(() => MeasureRivalAsync(rival)))),
+        ];
+        List<BenchmarkResults>[] figures = [.. systems.Select(_ => new List<BenchmarkResults>())];
+        for (int round = 0; round < rounds; round++)
+        {
+            _progress.Begin($"{row.Name}, {row.Workers} workers, round {round + 1} of {rounds}");
+            // Rotate the order, because the disk activity of one measurement affects the next.
+            for (int turn = 0; turn < systems.Length; turn++)
+            {
+                int i = (round + turn) % systems.Length;
+                figures[i].Add(await systems[i].MeasureAsync());
+            }
+            _progress.End();
+        }
+        return BenchmarkCaseResult.OfContenders(row, _coordinator.Name, [.. figures[0].Zip(figures[1])]) with
+        {
+            Rivals = systems.Length == 2 ? null
+                : Enumerable.Range(2, systems.Length - 2).ToDictionary(i => systems[i].Name, i => ComparedSystemResult.Of([.. figures[0].Zip(figures[i])])),
+        };
+
+        async Task<BenchmarkResults> MeasureRivalAsync(ComparedSystem rival)
+        {
+            if (warmUp > TimeSpan.Zero)
+                await rival.MeasureAsync(row, warmUp, _stopped);
+            return await rival.MeasureAsync(row, duration, _stopped);
+        }
+    }
+}

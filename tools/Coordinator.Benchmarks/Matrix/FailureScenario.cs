@@ -1,0 +1,71 @@
+using Coordinator.Benchmarks.Matrix.Clusters;
+using Coordinator.Benchmarks.Matrix.Machines;
+using static Coordinator.Benchmarks.Matrix.FailureInjector;
+
+namespace Coordinator.Benchmarks.Matrix;
+
+/// <summary>A named failure. It lasts until <see cref="MachineCluster.RepairAsync"/>.</summary>
+/// <param name="Cause">
+/// A pattern for the status line that names the cause, or null if no lasting cause exists. VICTIM stands for the name
+/// or address of the victim or its database.
+/// </param>
+internal sealed record FailureScenario(
+    string Name, string Description, Func<MatrixDeployment, bool> AppliesTo, string? Cause, Func<InjectedFailure, Task> InjectAsync)
+{
+    private const string Server = "VICTIM";
+    private const string Storage = "(?=.*VICTIM).*(database|storage|postgres)";
+
+    /// <summary>The scenarios that run if none is named.</summary>
+    public static readonly FailureScenario[] Failures =
+    [
+        new("machine-lost", "The machine loses power", Any, Server, failure => failure.Failing(failure.Victim).PowerOffAsync()),
+        new("two-lost", "Two of three instances lose power", deployment => deployment.IsInApplication, Server,
+            failure => Task.WhenAll(failure.Failing(failure.Victim).PowerOffAsync(), failure.Failing(failure.Other).PowerOffAsync())),
+        new("survivor-restart", "The machine is lost, and another server restarts (measured from its launch)", Any, Server, RestartSurvivorAsync),
+        new("power-loss", "All machines lose power, and all but the victim return (measured from then)", Any, Server, LosePowerAsync),
+        new("server-killed", "The server is killed", Any, Server, failure => failure.Failing(failure.Victim).Server!.KillAsync()),
+        new("server-hang", "The server is paused", Any, Server, failure => PauseAsync(failure.Failing(failure.Victim).Server!)),
+        new("pause", "The server pauses for 5 s (measured from the end)", Any, null, PauseBrieflyAsync),
+        new("link-cut", "The link between the machine and one other is cut", Any, Server, CutLinkAsync),
+        new("isolated", "The machine is cut from all other machines, but not from clients", Any, Server, failure => IsolateAsync(failure, true, true)),
+        new("inbound-cut", "The machine receives nothing from other machines", Any, Server, failure => IsolateAsync(failure, true, false)),
+        new("outbound-cut", "Other machines receive nothing from the machine", Any, Server, failure => IsolateAsync(failure, false, true)),
+        new("port-blocked", "A firewall blocks the servers' port to and from the machine", Any, Server, BlockPortAsync),
+        new("network-outage", "The whole network fails for 5 s (measured from its return)", Any, null, InterruptNetworkAsync),
+        new("database-cut", "Packets between the server and its database are dropped", WithDatabase, Storage, failure => CutDatabaseAsync(failure, "drop")),
+        new("database-refused", "The server's connections to its database are reset, as by a dead proxy", WithDatabase, Storage,
+            failure => CutDatabaseAsync(failure, "reject with tcp reset")),
+        new("connection-dropped", "The connection that writes the log is silently dropped", WithDatabase, null, DropWriterAsync),
+        new("database-restart", "The database is killed, and starts 3 s later", WithDatabase, null, RestartDatabaseAsync),
+        new("database-slow", "The database runs for 50 ms in every 300 ms", WithDatabase, Storage, SlowDatabaseAsync),
+        new("database-killed", "The database is killed", WithOwnDatabase, Storage, failure => failure.Victim.Database!.KillAsync()),
+        new("database-hang", "The database is paused", WithOwnDatabase, Storage, failure => PauseAsync(failure.Victim.Database!)),
+        new("disk-full", "The database's disk is full", WithOwnDatabase, "disk.*full|full.*disk|no space", failure => failure.Victim.FillDiskAsync()),
+        new("replace", "An empty machine replaces the machine, and its peers are replaced", WithOwnDatabase, null, OperatorProcedures.ReplaceAsync),
+        new("rolling-restart", "The servers restart one at a time", Any, null, failure => OperatorProcedures.RestartAsync(failure, failure.Cluster.Servers)),
+        new("overload", "Clients offer ten times the capacity for 12 s (measured from the end)", WithDatabase, null, OverloadAsync),
+        new("random", "A seeded sequence of short failures, some of which overlap", Any, null, RandomFailures.InjectAsync),
+    ];
+
+    /// <summary>The scenarios that change the build. The following scenarios run on the changed cluster.</summary>
+    public static readonly FailureScenario[] Upgrades =
+    [
+        new("upgrade-one", "The server restarts with --upgrade-to", WithDatabase, null, failure => UpgradeAsync(failure, [failure.Failing(failure.Victim)])),
+        new("upgrade", "The servers restart with --upgrade-to", WithDatabase, null, failure => UpgradeAsync(failure, failure.Cluster.Servers)),
+        new("downgrade", "The servers restart with --binaries", WithDatabase, null,
+            failure => OperatorProcedures.RestartAsync(failure, failure.Cluster.Servers, failure.Cluster.Options.Binaries)),
+        new("confirm-upgrade", "The upgrade is confirmed", WithDatabase, null, OperatorProcedures.ConfirmUpgradeAsync),
+    ];
+
+    public static FailureScenario Named(string name) =>
+        Failures.Concat(Upgrades).FirstOrDefault(scenario => scenario.Name == name) ?? throw new FormatException($"Unknown scenario '{name}'.");
+
+    private static Task UpgradeAsync(InjectedFailure failure, TestMachine[] servers) =>
+        OperatorProcedures.RestartAsync(failure, servers, failure.Cluster.Options.UpgradeTo);
+
+    private static bool Any(MatrixDeployment deployment) => true;
+
+    private static bool WithDatabase(MatrixDeployment deployment) => deployment.IsCoordinator;
+
+    private static bool WithOwnDatabase(MatrixDeployment deployment) => deployment.HasDatabasePerPeer;
+}

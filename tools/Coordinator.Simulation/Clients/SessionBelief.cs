@@ -1,4 +1,0 @@
-namespace Coordinator.Simulation.Clients;
-
-/// <summary>A client's current view of a session.</summary>
-internal sealed record SessionBelief(long Id, long TtlUs, SimulatedClient Client, Func<bool> IsAlive);

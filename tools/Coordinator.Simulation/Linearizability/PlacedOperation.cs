@@ -1,4 +1,0 @@
-namespace Coordinator.Simulation.Linearizability;
-
-/// <summary>An operation in a result, with its ID in the history, its display text and the state after it.</summary>
-internal readonly record struct PlacedOperation(int Id, string Line, string StateAfter);
