@@ -23,7 +23,7 @@ internal sealed class DraftValidation(IRolloutStore store, TimeProvider time, Fu
 
     /// <summary>Returns whether all affected instances can receive a draft of this size.</summary>
     public static bool CanSend(StoredRollout draft, InstanceReports known) => Fits(draft)
-        || (draft.Changes.Count <= ClusterRules.MaxKeyUses && known.Summaries.Where(draft.Concerns).All(same => same.JoinsDrafts)
+        || (draft.Changes.Count <= ClusterRules.MaxKeyUses && known.Summaries.Where(draft.Affects).All(same => same.JoinsDrafts)
             && DraftPiece.Split(draft).All(Fits));
 
     public static bool Fits(StoredRollout draft) => draft.ToBytes().Length <= MaxStoredBytes;

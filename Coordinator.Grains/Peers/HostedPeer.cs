@@ -178,7 +178,8 @@ internal sealed class HostedPeer : IAsyncDisposable
         TimeSpan ran = _ranSince == 0 ? TimeSpan.Zero : _group.Time.GetElapsedTime(_ranSince);
         TimeSpan delay = _group.Tombstones.Start(Key, ran);
         string peer = Key.ToString();
-        OrleansLog.Tombstone(_log, level, peer, DurationFormat.Of(delay), why);
+        string duration = DurationFormat.Of(delay);
+        OrleansLog.Tombstone(_log, level, peer, duration, why);
         BeginLeaving(why);
     }
 

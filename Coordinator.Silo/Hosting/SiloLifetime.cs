@@ -32,7 +32,7 @@ internal sealed class SiloLifetime : IDisposable
     private readonly WebServer _web;
     private readonly ILogger _logger;
     private readonly PrivatePostgresServers _postgres;
-    private readonly SystemdNotifier _manager;
+    private readonly SystemdStatusReporter _manager;
     private SiloWarningChecks? _monitor;
     private SiloGauges? _gauges;
     private HostSupervisor? _host;
@@ -43,7 +43,7 @@ internal sealed class SiloLifetime : IDisposable
         _restore = restore;
         _web = web;
         _logger = web.Loggers.CreateLogger("Coordinator");
-        _manager = new SystemdNotifier(new SystemdNotifier(), _logger, _time);
+        _manager = new SystemdStatusReporter(new SystemdNotifier(), _logger, _time);
         _postgres = new PrivatePostgresServers(options.SharedFolder, options.Postgres, _logger, _time);
     }
 

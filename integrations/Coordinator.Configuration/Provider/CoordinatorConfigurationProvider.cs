@@ -3,10 +3,10 @@ using System.Runtime.CompilerServices;
 using Coordinator.Client;
 using Coordinator.Client.Partitions;
 using Coordinator.Client.Rollouts;
-using Coordinator.Contracts;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using DurationFormat = Coordinator.Contracts.DurationFormat;
 using ExponentialBackoff = Coordinator.Contracts.ExponentialBackoff;
 
 namespace Coordinator.Configuration.Provider;

@@ -8,7 +8,7 @@ namespace Coordinator.Tests.Silo;
 /// <summary>
 /// Tests when systemd is notified that the service has started. The machine's boot may wait for this notification.
 /// </summary>
-public sealed class SystemdNotifierTests
+public sealed class SystemdStatusReporterTests
 {
     private const string Ready = "READY=1";
 
@@ -18,7 +18,7 @@ public sealed class SystemdNotifierTests
     public async Task A_silo_reports_ready_to_systemd_while_it_waits_for_other_silos()
     {
         Manager systemd = new();
-        Task following = new SystemdNotifier(systemd, NullLogger.Instance, new AcceleratedTimeProvider()).FollowAsync(_starting.Task);
+        Task following = new SystemdStatusReporter(systemd, NullLogger.Instance, new AcceleratedTimeProvider()).FollowAsync(_starting.Task);
 
         Assert.StartsWith("STATUS=Waiting", await systemd.HearAsync(), StringComparison.Ordinal);
         Assert.Equal(Ready, await systemd.HearAsync());
@@ -33,7 +33,7 @@ public sealed class SystemdNotifierTests
     public async Task Readiness_is_reported_only_after_a_successful_startup()
     {
         Manager systemd = new();
-        SystemdNotifier reported = new(systemd, NullLogger.Instance, TimeProvider.System);
+        SystemdStatusReporter reported = new(systemd, NullLogger.Instance, TimeProvider.System);
         await Assert.ThrowsAsync<TimeoutException>(() => reported.FollowAsync(Task.FromException(new TimeoutException())));
         Task following = reported.FollowAsync(_starting.Task);
         Assert.Empty(systemd.Heard);

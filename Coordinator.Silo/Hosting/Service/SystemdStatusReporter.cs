@@ -10,7 +10,7 @@ namespace Coordinator.Silo.Hosting;
 /// A failed notification does not affect the silo. If startup is still waiting for other machines after
 /// <see cref="MaxStart"/>, readiness is reported anyway, because this machine's boot may be waiting for the service.
 /// </remarks>
-internal sealed class SystemdNotifier(ISystemdNotifier notifier, ILogger logger, TimeProvider time)
+internal sealed class SystemdStatusReporter(ISystemdNotifier notifier, ILogger logger, TimeProvider time)
 {
     /// <summary>
     /// The time after which readiness is reported even if startup has not finished. Startup takes this long only when
