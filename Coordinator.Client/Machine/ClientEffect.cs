@@ -69,7 +69,7 @@ internal abstract record ClientEffect
     /// later (safety rule 30). If the client has a second state machine for the same Raft group, that machine must also
     /// delay its requests until the revocation ends.
     /// </summary>
-    public sealed record RevocationChanged(RevokeOperation Revocation, bool IsOpen) : ClientEffect;
+    public sealed record RevocationChanged(AbandonRequestOperation Revocation, bool IsOpen) : ClientEffect;
 
     public sealed record Logged(ClientEvent Event) : ClientEffect;
 

@@ -111,10 +111,10 @@ internal sealed partial class ClientMachine
                 break;
             // Any other error code means that the server rejected the revocation before it reached the log, so send it
             // again.
-            case RevokeOperation when result.Error is not (ErrorCode.Ok or ErrorCode.NotWaiting or ErrorCode.RequestMismatch):
+            case AbandonRequestOperation when result.Error is not (ErrorCode.Ok or ErrorCode.NotWaiting or ErrorCode.RequestMismatch):
                 _open.Reissue(command);
                 break;
-            case RevokeOperation:
+            case AbandonRequestOperation:
                 _open.Close(command);
                 break;
             case WriteOperation { Sends: > 1 } when result.Error == ErrorCode.RequestIdStale:

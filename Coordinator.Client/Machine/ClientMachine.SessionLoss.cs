@@ -141,7 +141,7 @@ internal sealed partial class ClientMachine
         {
             if (operation is not CommandOperation command || command.Session != session)
                 continue;
-            if (!isOverInLog && command is RevokeOperation or ReleaseOperation { Holding.Result: not null })
+            if (!isOverInLog && command is AbandonRequestOperation or ReleaseOperation { Holding.Result: not null })
                 continue;
             // The caller was informed of this release, so confirm it even if the session is left to expire (rule 32).
             if (!isOverInLog && command is ReleaseOperation { Unconfirmed: not null } ordered)

@@ -38,8 +38,11 @@ internal sealed partial class ClientMachine
             _callers.Complete(operation, new CallResult.Stopped());
             // Keep the operations that are still needed even though the session is being closed, such as releasing a
             // lease or reporting a job's result.
-            if (operation is not (EndSessionOperation or RevokeOperation or ReleaseOperation or ReleaseLeaseOperation or AcquireLeaseOperation { Sends: > 0 }))
+            if (operation is not (EndSessionOperation or AbandonRequestOperation or ReleaseOperation or ReleaseLeaseOperation
+                or AcquireLeaseOperation { Sends: > 0 }))
+            {
                 _open.Close(operation);
+            }
         }
         while (_open.FirstUnsent is { } unsent)
         {

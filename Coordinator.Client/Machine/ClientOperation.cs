@@ -276,7 +276,7 @@ internal sealed class CancelOperation(AcquireOperation acquire, bool releaseIfGr
 /// the log, the cluster marks the request ID as used and rejects any copy that arrives later. If the request was
 /// granted a lock, the cluster releases that lock as unused.
 /// </summary>
-internal sealed class RevokeOperation(long requestId) : CommandOperation
+internal sealed class AbandonRequestOperation(long requestId) : CommandOperation
 {
     public override Command CreateCommand(TimeSpan now) =>
         new() { CancelWait = new CancelWait { RequestId = requestId, ReleaseIfGranted = true } };

@@ -292,7 +292,7 @@ internal sealed class PendingOperations(
     /// </summary>
     public void Revoke(Session session, long requestId)
     {
-        RevokeOperation revoke = new(requestId) { Id = NewId() };
+        AbandonRequestOperation revoke = new(requestId) { Id = NewId() };
         AddBarrier(revoke);
         effects.Add(new ClientEffect.RevocationChanged(revoke, IsOpen: true));
         Add(revoke, session);
@@ -326,7 +326,7 @@ internal sealed class PendingOperations(
             OffWire(operation);
         if (operation is CommandOperation command)
             CloseCommand(command);
-        if (operation is RevokeOperation revoke)
+        if (operation is AbandonRequestOperation revoke)
             effects.Add(new ClientEffect.RevocationChanged(revoke, IsOpen: false));
     }
 

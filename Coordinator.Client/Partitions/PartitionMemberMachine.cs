@@ -17,7 +17,7 @@ internal sealed class PartitionMemberMachine(string service, string id, string n
     private readonly string _key = PartitionKeys.MembersOf(service) + id;
     private readonly Dictionary<string, (long Joined, PartitionMemberRecord Record)> _members = [];
     private readonly Dictionary<string, ConfigEntry> _entries = [];
-    private readonly RemovedPartitions _removed = new(settings.RemovalPeriod);
+    private readonly PartitionRemovalDelay _removed = new(settings.RemovalPeriod);
     private StoredPlan _plan = new(service);
     private Dictionary<ulong, string>? _proposal;
     private PartitionSet? _known;

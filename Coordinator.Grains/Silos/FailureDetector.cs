@@ -99,7 +99,7 @@ internal sealed class FailureDetector(
     {
         Contact = probes.ContactOf(other.Member),
         // A standby whose port is closed is not merely paused.
-        Role = other.Role == MemberRole.Standby && probes.PortOf(other.Member) == PortState.Closed ? MemberRole.Server : other.Role,
+        Role = other.Role == FailoverRole.Standby && probes.PortOf(other.Member) == PortState.Closed ? FailoverRole.Server : other.Role,
     };
 
     private async Task RefreshAsync(CancellationToken stopping)
@@ -123,7 +123,7 @@ internal sealed class FailureDetector(
             OrleansLog.SiloIsGone(log, silo);
         else if (verdict.Cause == FailureCause.Isolated)
             OrleansLog.SiloIsIsolated(log, silo);
-        else if (verdict.Evidence.Role == MemberRole.Primary)
+        else if (verdict.Evidence.Role == FailoverRole.Primary)
             OrleansLog.PrimaryIsUnresponsive(log, silo);
         else
             OrleansLog.SiloMissedHeartbeats(log, silo);

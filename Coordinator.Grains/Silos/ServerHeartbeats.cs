@@ -55,7 +55,7 @@ internal sealed class ServerHeartbeats(IMembershipTable table, MembershipHeartbe
         return new MemberEvidence<SiloAddress>(stored.SiloAddress, stored.IAmAliveTime.Ticks, MembershipHeartbeats.ParseHost(stored.HostName).Timeout)
         {
             Age = Now - stored.IAmAliveTime,
-            Role = stored.Status < MemberStatus.Active ? MemberRole.Joining : MemberRole.Server,
+            Role = stored.Status < MemberStatus.Active ? FailoverRole.Joining : FailoverRole.Server,
         };
     }
 

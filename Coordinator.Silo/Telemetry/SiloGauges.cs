@@ -10,7 +10,7 @@ namespace Coordinator.Silo.Telemetry;
 /// </summary>
 internal sealed class SiloGauges : IDisposable
 {
-    private readonly Meter _meter = new(PeerMetrics.MeterName);
+    private readonly Meter _meter = new(WriteLatencyMetrics.MeterName);
     private readonly DiskSpaceReader _disks;
 
     /// <summary>Creates the gauges.</summary>

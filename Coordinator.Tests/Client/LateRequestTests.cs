@@ -167,7 +167,7 @@ public sealed class LateRequestTests
         ClientsOnReplicatedState cluster = new(FeatureLevels.Known);
         ClientMachineHost client = cluster.Add();
         HeldGrant holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
-        RevokeOperation revocation = new(1);
+        AbandonRequestOperation revocation = new(1);
         client.Machine.OnForeignRevocation(new ClientEffect.RevocationChanged(revocation, IsOpen: true), client.Now);
 
         cluster.Submit(client, new ReleaseOperation(holding));

@@ -26,15 +26,15 @@ public sealed class FailoverTests
     [Fact]
     public void A_joining_member_has_time_to_start_unless_it_has_exited()
     {
-        Assert.Equal(30, SecondsUntilVerdict(Stopped with { Role = MemberRole.Joining }));
-        Assert.Equal(0, SecondsUntilVerdict(Stopped with { Role = MemberRole.Joining, Contact = MemberContact.Exited }));
+        Assert.Equal(30, SecondsUntilVerdict(Stopped with { Role = FailoverRole.Joining }));
+        Assert.Equal(0, SecondsUntilVerdict(Stopped with { Role = FailoverRole.Joining, Contact = MemberContact.Exited }));
     }
 
     [Fact]
     public void The_grace_period_of_the_primary_ends()
     {
-        Assert.Equal(6, SecondsUntilVerdict(Stopped with { Role = MemberRole.Primary, Database = DatabaseChange.Restart }));
-        Assert.Equal(30, SecondsUntilVerdict(Stopped with { Role = MemberRole.Primary, Database = DatabaseChange.Failover }));
+        Assert.Equal(6, SecondsUntilVerdict(Stopped with { Role = FailoverRole.Primary, Database = DatabaseChange.Restart }));
+        Assert.Equal(30, SecondsUntilVerdict(Stopped with { Role = FailoverRole.Primary, Database = DatabaseChange.Failover }));
     }
 
     [Theory]
@@ -43,7 +43,7 @@ public sealed class FailoverTests
     [InlineData(60, 0, 3)]
     [InlineData(60, 60, 1)]
     public void A_starting_observer_counts_the_silence_since_it_connected_but_watches_for_one_interval(int connectedFor, int age, int expected) => Assert.Equal(
-        expected, SecondsUntilVerdict(Stopped with { Role = MemberRole.Primary, Age = TimeSpan.FromSeconds(age) }, TimeSpan.FromSeconds(-connectedFor)));
+        expected, SecondsUntilVerdict(Stopped with { Role = FailoverRole.Primary, Age = TimeSpan.FromSeconds(age) }, TimeSpan.FromSeconds(-connectedFor)));
 
     private static int SecondsUntilVerdict(MemberEvidence<int> member, TimeSpan? connectedAt = null)
     {

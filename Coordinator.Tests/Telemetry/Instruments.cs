@@ -19,7 +19,7 @@ internal static class Instruments
 {
     private static readonly Type JobTelemetry = typeof(ScheduledJob).Assembly.GetType("Coordinator.Hosting.JobTelemetry", throwOnError: true)!;
 
-    private static readonly string[] Own = [PeerMetrics.MeterName, ClientMetrics.Name, JobTelemetry.Namespace!];
+    private static readonly string[] Own = [WriteLatencyMetrics.MeterName, ClientMetrics.Name, JobTelemetry.Namespace!];
 
     /// <summary>Returns Coordinator's own instruments, one per name, sorted by name.</summary>
     public static IReadOnlyList<Instrument> OfCoordinator() => [.. All().Where(instrument => Own.Contains(instrument.Meter.Name))];
@@ -39,7 +39,7 @@ internal static class Instruments
                     found.Enqueue(instrument);
             },
         };
-        RuntimeHelpers.RunClassConstructor(typeof(PeerMetrics).TypeHandle);
+        RuntimeHelpers.RunClassConstructor(typeof(WriteLatencyMetrics).TypeHandle);
         RuntimeHelpers.RunClassConstructor(typeof(RequestMetrics).TypeHandle);
         RuntimeHelpers.RunClassConstructor(typeof(ClientMetrics).TypeHandle);
         RuntimeHelpers.RunClassConstructor(JobTelemetry.TypeHandle);

@@ -71,7 +71,7 @@ public static class CoordinatorSiloHostingExtensions
             : throw new InvalidOperationException(
                 "The configuration source requires all peers in one database. Remove the Databases option, or use IConfigurationGrain instead.");
 
-        InApplicationRegistration.Add<ApplicationSilo>(
+        InApplicationRegistration.Add<ApplicationSiloConnector>(
             services, builder.Configuration, new(FindStoredSettings, services, environment) { IsInApplicationSilo = true });
         services.Replace(ServiceDescriptor.Singleton(provider => provider.GetRequiredService<IClusterClient>().GetCoordinator()));
         services.AddOptions<CoordinatorClientOptions>().PostConfigure<InstanceAvailability>((options, availability) =>
@@ -83,7 +83,7 @@ public static class CoordinatorSiloHostingExtensions
         if (DesignTimeDetector.IsActive)
             return builder;
         services.AddSingleton(provider => reader.Read(provider.GetRequiredService<IConfiguration>(), InApplicationRegistration.LogOf(provider)));
-        services.AddHostedService(provider => provider.GetRequiredService<ApplicationSilo>());
+        services.AddHostedService(provider => provider.GetRequiredService<ApplicationSiloConnector>());
         return CoordinatorSiloBuilderExtensions.AddToApplication(builder, bypassesFilters: true);
     }
 }

@@ -9,7 +9,7 @@ internal sealed class CommandFuture : CommandTicket
 {
     private readonly TaskCompletionSource<CommandAnswer> _response = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource<long> _queued = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private long _measuredAt = PeerMetrics.Now(PeerMetrics.MeasuresCommands);
+    private long _measuredAt = WriteLatencyMetrics.Now(WriteLatencyMetrics.MeasuresCommands);
 
     public CommandFuture(Command command)
         : base(command, command.ToByteArray()) => AwaitsDecision = command is { AcquireLock: not null, RequestId: 0 };
@@ -24,7 +24,7 @@ internal sealed class CommandFuture : CommandTicket
 
     public void SubmitTo(ReplicaMachine replica)
     {
-        _measuredAt = PeerMetrics.Taken(_measuredAt);
+        _measuredAt = WriteLatencyMetrics.Taken(_measuredAt);
         replica.Submit(this);
     }
 
@@ -47,7 +47,7 @@ internal sealed class CommandFuture : CommandTicket
     /// </summary>
     private void Applied()
     {
-        PeerMetrics.Applied(_measuredAt);
+        WriteLatencyMetrics.Applied(_measuredAt);
         _measuredAt = 0;
     }
 }

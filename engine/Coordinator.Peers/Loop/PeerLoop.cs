@@ -345,7 +345,7 @@ public sealed class PeerLoop : IAsyncDisposable
 
     private void Send(Envelope envelope)
     {
-        PeerMetrics.MessageSent();
+        WriteLatencyMetrics.MessageSent();
         if (envelope.Message.Snapshot is null)
             _send(envelope);
         else

@@ -97,7 +97,7 @@ internal sealed class PeerStorageWorker(
 
     private void BeginWrite(PeerWrite write)
     {
-        long begunAt = PeerMetrics.Now(PeerMetrics.MeasuresWrites);
+        long begunAt = WriteLatencyMetrics.Now(WriteLatencyMetrics.MeasuresWrites);
         try
         {
             _write = database.WriteAsync(write, outcome => WriteEnded(write, outcome, begunAt));
@@ -114,7 +114,7 @@ internal sealed class PeerStorageWorker(
         {
             if (outcome == WriteOutcome.Committed)
                 committed?.Invoke(write);
-            PeerMetrics.WriteEnded(begunAt, write.Entries.Count);
+            WriteLatencyMetrics.WriteEnded(begunAt, write.Entries.Count);
             if (outcome != WriteOutcome.Committed && database.Outage.Description is null)
                 HostLog.WriteInDoubt(log, key.ToString(), write.Epoch, write.WriteSeq, outcome);
             post(new PeerInput.WriteEnded(write.Epoch, outcome));

@@ -14,7 +14,7 @@ internal sealed class GroupGauges : IDisposable
 {
     private const string GroupTag = "coordinator.group";
 
-    private readonly Meter _meter = new(PeerMetrics.MeterName);
+    private readonly Meter _meter = new(WriteLatencyMetrics.MeterName);
     private readonly IReadOnlyList<HostedGroup> _groups;
 
     public GroupGauges(IReadOnlyList<HostedGroup> groups, TimeProvider time)

@@ -40,7 +40,7 @@ internal sealed class FailoverPolicy<TMember>(TimeSpan interval, TimeSpan? conne
         _members = others.ToDictionary(other => other.Member, other => Observe(other, counted, headStart, followsOutage));
         (_readAt, _hadOutage) = (endedAt, false);
 
-        MemberEvidence<TMember>? primary = others.FirstOrDefault(other => other.Role == MemberRole.Primary);
+        MemberEvidence<TMember>? primary = others.FirstOrDefault(other => other.Role == FailoverRole.Primary);
         if (primary is not null && _primary is not null && !primary.Member.Equals(_primary.Member))
             _takeoverEndsAt = endedAt + FailoverTimeouts.Takeover;
         _primary = primary ?? _primary;
@@ -48,7 +48,7 @@ internal sealed class FailoverPolicy<TMember>(TimeSpan interval, TimeSpan? conne
 
         List<FailoverVerdict<TMember>> verdicts = [];
         TimeSpan nextRead = interval;
-        foreach (MemberEvidence<TMember> other in others.OrderBy(other => other.Role == MemberRole.Primary))
+        foreach (MemberEvidence<TMember> other in others.OrderBy(other => other.Role == FailoverRole.Primary))
         {
             if (CauseOf(other, needsPrimary) is { } cause)
                 verdicts.Add(new FailoverVerdict<TMember>(other, cause));
@@ -78,7 +78,7 @@ internal sealed class FailoverPolicy<TMember>(TimeSpan interval, TimeSpan? conne
             return FailureCause.Exited;
         if (seen.Unchanged >= TimeoutOf(other, needsPrimary))
             return FailureCause.MissedHeartbeats;
-        TimeSpan maxIsolation = other is { Role: MemberRole.Primary, Database: DatabaseChange.None }
+        TimeSpan maxIsolation = other is { Role: FailoverRole.Primary, Database: DatabaseChange.None }
             ? FailoverTimeouts.IsolatedPrimary
             : FailoverTimeouts.Probes;
         return seen.Isolated >= maxIsolation && IsNeeded(other, needsPrimary) ? FailureCause.Isolated : null;
@@ -91,8 +91,8 @@ internal sealed class FailoverPolicy<TMember>(TimeSpan interval, TimeSpan? conne
         return Max(announced, other switch
         {
             _ when !IsNeeded(other, needsPrimary) => FailoverTimeouts.Unneeded,
-            { Role: MemberRole.Server, Contact: MemberContact.Responsive } => FailoverTimeouts.ResponsiveServer,
-            { Role: not MemberRole.Primary } => announced,
+            { Role: FailoverRole.Server, Contact: MemberContact.Responsive } => FailoverTimeouts.ResponsiveServer,
+            { Role: not FailoverRole.Primary } => announced,
             { Database: DatabaseChange.Restart, Contact: not MemberContact.Responsive } => FailoverTimeouts.DatabaseRestart,
             { Database: not DatabaseChange.None } => FailoverTimeouts.DatabaseFailover,
             _ => _readAt < _takeoverEndsAt ? 2 * announced : announced,
@@ -100,7 +100,7 @@ internal sealed class FailoverPolicy<TMember>(TimeSpan interval, TimeSpan? conne
     }
 
     private static bool IsNeeded(MemberEvidence<TMember> other, bool needsPrimary) =>
-        other.Role is MemberRole.Server or MemberRole.Primary || (other.Role == MemberRole.Standby && needsPrimary);
+        other.Role is FailoverRole.Server or FailoverRole.Primary || (other.Role == FailoverRole.Standby && needsPrimary);
 
     private static TimeSpan Min(TimeSpan first, TimeSpan second) => first < second ? first : second;
 

@@ -8,7 +8,7 @@ internal sealed record MemberEvidence<TMember>(TMember Member, long Heartbeat, T
     /// <summary>The estimated age of the heartbeat. A wrong clock changes a verdict by at most one interval.</summary>
     public TimeSpan Age { get; init; }
 
-    public MemberRole Role { get; init; }
+    public FailoverRole Role { get; init; }
 
     public MemberContact Contact { get; init; }
 
@@ -16,7 +16,7 @@ internal sealed record MemberEvidence<TMember>(TMember Member, long Heartbeat, T
 }
 
 /// <summary>How the service depends on a member.</summary>
-internal enum MemberRole
+internal enum FailoverRole
 {
     /// <summary>The member can run peers at any time.</summary>
     Server,

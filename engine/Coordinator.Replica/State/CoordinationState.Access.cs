@@ -42,7 +42,7 @@ public sealed partial class CoordinationState
     {
         Principal owner = OwnerOf(command);
         if (Quotas.Binds(context.Caller) && Sessions.FindRepeated(command.CreateSession) is null && FindExceededBySession(owner) is { } exceeded)
-            return OperationResult.Exceeds(exceeded).ToApplyResult();
+            return StoredResult.Exceeds(exceeded).ToApplyResult();
         CommandResult created = Sessions.Create(command, owner, context);
         return created.Error == ErrorCode.Ok ? new ApplyResult(created, 0) : Reject(created.Error);
     }
@@ -101,7 +101,7 @@ public sealed partial class CoordinationState
 
     private ApplyResult CreateAccessToken(Command command, in ApplyContext context)
     {
-        OperationResult result = AccessTokens.Create(command.CreateAccessToken, command.Caller, context);
+        StoredResult result = AccessTokens.Create(command.CreateAccessToken, command.Caller, context);
         if (result.Error == ErrorCode.Ok && result.Token == context.Index)
             Record(command, new AuditedChange("create-token", command.CreateAccessToken.Identity, NewVersion: result.Token), context);
         return result.ToApplyResult();
@@ -109,7 +109,7 @@ public sealed partial class CoordinationState
 
     private ApplyResult EndAccessToken(Command command, in ApplyContext context)
     {
-        OperationResult result = AccessTokens.End(command.EndAccessToken.TokenId, out AccessToken? ended);
+        StoredResult result = AccessTokens.End(command.EndAccessToken.TokenId, out AccessToken? ended);
         if (ended is not null)
             Record(command, new AuditedChange("end-token", ended.Identity, OldVersion: ended.Id), context);
         return result.ToApplyResult();

@@ -92,7 +92,7 @@ public sealed partial class CoordinationState
     private ApplyResult? ResumeWait(Command command) =>
         command.AcquireLock is { } acquire && Sessions.Find(command.SessionId)?.FindClaimByRequest(command.RequestId) is { IsHolding: false } wait
         && wait.Parts[0].Resource.Kind == acquire.Kind && wait.Parts[0].Resource.Name == acquire.Name
-            ? OperationResult.Queued.ToApplyResult(wait.Id)
+            ? StoredResult.Queued.ToApplyResult(wait.Id)
             : null;
 
     /// <summary>
@@ -288,7 +288,7 @@ public sealed partial class CoordinationState
                 return Reject(rejection.Code, rejection.Message);
             if (command.ChangePeers is null)
                 return Reject(ErrorCode.InvalidRequest, "A membership entry must contain a membership change.");
-            (next, OperationResult changed, string? message) = PeerChanges.Apply(Membership, command.ChangePeers);
+            (next, StoredResult changed, string? message) = PeerChanges.Apply(Membership, command.ChangePeers);
             result = changed.ToApplyResult();
             if (message is not null)
                 result = result with { Message = message };
@@ -329,7 +329,7 @@ public sealed partial class CoordinationState
         if (isStored && !Holdings.HasRoomFor(command, fingerprint, session, context))
             return Reject(ErrorCode.TooManyOpenRequests);
 
-        OperationResult result = ExecuteInSession(session, command, context);
+        StoredResult result = ExecuteInSession(session, command, context);
         if (isStored)
         {
             long waitIndex = result.Outcome == Outcome.Queued ? context.Index : 0;
@@ -338,17 +338,17 @@ public sealed partial class CoordinationState
         return result.ToApplyResult(context.Index);
     }
 
-    private OperationResult ExecuteInSession(Session session, Command command, in ApplyContext context)
+    private StoredResult ExecuteInSession(Session session, Command command, in ApplyContext context)
     {
         // A permission error is stored like any other result. A late retry therefore gets the same error and is not
         // executed, even if the caller has regained the permission (safety rule 14).
         if (FindForbidden(command) is not ErrorCode.Ok and var forbidden)
-            return OperationResult.Rejected(forbidden);
+            return StoredResult.Rejected(forbidden);
         switch (command.OperationCase)
         {
             case Command.OperationOneofCase.EndSession:
                 EndSession(session, SessionEndReason.Closed, context);
-                return new OperationResult(ErrorCode.Ok, Outcome.Done);
+                return new StoredResult(ErrorCode.Ok, Outcome.Done);
             case Command.OperationOneofCase.AcquireLock:
                 return Acquire(session, command, context);
             case Command.OperationOneofCase.ReleaseLock:
@@ -380,12 +380,12 @@ public sealed partial class CoordinationState
         }
     }
 
-    private OperationResult Acquire(Session session, Command command, in ApplyContext context)
+    private StoredResult Acquire(Session session, Command command, in ApplyContext context)
     {
         AcquireLock acquire = command.AcquireLock;
         if (acquire.Run is not null && !IsOwnRun(session, acquire) && Jobs.Admit(acquire, context) is not ErrorCode.Ok and var rejected)
-            return OperationResult.Rejected(rejected);
-        OperationResult result = Holdings.Acquire(session, acquire, command.RequestId, context);
+            return StoredResult.Rejected(rejected);
+        StoredResult result = Holdings.Acquire(session, acquire, command.RequestId, context);
         if (acquire.Run is not null && result.Outcome == Outcome.Granted)
             Jobs.Start(acquire, result.Token, context);
         return result;
@@ -398,16 +398,16 @@ public sealed partial class CoordinationState
     private bool IsOwnRun(Session session, AcquireLock acquire) => Jobs.IsRunInProgress(acquire, out long token)
         && Holdings.Find(HoldingKind.Lock, acquire.Name) is { } resource && session.FirstHoldingOf(resource)?.Claim.Token == token;
 
-    private OperationResult PutJob(Session session, Command command, in ApplyContext context)
+    private StoredResult PutJob(Session session, Command command, in ApplyContext context)
     {
         long versionBefore = Jobs.Find(command.PutJob.Name)?.Version ?? 0;
-        OperationResult result = Jobs.Put(session, command.PutJob, context);
+        StoredResult result = Jobs.Put(session, command.PutJob, context);
         return result.Token == versionBefore
             ? result
             : Recorded(result, command, new AuditedChange("schedule-job", command.PutJob.Name, versionBefore, result.Token), context);
     }
 
-    private OperationResult ChangeJob(Command command, in ApplyContext context) => Recorded(
+    private StoredResult ChangeJob(Command command, in ApplyContext context) => Recorded(
         Jobs.Change(command.ChangeJob, context), command, new AuditedChange(ActionOf(command.ChangeJob.Change), command.ChangeJob.Name), context);
 
     private static string ActionOf(JobChange change) => change switch
@@ -419,9 +419,9 @@ public sealed partial class CoordinationState
         _ => "remove-job",
     };
 
-    private OperationResult ForceRelease(Command command, in ApplyContext context)
+    private StoredResult ForceRelease(Command command, in ApplyContext context)
     {
-        OperationResult result = Holdings.ForceRelease(command.ForceRelease, command.Caller, ForcedReleases, context);
+        StoredResult result = Holdings.ForceRelease(command.ForceRelease, command.Caller, ForcedReleases, context);
         if (result.Error != ErrorCode.Ok)
             return result;
         var change = new AuditedChange("force-release", command.ForceRelease.Name);
@@ -434,14 +434,14 @@ public sealed partial class CoordinationState
         return result;
     }
 
-    private OperationResult SetLimit(Command command, in ApplyContext context) => Recorded(
+    private StoredResult SetLimit(Command command, in ApplyContext context) => Recorded(
         Holdings.SetLimit(command.SetSemaphoreLimit, context), command,
         new AuditedChange("set-limit", command.SetSemaphoreLimit.Name, NewVersion: command.SetSemaphoreLimit.Limit), context);
 
-    private OperationResult Configure(Command command, Session? session, in ApplyContext context)
+    private StoredResult Configure(Command command, Session? session, in ApplyContext context)
     {
         long revisionBefore = Revision;
-        OperationResult result = ConfigCommands.Execute(command, session, context);
+        StoredResult result = ConfigCommands.Execute(command, session, context);
         if (result.Error == ErrorCode.Ok && command.SecretPrefixes is { } secrets && context.Level >= FeatureLevels.SettingsArchive)
             Config.Archive.AddSecretPrefixes(secrets.Prefixes, secrets.KeyId);
         if (result.Error == ErrorCode.Ok && IsRecorded(context))

@@ -7,7 +7,7 @@ public sealed partial class CoordinationState
 {
     internal AuditLog Audit { get; } = new();
 
-    private OperationResult Recorded(OperationResult result, Command command, AuditedChange change, in ApplyContext context)
+    private StoredResult Recorded(StoredResult result, Command command, AuditedChange change, in ApplyContext context)
     {
         if (result.Error == ErrorCode.Ok)
             Record(command, change, context);

@@ -123,7 +123,7 @@ internal sealed class InstanceHeartbeat(
 
         Volatile.Write(ref _completedAt, Stopwatch.GetTimestamp());
         _isAlone = others.Count == 0;
-        if (groups.IsReady && others.Exists(other => other.Role == MemberRole.Primary))
+        if (groups.IsReady && others.Exists(other => other.Role == FailoverRole.Primary))
             _warmUp ??= TakeoverWarmUp.TrySendParametersAsync(databases.SharedConnections!, log);
         // Also compare the members, because a restored table can reach the known version again.
         bool isRemoved = status == SiloStatus.Dead || (status is null && known.GetSiloStatus(own.SiloAddress) >= SiloStatus.Joining);
@@ -145,9 +145,9 @@ internal sealed class InstanceHeartbeat(
         return new MemberEvidence<SiloAddress>(silo, row.GetInt64(11), MembershipHeartbeats.ParseHost(row.GetString(10)).Timeout)
         {
             Age = row.GetTimeSpan(12),
-            Role = hosts.Contains(silo.ToParsableString()) ? MemberRole.Primary
-                : (SiloStatus)row.GetInt32(9) < SiloStatus.Active ? MemberRole.Joining
-                : MemberRole.Standby,
+            Role = hosts.Contains(silo.ToParsableString()) ? FailoverRole.Primary
+                : (SiloStatus)row.GetInt32(9) < SiloStatus.Active ? FailoverRole.Joining
+                : FailoverRole.Standby,
             Database = row.GetBoolean(4) ? DatabaseChange.Restart : DatabaseChange.None,
         };
     }

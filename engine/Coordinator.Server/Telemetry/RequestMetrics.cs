@@ -11,11 +11,11 @@ namespace Coordinator.Server.Telemetry;
 /// </summary>
 internal static class RequestMetrics
 {
-    private static readonly Meter Meter = new(PeerMetrics.MeterName);
+    private static readonly Meter Meter = new(WriteLatencyMetrics.MeterName);
 
     private static readonly Histogram<double> Duration = Meter.CreateHistogram(
         "coordinator.request.duration", "s", "Duration of client requests, including the time that an acquire request waits for the lock.",
-        null, PeerMetrics.Latency);
+        null, WriteLatencyMetrics.Latency);
 
     private static readonly Counter<long> QuotaRejections = Meter.CreateCounter<long>(
         "coordinator.quota.refusals", "{refusal}", "Number of requests rejected because they would exceed a quota.");
@@ -29,7 +29,7 @@ internal static class RequestMetrics
         QuotaRejections.Add(1, new KeyValuePair<string, object?>("coordinator.quota", quota));
 
     /// <summary>Returns the current timestamp, or 0 if the metric has no listener.</summary>
-    public static long Begin() => PeerMetrics.Now(Duration.Enabled);
+    public static long Begin() => WriteLatencyMetrics.Now(Duration.Enabled);
 
     /// <summary>Records the duration of a request.</summary>
     /// <param name="begunAt">The result of <see cref="Begin"/>, called before the request started.</param>

@@ -11,7 +11,7 @@ namespace Coordinator.Server.Telemetry;
 /// </summary>
 internal static class RequestSpans
 {
-    public const string SourceName = PeerMetrics.MeterName;
+    public const string SourceName = WriteLatencyMetrics.MeterName;
 
     private static readonly ActivitySource Source = new(SourceName);
 

@@ -119,10 +119,10 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
         command.Caller = "";
         if ((CommandRules.CheckFromClient(command) ?? GroupRules.Route(command, toGroup, 1).Refusal) is { } rejection)
         {
-            Respond(id, command, CommandRequest.Rejected(rejection.Code, rejection.Message));
+            Respond(id, command, SimulatedCommand.Rejected(rejection.Code, rejection.Message));
             return;
         }
-        CommandRequest request = new(group, silo, command, response => Respond(id, command, response));
+        SimulatedCommand request = new(group, silo, command, response => Respond(id, command, response));
         _abandon[id] = request.Abandon;
         request.Begin();
     }

@@ -70,7 +70,7 @@ internal static class GroupAdministrator
         group.Defer(() => onResponse(Describe(group, silo)));
     }
 
-    private static void Confirm(TestGroup group, TestSilo silo, int level, Action<ClusterAnswer> onResponse) => new CommandRequest(
+    private static void Confirm(TestGroup group, TestSilo silo, int level, Action<ClusterAnswer> onResponse) => new SimulatedCommand(
         group, silo, new Command { Identity = new Identity { Operator = true }, RaiseFeatureLevel = new RaiseFeatureLevel { Level = level } },
         response => onResponse(response.Result.Error == ErrorCode.Ok
             ? Describe(group, silo)

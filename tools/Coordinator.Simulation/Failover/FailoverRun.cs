@@ -85,7 +85,7 @@ internal sealed class FailoverRun
             .Select(member => new MemberEvidence<FailoverMember>(member, member.HeartbeatUs, _timeout)
             {
                 Age = TimeSpan.FromMicroseconds(_events.NowUs - member.HeartbeatUs) + (_areServers ? observer.Skew : TimeSpan.Zero),
-                Role = _areServers ? MemberRole.Server : member == Primary ? MemberRole.Primary : MemberRole.Standby,
+                Role = _areServers ? FailoverRole.Server : member == Primary ? FailoverRole.Primary : FailoverRole.Standby,
                 Contact = ContactOf(member, observer),
                 Database = member.HeartbeatUs < _databaseReplacedAtUs ? DatabaseChange.Restart : DatabaseChange.None,
             }),

@@ -33,11 +33,11 @@ internal sealed class AccessTokenTable
 
     public AccessToken? Find(ByteString hash) => _byHash.GetValueOrDefault(hash);
 
-    public OperationResult Create(CreateAccessToken create, string createdBy, in ApplyContext context)
+    public StoredResult Create(CreateAccessToken create, string createdBy, in ApplyContext context)
     {
         // If the token already exists, this command is a retry by a silo that did not receive the first response.
         if (Find(create.Hash) is { } known)
-            return OperationResult.Done(known.Id);
+            return StoredResult.Done(known.Id);
         long forgettableMs = create.CreatedUnixMs - RetentionMs;
         if (context.Level < FeatureLevels.HoldsApart)
             Forget(forgettableMs);
@@ -46,19 +46,19 @@ internal sealed class AccessTokenTable
         else if (_byId.Count >= MaxTokens && FindFirstEnded(forgettableMs) is { } ended)
             Remove(ended);
         if (_byId.Count >= MaxTokens)
-            return OperationResult.Rejected(ErrorCode.TooManyTokens);
+            return StoredResult.Rejected(ErrorCode.TooManyTokens);
         Add(new AccessToken(
             context.Index, create.Hash, create.Identity, [.. create.Groups], create.CreatedUnixMs, create.ExpiresUnixMs, createdBy,
             create.Note));
-        return OperationResult.Done(context.Index);
+        return StoredResult.Done(context.Index);
     }
 
-    public OperationResult End(long id, out AccessToken? ended)
+    public StoredResult End(long id, out AccessToken? ended)
     {
         if (!_byId.TryGet(id, out ended))
-            return OperationResult.Rejected(ErrorCode.TokenNotFound);
+            return StoredResult.Rejected(ErrorCode.TokenNotFound);
         Remove(ended);
-        return OperationResult.Done(id);
+        return StoredResult.Done(id);
     }
 
     public void Add(AccessToken token)

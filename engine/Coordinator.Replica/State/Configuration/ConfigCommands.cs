@@ -17,7 +17,7 @@ internal sealed class ConfigCommands(ConfigStore store)
 
     /// <summary>Executes a configuration command.</summary>
     /// <param name="session">The command's session, or <see langword="null"/> if it has none.</param>
-    public OperationResult Execute(Command command, Session? session, in ApplyContext context) => command.OperationCase switch
+    public StoredResult Execute(Command command, Session? session, in ApplyContext context) => command.OperationCase switch
     {
         Command.OperationOneofCase.PutConfig => Put(command.PutConfig, session, context),
         Command.OperationOneofCase.DeleteConfig => Delete(command.DeleteConfig, session, context),
@@ -47,24 +47,24 @@ internal sealed class ConfigCommands(ConfigStore store)
             ? $"Nothing was rolled back. {ArchiveQueries.Describe(lost, rollBack.Revision)}"
             : null;
 
-    private OperationResult Put(PutConfig put, Session? session, in ApplyContext context)
+    private StoredResult Put(PutConfig put, Session? session, in ApplyContext context)
     {
         if (!IsAsExpected(
                 store.Find(put.Key),
                 put.HasExpectedVersion ? put.ExpectedVersion : null,
                 put.HasExpectedModifyRevision ? put.ExpectedModifyRevision : null))
         {
-            return OperationResult.Rejected(ErrorCode.ConditionFailed);
+            return StoredResult.Rejected(ErrorCode.ConditionFailed);
         }
 
         var draft = new ConfigDraft(store, context.UnixMs, context.Caller);
         if (draft.Put(put, session) is not ErrorCode.Ok and var error)
-            return OperationResult.Rejected(error);
-        OperationResult result = Commit(draft, context);
+            return StoredResult.Rejected(error);
+        StoredResult result = Commit(draft, context);
         return result.Error == ErrorCode.Ok ? result with { Version = draft.Find(put.Key)!.Version } : result;
     }
 
-    private OperationResult Delete(DeleteConfig delete, Session? session, in ApplyContext context)
+    private StoredResult Delete(DeleteConfig delete, Session? session, in ApplyContext context)
     {
         ConfigRecord? before = store.Find(delete.Key);
         if (!IsAsExpected(
@@ -72,36 +72,36 @@ internal sealed class ConfigCommands(ConfigStore store)
                 delete.HasExpectedVersion ? delete.ExpectedVersion : null,
                 delete.HasExpectedModifyRevision ? delete.ExpectedModifyRevision : null))
         {
-            return OperationResult.Rejected(ErrorCode.ConditionFailed);
+            return StoredResult.Rejected(ErrorCode.ConditionFailed);
         }
 
         if (before is null)
-            return OperationResult.Rejected(ErrorCode.KeyNotFound);
+            return StoredResult.Rejected(ErrorCode.KeyNotFound);
         var draft = new ConfigDraft(store, context.UnixMs, context.Caller);
         draft.Delete(delete.Key, session, out _);
         return Commit(draft, context);
     }
 
-    private OperationResult SetRetention(long retentionUs)
+    private StoredResult SetRetention(long retentionUs)
     {
         store.SetRetention(retentionUs);
-        return new OperationResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
+        return new StoredResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
     }
 
-    private OperationResult Compact(long revision)
+    private StoredResult Compact(long revision)
     {
         if (revision > store.Revision)
-            return OperationResult.Rejected(ErrorCode.RevisionInFuture);
+            return StoredResult.Rejected(ErrorCode.RevisionInFuture);
         if (revision <= store.OldestRevision)
-            return OperationResult.Rejected(ErrorCode.Compacted);
+            return StoredResult.Rejected(ErrorCode.Compacted);
         store.Compact(revision);
-        return new OperationResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
+        return new StoredResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
     }
 
-    private OperationResult RollBack(RollBackConfig rollBack, in ApplyContext context)
+    private StoredResult RollBack(RollBackConfig rollBack, in ApplyContext context)
     {
         if (store.GetUnreadableReason(rollBack.Revision) is { } unreadable)
-            return OperationResult.Rejected(unreadable);
+            return StoredResult.Rejected(unreadable);
         if (store.IsBeforeBuffer(rollBack.Revision))
             return RollBackFromArchive(rollBack, context);
         var draft = new ConfigDraft(store, context.UnixMs, context.Caller);
@@ -114,15 +114,15 @@ internal sealed class ConfigCommands(ConfigStore store)
                 continue;
             ErrorCode error = RollBack(draft, keys.Key, then);
             if (error != ErrorCode.Ok)
-                return OperationResult.Rejected(error);
+                return StoredResult.Rejected(error);
         }
         return Commit(draft, context);
     }
 
-    private OperationResult RollBackFromArchive(RollBackConfig rollBack, in ApplyContext context)
+    private StoredResult RollBackFromArchive(RollBackConfig rollBack, in ApplyContext context)
     {
         if (ArchiveQueries.FindLost(store, rollBack.Prefix, rollBack.Revision).Count > 0)
-            return OperationResult.Rejected(ErrorCode.Compacted);
+            return StoredResult.Rejected(ErrorCode.Compacted);
         var draft = new ConfigDraft(store, context.UnixMs, context.Caller);
         // The archive does not list the keys that were created since, so visit both the former and the current keys.
         foreach (long revision in (ReadOnlySpan<long>)[rollBack.Revision, 0])
@@ -134,7 +134,7 @@ internal sealed class ConfigCommands(ConfigStore store)
                     continue;
                 ConfigRecord? then = keys.Current.ModifyRevision <= rollBack.Revision ? keys.Current : store.FindAt(keys.Key, rollBack.Revision);
                 if (RollBack(draft, keys.Key, then) is not ErrorCode.Ok and var rejection)
-                    return OperationResult.Rejected(rejection);
+                    return StoredResult.Rejected(rejection);
             }
         }
         return Commit(draft, context);
@@ -151,12 +151,12 @@ internal sealed class ConfigCommands(ConfigStore store)
         return isSame ? ErrorCode.Ok : draft.PutAgain(key, then);
     }
 
-    private OperationResult Commit(ConfigDraft draft, in ApplyContext context)
+    private StoredResult Commit(ConfigDraft draft, in ApplyContext context)
     {
         if (store.FindExceeded(draft, context.Caller) is { } exceeded)
-            return OperationResult.Exceeds(exceeded);
+            return StoredResult.Exceeds(exceeded);
         store.Commit(draft, context.LogTimeUs);
-        return new OperationResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
+        return new StoredResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
     }
 
     // A null argument means that the version or revision is not checked. A missing key has version 0 and revision 0.

@@ -10,7 +10,7 @@ internal sealed class ConfigTransactions(ConfigStore store)
 {
     private List<ConfigOperationResult> _operations = [];
 
-    public OperationResult Execute(Transaction transaction, Session? session, in ApplyContext context)
+    public StoredResult Execute(Transaction transaction, Session? session, in ApplyContext context)
     {
         bool holds = transaction.Compares.All(compare => Holds(compare, store.Find(compare.Key)));
         var draft = new ConfigDraft(store, context.UnixMs, context.Caller);
@@ -24,14 +24,14 @@ internal sealed class ConfigTransactions(ConfigStore store)
             if (error == ErrorCode.Ok && responseBytes > Limits.TransactionAnswerBytesMax)
                 error = ErrorCode.AnswerTooLarge;
             if (error != ErrorCode.Ok)
-                return OperationResult.Rejected(error);
+                return StoredResult.Rejected(error);
             operations.Add(result);
         }
         if (store.FindExceeded(draft, context.Caller) is { } exceeded)
-            return OperationResult.Exceeds(exceeded);
+            return StoredResult.Exceeds(exceeded);
         store.Commit(draft, context.LogTimeUs);
         _operations = operations;
-        return new OperationResult(ErrorCode.Ok, holds ? Outcome.Done : Outcome.DoneElse, Revision: store.Revision);
+        return new StoredResult(ErrorCode.Ok, holds ? Outcome.Done : Outcome.DoneElse, Revision: store.Revision);
     }
 
     public IReadOnlyList<ConfigOperationResult> TakeOperations()

@@ -21,18 +21,18 @@ internal sealed partial class JobTable
     private const long LossWaitMaxUs = 300_000_000;
 
     /// <summary>Pauses, resumes, triggers, reruns or removes a job.</summary>
-    public OperationResult Change(ChangeJob change, in ApplyContext context)
+    public StoredResult Change(ChangeJob change, in ApplyContext context)
     {
         if (Find(change.Name) is not { } job)
-            return OperationResult.Rejected(ErrorCode.JobNotFound);
+            return StoredResult.Rejected(ErrorCode.JobNotFound);
         AlignWithClock(job, change.AsOfUnixMs, firstDueMs: 0, context);
         switch (change.Change)
         {
             case JobChange.Remove when job.Followers.Count > 0 || job.Run is not null:
-                return OperationResult.Rejected(ErrorCode.JobInUse);
+                return StoredResult.Rejected(ErrorCode.JobInUse);
             case JobChange.Remove:
                 Remove(job);
-                return OperationResult.Done();
+                return StoredResult.Done();
             case JobChange.Pause:
                 job.IsPaused = true;
                 break;
@@ -48,12 +48,12 @@ internal sealed partial class JobTable
                 break;
             case JobChange.Rerun:
                 if (ManualRunQueue.Rerun(job, change, context) is not ErrorCode.Ok and var rejected)
-                    return OperationResult.Rejected(rejected);
+                    return StoredResult.Rejected(rejected);
                 break;
         }
         NoteChange(job, context);
         size.Count(job);
-        return OperationResult.Done();
+        return StoredResult.Done();
     }
 
     /// <summary>

@@ -40,12 +40,12 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
     /// is notified when the job changes. If the request sets <c>Once</c>, only the job is stored and the session is not
     /// registered for it.
     /// </summary>
-    public OperationResult Put(Session session, PutJob put, in ApplyContext context)
+    public StoredResult Put(Session session, PutJob put, in ApplyContext context)
     {
         ulong schedule = StateHash.Of(put.Schedule);
         bool isOneMore = !put.Once && session.Jobs?.Contains(put.Name) != true;
         if (isOneMore && session.Jobs?.Count >= MaxFollowed)
-            return OperationResult.Rejected(ErrorCode.TooManyJobs);
+            return StoredResult.Rejected(ErrorCode.TooManyJobs);
         Job job = Find(put.Name) ?? new Job(context.Index, put.Name) { Owner = session.Owner.IsOperator ? null : session.Owner.Name };
         if (job.Version == 0 && Add(job, session, context) is { } rejected)
             return rejected;
@@ -61,7 +61,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
             if (job.Replaced.Contains(schedule) && !put.Restore && (put.Once || job.IsFollowed))
             {
                 size.Count(job);
-                return OperationResult.Rejected(ErrorCode.ScheduleReplaced);
+                return StoredResult.Rejected(ErrorCode.ScheduleReplaced);
             }
             ActivateSchedule(job, put, context);
         }
@@ -73,15 +73,15 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
             NoteChange(job, context);
         }
         size.Count(job);
-        return OperationResult.Done(job.Version);
+        return StoredResult.Done(job.Version);
     }
 
     /// <summary>Ends a session's registration for one job, if it has one. A run in progress continues.</summary>
-    public OperationResult Unregister(Session session, string name, in ApplyContext context)
+    public StoredResult Unregister(Session session, string name, in ApplyContext context)
     {
         if (Find(name) is { } job && job.Followers.ContainsKey(session.Id))
             Unfollow(session, job, hasExpired: false, context);
-        return OperationResult.Done();
+        return StoredResult.Done();
     }
 
     /// <summary>Removes a session's registrations from all of its jobs.</summary>
@@ -154,12 +154,12 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
 
     /// <summary>Adds a job.</summary>
     /// <returns>The error, or <see langword="null"/> if the job was added.</returns>
-    private OperationResult? Add(Job job, Session session, in ApplyContext context)
+    private StoredResult? Add(Job job, Session session, in ApplyContext context)
     {
         if (quotas.Binds(context.Caller) && quotas.FindExceeded(session.Owner, ledger => ledger.Count(job, 1)) is { } exceeded)
-            return OperationResult.Exceeds(exceeded);
+            return StoredResult.Exceeds(exceeded);
         if (ByName.Count >= MaxJobs && !MakeRoom())
-            return OperationResult.Rejected(ErrorCode.TooManyJobs);
+            return StoredResult.Rejected(ErrorCode.TooManyJobs);
         ByName.Add(job.Name, job);
         quotas.Count(job, 1);
         return null;

@@ -7,7 +7,7 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal sealed partial class LockTable
 {
-    public OperationResult Acquire(Session session, AcquireLock acquire, long requestId, in ApplyContext context)
+    public StoredResult Acquire(Session session, AcquireLock acquire, long requestId, in ApplyContext context)
     {
         LockClaim claim = CreateClaim(session, acquire, requestId, context);
         if (claim.IsUpgrade && UpgradeRejection(session, claim.Parts[0].Resource) is { } noUpgrade)
@@ -19,13 +19,13 @@ internal sealed partial class LockTable
             if (part.Mode != LockMode.Permits && !claim.IsUpgrade && OwnClaimTo(part, acquire, requestId, context) is { } own)
                 return own;
             if (!part.Resource.IsIdle && part.Resource.Limit != LimitOf(acquire, i))
-                return OperationResult.Rejected(ErrorCode.LimitMismatch);
+                return StoredResult.Rejected(ErrorCode.LimitMismatch);
         }
         // An upgrade to a write lock replaces the session's read lock, so it does not count toward the limit of grants
         // per session.
         bool isOneMore = !claim.IsUpgrade || context.Level < FeatureLevels.HoldsApart;
         if (isOneMore && session.ResourceCount + claim.Parts.Count > settings.HoldingsPerSession)
-            return OperationResult.Rejected(ErrorCode.TooManyHoldings);
+            return StoredResult.Rejected(ErrorCode.TooManyHoldings);
 
         bool isFree = IsFree(claim, context);
         if (!isFree)
@@ -35,15 +35,15 @@ internal sealed partial class LockTable
         // A lock with a minimum hold time stays blocked even after its session has ended. The per-session limits do not
         // cover such blocked locks, so limit their total number.
         if (claim.AtLeastUs > 0 && DelayedCount >= MaxDelayedResources)
-            return OperationResult.Rejected(ErrorCode.ConfigurationFull);
+            return StoredResult.Rejected(ErrorCode.ConfigurationFull);
         if (!claim.IsUpgrade && quotas.Binds(context.Caller) && FindExceeded(claim, session.Owner, waits: !isFree) is { } exceeded)
-            return OperationResult.Exceeds(exceeded);
+            return StoredResult.Exceeds(exceeded);
         for (int i = 0; i < claim.Parts.Count; i++)
             Adopt(claim.Parts[i].Resource, LimitOf(acquire, i));
         if (isFree)
             return Grant(claim, context);
         Enqueue(claim, context.LogTimeUs);
-        return OperationResult.Queued;
+        return StoredResult.Queued;
     }
 
     private ExceededQuota? FindExceeded(LockClaim claim, Principal owner, bool waits) =>
@@ -97,7 +97,7 @@ internal sealed partial class LockTable
     /// Returns the result for a session that already holds or waits for the lock, or <see langword="null"/> if it does
     /// neither.
     /// </summary>
-    private OperationResult? OwnClaimTo(LockClaimPart part, AcquireLock acquire, long requestId, in ApplyContext context)
+    private StoredResult? OwnClaimTo(LockClaimPart part, AcquireLock acquire, long requestId, in ApplyContext context)
     {
         if (part.Claim.Session!.FirstHoldingOf(part.Resource) is { } held)
         {
@@ -107,13 +107,13 @@ internal sealed partial class LockTable
         // Reject the request if the session is already waiting for this lock, because a second request could be granted
         // only after the session itself released the lock. The request cannot be a retry, because retries were already
         // recognized by their request ID.
-        return part.Claim.Session.WaitsFor(part.Resource) ? OperationResult.Rejected(ErrorCode.LockAlreadyHeld) : null;
+        return part.Claim.Session.WaitsFor(part.Resource) ? StoredResult.Rejected(ErrorCode.LockAlreadyHeld) : null;
     }
 
-    private OperationResult Reenter(LockClaimPart held, AcquireLock acquire, long requestId, in ApplyContext context)
+    private StoredResult Reenter(LockClaimPart held, AcquireLock acquire, long requestId, in ApplyContext context)
     {
         if (held.Holds >= settings.ReentriesPerHolding)
-            return OperationResult.Rejected(ErrorCode.TooManyReentries);
+            return StoredResult.Rejected(ErrorCode.TooManyReentries);
         bool isApart = context.Level >= FeatureLevels.HoldsApart;
         // Give a reentrant acquisition its own end time only if the client asks for it. Older clients assume that the
         // maximum hold time of the first acquisition applies to all of them.
@@ -128,8 +128,8 @@ internal sealed partial class LockTable
         return Entered(held, requestId);
     }
 
-    private static OperationResult Entered(LockClaimPart held, long requestId) =>
-        WithCurrentState(new OperationResult(ErrorCode.Ok, Outcome.Granted, held.Claim.Token, held.Floor, Holds: held.Holds), held, requestId);
+    private static StoredResult Entered(LockClaimPart held, long requestId) =>
+        WithCurrentState(new StoredResult(ErrorCode.Ok, Outcome.Granted, held.Claim.Token, held.Floor, Holds: held.Holds), held, requestId);
 
     /// <summary>
     /// Completes the result of a reentrant acquire request with the response fields that are computed from the current
@@ -138,14 +138,14 @@ internal sealed partial class LockTable
     /// <param name="entered">
     /// The lock that was reentered, or <see langword="null"/> if that acquisition has been released.
     /// </param>
-    public static OperationResult WithCurrentState(OperationResult result, LockClaimPart? entered, long requestId) => result with
+    public static StoredResult WithCurrentState(StoredResult result, LockClaimPart? entered, long requestId) => result with
     {
         HasOwnEnd = entered?.Reentries?.Find(reentry => reentry.RequestId == requestId) is { EndsUs: not 0 },
         IsAwaited = entered is { Resource.Queue.Count: > 0 },
     };
 
-    private static OperationResult AlreadyHeld(LockClaimPart held) =>
-        OperationResult.Rejected(ErrorCode.LockAlreadyHeld) with { Token = held.Claim.Token, Floor = held.Floor };
+    private static StoredResult AlreadyHeld(LockClaimPart held) =>
+        StoredResult.Rejected(ErrorCode.LockAlreadyHeld) with { Token = held.Claim.Token, Floor = held.Floor };
 
     private bool IsFree(LockClaim claim, in ApplyContext context)
     {
@@ -171,7 +171,7 @@ internal sealed partial class LockTable
     /// <summary>
     /// Returns the reason why an acquire request cannot join the wait queue, or <see langword="null"/> if it can.
     /// </summary>
-    private OperationResult? LineRejection(LockClaim claim, AcquireLock acquire, in ApplyContext context)
+    private StoredResult? LineRejection(LockClaim claim, AcquireLock acquire, in ApplyContext context)
     {
         // A request with a wait time of zero normally fails here. However, if another session has only cached the lock,
         // the request waits briefly for its release. A request that starts a job run never waits. Its next attempt
@@ -181,23 +181,23 @@ internal sealed partial class LockTable
         foreach (LockClaimPart part in claim.Parts)
         {
             if (part.Resource.Queue.Count >= settings.WaitersPerResource)
-                return OperationResult.Rejected(ErrorCode.TooManyWaiters);
+                return StoredResult.Rejected(ErrorCode.TooManyWaiters);
         }
         return DeadlockDetector.ClosesCycle(claim, context.Level)
-            ? OperationResult.Rejected(ErrorCode.DeadlockDetected)
+            ? StoredResult.Rejected(ErrorCode.DeadlockDetected)
             : null;
     }
 
-    private static OperationResult? UpgradeRejection(Session session, LockResource resource)
+    private static StoredResult? UpgradeRejection(Session session, LockResource resource)
     {
         if (session.FirstHoldingOf(resource) is not { } held)
-            return OperationResult.Rejected(ErrorCode.LockNotHeld);
+            return StoredResult.Rejected(ErrorCode.LockNotHeld);
         if (held.Mode == LockMode.Exclusive)
             return AlreadyHeld(held);
         // Reject the upgrade if another reader is already upgrading or holds the upgradeable lock. The two readers
         // would otherwise wait for each other to release.
         return resource.Queue.First is { Value.Claim.IsUpgrade: true } || (resource.Upgradeable ?? held) != held
-            ? OperationResult.Rejected(ErrorCode.UpgradeInProgress)
+            ? StoredResult.Rejected(ErrorCode.UpgradeInProgress)
             : null;
     }
 

@@ -7,33 +7,33 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal sealed partial class LockTable
 {
-    public OperationResult Proclaim(Session session, Proclaim proclaim)
+    public StoredResult Proclaim(Session session, Proclaim proclaim)
     {
         if (FindHeld(session, HoldingKind.Election, proclaim.Name, proclaim.Token) is not { } held)
-            return OperationResult.Rejected(ErrorCode.LockNotHeld);
+            return StoredResult.Rejected(ErrorCode.LockNotHeld);
         held.Claim.Value = proclaim.Value;
         size.Count(held.Claim);
         NoteElection(held.Resource);
-        return OperationResult.Done(held.Claim.Token);
+        return StoredResult.Done(held.Claim.Token);
     }
 
     /// <summary>
     /// Ends the current leader's leadership and grants it to the chosen candidate in the same log entry, regardless of
     /// that candidate's position in the queue.
     /// </summary>
-    public OperationResult HandOver(Session session, HandOver handOver, in ApplyContext context)
+    public StoredResult HandOver(Session session, HandOver handOver, in ApplyContext context)
     {
         if (FindHeld(session, HoldingKind.Election, handOver.Name, handOver.Token) is not { } held)
-            return OperationResult.Rejected(ErrorCode.LockNotHeld);
+            return StoredResult.Rejected(ErrorCode.LockNotHeld);
         LinkedList<LockClaimPart> line = held.Resource.Queue;
         LinkedListNode<LockClaimPart>? candidate = line.First;
         while (candidate is not null && candidate.Value.Claim.Session!.Id != handOver.ToSessionId)
             candidate = candidate.Next;
         if (candidate is null)
-            return OperationResult.Rejected(ErrorCode.CandidateNotFound);
+            return StoredResult.Rejected(ErrorCode.CandidateNotFound);
         line.Remove(candidate);
         line.AddFirst(candidate);
         EndPart(held, HoldingEnd.HandedOver, context);
-        return new OperationResult(ErrorCode.Ok, Outcome.Released, held.Claim.Token);
+        return new StoredResult(ErrorCode.Ok, Outcome.Released, held.Claim.Token);
     }
 }

@@ -37,7 +37,7 @@ internal sealed partial class LockTable
             && part.Resource.Queue.First?.Value.Claim is { IsUpgrade: true } upgrade
             && ReferenceEquals(upgrade.Session, claim.Session))
         {
-            EndWait(upgrade, OperationResult.Rejected(ErrorCode.LockNotHeld), context);
+            EndWait(upgrade, StoredResult.Rejected(ErrorCode.LockNotHeld), context);
         }
     }
 

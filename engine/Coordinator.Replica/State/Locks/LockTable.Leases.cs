@@ -32,7 +32,7 @@ internal sealed partial class LockTable
         {
             return live.Parts[0].Resource.Name == acquire.Name && live.Label == acquire.Owner
                 ? Renewed(live, Outcome.Granted, owner, context)
-                : OperationResult.Rejected(ErrorCode.RequestMismatch).ToApplyResult();
+                : StoredResult.Rejected(ErrorCode.RequestMismatch).ToApplyResult();
         }
         var claim = new LockClaim(context.Index, session: null)
         {
@@ -46,9 +46,9 @@ internal sealed partial class LockTable
         if (_gracePeriodDeadline is not null || !part.Resource.HasRoomFor(part))
             return NotGranted.ToApplyResult();
         if (LeaseCount >= settings.LeasesMax)
-            return OperationResult.Rejected(ErrorCode.TooManyLeases).ToApplyResult();
+            return StoredResult.Rejected(ErrorCode.TooManyLeases).ToApplyResult();
         if (quotas.Binds(context.Caller) && FindExceeded(claim, owner, waits: false) is { } exceeded)
-            return OperationResult.Exceeds(exceeded).ToApplyResult();
+            return StoredResult.Exceeds(exceeded).ToApplyResult();
         Adopt(part.Resource, limit: 0);
         Remember(claim);
         return WithTtl(claim, Grant(claim, context));
@@ -57,14 +57,14 @@ internal sealed partial class LockTable
     public ApplyResult RenewLease(RenewLease renew, Principal owner, in ApplyContext context) =>
         FindLease(renew.Name, renew.LeaseId) is { } lease
             ? Renewed(lease, Outcome.Done, owner, context)
-            : OperationResult.Rejected(ErrorCode.LeaseNotFound).ToApplyResult();
+            : StoredResult.Rejected(ErrorCode.LeaseNotFound).ToApplyResult();
 
     public ApplyResult ReleaseLease(ReleaseLease release, in ApplyContext context)
     {
         if (FindLease(release.Name, release.LeaseId) is not { } lease)
-            return OperationResult.Rejected(ErrorCode.LeaseNotFound).ToApplyResult();
+            return StoredResult.Rejected(ErrorCode.LeaseNotFound).ToApplyResult();
         EndHolding(lease, HoldingEnd.Released, context);
-        return new OperationResult(ErrorCode.Ok, Outcome.Released, lease.Token).ToApplyResult();
+        return new StoredResult(ErrorCode.Ok, Outcome.Released, lease.Token).ToApplyResult();
     }
 
     /// <summary>Extends the live leases in a keep-alive batch, in the same way as sessions.</summary>
@@ -108,9 +108,9 @@ internal sealed partial class LockTable
     }
 
     private static ApplyResult Reported(LockClaim lease, Outcome outcome) =>
-        WithTtl(lease, new OperationResult(ErrorCode.Ok, outcome, lease.Token, lease.Parts[0].Floor));
+        WithTtl(lease, new StoredResult(ErrorCode.Ok, outcome, lease.Token, lease.Parts[0].Floor));
 
-    private static ApplyResult WithTtl(LockClaim lease, OperationResult result)
+    private static ApplyResult WithTtl(LockClaim lease, StoredResult result)
     {
         CommandResult reported = result.ToCommandResult();
         reported.TtlUs = lease.Lease!.TtlUs;

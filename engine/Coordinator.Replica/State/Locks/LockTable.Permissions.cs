@@ -13,7 +13,7 @@ internal sealed partial class LockTable
             LockClaim claim = wait.Value;
             wait = wait.Next;
             if (!claim.Parts.TrueForAll(part => CanHold(access, session.Owner, part)))
-                EndWait(claim, OperationResult.Rejected(ErrorCode.PermissionDenied), context);
+                EndWait(claim, StoredResult.Rejected(ErrorCode.PermissionDenied), context);
         }
         foreach (LockClaim claim in session.HoldingsInOrder())
             EndForbiddenParts(claim, session.Owner, access, context);

@@ -32,12 +32,12 @@ internal sealed partial class LockTable
         FindHeld(session, HoldingKind.Lock, downgrade.Name, downgrade.Token) is { Mode: LockMode.Exclusive } held
         && (downgrade.AcquireRequestId == 0 || held.IsExclusiveFor(downgrade.AcquireRequestId));
 
-    public OperationResult Release(Session session, ReleaseLock release, in ApplyContext context)
+    public StoredResult Release(Session session, ReleaseLock release, in ApplyContext context)
     {
         long acquire = AcquireOf(release, context);
         if (FindReleased(session, release, context, out bool isAmbiguous) is not { } held)
-            return OperationResult.Rejected(isAmbiguous ? ErrorCode.HoldingAmbiguous : ErrorCode.LockNotHeld);
-        var released = new OperationResult(ErrorCode.Ok, Outcome.Released, held.Claim.Token);
+            return StoredResult.Rejected(isAmbiguous ? ErrorCode.HoldingAmbiguous : ErrorCode.LockNotHeld);
+        var released = new StoredResult(ErrorCode.Ok, Outcome.Released, held.Claim.Token);
         if (release.Unused)
             jobs.TakeBack(held.Resource, held.Claim.Token, context);
         else if (release.Result is not null)
@@ -62,10 +62,10 @@ internal sealed partial class LockTable
     public bool IsUncontended(Session session, ReleaseLock release) =>
         Find(release.Kind, release.Name) is { Queue.Count: 0 } resource && session.FirstHoldingOf(resource) is not null;
 
-    public OperationResult Downgrade(Session session, DowngradeLock downgrade, in ApplyContext context)
+    public StoredResult Downgrade(Session session, DowngradeLock downgrade, in ApplyContext context)
     {
         if (FindHeld(session, HoldingKind.Lock, downgrade.Name, downgrade.Token) is not { } held)
-            return OperationResult.Rejected(ErrorCode.LockNotHeld);
+            return StoredResult.Rejected(ErrorCode.LockNotHeld);
         if (held.Mode == LockMode.Exclusive && (context.Level < FeatureLevels.HoldsApart || downgrade.AcquireRequestId == 0))
         {
             MakeShared(held, context);
@@ -76,7 +76,7 @@ internal sealed partial class LockTable
             held.ShareHold(downgrade.AcquireRequestId);
             ShareUnlessNeeded(held, context);
         }
-        return OperationResult.Done(held.Claim.Token);
+        return StoredResult.Done(held.Claim.Token);
     }
 
     /// <summary>
@@ -87,7 +87,7 @@ internal sealed partial class LockTable
         if (acquireRequestId != 0 && held.Resource.Queue.First?.Value.Claim is { IsUpgrade: true } upgrade
             && ReferenceEquals(upgrade.Session, held.Claim.Session) && upgrade.UpgradedRequestId == acquireRequestId)
         {
-            EndWait(upgrade, OperationResult.Rejected(ErrorCode.LockNotHeld), context);
+            EndWait(upgrade, StoredResult.Rejected(ErrorCode.LockNotHeld), context);
         }
     }
 
@@ -125,7 +125,7 @@ internal sealed partial class LockTable
     /// The outcome is stored as the result of the acquire request. A retried cancellation therefore gets the same
     /// result, and a session can cancel even if its request table is full.
     /// </remarks>
-    public OperationResult Cancel(Session session, CancelWait cancel, in ApplyContext context)
+    public StoredResult Cancel(Session session, CancelWait cancel, in ApplyContext context)
     {
         bool byRequest = cancel.TargetCase == CancelWait.TargetOneofCase.RequestId;
         LockClaim? claim = byRequest
@@ -137,12 +137,12 @@ internal sealed partial class LockTable
             return byRequest ? CancelWithoutClaim(session, cancel, context) : NotWaiting;
         if (!claim.IsHolding)
         {
-            EndWait(claim, OperationResult.Cancelled(), context);
-            return OperationResult.Cancelled();
+            EndWait(claim, StoredResult.Cancelled(), context);
+            return StoredResult.Cancelled();
         }
         if (!cancel.ReleaseIfGranted)
             return GrantedThen(claim, context);
-        OperationResult givenBack = OperationResult.Cancelled(claim.Token);
+        StoredResult givenBack = StoredResult.Cancelled(claim.Token);
         if (context.Level >= FeatureLevels.HoldsApart)
             givenBack = givenBack with { Holds = ReleaseCanceled(claim, context) };
         // The canceled request is an upgrade that was already granted. Undo only the upgrade, so that the caller still
@@ -159,7 +159,7 @@ internal sealed partial class LockTable
     /// Returns the result that the request had when it was granted. The current state may differ, because one of the
     /// request's resources may have been revoked since.
     /// </summary>
-    private static OperationResult GrantedThen(LockClaim claim, in ApplyContext context) =>
+    private static StoredResult GrantedThen(LockClaim claim, in ApplyContext context) =>
         context.Level >= FeatureLevels.HoldsApart && claim.Session!.Requests.TryGet(claim.RequestId, out StoredRequest stored)
         && stored.Result.Outcome == Outcome.Granted
             ? stored.Result with { IsCacheable = claim.IsCacheable }
@@ -195,7 +195,7 @@ internal sealed partial class LockTable
     }
 
     /// <summary>Ends grants by force and records each one in <paramref name="audit"/>.</summary>
-    public OperationResult ForceRelease(ForceRelease force, string caller, ForcedReleaseLog audit, in ApplyContext context)
+    public StoredResult ForceRelease(ForceRelease force, string caller, ForcedReleaseLog audit, in ApplyContext context)
     {
         List<LockClaimPart> held = HeldBy(force.Kind, force.Name, force.Token);
         foreach (LockClaimPart part in held)
@@ -205,12 +205,12 @@ internal sealed partial class LockTable
             EndPart(part, HoldingEnd.Forced, context, isFreeAtOnce: true, caller);
         }
         if (held.Count > 0)
-            return OperationResult.Done();
+            return StoredResult.Done();
         if (context.Level < FeatureLevels.LeastHolds || force.Token != 0 || Find(force.Kind, force.Name)?.Delay is not { } delay)
-            return OperationResult.Rejected(ErrorCode.LockNotFound);
+            return StoredResult.Rejected(ErrorCode.LockNotFound);
         audit.Add(RecordOf(force, null, caller, context));
         EndDelay(delay);
-        return OperationResult.Done();
+        return StoredResult.Done();
     }
 
     /// <summary>Creates the audit record for a forced release.</summary>
@@ -230,12 +230,12 @@ internal sealed partial class LockTable
         Reason = force.Reason,
     };
 
-    public OperationResult RequestRelease(RequestRelease request, in ApplyContext context)
+    public StoredResult RequestRelease(RequestRelease request, in ApplyContext context)
     {
         List<LockClaimPart> held = HeldBy(request.Kind, request.Name, request.Token);
         foreach (LockClaimPart part in held)
             RequestFromHolder(part, request.Reason, context);
-        return held.Count == 0 ? OperationResult.Rejected(ErrorCode.LockNotFound) : OperationResult.Done();
+        return held.Count == 0 ? StoredResult.Rejected(ErrorCode.LockNotFound) : StoredResult.Done();
     }
 
     private void RequestFromHolder(LockClaimPart held, string reason, in ApplyContext context)
@@ -258,7 +258,7 @@ internal sealed partial class LockTable
             : FindHeld(session, release.Kind, release.Name, release.Token);
     }
 
-    private static OperationResult NotWaiting => OperationResult.Rejected(ErrorCode.NotWaiting);
+    private static StoredResult NotWaiting => StoredResult.Rejected(ErrorCode.NotWaiting);
 
     /// <summary>Finds a session's grant on a resource that a session can hold only once.</summary>
     private LockClaimPart? FindHeld(Session session, HoldingKind kind, string name, long token) =>
@@ -305,7 +305,7 @@ internal sealed partial class LockTable
         return held;
     }
 
-    private OperationResult CancelWithoutClaim(Session session, CancelWait cancel, in ApplyContext context)
+    private StoredResult CancelWithoutClaim(Session session, CancelWait cancel, in ApplyContext context)
     {
         RequestResultTable requests = session.Requests;
         if (session.FindReentry(cancel.RequestId) is { } entered)
@@ -315,25 +315,25 @@ internal sealed partial class LockTable
         if (requests.TryGet(cancel.RequestId, out StoredRequest stored))
         {
             return stored.Fingerprint.Kind != Command.OperationOneofCase.AcquireLock
-                ? OperationResult.Rejected(ErrorCode.RequestMismatch)
+                ? StoredResult.Rejected(ErrorCode.RequestMismatch)
                 : stored.Result.Outcome == Outcome.Cancelled ? stored.Result : NotWaiting;
         }
         // The cancellation arrived before the acquire request that it cancels. Store a canceled result, so that the
         // request is not executed when it arrives. Otherwise, the caller would hold a lock that it believes is
         // canceled, and would never release it (safety rule 16).
         if (!HasRoom(requests, context))
-            return OperationResult.Rejected(ErrorCode.TooManyOpenRequests);
-        requests.Add(new StoredRequest(cancel.RequestId, RequestFingerprint.AnyAcquire, OperationResult.Cancelled(), WaitIndex: 0));
-        return OperationResult.Cancelled();
+            return StoredResult.Rejected(ErrorCode.TooManyOpenRequests);
+        requests.Add(new StoredRequest(cancel.RequestId, RequestFingerprint.AnyAcquire, StoredResult.Cancelled(), WaitIndex: 0));
+        return StoredResult.Cancelled();
     }
 
-    private OperationResult CancelReentry(Session session, LockClaimPart entered, CancelWait cancel, in ApplyContext context)
+    private StoredResult CancelReentry(Session session, LockClaimPart entered, CancelWait cancel, in ApplyContext context)
     {
         if (!cancel.ReleaseIfGranted)
             return Entered(entered, cancel.RequestId);
         entered.EndHold(cancel.RequestId, prefersNameless: false);
         bool isEnd = IsLeftByAll(entered, context);
-        OperationResult givenBack = OperationResult.Cancelled(entered.Claim.Token) with { Holds = entered.Holds };
+        StoredResult givenBack = StoredResult.Cancelled(entered.Claim.Token) with { Holds = entered.Holds };
         session.Requests.Complete(cancel.RequestId, givenBack);
         if (isEnd)
         {

@@ -9,19 +9,19 @@ namespace Coordinator.Replica.State;
 /// </remarks>
 internal sealed partial class LockTable
 {
-    public OperationResult SetLimit(SetSemaphoreLimit change, in ApplyContext context)
+    public StoredResult SetLimit(SetSemaphoreLimit change, in ApplyContext context)
     {
         if (Find(HoldingKind.Semaphore, change.Name) is not { IsIdle: false } semaphore)
-            return OperationResult.Rejected(ErrorCode.LockNotFound);
+            return StoredResult.Rejected(ErrorCode.LockNotFound);
         semaphore.Limit = change.Limit;
         LinkedListNode<LockClaimPart>? next = semaphore.Queue.First;
         while (next is { Value: { } part })
         {
             next = next.Next;
             if (part.Permits > change.Limit)
-                EndWait(part.Claim, OperationResult.Rejected(ErrorCode.LimitMismatch), context);
+                EndWait(part.Claim, StoredResult.Rejected(ErrorCode.LimitMismatch), context);
         }
         Touch(semaphore);
-        return OperationResult.Done();
+        return StoredResult.Done();
     }
 }

@@ -49,7 +49,7 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
     /// <summary>
     /// Removes a waiting request from its queues and completes it with <paramref name="result"/>, without granting it.
     /// </summary>
-    public void EndWait(LockClaim claim, OperationResult result, in ApplyContext context)
+    public void EndWait(LockClaim claim, StoredResult result, in ApplyContext context)
     {
         Activity.Record(claim, isGranted: false, context);
         Dequeue(claim);
@@ -77,7 +77,7 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
     public void EndAllOf(Session session, SessionEndReason reason, in ApplyContext context)
     {
         while (session.Waits.First is { } wait)
-            EndWait(wait.Value, OperationResult.Rejected(ErrorCode.SessionNotFound), context);
+            EndWait(wait.Value, StoredResult.Rejected(ErrorCode.SessionNotFound), context);
         foreach (LockClaim holding in session.HoldingsInOrder())
         {
             if (reason == SessionEndReason.Expired)
@@ -93,7 +93,7 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
         _ => HoldingEnd.SessionClosed,
     };
 
-    private OperationResult Grant(LockClaim claim, in ApplyContext context)
+    private StoredResult Grant(LockClaim claim, in ApplyContext context)
     {
         Activity.Record(claim, isGranted: true, context);
         if (claim.IsUpgrade)
@@ -172,16 +172,16 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
             _electionsChanged.Add(resource);
     }
 
-    private static OperationResult Granted(LockClaim claim)
+    private static StoredResult Granted(LockClaim claim)
     {
         long[]? alsoFloors = claim.Parts.Count > 1 ? new long[claim.Parts.Count - 1] : null;
         for (int i = 1; i < claim.Parts.Count; i++)
             alsoFloors![i - 1] = claim.Parts[i].Floor;
-        return new OperationResult(
+        return new StoredResult(
             ErrorCode.Ok, Outcome.Granted, claim.Token, claim.Parts[0].Floor, AlsoFloors: alsoFloors, IsCacheable: claim.IsCacheable);
     }
 
-    private static void ReportWaitEnded(LockClaim claim, OperationResult result, in ApplyContext context)
+    private static void ReportWaitEnded(LockClaim claim, StoredResult result, in ApplyContext context)
     {
         Session session = claim.Session!;
         session.Requests.Complete(claim.RequestId, result);

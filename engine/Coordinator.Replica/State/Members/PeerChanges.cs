@@ -23,7 +23,7 @@ internal static class PeerChanges
     /// Returns the membership after a change. If the membership is unchanged, <c>Next</c> is <see langword="null"/> and
     /// the result gives the reason.
     /// </summary>
-    public static (GroupMembership? Next, OperationResult Result, string? Message) Apply(
+    public static (GroupMembership? Next, StoredResult Result, string? Message) Apply(
         GroupMembership membership, ChangePeers change)
     {
         bool isSo = true;
@@ -35,7 +35,7 @@ internal static class PeerChanges
                 continue;
             isSo = false;
             if (Problem(membership, one, next) is { } problem)
-                return (null, OperationResult.Rejected(problem.Code), problem.Message);
+                return (null, StoredResult.Rejected(problem.Code), problem.Message);
             if (one.Add is { } add)
             {
                 peers.Add(new PeerRecord(new PeerId(add.PeerId), new Guid(add.StorageId.Span, bigEndian: true), add.Silo));
@@ -45,9 +45,9 @@ internal static class PeerChanges
         if (isSo)
             return (null, Done, null);
         if (membership.ConfState.VotersOutgoing.Count > 0)
-            return (null, OperationResult.Rejected(ErrorCode.PeerChangeInProgress), null);
+            return (null, StoredResult.Rejected(ErrorCode.PeerChangeInProgress), null);
         if (membership.ConfState.TryApply(ToConfChange(change), out string? rejection) is not { } confState)
-            return (null, OperationResult.Rejected(ErrorCode.PeerChangeRefused), $"The membership change is not valid for the current peers: {rejection}.");
+            return (null, StoredResult.Rejected(ErrorCode.PeerChangeRefused), $"The membership change is not valid for the current peers: {rejection}.");
         return (Listed(membership with { ConfState = confState, Peers = peers, NextPeerId = next }), Done, null);
     }
 
@@ -60,7 +60,7 @@ internal static class PeerChanges
             ? Listed(membership with { ConfState = confState })
             : null;
 
-    private static readonly OperationResult Done = new(ErrorCode.Ok, Outcome.Done);
+    private static readonly StoredResult Done = new(ErrorCode.Ok, Outcome.Done);
 
     /// <summary>
     /// Removes the records of peers that have left. Their IDs stay below the next peer ID, so they are never reused.

@@ -69,7 +69,7 @@ internal readonly record struct RequestFingerprint(Command.OperationOneofCase Ki
 /// The log index of the request if it is an acquire request that is still waiting, and otherwise 0.
 /// </param>
 internal readonly record struct StoredRequest(
-    long RequestId, RequestFingerprint Fingerprint, OperationResult Result, long WaitIndex)
+    long RequestId, RequestFingerprint Fingerprint, StoredResult Result, long WaitIndex)
 {
     /// <summary>Hashes all fields that a snapshot stores.</summary>
     public ulong Hash()
@@ -181,7 +181,7 @@ internal sealed class RequestResultTable
     /// <summary>
     /// Stores the final result of a request. Does nothing if the client has already acknowledged the request.
     /// </summary>
-    public void Complete(long requestId, OperationResult result)
+    public void Complete(long requestId, StoredResult result)
     {
         int slot = Find(requestId);
         if (slot < 0)

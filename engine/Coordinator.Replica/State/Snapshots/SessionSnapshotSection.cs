@@ -110,7 +110,7 @@ internal static class SessionSnapshotSection
         var outcome = (Outcome)reader.Int32("a request's outcome");
         if (!Enum.IsDefined(kind) || !Enum.IsDefined(error) || !Enum.IsDefined(outcome))
             reader.Fail($"request {id} has an unknown kind ({(int)kind}), error ({(int)error}) or outcome ({(int)outcome}).");
-        var result = new OperationResult(
+        var result = new StoredResult(
             error,
             outcome,
             reader.Int64("a request's token", 0, state.AppliedIndex),

@@ -69,7 +69,7 @@ internal sealed class PrimaryHeartbeats(TimeSpan timeout, Func<bool> isSuspended
             : new(address, primary.Heartbeat.Ticks, primary.Timeout) { Age = primary.Age };
         return evidence with
         {
-            Role = MemberRole.Primary,
+            Role = FailoverRole.Primary,
             Contact = primary.HasExited() ? MemberContact.Exited : MemberContact.Unknown,
             Database = primary.Timeline != timeline ? DatabaseChange.Failover
                 : primary is { Timeout: not null, PredatesRestart: true } ? DatabaseChange.Restart

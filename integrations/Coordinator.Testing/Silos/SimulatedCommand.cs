@@ -6,7 +6,7 @@ namespace Coordinator.Testing.Silos;
 /// A client's command that the simulated server is processing. Invariant: an acquire request that has timed out gets
 /// its response only after the replicated log has recorded the end of its wait (safety rule 16).
 /// </summary>
-internal sealed class CommandRequest
+internal sealed class SimulatedCommand
 {
     private const long CancelRetryUs = 200_000;
 
@@ -17,7 +17,7 @@ internal sealed class CommandRequest
     private readonly RoutedRequest<CommandAnswer> _request;
     private bool _isOver;
 
-    public CommandRequest(TestGroup group, TestSilo silo, Command command, Action<CommandAnswer> onResponse)
+    public SimulatedCommand(TestGroup group, TestSilo silo, Command command, Action<CommandAnswer> onResponse)
     {
         (_group, _silo, _command, _onResponse) = (group, silo, command, onResponse);
         _request = Route(command, End);

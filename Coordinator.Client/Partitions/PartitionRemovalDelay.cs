@@ -5,7 +5,7 @@ namespace Coordinator.Client.Partitions;
 /// different times, so a removed partition would otherwise start again on each remaining member in turn. If the
 /// members still disagree after the period, the partition is assigned again.
 /// </summary>
-internal sealed class RemovedPartitions(TimeSpan period)
+internal sealed class PartitionRemovalDelay(TimeSpan period)
 {
     private Dictionary<ulong, TimeSpan> _until = [];
 

@@ -6,7 +6,7 @@ namespace Coordinator.Replica.State;
 /// The result of an operation as it is stored for retries. It contains the outcome, token, revision and version, but
 /// never values (safety rule 14).
 /// </summary>
-internal readonly record struct OperationResult(
+internal readonly record struct StoredResult(
     ErrorCode Error,
     Outcome Outcome,
     long Token = 0,
@@ -20,20 +20,20 @@ internal readonly record struct OperationResult(
     bool HasOwnEnd = false,
     bool IsAwaited = false)
 {
-    public static readonly OperationResult Queued = new(ErrorCode.Ok, Outcome.Queued);
-    public static readonly OperationResult NotAcquired = new(ErrorCode.LockNotAcquired, Outcome.NotAcquired);
+    public static readonly StoredResult Queued = new(ErrorCode.Ok, Outcome.Queued);
+    public static readonly StoredResult NotAcquired = new(ErrorCode.LockNotAcquired, Outcome.NotAcquired);
 
-    public static OperationResult Done(long token = 0) => new(ErrorCode.Ok, Outcome.Done, token);
+    public static StoredResult Done(long token = 0) => new(ErrorCode.Ok, Outcome.Done, token);
 
-    public static OperationResult Rejected(ErrorCode error) => new(error, Outcome.None);
+    public static StoredResult Rejected(ErrorCode error) => new(error, Outcome.None);
 
-    public static OperationResult Exceeds(ExceededQuota quota) => new(ErrorCode.QuotaExceeded, Outcome.None, Quota: quota);
+    public static StoredResult Exceeds(ExceededQuota quota) => new(ErrorCode.QuotaExceeded, Outcome.None, Quota: quota);
 
     /// <summary>Creates the result for a canceled acquire request.</summary>
     /// <param name="tokenGivenBack">
     /// The fencing token of the grant that the cancellation released, or 0 if the request had not been granted.
     /// </param>
-    public static OperationResult Cancelled(long tokenGivenBack = 0) =>
+    public static StoredResult Cancelled(long tokenGivenBack = 0) =>
         new(ErrorCode.Ok, Outcome.Cancelled, tokenGivenBack);
 
     /// <summary>Hashes all fields that a snapshot stores.</summary>

@@ -7,7 +7,7 @@ namespace Coordinator.Peers;
 /// Metrics for the latency of each stage of a write within a silo. Without a listener, each measurement costs only a
 /// flag check.
 /// </summary>
-internal static class PeerMetrics
+internal static class WriteLatencyMetrics
 {
     public const string MeterName = "Coordinator";
 

@@ -13,7 +13,7 @@ namespace Coordinator.Peers.Storage;
 /// Invariant: a peer's row, log and snapshot pointer change atomically, and only if the row matches the expected
 /// values.
 /// </remarks>
-internal sealed class WriteStatement : IDisposable
+internal sealed class GeneralWriteStatement : IDisposable
 {
     // Locks are taken in key order and never waited for, so statements from several silos cannot deadlock. An UPDATE
     // rechecks the newest version of a row that changed after the statement began, so a takeover between the
@@ -150,7 +150,7 @@ internal sealed class WriteStatement : IDisposable
     private readonly StoredLogRanges _tails = new();
     private readonly SynchronousStandbyWarning _warnings;
 
-    private WriteStatement(NpgsqlConnection connection, DatabaseConnections connections, bool hasBatches)
+    private GeneralWriteStatement(NpgsqlConnection connection, DatabaseConnections connections, bool hasBatches)
     {
         _hasBatches = hasBatches;
         _connection = connection;
@@ -165,14 +165,14 @@ internal sealed class WriteStatement : IDisposable
     public static string SqlOf(bool hasBatches) => $"{Changes}\n{(hasBatches ? BatchChanges : "")}\n{Outcomes}";
 
     /// <summary>Opens a connection and prepares the statement. If this method throws, nothing was written.</summary>
-    public static async Task<WriteStatement> PrepareAsync(DatabaseConnections connections)
+    public static async Task<GeneralWriteStatement> PrepareAsync(DatabaseConnections connections)
     {
         NpgsqlConnection connection = await connections.OpenAsync(CancellationToken.None);
         try
         {
             bool hasBatches = await CommandTimeoutWatchdog.RunAsync(
                 connection, () => LogTables.HasBatchesAsync(connection), connections.WriteTimeout, connections.Time);
-            var statement = new WriteStatement(connection, connections, hasBatches);
+            var statement = new GeneralWriteStatement(connection, connections, hasBatches);
             if (connection.IsDirect())
                 await CommandTimeoutWatchdog.RunAsync(connection, statement.PrepareCommandAsync, connections.WriteTimeout, connections.Time);
             BlockingConnection.Begin(connection);
