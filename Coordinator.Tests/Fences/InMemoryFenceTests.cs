@@ -36,15 +36,17 @@ public sealed class InMemoryFenceTests : JobTest
         Assert.Equal("next", (await shop.Orders.SingleAsync()).State);
     }
 
-    [Fact]
-    public async Task Each_tenant_writes_to_its_own_database_and_a_tenant_without_fences_fails()
+    [Theory]
+    [InlineData(null)]
+    [InlineData("a")]
+    public async Task Each_tenant_writes_to_its_own_database_and_a_tenant_without_fences_fails(string? defaultTenant)
     {
         await using Shop a = await CreateAsync(), b = await CreateAsync();
         Dictionary<string, Shop> databases = new() { ["a"] = a, ["b"] = b, ["unfenced"] = a };
         JobInstance one = await StartWithAsync("one", services => services.AddSingleton(new Tenants([.. databases.Keys]))
             .AddDbContext<Shop>((scope, options) =>
             {
-                string tenant = scope.GetRequiredService<WorkContext>().Partition!;
+                string tenant = scope.GetRequiredService<WorkContext>().Partition ?? defaultTenant!;
                 options.UseSqlite(databases[tenant].Database.GetConnectionString());
                 if (tenant != "unfenced")
                     options.UseFences().UseInMemoryFences(_fences);

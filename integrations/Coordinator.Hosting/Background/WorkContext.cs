@@ -4,7 +4,8 @@ namespace Coordinator.Hosting;
 /// <remarks>
 /// This scoped service is initialized before any other service of the scope is created. A service can therefore use it
 /// to select a tenant's database. A scope that the running work creates, for example for each batch, gets the same
-/// values. In other scopes, such as a web request, all properties are <see langword="null"/>.
+/// values. In other scopes, such as a web request, all properties are <see langword="null"/>. Tasks and timers that the
+/// work starts inherit the values, so start one that several tenants share from a hosted service.
 /// </remarks>
 public sealed class WorkContext
 {

@@ -50,9 +50,10 @@ internal sealed class WorkExecution : IDisposable
             scope.ServiceProvider.GetRequiredService<WorkContext>().Set(_name, _partition, _held.FencingToken);
             using IDisposable begun = guards.Begin(scope.ServiceProvider, _held, fences: false);
             TWork work = create(scope.ServiceProvider);
-            using IDisposable fenced = guards.Begin(scope.ServiceProvider, _held, fences: true);
             // Like a fence, the context must not flow into the tasks of a singleton that the construction has created.
+            // A fence needs it to check the tenant's database in a separate scope.
             Current.Value = this;
+            using IDisposable fenced = guards.Begin(scope.ServiceProvider, _held, fences: true);
             await run(work);
         }
         catch (Exception e) when (!StopExceptionClassifier.IsOrderly(e) || (_held.IsHeld && !stopping.IsCancellationRequested))
