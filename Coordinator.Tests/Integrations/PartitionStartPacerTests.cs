@@ -38,6 +38,29 @@ public sealed class PartitionStartPacerTests
     }
 
     [Fact]
+    public async Task Lasting_load_that_begins_after_the_first_start_delays_the_other_starts_only_once()
+    {
+        await using TestCluster cluster = new();
+        PartitionStartPacer pacer = new();
+        TaskCompletionSource end = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        int started = 0;
+        Task[] runs = await Task.Run(() => Enumerable.Range(0, 100).Select(_ => pacer.RunAsync("a", Work, Count, cluster.Time, default)).ToArray());
+
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(3));
+        Assert.Equal(100, started);
+        end.SetResult();
+        await Task.WhenAll(runs);
+
+        int Count() => started == 0 ? 0 : 20;
+
+        Task Work()
+        {
+            Interlocked.Increment(ref started);
+            return end.Task;
+        }
+    }
+
+    [Fact]
     public void The_gauge_counts_only_connections_that_are_in_use()
     {
         using Meter driver = new(nameof(PartitionStartPacerTests));

@@ -16,7 +16,7 @@ internal sealed class PartitionStartPacer
     private readonly ConcurrencyLimit _slots = new(MaxConcurrentStarts);
     private int _pending;
 
-    /// <summary>The fewest connections in use since starts have been pending, which other code accounts for.</summary>
+    /// <summary>The connections in use that other code, or work that has long been running, accounts for.</summary>
     private int _baseline;
 
     /// <summary>Waits for a slot, and then runs the work until it ends.</summary>
@@ -38,7 +38,7 @@ internal sealed class PartitionStartPacer
         using CancellationTokenSource ended = new();
         // Until its first await, the work has not requested a connection, for example while it compiles a query.
         bool hasYielded = false;
-        Task holding = HoldAsync(slot, () => Volatile.Read(ref hasYielded) && !IsCongested(countConnections()), time, ended.Token);
+        Task holding = HoldAsync(slot, () => Volatile.Read(ref hasYielded), countConnections, time, ended.Token);
         try
         {
             Task running = work();
@@ -52,14 +52,30 @@ internal sealed class PartitionStartPacer
         }
     }
 
-    private async Task HoldAsync(IDisposable slot, Func<bool> hasStarted, TimeProvider time, CancellationToken ended)
+    private async Task HoldAsync(IDisposable slot, Func<bool> hasYielded, Func<int> countConnections, TimeProvider time, CancellationToken ended)
     {
         using (slot)
         {
-            int checks = 0;
-            do
+            int? fewest = null;
+            for (int checks = 1; ; checks++)
+            {
                 await Task.Delay(CheckInterval, time, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            while (!ended.IsCancellationRequested && ++checks < MaxChecks && !hasStarted());
+                if (ended.IsCancellationRequested)
+                    break;
+                if (checks == MaxChecks)
+                {
+                    // Connections that stayed in use for so long are lasting load, which must not delay every start.
+                    lock (_gate)
+                        _baseline = fewest ?? _baseline;
+                    break;
+                }
+                if (!hasYielded())
+                    continue;
+                int connections = countConnections();
+                fewest = Math.Min(fewest ?? connections, connections);
+                if (!IsCongested(connections))
+                    break;
+            }
             EndPending();
         }
     }
