@@ -108,8 +108,12 @@ internal sealed class InstanceSiloRunner(
         try
         {
             await guard.AdmitAsync(tables, stopping);
-            _admittedAt = Stopwatch.GetElapsedTime(0);
-            return await SiloTlsKeys.OpenAsync(tables, TimeProvider.System, stopping);
+            TimeSpan read = Stopwatch.GetElapsedTime(0);
+            SiloTlsKeys keys = await SiloTlsKeys.OpenAsync(tables, TimeProvider.System, stopping);
+            // If the registration was slow, writes may have stalled, which must not count against the primary instance.
+            TimeSpan written = Stopwatch.GetElapsedTime(0);
+            _admittedAt = written - read > FailoverTimeouts.Read ? written : read;
+            return keys;
         }
         catch (Exception e) when (database.Explain(e) is var explained && explained != e)
         {
