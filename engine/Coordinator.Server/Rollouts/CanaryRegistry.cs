@@ -1,6 +1,7 @@
 using Coordinator.Client;
 using Coordinator.Contracts;
 using Coordinator.Grains;
+using Coordinator.Replica.State;
 using Coordinator.Server.Access;
 using Google.Protobuf;
 
@@ -70,7 +71,7 @@ internal sealed class CanaryRegistry(ValidatingGateway gateway, GroupGateway gro
             return;
         if (canary.Releases.Count == 0)
             await WriteAsync([Step.Delete(key)]);
-        else if (stored is not null || await HasRoomAsync())
+        else if (stored is not null || (await IsSupportedAsync() && await HasRoomAsync()))
             await WriteAsync([Step.Put(key, canary.ToByteArray(), "application/x-protobuf")]);
     }
 
@@ -127,6 +128,11 @@ internal sealed class CanaryRegistry(ValidatingGateway gateway, GroupGateway gro
     /// <summary>Returns the recorded canaries by instance ID.</summary>
     private async Task<Dictionary<string, ReportInstance>> ListAsync() => (await _store.ListAsync(Folder, abandoned))
         .ToDictionary(entry => entry.Key[Folder.Length..], entry => Parse(entry.Value.Span) ?? new ReportInstance(), StringComparer.Ordinal);
+
+    // A server of an earlier version would forward a canary's final report without deleting its key.
+    private async Task<bool> IsSupportedAsync() =>
+        await group.AdministerAsync(new ClusterRequest { Group = group.Group, Describe = new DescribeGroup() }, abandoned)
+            is { Error: ErrorCode.Ok, Group.FeatureLevel: >= FeatureLevels.ValidationGuards };
 
     private async Task<bool> HasRoomAsync() =>
         await group.QueryAsync(new Query { Identity = Cluster, Serializable = true, ListConfig = new() { Prefix = Folder, CountOnly = true } }, abandoned)
