@@ -97,6 +97,7 @@ internal static class ClientSpans
         HolderOperation holding => Enum.GetName(holding.Kind)!,
         QueryOperation query => Enum.GetName(query.Query.QueryCase)!,
         ClusterOperation cluster => Enum.GetName(cluster.Request.RequestCase)!,
+        GroupCountOperation => "Greet",
         _ => operation.GetType().Name.Replace("Operation", "", StringComparison.Ordinal),
     };
 }
