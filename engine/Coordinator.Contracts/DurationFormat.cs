@@ -6,7 +6,7 @@ namespace Coordinator.Contracts;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class DurationFormat
 {
-    /// <summary>Returns a rounded duration with its unit, such as <c>21 ms</c>, <c>2.5 s</c> or <c>10 min</c>.</summary>
+    /// <summary>Returns a rounded duration with its unit, such as <c>2.5 s</c> or <c>10 min</c>.</summary>
     public static string Of(TimeSpan duration)
     {
         (double number, string unit) = Math.Abs(duration.TotalSeconds) switch

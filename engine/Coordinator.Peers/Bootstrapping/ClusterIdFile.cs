@@ -20,7 +20,8 @@ internal static class ClusterIdFile
     /// <param name="isRestored">Whether an operator restored the cluster from snapshot files.</param>
     public static string? Problem(WitnessOptions marker, Guid stored, bool isRestored) =>
         !marker.AcceptsAnyCluster && !isRestored && marker.Folder is { } folder && Read(folder) is { } known && known != stored
-            ? $"The database contains cluster {stored}, but {folder} shows that it previously contained cluster {known}. {PreviousStorageDetector.RecoveryAdvice}"
+            ? $"The database contains cluster {stored}, but {folder} shows that it previously contained cluster {known}. "
+                + PreviousStorageDetector.RecoveryAdvice
             : null;
 
     public static void Remember(WitnessOptions marker, Guid clusterId)

@@ -102,7 +102,8 @@ internal static class LockThroughput
         {
             Console.WriteLine(string.Create(
                 CultureInfo.InvariantCulture,
-                $"{subject.Name,-26}{workers,8}{BenchmarkResults.Median(own.Select(one => one.Rate)),9:F0}{BenchmarkResults.Median(own.Select(one => one.P50)),9:F2}"
+                $"{subject.Name,-26}{workers,8}{BenchmarkResults.Median(own.Select(one => one.Rate)),9:F0}"
+                + $"{BenchmarkResults.Median(own.Select(one => one.P50)),9:F2}"
                 + $"{BenchmarkResults.Median(own.Zip(results[0], (a, b) => a.Rate / b.Rate)),8:F2}"));
         }
     }
