@@ -220,7 +220,9 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
         }
         catch (PostgresException e) when (IsMissingCopy(e))
         {
-            await OrleansTables.InstallAsync(_connectionString, _stopping.Token);
+            await (IsOptional
+                ? OrleansTables.InstallMarkerTableAsync(_connectionString, _stopping.Token)
+                : OrleansTables.InstallAsync(_connectionString, _stopping.Token));
             return await UseAsync(connection => ApplyAsync(connection, changes), _stopping.Token);
         }
     }

@@ -12,8 +12,8 @@ namespace Coordinator.Grains;
 /// <see cref="DatabaseMoment.Origin"/>, which reveals a restored dump even without the file.
 /// </summary>
 /// <remarks>
-/// Invariant: the origin changes only after the peer has verified its storage. The row has peer ID 0 and stores the
-/// origin in its <c>system_id</c> column, so it needs no schema migration.
+/// Invariant: the origin changes only after the peer has verified its storage or the file has shown a move. The row has
+/// peer ID 0 and stores the origin in its <c>system_id</c> column, so it needs no schema migration.
 /// </remarks>
 /// <param name="folder">The directory of the marker file, or <see langword="null"/> if no file is used.</param>
 internal sealed class SharedDatabaseDurabilityMarker(DurabilityMarkerTable table, PeerKey key, Guid storageId, string? folder, ILogger log) : IDurabilityMarker

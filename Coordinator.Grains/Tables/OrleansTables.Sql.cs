@@ -79,6 +79,10 @@ public static partial class OrleansTables
             PRIMARY KEY (recipient, sent_at, conversation, number)
         ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000);
 
+        """ + MarkerTable;
+
+    private const string MarkerTable =
+        """
         CREATE TABLE IF NOT EXISTS peer_witness (
             group_id          integer NOT NULL,
             peer_id           bigint NOT NULL,

@@ -124,15 +124,7 @@ public static partial class OrleansTables
     {
         await using NpgsqlConnection connection = await source.OpenConnectionAsync(cancellationToken);
         await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync(cancellationToken);
-        // If this machine fails during the installation, the timeout releases the advisory lock. Otherwise, PostgreSQL
-        // would keep the lock until it detected the broken connection.
-        await ExecuteAsync(connection, "SET LOCAL idle_in_transaction_session_timeout = '5s'", cancellationToken);
-        await ExecuteAsync(connection, $"SELECT pg_advisory_xact_lock({AdvisoryLock})", cancellationToken);
-        // Check first, because CREATE SCHEMA IF NOT EXISTS fails for a role without the CREATE privilege even if the
-        // schema exists.
-        await ExecuteAsync(
-            connection, $"DO $$ BEGIN IF to_regnamespace('{Schema}') IS NULL THEN CREATE SCHEMA {Schema}; END IF; END $$", cancellationToken);
-        await ExecuteAsync(connection, $"SET LOCAL search_path = {Schema}", cancellationToken);
+        await EnterSchemaAsync(connection, cancellationToken);
         // Run no needless DDL, because a blue/green deployment treats any DDL as a break in its logical replication.
         await using (var count = new NpgsqlCommand($"SELECT count(*) FROM pg_tables WHERE schemaname = '{Schema}'", connection))
         {
@@ -152,6 +144,34 @@ public static partial class OrleansTables
             await command.ExecuteNonQueryAsync(cancellationToken);
         }
         await transaction.CommitAsync(cancellationToken);
+    }
+
+    /// <summary>
+    /// Installs only the table of durability markers, for a host without Orleans. The other tables would make
+    /// <c>coordctl</c> treat the database as that of an application, and take over its peer.
+    /// </summary>
+    internal static async Task InstallMarkerTableAsync(string connectionString, CancellationToken cancellationToken)
+    {
+        await using NpgsqlDataSource source = Source(connectionString, application: null);
+        await using NpgsqlConnection connection = await source.OpenConnectionAsync(cancellationToken);
+        await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync(cancellationToken);
+        await EnterSchemaAsync(connection, cancellationToken);
+        await ExecuteAsync(connection, MarkerTable, cancellationToken);
+        await transaction.CommitAsync(cancellationToken);
+    }
+
+    /// <summary>Excludes other installations, and creates and selects the schema for the current transaction.</summary>
+    private static async Task EnterSchemaAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
+    {
+        // If this machine fails during the installation, the timeout releases the advisory lock. Otherwise, PostgreSQL
+        // would keep the lock until it detected the broken connection.
+        await ExecuteAsync(connection, "SET LOCAL idle_in_transaction_session_timeout = '5s'", cancellationToken);
+        await ExecuteAsync(connection, $"SELECT pg_advisory_xact_lock({AdvisoryLock})", cancellationToken);
+        // Check first, because CREATE SCHEMA IF NOT EXISTS fails for a role without the CREATE privilege even if the
+        // schema exists.
+        await ExecuteAsync(
+            connection, $"DO $$ BEGIN IF to_regnamespace('{Schema}') IS NULL THEN CREATE SCHEMA {Schema}; END IF; END $$", cancellationToken);
+        await ExecuteAsync(connection, $"SET LOCAL search_path = {Schema}", cancellationToken);
     }
 
     private static async Task ExecuteAsync(NpgsqlConnection connection, string sql, CancellationToken cancellationToken)

@@ -32,6 +32,17 @@ public sealed class DatabaseCopyMarkerFactoryTests(PostgresServer server) : ICla
     }
 
     [Fact]
+    public async Task The_origin_does_not_make_the_database_look_like_that_of_an_application()
+    {
+        string database = await server.CreateDatabaseAsync();
+        await PutAsync(server.ConnectionString(database), peers: 1);
+
+        await using NpgsqlConnection connection = await server.ConnectAsync(database);
+        await using NpgsqlCommand tables = new("SELECT string_agg(tablename, ',') FROM pg_tables WHERE schemaname = 'coordinator_orleans'", connection);
+        Assert.Equal("peer_witness", await tables.ExecuteScalarAsync());
+    }
+
+    [Fact]
     public async Task Restored_embedded_peers_are_quarantined_until_they_are_trusted()
     {
         string database = await server.CreateDatabaseAsync(), connectionString = server.ConnectionString(database);
@@ -83,6 +94,10 @@ public sealed class DatabaseCopyMarkerFactoryTests(PostgresServer server) : ICla
                 await server.RestoreAsync(await silos.DatabaseOfAsync(silo), await server.DumpAsync(await silos.DatabaseOfAsync(silo)), "--clean");
             Directory.Delete(silos.DurabilityMarkerFolderOf("c"), recursive: true);
 
+            // This server restarts before it can compare its storage with the others.
+            await silos.StartAsync("a");
+            await UntilAsync(() => Own("a") is { State: "comparing" });
+            await silos.StopAsync("a");
             await silos.StartAsync(SilosInMemory.Ids);
 
             await UntilAsync(() => IsQuarantined(Own("c")) && silos.On("a").IsReady && silos.On("b").IsReady);

@@ -47,6 +47,13 @@ internal static class PeerActivation
                 string verdict = options.IsShared ? DataLossRecovery.CopiedWithAdvice : DataLossRecovery.OwnDatabaseCopiedWithAdvice;
                 (renews, evidence) = (options.IsShared, evidence with { File = evidence.File! with { Verdict = verdict } });
             }
+            else if (!renews && !isTrusted && !options.IsShared && result is ActivationResult.Activated { Peer: var moved }
+                && known is { Moment.Origin: not 0 } && known.Moment.Origin != moved.Moment.Origin && evidence.VerdictOn(moved) is null)
+            {
+                // The marker file shows that the database was only moved. Record that now, because after a restart
+                // during the comparison with the other peers, the file no longer knows the last activation.
+                await marker!.WriteAsync(known with { Moment = known.Moment with { Origin = moved.Moment.Origin } }, cancellationToken);
+            }
             switch (result)
             {
                 // Recovery from data loss gave the peer a new storage ID, but the response to that write was lost.
