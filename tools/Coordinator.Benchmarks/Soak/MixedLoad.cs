@@ -30,7 +30,8 @@ internal sealed class MixedLoad(CoordinatorClient client, string job)
             Repeat(2, UseSessionAsync),
             Repeat(2, WatchAsync),
             Repeat(1, () => client.Jobs.RunNowAsync(job)));
-        double[] locks = [.. latencies[0].Order()];
+        // On a busy machine, a short run can end before its first lock.
+        double[] locks = [.. latencies[0].DefaultIfEmpty(double.NaN).Order()];
         return string.Create(
             CultureInfo.InvariantCulture, $"{locks[locks.Length / 2]} {locks[locks.Length * 99 / 100]} {Interlocked.Exchange(ref _failures, 0)}");
     }
