@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Peers;
 
 /// <summary>Tests that the embedded and cluster hosts detect a restored dump without their marker files.</summary>
 [Trait("Category", "Slow")]
-public sealed class DatabaseCopyMarkerFactoryTests(PostgresServer server) : IClassFixture<PostgresServer>
+public sealed class OriginCheckTests(PostgresServer server) : IClassFixture<PostgresServer>
 {
     private const int OriginNotStored = 3154;
 
@@ -94,10 +94,10 @@ public sealed class DatabaseCopyMarkerFactoryTests(PostgresServer server) : ICla
                 await server.RestoreAsync(await silos.DatabaseOfAsync(silo), await server.DumpAsync(await silos.DatabaseOfAsync(silo)), "--clean");
             Directory.Delete(silos.DurabilityMarkerFolderOf("c"), recursive: true);
 
-            // This server restarts before it can compare its storage with the others.
-            await silos.StartAsync("a");
-            await UntilAsync(() => Own("a") is { State: "comparing" });
-            await silos.StopAsync("a");
+            // Two servers restart before they can compare their storage with the third.
+            await silos.StartAsync("a", "b");
+            await UntilAsync(() => Own("a") is { State: "comparing" } && Own("b") is { State: "comparing" });
+            await silos.StopAsync("a", "b");
             await silos.StartAsync(SilosInMemory.Ids);
 
             await UntilAsync(() => IsQuarantined(Own("c")) && silos.On("a").IsReady && silos.On("b").IsReady);
@@ -114,13 +114,6 @@ public sealed class DatabaseCopyMarkerFactoryTests(PostgresServer server) : ICla
 
     private static bool IsQuarantined(PeerStatus? peer) =>
         peer is { State: "quarantined", Detail: { } detail } && detail.Contains("--restore", StringComparison.Ordinal);
-
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        using CancellationTokenSource timeout = new(WaitTimeout);
-        while (!condition())
-            await Task.Delay(10, timeout.Token);
-    }
 
     private Task<EmbeddedHost> StartAsync(string connectionString, int peers, bool isTrusted) => EmbeddedHost.StartAsync(
         connectionString, new ServerOptions { DataFolder = null, DurabilityMarker = new() { TrustStorage = isTrusted }, Interfaces = new(), Peers = peers },
