@@ -12,7 +12,7 @@ internal static class StatusReader
     public static string? LeaderIfHealthy(JsonNode? status, string server) =>
         (bool?)status?["ready"] == true && Items(status, "groups").All(IsHealthy)
         && Items(status["groups"]![0], "peers").FirstOrDefault(peer => (string?)peer["state"] == "leader") is { } leader
-            ? ((string?)leader["silo"] ?? server).Split(':', '/')[0]
+            ? (PrimaryOfEarlierVersion(status) ?? (string?)leader["silo"] ?? server).Split(':', '/')[0]
             : null;
 
     public static long? LostPeer(JsonNode? status, int group) =>
@@ -28,6 +28,10 @@ internal static class StatusReader
         .. Items(status, "silos").SelectMany(silo => Items(silo, "warnings").Select(warning => $"{silo["silo"]}: {warning["detail"]}")),
         .. Items(status?["database"], "refusals").Append(status?["database"]?["outage"]).OfType<JsonNode>().Select(problem => $"{problem}"),
     ];
+
+    // With ThroughDatabase, version 0.1.0 keeps showing a former primary instance as the peer's silo.
+    private static string? PrimaryOfEarlierVersion(JsonNode status) =>
+        (string?)status["program"] == "0.1.0" && Items(status, "silos").ToArray() is [var only] ? (string?)only["silo"] : null;
 
     private static bool IsHealthy(JsonNode group)
     {
