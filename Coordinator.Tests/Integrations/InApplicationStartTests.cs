@@ -106,7 +106,12 @@ public sealed class InApplicationStartTests(PostgresServer server) : InApplicati
         await PutAsync(instance, "0");
         // The peer cannot reconnect, while the connection to the other tables usually keeps working.
         await ExecuteAsync($"ALTER ROLE {role} CONNECTION LIMIT 0");
-        await ExecuteAsync($"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{role}' AND query NOT LIKE '%coordinator_orleans%'");
+        // The writer's heartbeat names both schemas.
+        await ExecuteAsync(
+            $"""
+            SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+            WHERE usename = '{role}' AND (query NOT LIKE '%coordinator_orleans%' OR query LIKE '%coordinator.peer%')
+            """);
         // An idle peer does not use its database, so only a request reveals the failure.
         Task writing = Of(instance).Configuration.PutAsync("b", "0");
         await UntilReportedAsync("too many connections");

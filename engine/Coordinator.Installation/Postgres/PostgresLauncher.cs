@@ -20,8 +20,10 @@ internal sealed class PostgresLauncher(
     /// being stopped.
     /// </summary>
     private static readonly TimeSpan OtherContainerTimeout = TimeSpan.FromSeconds(5);
-    private static readonly (string Mode, TimeSpan Patience)[] StopModes =
-        [("fast", TimeSpan.FromSeconds(3)), ("immediate", TimeSpan.FromSeconds(1))];
+
+    /// <summary>The timeouts leave time for the kill, even if every earlier step of the shutdown times out.</summary>
+    private static readonly (string Mode, TimeSpan Timeout)[] StopModes =
+        [("fast", TimeSpan.FromSeconds(3)), ("immediate", TimeSpan.FromSeconds(0.5))];
 
     private readonly PostgresProcessLock _processes = new(home.Parent);
     private volatile bool _isStarting;
