@@ -38,31 +38,38 @@ internal static class LockThroughput
 
     private static async Task MeasureAsync(int rounds, ApplicationDatabase database, List<Subject> subjects, CancellationToken stopped)
     {
-        List<ApplicationProcess> processes = [];
         try
         {
+            List<Result>[] cold = await MeasureRoundsAsync(subjects, rounds, MeasureColdAsync);
             foreach (Subject subject in Enumerable.Reverse(subjects))
             {
                 int connectionsBefore = await database.CountConnectionsAsync();
-                for (int instance = 0; instance < 2; instance++)
-                    processes.Add(await subject.StartAsync(database));
-                subject.Cold = await subject.MeasureAsync(ManyWorkers, ColdSeconds, stopped);
-                subject.Connections = await database.CountConnectionsAsync() - connectionsBefore;
+                await subject.StartAsync(database);
                 await WarmUpAsync(subject, stopped);
+                subject.Connections = await database.CountConnectionsAsync() - connectionsBefore;
             }
 
             Console.WriteLine($"Medians of {rounds} alternating rounds of {Seconds} s; times: throughput relative to DistributedLock in the same round");
             Console.WriteLine($"{"",-26}{"workers",8}{"ops/s",9}{"p50 ms",9}{"times",8}");
             foreach (int workers in Workers)
-                Print(subjects, workers, await MeasureRoundsAsync(subjects, workers, rounds, stopped));
-            Console.WriteLine($"The first {ColdSeconds} s of load on new processes, measured once:");
-            Print(subjects, ManyWorkers, [.. subjects.Select(subject => new List<Result> { subject.Cold })]);
+                Print(subjects, workers, await MeasureRoundsAsync(subjects, rounds, subject => subject.MeasureAsync(workers, Seconds, stopped)));
+            Console.WriteLine($"The first {ColdSeconds} s of load on new application processes:");
+            Print(subjects, ManyWorkers, cold);
             PrintCosts(subjects);
         }
         finally
         {
-            foreach (ApplicationProcess process in Enumerable.Reverse(processes))
-                await process.DisposeAsync();
+            foreach (Subject subject in subjects)
+                await subject.StopAsync();
+        }
+
+        // No other application runs, because its JIT compiler would take a share of the CPU.
+        async Task<Result> MeasureColdAsync(Subject subject)
+        {
+            await subject.StartAsync(database);
+            Result result = await subject.MeasureAsync(ManyWorkers, ColdSeconds, stopped);
+            await subject.StopAsync();
+            return result;
         }
     }
 
@@ -77,11 +84,11 @@ internal static class LockThroughput
             LockImplementation.InApplication => 10,
             _ => 20,
         };
-        foreach (int workers in Enumerable.Reverse(Workers))
-            await subject.MeasureAsync(workers, seconds, stopped);
+        await subject.MeasureAsync(ManyWorkers, ColdSeconds + seconds, stopped);
+        await subject.MeasureAsync(1, seconds, stopped);
     }
 
-    private static async Task<List<Result>[]> MeasureRoundsAsync(List<Subject> subjects, int workers, int rounds, CancellationToken stopped)
+    private static async Task<List<Result>[]> MeasureRoundsAsync(List<Subject> subjects, int rounds, Func<Subject, Task<Result>> measure)
     {
         List<Result>[] results = [.. subjects.Select(_ => new List<Result>())];
         for (int round = 0; round < rounds; round++)
@@ -89,7 +96,7 @@ internal static class LockThroughput
             for (int turn = 0; turn < subjects.Count; turn++)
             {
                 int i = (round + turn) % subjects.Count;
-                results[i].Add(await subjects[i].MeasureAsync(workers, Seconds, stopped));
+                results[i].Add(await measure(subjects[i]));
             }
         }
         return results;
@@ -121,19 +128,29 @@ internal static class LockThroughput
 
     private sealed class Subject(string name, string kind, string address, string? program = null)
     {
+        private readonly Stack<ApplicationProcess> _instances = [];
+
         public string Name => name;
 
         public string Kind => kind;
 
         /// <summary>The instance that was started last.</summary>
-        public ApplicationProcess Process { get; private set; } = null!;
-
-        public Result Cold { get; set; }
+        public ApplicationProcess Process => _instances.Peek();
 
         public int Connections { get; set; }
 
-        public async Task<ApplicationProcess> StartAsync(ApplicationDatabase database) =>
-            Process = await ApplicationProcess.StartBuildAsync(program, [LockApplication.Command, kind, address, database.ConnectionString], database);
+        public async Task StartAsync(ApplicationDatabase database)
+        {
+            string[] arguments = [LockApplication.Command, kind, address, database.ConnectionString];
+            while (_instances.Count < 2)
+                _instances.Push(await ApplicationProcess.StartBuildAsync(program, arguments, database));
+        }
+
+        public async Task StopAsync()
+        {
+            while (_instances.TryPop(out ApplicationProcess? instance))
+                await instance.DisposeAsync();
+        }
 
         public async Task<Result> MeasureAsync(int workers, int seconds, CancellationToken stopped)
         {
