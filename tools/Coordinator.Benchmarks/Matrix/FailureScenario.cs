@@ -42,6 +42,8 @@ internal sealed record FailureScenario(
         new("database-hang", "The database is paused", WithOwnDatabase, Storage, failure => PauseAsync(failure.Victim.Database!)),
         new("disk-full", "The database's disk is full", WithOwnDatabase, "disk.*full|full.*disk|no space", failure => failure.Victim.FillDiskAsync()),
         new("replace", "An empty machine replaces the machine, and its peers are replaced", WithOwnDatabase, null, OperatorProcedures.ReplaceAsync),
+        new("replace-address", "The same, but the new machine has another address",
+            deployment => deployment is { Host: HostKind.Orleans, HasDatabasePerPeer: true }, null, OperatorProcedures.ReplaceAtNewAddressAsync),
         new("rolling-restart", "The servers restart one at a time", Any, null, failure => OperatorProcedures.RestartAsync(failure, failure.Cluster.Servers)),
         new("overload", "Clients offer ten times the capacity for 12 s (measured from the end)", WithDatabase, null, OverloadAsync),
         new("random", "A seeded sequence of short failures, some of which overlap", Any, null, RandomFailures.InjectAsync),

@@ -8,18 +8,28 @@ internal static class OperatorProcedures
 {
     public static async Task ReplaceAsync(InjectedFailure failure)
     {
-        CoordinatorMachineCluster cluster = failure.Coordinator;
         await failure.Victim.EraseAsync();
         await failure.Victim.RepairAsync();
-        foreach (int group in Enumerable.Range(0, cluster.Options.Groups))
+        await ReplacePeersAsync(failure);
+    }
+
+    /// <summary>Gives the replacement a new address. The other servers restart to get its connection string.</summary>
+    public static async Task ReplaceAtNewAddressAsync(InjectedFailure failure)
+    {
+        await failure.Victim.EraseAsync();
+        failure.Victim.ChangeAddress();
+        await failure.Victim.RepairAsync();
+        await AwaitReadyAsync(failure.Victim);
+        foreach (TestMachine server in failure.Survivors)
         {
-            long? lost = null;
-            await Poll.RequireAsync(
-                async () => (lost = StatusReader.LostPeer(await cluster.StatusAsync(failure.Other), group)) is not null,
-                cluster.Options.HealTimeout, "the status reports the lost peer");
-            await cluster.AdministerAsync(failure.Other, $"/v1/groups/{group}/peers", $$"""{"replaces":{{lost}},"nonce":"{{Guid.NewGuid()}}"}""");
+            await server.Server!.StopAsync().WaitAsync(failure.Cluster.Options.HealTimeout);
+            server.Server.EnsureRunning();
+            await AwaitReadyAsync(server);
         }
-        await cluster.AwaitHealthyAsync();
+        await ReplacePeersAsync(failure);
+
+        Task AwaitReadyAsync(TestMachine server) => Poll.RequireAsync(
+            async () => (bool?)(await failure.Cluster.StatusAsync(server))?["ready"] == true, failure.Cluster.Options.HealTimeout, $"{server.Name} is ready");
     }
 
     /// <summary>Restarts servers one at a time. Clients of standalone servers must notice only a delay.</summary>
@@ -46,5 +56,19 @@ internal static class OperatorProcedures
                 && (level = (int?)upgrade["possible"]) > (int?)upgrade["level"],
             failure.Cluster.Options.Limit, "a higher feature level is possible");
         await failure.Coordinator.AdministerAsync(failure.Victim, "/v1/confirm-upgrade", $$"""{"level":{{level}}}""");
+    }
+
+    private static async Task ReplacePeersAsync(InjectedFailure failure)
+    {
+        CoordinatorMachineCluster cluster = failure.Coordinator;
+        foreach (int group in Enumerable.Range(0, cluster.Options.Groups))
+        {
+            long? lost = null;
+            await Poll.RequireAsync(
+                async () => (lost = StatusReader.LostPeer(await cluster.StatusAsync(failure.Other), group)) is not null,
+                cluster.Options.HealTimeout, "the status reports the lost peer");
+            await cluster.AdministerAsync(failure.Other, $"/v1/groups/{group}/peers", $$"""{"replaces":{{lost}},"nonce":"{{Guid.NewGuid()}}"}""");
+        }
+        await cluster.AwaitHealthyAsync();
     }
 }

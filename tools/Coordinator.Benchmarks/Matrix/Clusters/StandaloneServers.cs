@@ -42,7 +42,8 @@ internal sealed class StandaloneServers(MatrixDeployment deployment, MatrixOptio
         SocketsHttpHandler handler = new();
         if (options.UsesTls)
         {
-            CertificatesCommand.Create(Certificates, [.. "abc".Select(letter => new TestMachine(letter).Address)], DateTimeOffset.UtcNow);
+            // The letters e to g stand for the second addresses of the servers' machines.
+            CertificatesCommand.Create(Certificates, [.. "abcefg".Select(letter => new TestMachine(letter).Address)], DateTimeOffset.UtcNow);
             OutgoingTlsOptions.Trust(handler, Authority);
         }
         return handler;

@@ -10,9 +10,10 @@ namespace Coordinator.Benchmarks.Matrix.Machines;
 internal sealed class TestMachine(char letter)
 {
     private const string Subnet = "10.77.0";
-    private const int ClientHost = 9;
+    private const int MaxMachines = 4;
+    private const int ClientHost = (2 * MaxMachines) + 1;
 
-    private readonly int _host = letter - 'a' + 1;
+    private int _host = letter - 'a' + 1;
     private Process? _namespaces;
     private int _init;
 
@@ -87,6 +88,9 @@ internal sealed class TestMachine(char letter)
         await Shell.RunAsync($"umount -n -l {Disk}");
         Directory.Delete(Folder, recursive: true);
     }
+
+    /// <summary>Switches between the machine's two addresses. The machine must be off.</summary>
+    public void ChangeAddress() => _host += _host > MaxMachines ? -MaxMachines : MaxMachines;
 
     /// <summary>
     /// Applies an nftables rule to incoming packets. Unlike an outgoing drop, the sender cannot see it.
