@@ -123,10 +123,7 @@ internal sealed partial class OrleansGroup : IPeerHost
         }
     }
 
-    /// <summary>
-    /// Describes a member for which no silo reports a status. Only the leader's silo checks whether such a member is
-    /// still in its database.
-    /// </summary>
+    /// <summary>Describes a member that no silo reports, based on the last check of its database.</summary>
     public AbsentPeer DescribeAbsent(MemberFact member)
     {
         string database = TitleOf(member.Silo);

@@ -158,6 +158,9 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
             await StopAsync(silo);
         await EmptyAsync(place);
         await StartAllAsync();
+        // An operator can ask any silo which peer to replace.
+        foreach (TestSilo silo in Running.Where(_ => _options.ReplaceLostPeersAfter is null))
+            await UntilAsync(async () => (await DescribeAsync(silo)).Peers.Any(peer => peer.PeerId == lost && peer.State == "lost"), $"peer {lost} is lost");
         return lost;
     }
 

@@ -68,7 +68,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
         _isUnfinished = true;
         try
         {
-            _isUnfinished = await ReconcileAsync();
+            _isUnfinished = await ReconcileAsync() | await CheckAbsentVotersAsync();
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
@@ -103,6 +103,23 @@ internal sealed class MembershipReconciler : IAsyncDisposable
         {
             _group.Changing.Release();
         }
+    }
+
+    /// <summary>
+    /// Checks the storage of voters that no silo reports, so that every silo's status shows a lost peer. The leader's
+    /// silo checks them in <see cref="TakeStepAsync"/>.
+    /// </summary>
+    /// <returns><see langword="true"/> if such a voter exists, whose storage must be checked again.</returns>
+    private async Task<bool> CheckAbsentVotersAsync()
+    {
+        GroupView view = _group.View();
+        // Without a leader, the check could delay the activation of a peer that needs the same connection.
+        if (view.Leader.IsNone || _group.SettledLeader() is not null)
+            return false;
+        MemberFact[] absent = [.. view.Members.Where(member => member.Voter && view.FactOf(member) is null)];
+        foreach (MemberFact member in absent)
+            await _group.Host.IsMissingAsync(new(new PeerId(member.PeerId), new Guid(member.StorageId.Span), member.Silo), _stopping.Token);
+        return absent.Length > 0;
     }
 
     /// <summary>
