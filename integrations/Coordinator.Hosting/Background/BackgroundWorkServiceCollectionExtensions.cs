@@ -21,7 +21,7 @@ public static class BackgroundWorkServiceCollectionExtensions
     /// <returns>The service collection, so that calls can be chained.</returns>
     /// <example>
     /// <code>
-    /// builder.Services.ConfigureBackgroundWork(builder.Configuration.GetSection("EffectiveBackgroundWorkOptions"));
+    /// builder.Services.ConfigureBackgroundWork(builder.Configuration.GetSection("BackgroundWork"));
     /// </code>
     /// </example>
     public static IServiceCollection ConfigureBackgroundWork(this IServiceCollection services, IConfigurationSection section)
