@@ -74,7 +74,7 @@ internal sealed class DatabaseOwnership(OwnershipTable table, OrleansGroupOption
             await AlignedPolling.DelayAsync(Interval, Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         if (!options.OwnsMembership)
-            await ReleaseAsync();
+            await TryReleaseAsync();
     }
 
     /// <summary>Makes one attempt to acquire or renew the ownership.</summary>
@@ -104,6 +104,20 @@ internal sealed class DatabaseOwnership(OwnershipTable table, OrleansGroupOption
             return "Another Orleans cluster has just claimed this database.";
         (_hasOwned, _listed) = (true, []);
         return null;
+    }
+
+    /// <summary>
+    /// Deletes the claims of this silo and of the silos that Orleans has declared dead. Another cluster cannot know of
+    /// those deaths, and would wait <see cref="OwnerTimeout"/> for their claims.
+    /// </summary>
+    public async Task ReleaseAsync()
+    {
+        await table.ReleaseAsync();
+        foreach (DatabaseUsageClaim claim in await table.ReadClaimsAsync())
+        {
+            if (claim.Cluster == table.Cluster && silos.IsDeadSilo(SiloAddress.FromParsableString(claim.Silo)))
+                await table.DeleteAsync(claim);
+        }
     }
 
     private async Task<bool> MightRunAsync(List<DatabaseUsageClaim> others, SiloAddress[] members)
@@ -139,11 +153,11 @@ internal sealed class DatabaseOwnership(OwnershipTable table, OrleansGroupOption
             OrleansLog.DatabaseHasOtherOwner(log, problem);
     }
 
-    private async Task ReleaseAsync()
+    private async Task TryReleaseAsync()
     {
         try
         {
-            await table.ReleaseAsync().WaitAsync(Interval);
+            await ReleaseAsync().WaitAsync(Interval);
         }
         catch (Exception e) when (DatabaseConnections.IsFault(e) || e is ObjectDisposedException)
         {

@@ -76,6 +76,28 @@ public sealed class DatabaseOwnershipTests(PostgresServer server) : SiloScenario
     }
 
     [Fact]
+    public async Task A_stopping_owner_releases_the_claims_of_its_dead_silos_but_not_of_its_other_silos()
+    {
+        await using NpgsqlDataSource tables = OrleansTables.Source(Server.ConnectionString(await CreateDatabaseAsync()), application: null);
+        await OrleansTables.InstallAsync(tables, CancellationToken.None);
+        ISiloStatusOracle silos = Running[0].Get<ISiloStatusOracle>();
+        DatabaseOwnership Create(string cluster) =>
+            new(new(tables, cluster, silos.SiloAddress), Options(), silos, NullLogger.Instance) { Time = new FrozenTimeProvider() };
+        DatabaseOwnership blue = Create("blue"), green = Create("green");
+        // Orleans regards an earlier silo at the address of a member as dead.
+        OwnershipTable dead = new(tables, "blue", SiloAddress.New(silos.SiloAddress.Endpoint, silos.SiloAddress.Generation - 1));
+        OwnershipTable joining = new(tables, "blue", SiloAddress.New(new IPEndPoint(IPAddress.Loopback, FreePort.Find()), silos.SiloAddress.Generation + 1));
+        Assert.Null(await blue.CheckAsync());
+        Assert.True(await dead.TryClaimAsync() && await joining.TryClaimAsync());
+
+        await blue.ReleaseAsync();
+        Assert.NotNull(await green.CheckAsync());
+        await joining.ReleaseAsync();
+
+        Assert.Null(await green.CheckAsync());
+    }
+
+    [Fact]
     public async Task A_check_that_keeps_failing_is_reported_until_it_succeeds()
     {
         await using NpgsqlDataSource tables = OrleansTables.Source(Server.ConnectionString(await CreateDatabaseAsync()), application: null);
