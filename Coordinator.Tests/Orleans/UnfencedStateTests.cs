@@ -13,6 +13,7 @@ namespace Coordinator.Tests.Orleans;
 public sealed class UnfencedStateTests
 {
     private const long Token = 1_790_000_000_000_007;
+    private const long OneDay = 86_400_000_000;
 
     private static readonly ServiceProvider Services = new ServiceCollection().AddSerializer().BuildServiceProvider();
 
@@ -65,7 +66,6 @@ public sealed class UnfencedStateTests
     [InlineData("System.Text.Json")]
     public void A_record_that_fits_both_kinds_is_fenced_only_if_its_number_is_a_recent_token(string format)
     {
-        const long OneDay = 86_400_000_000;
         IGrainStorageSerializer serializer = SerializerOf(format);
         IFencedState state = format == "binary" ? Read(new Pair<string> { Token = Token }) : Read(new Ticket<long> { Token = Token });
         FakeLogger log = new();
@@ -83,6 +83,34 @@ public sealed class UnfencedStateTests
         IFencedState Read<T>(T unfenced) => serializer.Deserialize<FencedState<T>>(serializer.Serialize(unfenced))!;
     }
 
+    [Theory]
+    [InlineData("binary")]
+    [InlineData("Newtonsoft")]
+    [InlineData("Newtonsoft without type names")]
+    [InlineData("Newtonsoft with all values")]
+    [InlineData("System.Text.Json")]
+    public void A_fenced_null_that_resembles_its_value_type_is_accepted_after_a_restore_has_raised_the_tokens(string format)
+    {
+        IGrainStorageSerializer serializer = SerializerOf(format);
+        FakeLogger log = new();
+        Check<Pair<string>>();
+        Check<Ticket<long>>();
+        Check<Dictionary<string, long?>>();
+
+        Assert.Empty(log.Messages);
+
+        void Check<T>()
+        {
+            BinaryData stored = serializer.Serialize(new FencedState<T> { Token = Token });
+            FencedState<T> read = serializer.Deserialize<FencedState<T>>(stored)!;
+            StoredStateCheck.Check(read, Token + OneDay, "grain/a", log);
+            Assert.Equal((Token, default(T)), (read.Token, read.Value));
+            // Earlier versions read JSON without a converter.
+            if (format is not ("binary" or "Newtonsoft"))
+                Assert.Equal(Token, serializer.Deserialize<Ticket<long>>(stored)!.Token);
+        }
+    }
+
     [Fact]
     public void A_value_that_would_lose_precision_is_rejected() =>
         AssertUnreadable(SerializerOf("Newtonsoft without type names"), new Ticket<decimal> { Token = 0.1234567890123456789m });
@@ -96,8 +124,13 @@ public sealed class UnfencedStateTests
         SystemTextJsonGrainStorageSerializerOptions text = new();
         text.JsonSerializerOptions.Converters.Add(new FencedStateJsonConverter());
         OrleansJsonSerializerOptions json = new();
-        if (format == "Newtonsoft without type names")
+        if (format is "Newtonsoft without type names" or "Newtonsoft with all values")
             json.JsonSerializerSettings.TypeNameHandling = Newtonsoft.Json.TypeNameHandling.None;
+        if (format == "Newtonsoft with all values")
+        {
+            json.JsonSerializerSettings.NullValueHandling = Newtonsoft.Json.NullValueHandling.Include;
+            json.JsonSerializerSettings.DefaultValueHandling = Newtonsoft.Json.DefaultValueHandling.Include;
+        }
         return format switch
         {
             "binary" => new OrleansGrainStorageSerializer(Services.GetRequiredService<Serializer>()),

@@ -34,6 +34,10 @@ public sealed class FencedState<T> : IFencedState
         set => (field, _isAssigned) = (value, true);
     }
 
+    /// <summary>Whether the JSON of this state could otherwise be mistaken for an unfenced object.</summary>
+    [Newtonsoft.Json.JsonProperty(IFencedState.JsonMarker, Order = 1, DefaultValueHandling = Newtonsoft.Json.DefaultValueHandling.Ignore)]
+    internal bool NeedsJsonMarker => Token != 0 && Type.GetTypeCode(typeof(T)) == TypeCode.Object && ((IFencedState)this).HasDefaultValue;
+
     bool IFencedState.IsBlank => !_isAssigned && Token == 0 && ((IFencedState)this).HasDefaultValue;
 
     bool IFencedState.HasDefaultValue => EqualityComparer<T>.Default.Equals(Value, default);

@@ -44,15 +44,20 @@ internal sealed class FencedStateJsonConverter : JsonConverterFactory
             writer.WriteNumber(options.PropertyNamingPolicy?.ConvertName("Token") ?? "Token", value.Token);
             writer.WritePropertyName(options.PropertyNamingPolicy?.ConvertName("Value") ?? "Value");
             JsonSerializer.Serialize(writer, value.Value, options);
+            if (value.NeedsJsonMarker && HasProperty(options.GetTypeInfo(typeof(T)), "Token"))
+                writer.WriteBoolean(IFencedState.JsonMarker, true);
             writer.WriteEndObject();
         }
 
         private static bool FitsUnfenced(JsonElement stored, JsonSerializerOptions options) =>
-            stored.EnumerateObject().All(one => one.Name == "$id" || HasProperty(options.GetTypeInfo(typeof(T)), one.Name));
+            !stored.TryGetProperty(IFencedState.JsonMarker, out _)
+            && stored.EnumerateObject().All(one => one.Name == "$id" || HasProperty(options.GetTypeInfo(typeof(T)), one.Name));
 
         private static bool IsFenced(JsonElement stored, JsonSerializerOptions options)
         {
-            string[] names = stored.ValueKind == JsonValueKind.Object ? [.. stored.EnumerateObject().Select(one => one.Name).Where(name => name != "$id")] : [];
+            string[] names = stored.ValueKind == JsonValueKind.Object
+                ? [.. stored.EnumerateObject().Select(one => one.Name).Where(name => name is not ("$id" or IFencedState.JsonMarker))]
+                : [];
             if (names.Length == 0 || !names.All(name => IsNamed(name, "Token") || IsNamed(name, "Value")))
                 return false;
             if (!FitsUnfenced(stored, options))

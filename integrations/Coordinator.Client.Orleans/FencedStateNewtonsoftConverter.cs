@@ -42,7 +42,7 @@ internal sealed class FencedStateNewtonsoftConverter : JsonConverter
         if (first == "$type")
             replay.DropLastProperty();
         serializer.Populate(replay, state);
-        state.IsAmbiguous = first != "$type" && state is { Token: not 0, HasDefaultValue: true } && FitsToken(own);
+        state.IsAmbiguous = first != "$type" && !replay.HasMarker && state is { Token: not 0, HasDefaultValue: true } && FitsToken(own);
         return state;
     }
 
@@ -66,7 +66,9 @@ internal sealed class FencedStateNewtonsoftConverter : JsonConverter
         if (replay.LastValue is not long token)
             return false;
         // A null value can be omitted, and a grain that calls WriteStateAsync directly stores the token 0.
-        return replay.ReadAhead() is { } second ? IsNamed(second, "Value") && (token == 0 || IFencedState.CanBeToken(token)) : IFencedState.CanBeToken(token);
+        return replay.ReadAhead() is { } second
+            ? IsNamed(second, IFencedState.JsonMarker) || (IsNamed(second, "Value") && (token == 0 || IFencedState.CanBeToken(token)))
+            : IFencedState.CanBeToken(token);
     }
 
     /// <summary>Returns the tokens that were read ahead, and then continues with the underlying reader.</summary>
@@ -76,6 +78,9 @@ internal sealed class FencedStateNewtonsoftConverter : JsonConverter
 
         /// <summary>Whether the object is read as fenced state, in which case other properties would be lost.</summary>
         public bool IsFenced { get; set; }
+
+        /// <summary>Whether the reader has returned the property <see cref="IFencedState.JsonMarker"/>.</summary>
+        public bool HasMarker { get; private set; }
 
         public object? LastValue => _ahead[^1].Value;
 
@@ -94,6 +99,7 @@ internal sealed class FencedStateNewtonsoftConverter : JsonConverter
                 return Follow(inner.Read());
             SetToken(_ahead[0].Type, _ahead[0].Value);
             _ahead.RemoveAt(0);
+            HasMarker |= IsAtMarker();
             return true;
         }
 
@@ -107,11 +113,15 @@ internal sealed class FencedStateNewtonsoftConverter : JsonConverter
 
         public override DateTimeOffset? ReadAsDateTimeOffset() => _ahead.Count > 0 ? base.ReadAsDateTimeOffset() : Follow(inner.ReadAsDateTimeOffset());
 
+        private bool IsAtMarker() => Depth == 1 && TokenType == JsonToken.PropertyName && IsNamed(Value as string, IFencedState.JsonMarker);
+
         private TResult Follow<TResult>(TResult result)
         {
             SetToken(inner.TokenType, inner.Value);
-            if (IsFenced && Depth == 1 && TokenType == JsonToken.PropertyName && Value is string name && !IsNamed(name, "Token") && !IsNamed(name, "Value"))
-                throw IFencedState.Unreadable(valueType, $"it has the property \"{name}\" next to a token or value");
+            if (IsAtMarker())
+                HasMarker = true;
+            else if (IsFenced && Depth == 1 && TokenType == JsonToken.PropertyName && Value is string key && !IsNamed(key, "Token") && !IsNamed(key, "Value"))
+                throw IFencedState.Unreadable(valueType, $"it has the property \"{key}\" next to a token or value");
             return result;
         }
     }

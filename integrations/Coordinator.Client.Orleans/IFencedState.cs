@@ -3,6 +3,12 @@ namespace Coordinator.Client.Orleans;
 /// <summary>A <see cref="FencedState{T}"/> of any value type.</summary>
 internal interface IFencedState
 {
+    /// <summary>
+    /// The JSON property that distinguishes a fenced default value from an unfenced value with a property named Token.
+    /// Earlier versions ignore the property. It is one word, so that naming policies change only its case.
+    /// </summary>
+    const string JsonMarker = "fencedstate";
+
     /// <summary>Whether the serializer found neither a token nor a value.</summary>
     bool IsBlank { get; }
 
