@@ -1,10 +1,13 @@
 using System.Net;
 using System.Net.Http.Json;
+using System.Net.Sockets;
 using System.Text.Json;
 using Coordinator.Client;
 using Coordinator.Configuration;
 using Coordinator.GrainApi;
+using Coordinator.Grains.Orleans;
 using Coordinator.Hosting;
+using Coordinator.Server.Instances;
 using Coordinator.Tests.Integrations.Jobs;
 using Coordinator.Tests.Postgres;
 using Microsoft.AspNetCore.Builder;
@@ -14,6 +17,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Npgsql;
 using Orleans;
 using Orleans.Hosting;
 
@@ -96,7 +100,42 @@ public sealed class RegistrationTests(PostgresServer server) : InApplicationTest
         Assert.Contains("silo that hosts Coordinator has not started", failure.Message, StringComparison.Ordinal);
     }
 
-    private WebApplicationBuilder Create(bool inSilo, string? connectionString)
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task Settings_are_read_from_any_majority_of_the_peer_databases()
+    {
+        Dictionary<string, string> databases = [];
+        foreach (string name in (string[])["east", "north", "west"])
+            databases[name] = Server.ConnectionString(await Server.CreateDatabaseAsync());
+        WebApplicationBuilder CreateSilo() => Create(inSilo: true, ConnectionString, options => options with { Databases = databases, Groups = 2 });
+        WebApplicationBuilder builder = CreateSilo();
+        builder.Configuration.AddCoordinator("app/", options => options.StartTimeout = WaitTimeout);
+        await using (WebApplication app = builder.Build())
+        {
+            await app.StartAsync();
+            await Of(app).Configuration.PutAsync("app/Shop/Currency", "EUR");
+            await UntilAsync(() => app.Configuration["Shop:Currency"] == "EUR");
+            await app.StopAsync();
+        }
+
+        using TcpListener unresponsive = new(IPAddress.Loopback, 0);
+        unresponsive.Start();
+        string closed = $"Host=127.0.0.1;Port={FreePort.Find()};Username=shop";
+        foreach (string failed in (string[])[$"Host=127.0.0.1;Port={((IPEndPoint)unresponsive.LocalEndpoint).Port};Username=shop;Timeout=0", closed])
+        {
+            databases["east"] = failed;
+            using ConfigurationManager next = CreateSilo().Configuration;
+            next.AddCoordinator("app/", options => options.StartTimeout = WaitTimeout);
+            Assert.Equal("EUR", next["Shop:Currency"]);
+        }
+
+        // One peer might lack a confirmed change.
+        databases["north"] = closed;
+        await Assert.ThrowsAsync<NpgsqlException>(() => StoredStateReader.ReadGroupsAsync(
+            [.. databases.Values.Select(peer => InstanceDatabase.Of(new() { ConnectionString = peer }))], CancellationToken.None));
+    }
+
+    private WebApplicationBuilder Create(bool inSilo, string? connectionString, Func<OrleansGroupOptions, OrleansGroupOptions>? configure = null)
     {
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new());
         builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
@@ -107,7 +146,7 @@ public sealed class RegistrationTests(PostgresServer server) : InApplicationTest
         ]);
         builder.Services.AddRouting().Configure<CoordinatorClientOptions>(options => options.ClientName = "from code");
         if (inSilo)
-            builder.UseOrleans(silo => silo.UseLocalhostClustering(FreePort.Find(), gatewayPort: 0).UseCoordinator("shop"));
+            builder.UseOrleans(silo => silo.UseLocalhostClustering(FreePort.Find(), gatewayPort: 0).UseCoordinator("shop", configure));
         else
             builder.AddCoordinator("shop");
         return builder;

@@ -66,13 +66,13 @@ public static class CoordinatorSiloHostingExtensions
         IServiceCollection services = builder.Services;
         var environment = services.LastOrDefault(service => service.ServiceType == typeof(IHostEnvironment))?.ImplementationInstance as IHostEnvironment;
         SiloOptionsReader reader = new(connect, configure, environment);
-        InstanceOptions FindStoredSettings() => reader.Read(builder.Configuration, NullLogger.Instance) is { Databases.Count: 0 } options
-            ? SiloOptionsReader.DatabaseOf(options)
-            : throw new InvalidOperationException(
-                "The configuration source requires all peers in one database. Remove the Databases option, or use IConfigurationGrain instead.");
-
-        InApplicationRegistration.Add<ApplicationSiloConnector>(
-            services, builder.Configuration, new(FindStoredSettings, services, environment) { IsInApplicationSilo = true });
+        OrleansGroupOptions ReadOptions() => reader.Read(builder.Configuration, NullLogger.Instance);
+        InstanceSettings settings = new(() => SiloOptionsReader.DatabaseOf(ReadOptions()), services, environment)
+        {
+            IsInApplicationSilo = true,
+            ReadPeerDatabases = () => ReadOptions().Databases.Values,
+        };
+        InApplicationRegistration.Add<ApplicationSiloConnector>(services, builder.Configuration, settings);
         services.Replace(ServiceDescriptor.Singleton(provider => provider.GetRequiredService<IClusterClient>().GetCoordinator()));
         services.AddOptions<CoordinatorClientOptions>().PostConfigure<InstanceAvailability>((options, availability) =>
         {

@@ -27,6 +27,9 @@ internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceColle
     /// <summary>Whether the peers run in the application's own Orleans silos.</summary>
     public bool IsInApplicationSilo { get; init; }
 
+    /// <summary>Returns the connection strings of the peers' own databases, if the peers do not share one.</summary>
+    public Func<IEnumerable<string>> ReadPeerDatabases { get; init; } = () => [];
+
     public bool IsResettable => environment.IsDevelopmentOrTest();
 
     public InApplicationCluster Service => new("the application's database", Prepare, OpenStoredAsync, OpenAsync, _running.Task, JoinBrieflyAsync)
@@ -56,8 +59,9 @@ internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceColle
     {
         if (_running.Task.IsCompleted || !_stored.TryGetTarget(out StoredStateGateway[]? groups))
         {
-            groups =
-                [.. (await StoredStateReader.ReadGroupsAsync(InstanceDatabase.Of(read()), cancellationToken)).Select(state => new StoredStateGateway(state))];
+            InstanceDatabase[] databases =
+                [.. ReadPeerDatabases().Select(peer => new InstanceOptions { ConnectionString = peer }).DefaultIfEmpty(read()).Select(InstanceDatabase.Of)];
+            groups = [.. (await StoredStateReader.ReadGroupsAsync(databases, cancellationToken)).Select(state => new StoredStateGateway(state))];
             _stored.SetTarget(groups);
         }
         return InProcessConnection.Open(groups, _interfaces, groups[0].ClusterId, NullLogger.Instance, CancellationToken.None);

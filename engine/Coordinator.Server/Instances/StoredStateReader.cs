@@ -1,3 +1,4 @@
+using System.Runtime.ExceptionServices;
 using Coordinator.Grains.Recovery;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica.State;
@@ -17,12 +18,64 @@ internal static class StoredStateReader
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>
     /// <exception cref="RecoveryException">The stored data is corrupt or was written by a later version.</exception>
     public static async Task<CoordinationState> ReadAsync(InstanceDatabase database, CancellationToken cancellationToken) =>
-        await ReadGroupsAsync(database, cancellationToken) is [var only]
+        await ReadGroupsAsync([database], cancellationToken) is [var only]
             ? only
             : throw new RecoveryException("The database contains several groups. Connect to a server or to the endpoint of MapCoordinator instead.");
 
     /// <summary>Reads the state of each group, ordered by group number.</summary>
-    public static async Task<CoordinationState[]> ReadGroupsAsync(InstanceDatabase database, CancellationToken cancellationToken)
+    /// <param name="databases">
+    /// The databases of the peers. A quorum of peers has every confirmed change, so the remaining databases can fail or
+    /// be unresponsive.
+    /// </param>
+    public static async Task<CoordinationState[]> ReadGroupsAsync(IReadOnlyList<InstanceDatabase> databases, CancellationToken cancellationToken)
+    {
+        List<SurvivingDatabase> read = [];
+        ExceptionDispatchInfo? failure = null;
+        int pending = databases.Count;
+        await foreach (var reading in Task.WhenEach(databases.Select(TryReadAsync)))
+        {
+            (SurvivingDatabase? stored, ExceptionDispatchInfo? failed) = await reading;
+            failure ??= failed;
+            if (stored is { Survivors.Count: > 0 })
+                read.Add(stored);
+            if (--pending == 0 && failure is null)
+                break;
+            if (read.Count > 0 && (read.Count > databases.Count / 2 || pending == 0) && PlansOf(read) is var plans
+                && plans.Length == read[0].Groups && plans.All(plan => plan.HasQuorum))
+            {
+                return [.. plans.Select(plan => plan.State)];
+            }
+        }
+        failure?.Throw();
+        return read.Count > 0 ? [.. PlansOf(read).Select(plan => plan.State)] : [CoordinationState.CreateBlank(Guid.Empty, group: 0)];
+
+        async Task<(SurvivingDatabase?, ExceptionDispatchInfo?)> TryReadAsync(InstanceDatabase database)
+        {
+            try
+            {
+                return (await ReadPeersAsync(database, cancellationToken), null);
+            }
+            // The exception is rethrown unless the other databases have a quorum.
+            catch (Exception e)
+            {
+                return (null, ExceptionDispatchInfo.Capture(e));
+            }
+        }
+    }
+
+    private static RecoveryPlan[] PlansOf(List<SurvivingDatabase> databases)
+    {
+        // Two leaders can each have created a peer with the same ID, of which only one has joined the group.
+        Survivor[] peers = [.. databases.SelectMany(stored => stored.Survivors).OrderByDescending(peer => peer.CommitIndex).DistinctBy(peer => peer.Key)];
+        return
+        [
+            .. peers.GroupBy(peer => peer.Key.Group).OrderBy(group => group.Key)
+                .Select(group => RecoveryPlan.Of([.. databases.Select(stored => stored with { Survivors = [.. group.Intersect(stored.Survivors)] })])),
+        ];
+    }
+
+    /// <returns>Null if the database is missing or has no cluster.</returns>
+    private static async Task<SurvivingDatabase?> ReadPeersAsync(InstanceDatabase database, CancellationToken cancellationToken)
     {
         NpgsqlConnectionStringBuilder once = new(database.ConnectionString) { Pooling = false, MaxAutoPrepare = 0 };
         await using NpgsqlDataSource source = ConnectionSettings.Source(once.ConnectionString, database.DataSource);
@@ -33,16 +86,11 @@ internal static class StoredStateReader
                 $"database {connection.Database}", connection, verifiesAll: false, cancellationToken);
             // Fail if any stored data is corrupt. If this method returned only the intact part of the state, the
             // application would not know that the state is stale.
-            if (stored?.Damaged is [var damaged, ..])
-                throw new RecoveryException($"The stored settings cannot be read: {damaged.Why}");
-            return stored is { Survivors.Count: > 0 }
-                ? [.. stored.Survivors.GroupBy(peer => peer.Key.Group).OrderBy(group => group.Key)
-                    .Select(group => RecoveryPlan.Of([stored with { Survivors = [.. group] }]).State)]
-                : [CoordinationState.CreateBlank(Guid.Empty, group: 0)];
+            return stored?.Damaged is [var damaged, ..] ? throw new RecoveryException($"The stored settings cannot be read: {damaged.Why}") : stored;
         }
         catch (NpgsqlException e) when (InstanceDatabase.IsMissing(e))
         {
-            return [CoordinationState.CreateBlank(Guid.Empty, group: 0)];
+            return null;
         }
     }
 }
