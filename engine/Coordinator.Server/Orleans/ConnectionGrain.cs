@@ -37,7 +37,6 @@ internal sealed class ConnectionGrain(
     private static readonly TimeSpan ShortPollTimeout = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(20);
 
-    private readonly TimeProvider _time = TimeProvider.System;
     private readonly MemoryChannel _channel = new();
     private readonly byte[] _message = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);
 
@@ -52,6 +51,8 @@ internal sealed class ConnectionGrain(
     private int _polls;
     private long _polledAt;
     private (MembershipVersion Version, long At)? _membership;
+
+    public TimeProvider Time { get; init; } = TimeProvider.System;
 
     public override async Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken)
     {
@@ -97,7 +98,7 @@ internal sealed class ConnectionGrain(
         finally
         {
             _polls--;
-            _polledAt = _time.GetTimestamp();
+            _polledAt = Time.GetTimestamp();
         }
     }
 
@@ -118,23 +119,23 @@ internal sealed class ConnectionGrain(
     /// <returns>False if the poll has timed out.</returns>
     private async Task<bool> WaitAsync(Task receiving)
     {
-        long startedAt = _time.GetTimestamp();
+        long startedAt = Time.GetTimestamp();
         _membership ??= (membership.CurrentSnapshot.Version, At: 0);
         do
         {
-            await receiving.WaitAsync(ShortPollTimeout, _time)
+            await receiving.WaitAsync(ShortPollTimeout, Time)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
             if (membership.CurrentSnapshot.Version is var version && version != _membership.Value.Version)
-                _membership = (version, _time.GetTimestamp());
+                _membership = (version, Time.GetTimestamp());
         }
-        while (!receiving.IsCompleted && _time.GetElapsedTime(startedAt) < PollTimeout && _time.GetElapsedTime(_membership.Value.At) > PollTimeout);
+        while (!receiving.IsCompleted && Time.GetElapsedTime(startedAt) < PollTimeout && Time.GetElapsedTime(_membership.Value.At) > PollTimeout);
         return receiving.IsCompleted;
     }
 
     private Task Open()
     {
-        _polledAt = _time.GetTimestamp();
-        _watch = _time.CreateTimer(_ => CloseIfUnresponsive(), null, MaxSilence / 4, MaxSilence / 4);
+        _polledAt = Time.GetTimestamp();
+        _watch = Time.CreateTimer(_ => CloseIfUnresponsive(), null, MaxSilence / 4, MaxSilence / 4);
         string id = this.GetPrimaryKey().ToString();
         // The connection outlives this call, so run it outside the grain's scheduler and the call's execution context.
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
@@ -154,7 +155,7 @@ internal sealed class ConnectionGrain(
                 SiloId = id,
                 ProtocolVersion = Limits.ProtocolVersion,
             };
-            WireSettings settings = new(new ValidatingGateway(gateways, options.Value, logger), welcome, options.Value, _time, logger);
+            WireSettings settings = new(new ValidatingGateway(gateways, options.Value, logger), welcome, options.Value, Time, logger);
             using WireConnection connection = new(_channel.OtherEnd, settings, id, Caller.Orleans);
             await connection.RunAsync(_stopping.Token);
         }
@@ -177,7 +178,7 @@ internal sealed class ConnectionGrain(
     /// </summary>
     private void CloseIfUnresponsive()
     {
-        if (Volatile.Read(ref _polls) == 0 && _time.GetElapsedTime(Volatile.Read(ref _polledAt)) > MaxSilence)
+        if (Volatile.Read(ref _polls) == 0 && Time.GetElapsedTime(Volatile.Read(ref _polledAt)) > MaxSilence)
             _channel.Abort();
     }
 
