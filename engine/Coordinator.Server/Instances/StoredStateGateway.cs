@@ -8,7 +8,7 @@ namespace Coordinator.Server.Instances;
 /// A read-only gateway that is used before the silo has started. It serves queries from a copy of the state that was
 /// read from the database, and rejects commands.
 /// </summary>
-internal sealed class StoredStateGateway(CoordinationState state) : GroupGateway
+internal sealed class StoredStateGateway(CoordinationState state) : GroupGateway(state.Membership.Group)
 {
     private const string ReadOnly = "Settings are read-only until the application has started.";
 
@@ -16,7 +16,7 @@ internal sealed class StoredStateGateway(CoordinationState state) : GroupGateway
 
     public Guid ClusterId => state.Membership.ClusterId;
 
-    private Position Position => new() { Term = state.AppliedTerm.Value, Index = state.AppliedIndex, Revision = state.Revision };
+    private Position Position => new() { Group = Group, Term = state.AppliedTerm.Value, Index = state.AppliedIndex, Revision = state.Revision };
 
     public override Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned)
     {
