@@ -99,7 +99,7 @@ public sealed partial class ChartTests
     {
         string digest = "sha256:" + new string('a', 64);
         (string Json, string Image)[] cases =
-            [("tag=20260101", ":20260101"), ($"tag=\"1.2@{digest}\"", $":1.2@{digest}"), ($"digest=\"{digest}\"", $"@{digest}")];
+            [("tag=42", ":42"), ("tag=20260101", ":20260101"), ($"tag=\"1.2@{digest}\"", $":1.2@{digest}"), ($"digest=\"{digest}\"", $"@{digest}")];
         foreach ((string json, string image) in cases)
         {
             string silos = Find(await RenderAsync(OwnServers, "--set-json", $"image.{json}"), "StatefulSet", "coordinator");
@@ -126,7 +126,7 @@ public sealed partial class ChartTests
     {
         (string Json, string Cause)[] cases =
         [
-            ("tag=1.0", "Put the tag in quotes"), ("tag=1.10", "Put the tag in quotes"), ("repository=\"coordinator:1.2\"", "includes a tag"),
+            ("tag=1e56", "Put the tag in quotes"), ("tag=1.10", "Put the tag in quotes"), ("repository=\"coordinator:1.2\"", "includes a tag"),
             ($"tag=\"1@sha256:{new string('a', 64)}\",image.digest=\"sha256:{new string('b', 64)}\"", "different digests"),
         ];
         foreach ((string json, string cause) in cases)

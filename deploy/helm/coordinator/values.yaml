@@ -4,7 +4,7 @@ replicas: 3
 image:
   # The image is not in a public registry. Build it with: docker build -t REGISTRY/coordinator .
   repository: coordinator
-  tag: "" # Defaults to the chart's appVersion. Quote a tag such as "1.0" or "42", which YAML would read as a number.
+  tag: "" # Defaults to the chart's appVersion. Quote a tag such as "1.0" or "007", which YAML would read as 1 or 7.
   digest: "" # Pins the image, for example sha256:4f1c….
   pullPolicy: IfNotPresent
   pullSecrets: [] # The names of image pull secrets.

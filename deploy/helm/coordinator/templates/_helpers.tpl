@@ -19,10 +19,10 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- toYaml $texts -}}
 {{- end }}
 
-{{/* A template cannot distinguish 1.0 from 1, or 1.10 from 1.1. Only dates and long build numbers are unambiguous. */}}
+{{/* A whole number is a build number or a date. A fraction is rejected, because YAML reads 1.10 as 1.1, an older version. */}}
 {{- define "coordinator.tag" -}}
 {{- $tag := .Values.image.tag -}}
-{{- if and (kindIs "float64" $tag) (not (regexMatch "^[0-9]{5,15}$" (include "coordinator.text" $tag))) -}}
+{{- if and (kindIs "float64" $tag) (not (regexMatch "^[0-9]{1,15}$" (include "coordinator.text" $tag))) -}}
 {{- fail (printf "image.tag was read as the number %v, which can differ from the tag that you wrote. Put the tag in quotes, or use --set-string." $tag) -}}
 {{- end -}}
 {{- if kindIs "invalid" $tag }}{{ .Chart.AppVersion }}{{ else }}{{ include "coordinator.text" $tag | default .Chart.AppVersion }}{{ end }}
