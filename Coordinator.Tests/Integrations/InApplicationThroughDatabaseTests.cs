@@ -19,6 +19,14 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     private const int InstanceJoinedThroughDatabase = 4507;
 
     [Fact]
+    public async Task An_instance_creates_no_TLS_key()
+    {
+        await PutAsync(await StartAsync(null, InstanceConnections.ThroughDatabase), "1");
+
+        Assert.False(await IsTrueAsync("SELECT EXISTS (SELECT FROM coordinator_orleans.instance_key WHERE length(hash) = 32)"));
+    }
+
+    [Fact]
     [Trait("Category", "Slow")]
     public async Task One_instance_with_ThroughDatabase_switches_all_instances_to_that_mode_without_losing_a_lock()
     {

@@ -1,6 +1,6 @@
 using System.Diagnostics;
-using System.Security.Cryptography;
 using Coordinator.Grains;
+using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
@@ -39,6 +39,7 @@ internal sealed class ClusterLossGuard(InstanceDatabase database, WitnessOptions
     private static readonly TimeSpan RecreateTimeout = TimeSpan.FromSeconds(5);
 
     private readonly Lock _gate = new();
+    private readonly byte[] _registration = Guid.NewGuid().ToByteArray();
     private bool _hasJoined;
 
     /// <summary>The cluster that the database must contain, or null if the instance can create one.</summary>
@@ -84,8 +85,15 @@ internal sealed class ClusterLossGuard(InstanceDatabase database, WitnessOptions
         Expected = found?.ClusterId;
     }
 
+    /// <summary>Creates the instances' tables if they are missing, and writes this instance's first row.</summary>
+    public async Task RegisterAsync(NpgsqlDataSource tables, CancellationToken cancellationToken)
+    {
+        await OrleansTables.InstallAsync(tables, cancellationToken);
+        await InstanceKeyTable.RegisterAsync(tables, _registration, cancellationToken);
+    }
+
     /// <summary>
-    /// Repairs an emptied schema, if that is allowed. Call this method after registering the instance's key, so that
+    /// Repairs an emptied schema, if that is allowed. Call this method after <see cref="RegisterAsync"/>, so that
     /// <see cref="WaitForLossAsync"/> detects every later reset.
     /// </summary>
     public async Task RepairAsync(NpgsqlDataSource tables, CancellationToken cancellationToken)
@@ -119,7 +127,7 @@ internal sealed class ClusterLossGuard(InstanceDatabase database, WitnessOptions
     /// its next request would fail and end the readiness.
     /// </summary>
     /// <exception cref="OperationCanceledException">The token was canceled first.</exception>
-    public async Task WaitForLossAsync(SiloTlsKeys keys, Func<bool> isReady, CancellationToken cancellationToken)
+    public async Task WaitForLossAsync(Func<bool> isReady, CancellationToken cancellationToken)
     {
         long checkedAt = Stopwatch.GetTimestamp();
         while (true)
@@ -127,21 +135,21 @@ internal sealed class ClusterLossGuard(InstanceDatabase database, WitnessOptions
             await AlignedPolling.DelayAsync(isResettable ? ResetCheckInterval : CheckInterval, TimeProvider.System, cancellationToken);
             if (isReady() && !(isResettable && Stopwatch.GetElapsedTime(checkedAt) >= IdleCheckInterval))
                 continue;
-            if (await IsLostAsync(keys, cancellationToken))
+            if (await IsLostAsync(cancellationToken))
                 return;
             checkedAt = Stopwatch.GetTimestamp();
         }
     }
 
     /// <summary>Returns whether the database has lost the instance's data, or false if it is unavailable.</summary>
-    public async Task<bool> IsLostAsync(SiloTlsKeys keys, CancellationToken cancellationToken)
+    public async Task<bool> IsLostAsync(CancellationToken cancellationToken)
     {
         Guid? expected = Expected;
         if (expected is null && !isResettable)
             return false;
         try
         {
-            return await database.UseAsync(connection => IsLostAsync(connection, expected, keys, cancellationToken), cancellationToken);
+            return await database.UseAsync(connection => IsLostAsync(connection, expected, cancellationToken), cancellationToken);
         }
         catch (Exception e) when (DatabaseConnections.IsFault(e) || e is InvalidOperationException)
         {
@@ -150,15 +158,15 @@ internal sealed class ClusterLossGuard(InstanceDatabase database, WitnessOptions
     }
 
     // Each statement reads one table. A statement that locked two could deadlock with a TRUNCATE of both.
-    private async Task<bool> IsLostAsync(NpgsqlConnection connection, Guid? expected, SiloTlsKeys keys, CancellationToken cancellationToken)
+    private async Task<bool> IsLostAsync(NpgsqlConnection connection, Guid? expected, CancellationToken cancellationToken)
     {
         if (expected is not null && await ReadClusterIdAsync(connection, cancellationToken) != expected)
             return true;
         if (!isResettable)
             return false;
-        // The instance's key is the first row that it writes. A missing key therefore also reveals a reset during the
-        // start, when no cluster exists yet.
-        return !await InstanceKeyTable.IsRegisteredAsync(connection, SHA256.HashData(keys.Own.RawData), cancellationToken);
+        // The registration is the first row that the instance writes. A missing row therefore also reveals a reset
+        // during the start, when no cluster exists yet.
+        return !await InstanceKeyTable.TryRenewAsync(connection, _registration, cancellationToken);
     }
 
     private static string Replaced(Guid found, Guid known) => $"contains cluster {found}, but it previously contained cluster {known}";

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Net;
+using System.Security.Cryptography;
 using Coordinator.InApplication;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
@@ -73,12 +74,12 @@ internal sealed class InstanceSiloRunner(
         ServerOptions silo = ServerOptionsFor(folder, shared);
         ClusterLossGuard guard = _guard ??= new ClusterLossGuard(database, silo.DurabilityMarker, isResettable, _log);
         await using NpgsqlDataSource tables = database.OpenTables();
-        await using SiloTlsKeys keys = await AdmitAsync(guard, tables);
+        await AdmitAsync(guard, tables);
         database.Tables = tables;
         using CancellationTokenSource lost = new(), ended = new();
         async Task WatchAsync()
         {
-            await guard.WaitForLossAsync(keys, () => _running is { IsReady: true }, ended.Token);
+            await guard.WaitForLossAsync(() => _running is { IsReady: true }, ended.Token);
             await lost.CancelAsync();
         }
 
@@ -87,12 +88,12 @@ internal sealed class InstanceSiloRunner(
         try
         {
             await guard.RepairAsync(tables, stopping);
-            await RunHostsAsync(keys, tables, silo, lost.Token);
+            await RunHostsAsync(tables, silo, lost.Token);
         }
         catch (Exception) when (!stopping.IsCancellationRequested)
         {
             // After a loss, the failure is only a symptom. The next call recovers or reports the cause.
-            if (!lost.IsCancellationRequested && !await guard.IsLostAsync(keys, stopping))
+            if (!lost.IsCancellationRequested && !await guard.IsLostAsync(stopping))
                 throw;
         }
         finally
@@ -103,17 +104,16 @@ internal sealed class InstanceSiloRunner(
         }
     }
 
-    private async Task<SiloTlsKeys> AdmitAsync(ClusterLossGuard guard, NpgsqlDataSource tables)
+    private async Task AdmitAsync(ClusterLossGuard guard, NpgsqlDataSource tables)
     {
         try
         {
             await guard.AdmitAsync(tables, stopping);
             TimeSpan read = Stopwatch.GetElapsedTime(0);
-            SiloTlsKeys keys = await SiloTlsKeys.OpenAsync(tables, TimeProvider.System, stopping);
+            await guard.RegisterAsync(tables, stopping);
             // If the registration was slow, writes may have stalled, which must not count against the primary instance.
             TimeSpan written = Stopwatch.GetElapsedTime(0);
             _admittedAt = written - read > FailoverTimeouts.Read ? written : read;
-            return keys;
         }
         catch (Exception e) when (database.Explain(e) is var explained && explained != e)
         {
@@ -121,13 +121,14 @@ internal sealed class InstanceSiloRunner(
         }
     }
 
-    private async Task RunHostsAsync(SiloTlsKeys keys, NpgsqlDataSource tables, ServerOptions silo, CancellationToken lost)
+    private async Task RunHostsAsync(NpgsqlDataSource tables, ServerOptions silo, CancellationToken lost)
     {
         using QuietLoggerFactory quiet = new(loggers, isResettable);
+        await using SiloTlsKeys? keys = await _mode.IsThroughDatabaseAsync(tables, _guard!.IsNewCluster, stopping) ? null : await OpenKeysAsync(tables);
         Task direct = Task.CompletedTask;
         try
         {
-            if (!await _mode.IsThroughDatabaseAsync(tables, _guard!.IsNewCluster, stopping))
+            if (keys is not null)
             {
                 direct = await RunDirectlyAsync(keys, tables, silo, quiet, lost);
                 if (!await _mode.IsThroughDatabaseAsync(tables, isNewCluster: false, stopping))
@@ -135,8 +136,7 @@ internal sealed class InstanceSiloRunner(
             }
             direct = ReleaseAfterAsync(direct, keys, tables);
             using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(stopping, lost);
-            await using DatabaseTransportHost host = new(
-                database, silo, HeartbeatTimeout, cancellationToken => _guard!.IsLostAsync(keys, cancellationToken), report, quiet);
+            await using DatabaseTransportHost host = new(database, silo, HeartbeatTimeout, _guard.IsLostAsync, report, quiet);
             await ServeAsync(host, host.Bootstrapped, address: null, ending);
         }
         finally
@@ -145,11 +145,26 @@ internal sealed class InstanceSiloRunner(
         }
     }
 
+    private async Task<SiloTlsKeys> OpenKeysAsync(NpgsqlDataSource tables)
+    {
+        try
+        {
+            return await SiloTlsKeys.OpenAsync(tables, TimeProvider.System, stopping);
+        }
+        catch (CryptographicException e)
+        {
+            throw new InvalidOperationException(
+                $"The TLS key for direct connections could not be created: {e.Message.TrimEnd('.')}. On IIS or App Service, load the user profile. "
+                + "Alternatively, call UseConnections on the options to select ThroughDatabase, which needs no key.", e);
+        }
+    }
+
     /// <summary>Closes the connection that only the Orleans silo needs, after that silo has stopped.</summary>
-    private static async Task ReleaseAfterAsync(Task siloStopped, SiloTlsKeys keys, NpgsqlDataSource tables)
+    private static async Task ReleaseAfterAsync(Task siloStopped, SiloTlsKeys? keys, NpgsqlDataSource tables)
     {
         await siloStopped;
-        await keys.StopRenewingAsync();
+        if (keys is not null)
+            await keys.StopRenewingAsync();
         tables.Clear();
     }
 

@@ -80,7 +80,7 @@ internal static class InstanceKeyTable
 
     public static byte[] DeadlineKey(SiloAddress silo) => SHA256.HashData(Encoding.UTF8.GetBytes($"heartbeat {silo.ToParsableString()}"));
 
-    /// <summary>Registers or renews a certificate, and deletes the expired rows that killed silos have left.</summary>
+    /// <summary>Registers or renews a certificate's hash or an instance's ID, and deletes the expired rows.</summary>
     public static async Task<int> RegisterAsync(NpgsqlDataSource database, byte[] hash, CancellationToken cancellationToken)
     {
         await using NpgsqlCommand register = database.CreateCommand(
@@ -89,6 +89,18 @@ internal static class InstanceKeyTable
             INSERT INTO {Table} (hash) VALUES ($1) ON CONFLICT (hash) DO UPDATE SET seen_at = now()
             """);
         return await register.Add(hash).ExecuteNonQueryAsync(cancellationToken);
+    }
+
+    /// <summary>Returns whether the row exists, and renews it at most once an hour.</summary>
+    public static async Task<bool> TryRenewAsync(NpgsqlConnection connection, byte[] key, CancellationToken cancellationToken)
+    {
+        await using NpgsqlCommand renew = new(
+            $"""
+            WITH renewed AS (UPDATE {Table} SET seen_at = now() WHERE hash = $1 AND seen_at < now() - interval '1 hour')
+            SELECT EXISTS (SELECT FROM {Table} WHERE hash = $1)
+            """,
+            connection);
+        return await renew.Add(key).ExecuteScalarAsync(cancellationToken) is true;
     }
 
     public static async Task<int> UnregisterAsync(NpgsqlDataSource database, byte[] hash)

@@ -77,6 +77,7 @@ internal sealed class SiloTlsKeys : IAsyncDisposable
         NpgsqlDataSource database = OrleansTables.SingleSource(connectionString, application);
         try
         {
+            await OrleansTables.InstallAsync(database, cancellationToken);
             SiloTlsKeys keys = await OpenAsync(database, time, cancellationToken);
             keys._ownsDatabase = true;
             return keys;
@@ -89,14 +90,13 @@ internal sealed class SiloTlsKeys : IAsyncDisposable
     }
 
     /// <summary>Generates this silo's key pair and registers its certificate in the database.</summary>
-    /// <param name="tables">The data source, which the caller disposes after the keys.</param>
+    /// <param name="tables">The data source of the installed tables, which the caller disposes after the keys.</param>
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>
     public static async Task<SiloTlsKeys> OpenAsync(NpgsqlDataSource tables, TimeProvider time, CancellationToken cancellationToken)
     {
         X509Certificate2 own = Create(time.GetUtcNow());
         try
         {
-            await OrleansTables.InstallAsync(tables, cancellationToken);
             await InstanceKeyTable.RegisterAsync(tables, HashOf(own), cancellationToken);
             return new SiloTlsKeys(tables, own, time);
         }
