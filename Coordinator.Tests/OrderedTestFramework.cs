@@ -1,4 +1,5 @@
 using System.Reflection;
+using Coordinator.Tests.Postgres;
 using Xunit.Abstractions;
 using Xunit.Sdk;
 
@@ -19,23 +20,28 @@ public sealed class OrderedTestFramework : XunitTestFramework
     /// </summary>
     private const int ThreadsPerCore = 12;
 
+    private readonly SetupProgressLogger _progress;
+
+    // Diagnostic messages are enabled only for the progress. xUnit's own would report each theory with complex data.
     public OrderedTestFramework(IMessageSink diagnostics)
-        : base(diagnostics)
+        : base(new NullMessageSink())
     {
+        _progress = new(diagnostics);
         ThreadPool.GetMinThreads(out _, out int completionPorts);
         ThreadPool.SetMinThreads(ThreadsPerCore * Environment.ProcessorCount, completionPorts);
     }
 
     protected override ITestFrameworkExecutor CreateExecutor(AssemblyName assemblyName) =>
-        new Executor(assemblyName, SourceInformationProvider, DiagnosticMessageSink);
+        new Executor(assemblyName, SourceInformationProvider, DiagnosticMessageSink, _progress);
 
-    private sealed class Executor(AssemblyName name, ISourceInformationProvider sources, IMessageSink diagnostics)
+    private sealed class Executor(AssemblyName name, ISourceInformationProvider sources, IMessageSink diagnostics, SetupProgressLogger progress)
         : XunitTestFrameworkExecutor(name, sources, diagnostics)
     {
         protected override async void RunTestCases(IEnumerable<IXunitTestCase> testCases,
             IMessageSink executionMessageSink, ITestFrameworkExecutionOptions executionOptions)
         {
             TestRun.Start();
+            PostgresPrograms.Progress = progress;
             using Runner runner = new(TestAssembly, testCases, DiagnosticMessageSink, executionMessageSink, executionOptions);
             await runner.RunAsync();
         }

@@ -5,6 +5,7 @@ using Coordinator.Installation.Postgres;
 using Coordinator.Peers.Startup;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Postgres;
 
@@ -15,6 +16,9 @@ namespace Coordinator.Tests.Postgres;
 internal static class PostgresPrograms
 {
     private static readonly Lazy<Task<(string Folder, PostgresOsAccount Account)>> Setup = new(() => Task.Run(LocateAsync));
+
+    /// <summary>The logger that receives the progress of a download.</summary>
+    public static ILogger Progress { get; set; } = NullLogger.Instance;
 
     public static string Folder => Setup.Value.GetAwaiter().GetResult().Folder;
 
@@ -96,8 +100,7 @@ internal static class PostgresPrograms
         PostgresOptions options = StorageOptionsReader.Read(environment, settings).Postgres;
         if (settings.Problems.Count > 0)
             throw new StartupException(ExitCode.BadOptions, string.Join('\n', settings.Problems));
-        using ILoggerFactory console = LoggerFactory.Create(logging => logging.AddSimpleConsole(format => format.SingleLine = true));
-        PostgresLocator locator = PostgresLocator.Create(options, console.CreateLogger("Tests"));
+        PostgresLocator locator = PostgresLocator.Create(options, Progress);
         return ((await locator.LocateAsync(major: null, CancellationToken.None)).Folder,
             await PostgresOsAccount.ChooseAsync(options.RunAs, CancellationToken.None));
     }
