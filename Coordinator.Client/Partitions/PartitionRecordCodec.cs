@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.IO.Compression;
 
 namespace Coordinator.Client.Partitions;
@@ -139,12 +140,13 @@ internal static class PartitionRecordCodec
 
     private static T? Read<T>(ReadOnlyMemory<byte> value, Func<BinaryReader, T> read) where T : class
     {
-        byte[] plain = System.Buffers.ArrayPool<byte>.Shared.Rent(MaxDecodedBytes);
+        using MemoryStream plain = new();
+        if (!TryDecompress(value.Span, plain))
+            return null;
+        plain.Position = 0;
         try
         {
-            if (!BrotliDecoder.TryDecompress(value.Span, plain, out int length))
-                return null;
-            using BinaryReader reader = new(new MemoryStream(plain, 0, length));
+            using BinaryReader reader = new(plain);
             return read(reader);
         }
         // The keys are ordinary configuration keys, so another writer can store anything in them.
@@ -152,9 +154,22 @@ internal static class PartitionRecordCodec
         {
             return null;
         }
-        finally
+    }
+
+    // A pooled buffer of the maximum size would stay with every thread that has read a record.
+    private static bool TryDecompress(ReadOnlySpan<byte> packed, MemoryStream plain)
+    {
+        using BrotliDecoder decoder = default;
+        Span<byte> chunk = stackalloc byte[4096];
+        while (true)
         {
-            System.Buffers.ArrayPool<byte>.Shared.Return(plain);
+            OperationStatus status = decoder.Decompress(packed, chunk, out int consumed, out int written);
+            if (plain.Length + written > MaxDecodedBytes)
+                return false;
+            plain.Write(chunk[..written]);
+            if (status != OperationStatus.DestinationTooSmall)
+                return status == OperationStatus.Done;
+            packed = packed[consumed..];
         }
     }
 }
