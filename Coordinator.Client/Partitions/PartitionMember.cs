@@ -192,8 +192,8 @@ internal sealed class PartitionMember
             {
                 PartitionStep.WriteMember { Value: { } value } put => _client.Configuration.PutAsync(put.Key, value, new PutOptions { BindToSession = true }),
                 PartitionStep.WriteMember leave => _client.Configuration.DeleteAsync(leave.Key),
-                PartitionStep.WritePlan plan => _client.Configuration.PutAsync(
-                    plan.Key, plan.Value, plan.Revision == 0 ? new PutOptions { MustNotExist = true } : new PutOptions { ExpectedRevision = plan.Revision }),
+                // If a check fails, another member has written a plan first, and the watch delivers that plan.
+                PartitionStep.WritePlan plan => _client.Configuration.Transaction().If(plan.Checks).Then(Step.Put(plan.Key, plan.Value)).ExecuteAsync(),
                 _ => throw new InvalidOperationException($"{step} is not a write."),
             };
             await write.ConfigureAwait(false);
@@ -204,10 +204,6 @@ internal sealed class PartitionMember
         {
             // The session has ended, and its keys are deleted with it.
             hasSucceeded = step is PartitionStep.WriteMember { Value: null };
-        }
-        catch (ConditionFailedException)
-        {
-            // Another member wrote a plan first. The watch delivers that plan.
         }
         catch (Exception e) when (IsRequestFailure(e))
         {

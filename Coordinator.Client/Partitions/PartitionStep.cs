@@ -6,8 +6,8 @@ internal abstract record PartitionStep
     /// <summary>Writes the member's key, or deletes it if the value is null. Ends with <c>Written</c>.</summary>
     public sealed record WriteMember(string Key, byte[]? Value) : PartitionStep;
 
-    /// <summary>Writes the plan if it is at the revision, where 0 means absent. Ends with <c>Written</c>.</summary>
-    public sealed record WritePlan(string Key, byte[] Value, long Revision) : PartitionStep;
+    /// <summary>Writes a key of the plan in a transaction with the checks. Ends with <c>Written</c>.</summary>
+    public sealed record WritePlan(string Key, byte[] Value, Check[] Checks) : PartitionStep;
 
     /// <summary>Waits a limited time for the lock. Ends with <c>Acquired</c> or <c>NotAcquired</c>.</summary>
     public sealed record Acquire(string Partition) : PartitionStep;

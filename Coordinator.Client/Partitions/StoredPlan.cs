@@ -38,14 +38,15 @@ internal sealed class StoredPlan(string service)
         return true;
     }
 
-    /// <summary>Returns the write that stores a plan, on the condition that the written key is unchanged.</summary>
+    /// <summary>Returns the write that stores a plan, on the condition that both keys are unchanged.</summary>
     /// <param name="allowsChanges">Whether every member reads the changes.</param>
     public PartitionStep.WritePlan WriteOf(Dictionary<ulong, string> next, bool allowsChanges)
     {
         Dictionary<ulong, string> changes = _whole.Keys.Union(next.Keys).Where(id => _whole.GetValueOrDefault(id) != next.GetValueOrDefault(id))
             .ToDictionary(id => id, id => next.GetValueOrDefault(id, NoMember));
+        Check[] unchanged = [Check.ModifyRevision(_key).Is(_revision), Check.ModifyRevision(_changesKey).Is(_changes?.ModifyRevision ?? 0)];
         return allowsChanges && PartitionRecordCodec.AreFew(changes.Count, _whole.Count)
-            ? new PartitionStep.WritePlan(_changesKey, PartitionRecordCodec.EncodePlanChanges(changes, _revision), _changes?.ModifyRevision ?? 0)
-            : new PartitionStep.WritePlan(_key, PartitionRecordCodec.Encode(next), _revision);
+            ? new PartitionStep.WritePlan(_changesKey, PartitionRecordCodec.EncodePlanChanges(changes, _revision), unchanged)
+            : new PartitionStep.WritePlan(_key, PartitionRecordCodec.Encode(next), unchanged);
     }
 }

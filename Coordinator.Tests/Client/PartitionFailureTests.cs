@@ -115,19 +115,31 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
         async Task<ConfigEntry> ReadPlanAsync() => (await keys.GetAsync(PartitionKeys.PlanOf(Service)))!;
     }
 
-    [Fact]
-    public void Changes_for_a_replaced_plan_are_ignored()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_plan_from_a_stale_view_replaces_neither_newer_changes_nor_a_newer_whole_plan(bool isNewerPlanWhole)
     {
+        CoordinatorConfiguration keys = _cluster.CreateClient().Configuration;
         StoredPlan plan = new(Service);
-        Dictionary<ulong, string> first = PartitionSet.OfCount(100).Ids.ToDictionary(id => id, _ => "a");
-        Store(plan.WriteOf(first, allowsChanges: true), 1);
-        PartitionStep.WritePlan late = plan.WriteOf(new Dictionary<ulong, string>(first) { [1] = "b" }, allowsChanges: true);
-        Store(plan.WriteOf(first, allowsChanges: false), 2);
-        Store(late, 3);
+        Dictionary<ulong, string> first = PartitionSet.OfCount(100).Ids.ToDictionary(id => id, _ => "a"), newer = new(first) { [1] = "b" };
+        Assert.True(await TryStoreAsync(plan.WriteOf(first, allowsChanges: true)));
+        PartitionStep.WritePlan stale = plan.WriteOf(new Dictionary<ulong, string>(first) { [1] = "c" }, allowsChanges: isNewerPlanWhole);
+
+        Assert.True(await TryStoreAsync(plan.WriteOf(newer, allowsChanges: !isNewerPlanWhole)));
+        Assert.False(await TryStoreAsync(stale));
+        Assert.Equal(newer, plan.Owners);
+
+        // A whole plan supersedes the changes that remain stored.
+        Assert.True(await TryStoreAsync(plan.WriteOf(first, allowsChanges: false)));
         Assert.Equal(first, plan.Owners);
 
-        void Store(PartitionStep.WritePlan write, long revision) =>
-            Assert.True(plan.TryApply(write.Key, new ConfigEntry { Key = write.Key, Value = write.Value, ModifyRevision = revision }));
+        async Task<bool> TryStoreAsync(PartitionStep.WritePlan write)
+        {
+            TransactionResult result = await keys.Transaction().If(write.Checks).Then(Step.Put(write.Key, write.Value)).ExecuteAsync();
+            plan.TryApply(write.Key, await keys.GetAsync(write.Key));
+            return result.Succeeded;
+        }
     }
 
     [Fact]

@@ -120,14 +120,18 @@ internal sealed class MemberProcess
         switch (step)
         {
             case PartitionStep.WriteMember { Value: { } value } put:
-                Write(step, new Command { PutConfig = CreatePut(put.Key, value, new PutOptions { BindToSession = true }) });
+                Write(step, new Command { PutConfig = Step.Put(put.Key, MakeUnique(value), bindToSession: true).Operation.Put });
                 break;
             case PartitionStep.WriteMember leave:
                 Write(step, new Command { DeleteConfig = new DeleteConfig { Key = leave.Key } });
                 break;
             case PartitionStep.WritePlan plan:
-                PutOptions condition = plan.Revision == 0 ? new() { MustNotExist = true } : new() { ExpectedRevision = plan.Revision };
-                Write(step, new Command { PutConfig = CreatePut(plan.Key, plan.Value, condition) });
+                Transaction transaction = new()
+                {
+                    Compares = { plan.Checks.Select(check => check.Compare) },
+                    Then = { Step.Put(plan.Key, MakeUnique(plan.Value)).Operation },
+                };
+                Write(step, new Command { Transaction = transaction });
                 break;
             case PartitionStep.Acquire acquire:
                 _client.Process.Start(() => AcquireAsync(acquire.Partition));
@@ -148,13 +152,8 @@ internal sealed class MemberProcess
         }
     }
 
-    private PutConfig CreatePut(string key, byte[] value, PutOptions options)
-    {
-        // The exactly-once invariant needs unique values. Readers ignore the bytes after the compressed record.
-        PutConfig put = ConfigArguments.CreatePut(key, [.. value, .. ConfigArguments.Utf8($"{Id}:{++_writes}")], "");
-        options.Apply(put);
-        return put;
-    }
+    // The exactly-once invariant needs unique values. Readers ignore the bytes after the compressed record.
+    private byte[] MakeUnique(byte[] value) => [.. value, .. ConfigArguments.Utf8($"{Id}:{++_writes}")];
 
     private void Write(PartitionStep step, Command command) => _client.Process.Start(async () =>
     {
