@@ -61,13 +61,18 @@ public sealed class PartitionStartPacerTests
     }
 
     [Fact]
-    public void The_gauge_counts_only_connections_that_are_in_use()
+    public void The_gauge_counts_connections_that_are_in_use_or_awaited()
     {
         using Meter driver = new(nameof(PartitionStartPacerTests));
         using DatabaseConnectionGauge gauge = new();
         driver.CreateObservableUpDownCounter("db.client.connection.count", () => (IEnumerable<Measurement<int>>)[Of(10_000, "used"), Of(50_000, "idle")]);
 
         // Other tests use real connections at the same time.
+        Assert.InRange(gauge.Read(), 9_000, 19_999);
+        UpDownCounter<int> waiting = driver.CreateUpDownCounter<int>("db.client.connection.npgsql.pending_requests");
+        waiting.Add(20_000);
+        Assert.InRange(gauge.Read(), 29_000, 39_999);
+        waiting.Add(-20_000);
         Assert.InRange(gauge.Read(), 9_000, 19_999);
 
         static Measurement<int> Of(int count, string state) => new(count, new KeyValuePair<string, object?>("db.client.connection.state", state));
