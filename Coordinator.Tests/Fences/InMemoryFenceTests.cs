@@ -53,9 +53,8 @@ public sealed class InMemoryFenceTests : JobTest
             })
             .AddScheduledJob<Saving>(Name, job =>
             {
-                job.Schedule = "1m";
+                FenceEveryMinute(job);
                 job.UsePartitionSource<TenantSource>();
-                job.FenceWrites<Shop>();
             }));
         await RunAllJobsAsync(one);
 
@@ -63,22 +62,61 @@ public sealed class InMemoryFenceTests : JobTest
         Assert.Contains("Call UseFences", (await one.Client.Jobs.GetAsync($"{Name}/unfenced"))!.Runs[0].Message, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task A_job_that_selects_its_tenant_after_it_has_started_writes_to_that_database()
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(false, false)]
+    public async Task A_job_that_selects_its_tenant_after_it_has_started_writes_to_that_database_only_with_fences(bool hasDefault, bool hasFences)
     {
         await using Shop fallback = await CreateAsync(), tenant = await CreateAsync();
-        JobInstance one = await StartWithAsync("one", services => services.AddSingleton(new StrongBox<Shop>(tenant))
-            .AddScoped(_ => new SqliteConnectionStringBuilder(fallback.Database.GetConnectionString()))
+        JobInstance one = await StartWithAsync("one", services => services
+            .AddScoped(_ => new StrongBox<Shop?>(hasDefault ? fallback : null))
             .AddDbContext<Shop>((scope, options) =>
-                options.UseSqlite(scope.GetRequiredService<SqliteConnectionStringBuilder>().ConnectionString).UseInMemoryFences(_fences))
-            .AddScheduledJob<Selecting>(Name, job =>
             {
-                job.Schedule = "1m";
-                job.FenceWrites<Shop>();
-            }));
+                Shop selected = scope.GetRequiredService<StrongBox<Shop?>>().Value ?? throw new InvalidDataException("No tenant is selected.");
+                options.UseSqlite(selected.Database.GetConnectionString());
+                if (hasFences || selected == fallback)
+                    options.UseInMemoryFences(_fences);
+            })
+            .AddScoped<Func<Task>>(scope => async () =>
+            {
+                scope.GetRequiredService<StrongBox<Shop?>>().Value = tenant;
+                Shop shop = scope.GetRequiredService<Shop>();
+                shop.Add(new Order { Id = await shop.Orders.CountAsync(), State = "selected" });
+                await shop.SaveChangesAsync();
+            })
+            .AddScheduledJob<Delegating>(Name, FenceEveryMinute));
         await RunAllJobsAsync(one);
 
-        Assert.Equal((0, 1), (await fallback.Orders.CountAsync(), await tenant.Orders.CountAsync()));
+        Assert.Equal((0, hasFences ? 1 : 0), (await fallback.Orders.CountAsync(), await tenant.Orders.CountAsync()));
+        Assert.Equal(!hasFences, (await DescribeAsync()).Runs[0].Message.Contains("Call UseFences", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task A_context_with_its_own_options_and_no_fences_writes_with_one_warning()
+    {
+        await using Shop shop = await CreateAsync();
+        string? database = shop.Database.GetConnectionString();
+        JobInstance one = await StartWithAsync("one", services => services
+            .AddDbContext<Shop>(options => options.UseSqlite(database).UseInMemoryFences(_fences))
+            .AddSingleton<Func<Task>>(async () =>
+            {
+                await using Shop own = new(new DbContextOptionsBuilder<Shop>().UseSqlite(database).Options);
+                await own.Database.ExecuteSqlRawAsync("INSERT INTO orders VALUES (1, 'new')");
+                await own.Orders.ExecuteUpdateAsync(set => set.SetProperty(order => order.State, "updated"));
+            })
+            .AddScheduledJob<Delegating>(Name, FenceEveryMinute));
+        await RunAllJobsAsync(one);
+
+        Assert.Equal("updated", (await shop.Orders.SingleAsync()).State);
+        Assert.Single(one.Log.Lines, line => line.Id == 4244);
+    }
+
+    private static void FenceEveryMinute(ScheduledJobOptions job)
+    {
+        job.Schedule = "1m";
+        job.FenceWrites<Shop>();
     }
 
     private async Task RunAllJobsAsync(JobInstance instance)
@@ -99,15 +137,9 @@ public sealed class InMemoryFenceTests : JobTest
         return shop;
     }
 
-    private sealed class Selecting(IServiceProvider scope, StrongBox<Shop> tenant) : ScheduledJob
+    private sealed class Delegating(Func<Task> work) : ScheduledJob
     {
-        protected override Task RunAsync(JobRun run, CancellationToken stopping)
-        {
-            scope.GetRequiredService<SqliteConnectionStringBuilder>().ConnectionString = tenant.Value!.Database.GetConnectionString();
-            Shop shop = scope.GetRequiredService<Shop>();
-            shop.Add(new Order { Id = 1, State = "selected" });
-            return shop.SaveChangesAsync(stopping);
-        }
+        protected override Task RunAsync(JobRun run, CancellationToken stopping) => work();
     }
 
     private sealed class Saving(Shop shop) : ScheduledJob

@@ -4,7 +4,6 @@ using Coordinator.Fences.Npgsql;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
-using Microsoft.Extensions.DependencyInjection;
 using Npgsql;
 
 namespace Coordinator.Fences.EntityFrameworkCore;
@@ -141,9 +140,9 @@ public static class FenceExtensions
     /// </remarks>
     /// <typeparam name="TContext">
     /// The type of the context. It must be registered directly or through a factory, and it must be configured with
-    /// <see cref="UseFences(DbContextOptionsBuilder)"/>. Otherwise the host does not start. A context that cannot be
-    /// created without a tenant is checked before each execution. It must get its tenant from the <c>WorkContext</c>
-    /// or from a <see cref="IGuardedWorkOptions.BeginEachWith"/> callback.
+    /// <see cref="UseFences(DbContextOptionsBuilder)"/>. Otherwise the host does not start. Options can differ between
+    /// tenants, so each write is checked as well. A write without fences fails if <c>AddDbContext</c> or a similar
+    /// method has configured its context, and logs a warning if the application has built the options.
     /// </typeparam>
     /// <param name="work">The options of the job, task or service.</param>
     /// <example>
@@ -159,52 +158,14 @@ public static class FenceExtensions
         where TContext : DbContext
     {
         ArgumentNullException.ThrowIfNull(work);
+        WorkFence fence = new(typeof(TContext));
         if (work is IFencedWorkOptions fenced)
-            fenced.FenceEachWith(Begin, services => TryCheck<TContext>(services));
+            fenced.FenceEachWith(fence.Begin, WorkFence.Check<TContext>);
         else
-            work.BeginEachWith(Begin, services => TryCheck<TContext>(services));
-
-        static FenceScope Begin(IServiceProvider services, HoldingHandle held) =>
-            TryCheck<TContext>(services) || FindProblem<TContext>(services) is not { } problem
-                ? new FenceScope(held, typeof(TContext))
-                : throw new InvalidOperationException(problem);
+            work.BeginEachWith(fence.Begin, WorkFence.Check<TContext>);
     }
 
-    /// <summary>
-    /// Checks a context in a scope of its own. Creating the work's context would select its database, although the work
-    /// might set its tenant only after it has started.
-    /// </summary>
-    /// <returns>Whether the context can be created without the state of the work's scope.</returns>
-    private static bool TryCheck<TContext>(IServiceProvider services)
-        where TContext : DbContext
-    {
-        string? problem;
-        try
-        {
-            using IServiceScope scope = services.CreateScope();
-            problem = FindProblem<TContext>(scope.ServiceProvider);
-        }
-        // The code that selects a tenant's database can throw any exception without a tenant. Each execution then
-        // checks its own context, and reports an exception that has another cause.
-        catch (Exception)
-        {
-            return false;
-        }
-        return problem is null ? true : throw new InvalidOperationException(problem);
-    }
-
-    private static string? FindProblem<TContext>(IServiceProvider services)
-        where TContext : DbContext
-    {
-        if (services.GetService(typeof(TContext)) is TContext scoped)
-            return FindProblem(scoped);
-        if (services.GetService(typeof(IDbContextFactory<TContext>)) is not IDbContextFactory<TContext> factory)
-            return $"The writes of {typeof(TContext)} cannot be fenced because neither the context nor its factory is registered as a service.";
-        using TContext made = factory.CreateDbContext();
-        return FindProblem(made);
-    }
-
-    private static string? FindProblem(DbContext context) => InterceptorsOf(context).Contains(FenceInterceptor.Instance)
+    internal static string? FindProblem(DbContext context) => InterceptorsOf(context).Contains(FenceInterceptor.Instance)
         ? null
         : $"{context.GetType()} is not configured for fences. Call {nameof(UseFences)} on its options.";
 

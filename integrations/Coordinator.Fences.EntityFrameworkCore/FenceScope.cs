@@ -19,6 +19,7 @@ public sealed class FenceScope : IDisposable
     private readonly HoldingHandle _handle;
     private readonly DbContext? _context;
     private readonly Type _of = typeof(DbContext);
+    private readonly Action<DbContext>? _onUnfencedWrite;
 
     // Identifies one use of the context, because a pool reuses context instances.
     private readonly DbContextId _use;
@@ -30,8 +31,8 @@ public sealed class FenceScope : IDisposable
     }
 
     /// <summary>Creates a scope that applies only to contexts of <paramref name="contextType"/>.</summary>
-    internal FenceScope(HoldingHandle handle, Type contextType)
-        : this(handle) => _of = contextType;
+    internal FenceScope(HoldingHandle handle, Type contextType, Action<DbContext> onUnfencedWrite)
+        : this(handle) => (_of, _onUnfencedWrite) = (contextType, onUnfencedWrite);
 
     /// <summary>
     /// Creates a scope that applies to everything that <paramref name="context"/> writes, regardless of the calling
@@ -49,7 +50,11 @@ public sealed class FenceScope : IDisposable
     /// Returns the handles of the ambient scopes, outermost first, followed by those of the context's own scopes.
     /// </summary>
     internal static HoldingHandle[] HandlesFor(DbContext context) =>
-        [.. (Entered.Value ?? []).Where(scope => scope._of.IsInstanceOfType(context)).Concat(Of(context)).Select(scope => scope._handle)];
+        [.. AmbientFor(context).Concat(Of(context)).Select(scope => scope._handle)];
+
+    /// <summary>Returns the handler of the innermost scope that expects the context to have fences, if any.</summary>
+    internal static Action<DbContext>? FindUnfencedWriteHandler(DbContext context) =>
+        AmbientFor(context).LastOrDefault(scope => scope._onUnfencedWrite is not null)?._onUnfencedWrite;
 
     /// <summary>Ends the scope. The lock is not released.</summary>
     public void Dispose()
@@ -59,6 +64,8 @@ public sealed class FenceScope : IDisposable
         else
             OfContexts.AddOrUpdate(_context, [.. Of(_context).Where(scope => scope != this)]);
     }
+
+    private static IEnumerable<FenceScope> AmbientFor(DbContext context) => Entered.Value?.Where(scope => scope._of.IsInstanceOfType(context)) ?? [];
 
     private static IEnumerable<FenceScope> Of(DbContext context) => OfContexts.TryGetValue(context, out FenceScope[]? scopes)
         ? scopes.Where(scope => scope._use == context.ContextId)
