@@ -51,19 +51,27 @@ public sealed class WorkExecutionTests : JobTest
     }
 
     [Fact]
-    public async Task A_scope_that_running_work_creates_has_its_context_but_the_root_scope_has_none()
+    public async Task A_batch_scope_has_the_context_of_its_work_but_a_task_that_tenants_share_has_none()
     {
-        ConcurrentQueue<(string? Batch, string? Root)> seen = [];
+        ConcurrentQueue<(string? Batch, string? Shared)> seen = [];
         await StartWithAsync("one", services => services
-            .AddSingleton<Func<CancellationToken, Task>>(root => async _ =>
+            .AddSingleton(root => new Lazy<Task<string?>>(() => Task.Run(() => ReadPartition(root.CreateScope()))))
+            .AddScoped<Func<CancellationToken, Task>>(scope => async _ =>
             {
-                await using AsyncServiceScope batch = root.CreateAsyncScope();
-                seen.Enqueue((batch.ServiceProvider.GetRequiredService<WorkContext>().Partition, root.GetRequiredService<WorkContext>().Partition));
+                string? shared = await scope.GetRequiredService<Lazy<Task<string?>>>().Value;
+                IServiceScopeFactory scopes = scope.GetRequiredService<IServiceScopeFactory>();
+                seen.Enqueue((ReadPartition(scope.GetRequiredService<WorkContext>().CreateAsyncScope(scopes)), shared));
             })
             .AddPartitionedService<Partitioned>("batches", options => options.PartitionCount = 2));
         await Cluster.AdvanceAsync(TimeSpan.FromSeconds(3));
 
         Assert.Equal([("0", null), ("1", null)], seen.Order());
+
+        static string? ReadPartition(IServiceScope scope)
+        {
+            using (scope)
+                return scope.ServiceProvider.GetRequiredService<WorkContext>().Partition;
+        }
     }
 
     [Fact]

@@ -40,13 +40,9 @@ public static class BackgroundWorkServiceCollectionExtensions
         services.AddOptions<BackgroundWorkOptions>().Validate(
             options => options.MaxConcurrentRuns is >= 1 and <= MaxConcurrentRuns,
             $"{nameof(BackgroundWorkOptions)}.{nameof(BackgroundWorkOptions.MaxConcurrentRuns)} must be from 1 to {MaxConcurrentRuns}.");
-        // A singleton resolves its services from the root, and would keep the first tenant for all later work.
-        services.AddSingleton(root => new RootScope(root)).TryAddScoped(scope =>
-            scope == scope.GetRequiredService<RootScope>().Services ? new WorkContext(null, null, null) : WorkExecution.CreateContext());
+        services.TryAddScoped(_ => new WorkContext(null, null, null));
         services.TryAddSingleton<LeaderServiceStopSignal>();
         return services.AddSingleton(
             provider => new EffectiveBackgroundWorkOptions(provider, provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderLog.Category)));
     }
-
-    private sealed record RootScope(IServiceProvider Services);
 }

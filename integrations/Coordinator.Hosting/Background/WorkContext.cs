@@ -1,11 +1,13 @@
+using Microsoft.Extensions.DependencyInjection;
+
 namespace Coordinator.Hosting;
 
 /// <summary>Identifies the leader service, partition, job run or startup task that owns a service scope.</summary>
 /// <remarks>
 /// This scoped service is initialized before any other service of the scope is created. A service can therefore use it
-/// to select a tenant's database. A scope that the running work creates, for example for each batch, gets the same
-/// values. In other scopes, such as a web request, all properties are <see langword="null"/>. Tasks and timers that the
-/// work starts inherit the values, so start one that several tenants share from a hosted service.
+/// to select a tenant's database. To pass the values to another scope, call <see cref="CreateAsyncScope"/>. In all
+/// other scopes, such as that of a web request or of a task that tenants share, all properties are
+/// <see langword="null"/>.
 /// </remarks>
 public sealed class WorkContext
 {
@@ -13,7 +15,7 @@ public sealed class WorkContext
     /// <param name="name">The name under which the work is registered.</param>
     /// <param name="partition">The name of the partition, if the work has one.</param>
     /// <param name="fencingToken">The fencing token.</param>
-    public WorkContext(string? name, string? partition, long? fencingToken) => Set(name, partition, fencingToken);
+    public WorkContext(string? name, string? partition, long? fencingToken) => (Name, Partition, FencingToken) = (name, partition, fencingToken);
 
     /// <summary>Gets the name under which the work is registered, without the partition.</summary>
     public string? Name { get; private set; }
@@ -24,5 +26,16 @@ public sealed class WorkContext
     /// <summary>Gets the fencing token of the work's lock or leadership.</summary>
     public long? FencingToken { get; private set; }
 
-    internal void Set(string? name, string? partition, long? fencingToken) => (Name, Partition, FencingToken) = (name, partition, fencingToken);
+    /// <summary>Creates a service scope that has the values of this context, for example for a batch of work.</summary>
+    /// <param name="scopes">The application's scope factory.</param>
+    /// <returns>The scope, which the caller must dispose.</returns>
+    /// <exception cref="InvalidOperationException">The application has registered no background work.</exception>
+    public AsyncServiceScope CreateAsyncScope(IServiceScopeFactory scopes)
+    {
+        ArgumentNullException.ThrowIfNull(scopes);
+        AsyncServiceScope scope = scopes.CreateAsyncScope();
+        WorkContext copy = scope.ServiceProvider.GetRequiredService<WorkContext>();
+        (copy.Name, copy.Partition, copy.FencingToken) = (Name, Partition, FencingToken);
+        return scope;
+    }
 }

@@ -15,19 +15,15 @@ internal sealed class WorkExecution : IDisposable
     private static readonly Func<ILogger, string, string?, long, IDisposable?> BeginLogScope =
         LoggerMessage.DefineScope<string, string?, long>("Work:{Work} Partition:{Partition} FencingToken:{FencingToken}");
 
-    private static readonly AsyncLocal<WorkExecution> Current = new();
-
-    private readonly string _name;
-    private readonly string? _partition;
+    private readonly WorkContext _context;
     private readonly HoldingHandle _held;
     private readonly ILogger _log;
     private readonly IDisposable? _logScope;
-    private volatile bool _hasEnded;
 
     /// <param name="kind">The first word of the span's name.</param>
     public WorkExecution(string kind, string name, string? partition, HoldingHandle held, ILogger log)
     {
-        (_name, _partition, _held, _log) = (name, partition, held, log);
+        (_context, _held, _log) = (new WorkContext(name, partition, held.FencingToken), held, log);
         _logScope = BeginLogScope(log, name, partition, held.FencingToken);
         CallListeners(() => Span = Source.StartActivity($"{kind} {name}"));
         Span?.SetTag("coordinator.work", name).SetTag("coordinator.partition", partition).SetTag("coordinator.token", held.FencingToken);
@@ -36,23 +32,15 @@ internal sealed class WorkExecution : IDisposable
     /// <summary>The span, or <see langword="null"/> if no listener samples the execution.</summary>
     public Activity? Span { get; private set; }
 
-    /// <summary>Creates the context of a service scope, which identifies the calling work, if any.</summary>
-    public static WorkContext CreateContext() =>
-        Current.Value is { _hasEnded: false } work ? new(work._name, work._partition, work._held.FencingToken) : new(null, null, null);
-
     /// <summary>Constructs the work in a new service scope and runs it. A failure is recorded and rethrown.</summary>
     public async Task RunAsync<TWork>(
         IServiceScopeFactory scopes, GuardedWorkScopes guards, Func<IServiceProvider, TWork> create, Func<TWork, Task> run, CancellationToken stopping)
     {
         try
         {
-            await using AsyncServiceScope scope = scopes.CreateAsyncScope();
-            scope.ServiceProvider.GetRequiredService<WorkContext>().Set(_name, _partition, _held.FencingToken);
+            await using AsyncServiceScope scope = _context.CreateAsyncScope(scopes);
             using IDisposable begun = guards.Begin(scope.ServiceProvider, _held, fences: false);
             TWork work = create(scope.ServiceProvider);
-            // Like a fence, the context must not flow into the tasks of a singleton that the construction has created.
-            // A fence needs it to check the tenant's database in a separate scope.
-            Current.Value = this;
             using IDisposable fenced = guards.Begin(scope.ServiceProvider, _held, fences: true);
             await run(work);
         }
@@ -65,7 +53,6 @@ internal sealed class WorkExecution : IDisposable
 
     public void Dispose()
     {
-        _hasEnded = true;
         CallListeners(() => Span?.Dispose());
         _logScope?.Dispose();
     }
@@ -78,7 +65,7 @@ internal sealed class WorkExecution : IDisposable
         }
         catch (Exception e)
         {
-            BackgroundWorkLog.ListenerFailed(_log, e, _name);
+            BackgroundWorkLog.ListenerFailed(_log, e, _context.Name!);
         }
     }
 }
