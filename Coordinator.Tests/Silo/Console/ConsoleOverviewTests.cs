@@ -59,6 +59,11 @@ public sealed class ConsoleOverviewTests(ChromiumFixture chromium, InProcessGrou
         await host.StopAsync();
         await host.Services.GetRequiredService<CoordinatorClient>().DisposeAsync();
 
+        ILocator search = page.GetByRole(AriaRole.Searchbox, new() { Name = "Find a lock" });
+        await search.FillAsync("export");
+        await search.PressAsync("Enter");
+        await Expect(page).ToHaveURLAsync(new Uri(new Uri(group.Address), "#/jobs/billing%2Fexport").AbsoluteUri);
+
         await page.GotoAsync(group.Address);
         await Expect(page.Locator(".headline")).ToHaveTextAsync("1 job has no instance. 1 partitioned service has no instance.");
         await DismissAsync("orders/views", "Remove…", "Remove service");
