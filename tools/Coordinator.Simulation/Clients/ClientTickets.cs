@@ -21,6 +21,9 @@ internal sealed class ClientQueryTicket(Query query, Action<PeerProcess, QueryAn
 /// <summary>A pending watch request at a replica, with the callback that receives its batch of events.</summary>
 internal sealed class ClientWatchTicket(Watch watch, Action<PeerProcess, WatchPage> onResponse) : WatchTicket(watch)
 {
+    /// <summary>The highest log index that any client had seen when the request arrived.</summary>
+    public required long KnownIndex { get; init; }
+
     public void Respond(PeerProcess process, WatchPage page) => onResponse(process, page);
 }
 

@@ -63,7 +63,7 @@ internal sealed partial class PeerProcess
             asked = watch.Clone();
             asked.Identity = Operator;
         }
-        var ticket = new ClientWatchTicket(asked, responded);
+        var ticket = new ClientWatchTicket(asked, responded) { KnownIndex = _world.Invariants.KnownIndex };
         Ask(machine => machine.Submit(ticket), () => responded(this, new WatchPage { Error = ErrorCode.NotLeader }));
         return ticket;
     }

@@ -20,6 +20,12 @@ internal sealed record Scenario
     /// </summary>
     public const ulong SharedRenewalsFrom = 1_000_000;
 
+    /// <summary>
+    /// The lowest seed that ends with a database rollback for which little evidence remains (safety rule 4). The range
+    /// ends at <see cref="ArchiveFrom"/>.
+    /// </summary>
+    public const ulong HiddenRollbacksFrom = 380_000_000;
+
     /// <summary>The lowest seed whose group archives old settings. The range ends at the next constant.</summary>
     public const ulong ArchiveFrom = 400_000_000;
 
@@ -108,6 +114,8 @@ internal sealed record Scenario
     /// <summary>Whether library clients usually wait only until the leader has ordered a release.</summary>
     public bool OrdersReleases => Seed is >= OrderedReleasesFrom and < RolloutWorkload.FirstSeed;
 
+    public bool HidesRollback => Seed is >= HiddenRollbacksFrom and < ArchiveFrom;
+
     /// <summary>Whether settings are rolled out to application instances.</summary>
     public bool HasReleases => Seed >= RolloutWorkload.FirstSeed && !HasPartitions;
 
@@ -157,6 +165,8 @@ internal sealed record Scenario
             NestsLocks = StreamOf(seed, nameof(NestsLocks)).Chance(0.25),
             HasJobs = StreamOf(seed, nameof(HasJobs)).Chance(0.4),
         };
+        if (drawn.HidesRollback)
+            return drawn with { Peers = 3, SharesDatabase = false, Faults = [FaultKind.MembershipChange], SafetyUs = 15_000_000 };
         if (seed is >= ArchiveFrom and < OrderedReleasesFrom)
             return ArchiveLimits.AddTo(drawn);
         return drawn.HasPartitions ? PartitionWorkload.Of(drawn) : drawn.HasReleases ? RolloutWorkload.Of(drawn) : drawn;

@@ -19,7 +19,8 @@ internal sealed class FaultInjector(SimulatedWorld world, IReadOnlyList<PlannedF
         Supervise();
         foreach (PlannedFault fault in plan)
             Events.At(fault.AtUs, () => Inject(fault));
-        ScheduleBackups();
+        if (!world.Scenario.HidesRollback)
+            ScheduleBackups();
         world.Upgrade.Begin();
         world.Access?.Begin();
         world.Jobs?.Begin();

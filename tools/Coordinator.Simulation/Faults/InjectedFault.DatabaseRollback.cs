@@ -10,7 +10,7 @@ namespace Coordinator.Simulation.Faults;
 /// </remarks>
 internal sealed partial class InjectedFault
 {
-    private bool TryRollBackDatabase(SimulatedDatabase database)
+    public bool TryRollBackDatabase(SimulatedDatabase database)
     {
         List<SimulatedPeer> peers = world.Peers.FindAll(peer => peer.Database == database && !peer.IsRetired);
         if (peers.Count == 0 || !IsMinority(peers) || !peers.TrueForAll(IsVoter))
@@ -19,7 +19,7 @@ internal sealed partial class InjectedFault
         bool othersSee = peers.TrueForAll(OthersSee);
         if (!filesSee && !othersSee)
             return false;
-        bool losesFile = othersSee && (!filesSee || random.Chance(0.5)) && random.Chance(0.5);
+        bool losesFile = othersSee && (Scenario.HidesRollback || ((!filesSee || random.Chance(0.5)) && random.Chance(0.5)));
         // If the durability marker has not recorded the lost writes, the restored database must start a new
         // PostgreSQL timeline. On the same timeline, the database would appear intact.
         bool newTimeline = !filesSee || random.Chance(0.5);
@@ -41,7 +41,7 @@ internal sealed partial class InjectedFault
 
     private void Hinder(SimulatedPeer old, SimulatedPeer[] observers)
     {
-        bool isCutOff = random.Chance(0.5);
+        bool isCutOff = random.Chance(0.5) || Scenario.HidesRollback;
         bool isRestarted = random.Chance(0.5);
         long durationUs = Scenario.Options.ElectionTimeoutUs * random.Between(1, 8);
         foreach (SimulatedPeer marker in observers)

@@ -1,4 +1,6 @@
 using Coordinator.Contracts;
+using Coordinator.Raft;
+using Coordinator.Replica;
 using Coordinator.Simulation.Clients;
 using Coordinator.Simulation.Cluster;
 
@@ -13,11 +15,23 @@ internal sealed class ExactlyOnce(LockReferenceModel ledger) : Invariant
     private readonly Dictionary<(long Session, long Request), CommandResult> _first = [];
     private readonly Dictionary<string, long> _revisionOfValue = new(StringComparer.Ordinal);
     private readonly HashSet<(long Session, long Request)> _revoked = [];
+    private readonly HashSet<(long Index, Term Term)> _reportedAsFailed = [];
 
     protected override string Name => "exactly once";
 
+    public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    {
+        // NotLeader tells the caller that it can safely send the command again, even without a request ID.
+        foreach ((CommandTicket ticket, CommandAnswer response) in effects.Completed)
+        {
+            if (response.Result.Error == ErrorCode.NotLeader && ticket.EntryIndex != 0)
+                _reportedAsFailed.Add((ticket.EntryIndex, ticket.EntryTerm));
+        }
+    }
+
     public override void Committed(PeerProcess process, CommittedEntry entry)
     {
+        Require(!_reportedAsFailed.Contains((entry.Index, entry.Entry.Term)), () => $"entry {entry.Index} is committed, but its caller received NotLeader");
         if (entry.Command is { CancelWait: { } cancel } revoke)
             _revoked.Add((revoke.SessionId, cancel.RequestId));
         if (entry.Command is not { } command || !IsWrite(command) || !LockReferenceModel.IsExecuted(entry.Result.Error))

@@ -25,7 +25,12 @@ internal sealed class ObservedLeadersAreMonotonic(LockReferenceModel holdings, C
             return;
         foreach ((WatchTicket ticket, WatchPage page) in effects.WatchesAnswered)
         {
-            if (ticket.Watch.Election is not { } observed || page.Error != ErrorCode.Ok || page.Election is not null)
+            if (ticket.Watch.Election is not { } observed || page.Error != ErrorCode.Ok)
+                continue;
+            long known = ((ClientWatchTicket)ticket).KnownIndex;
+            Require(observed.Seen is not null || page.Position.Index >= known,
+                () => $"peer {process.Peer} read the first state of {observed.Name} at index {page.Position.Index}, but index {known} was already known");
+            if (page.Election is not null)
                 continue;
             ElectionState now = _ledger.At(observed.Name, page.Position.Index);
             Require(now.Equals(observed.Seen),

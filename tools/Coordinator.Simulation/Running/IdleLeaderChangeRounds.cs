@@ -34,6 +34,11 @@ internal sealed class IdleLeaderChangeRounds(SimulatedWorld world, Prng random)
 
     public void Run()
     {
+        if (world.Scenario.HidesRollback)
+        {
+            HideRollback();
+            return;
+        }
         int kind = random.Below(4);
         // With fewer than three voters, or with a lost voter, a crash costs more than one election.
         bool isWhole = Voters().Count >= 3 && !Voters().Exists(peer => peer.IsLost);
@@ -137,6 +142,44 @@ internal sealed class IdleLeaderChangeRounds(SimulatedWorld world, Prng random)
         world.Network.Heal();
         Await(() => world.Peers.TrueForAll(peer => peer is not { IsOld: true, IsFound: false }), "a rolled-back database was not detected");
         Serve(TtlUs);
+        Await(IsNothingDue, "a session did not expire");
+    }
+
+    /// <summary>
+    /// Rolls a follower back to when it was added, to before a restart that only its durability marker has recorded, or
+    /// to before writes that only the leader has seen.
+    /// </summary>
+    private void HideRollback()
+    {
+        Serve(TtlUs);
+        Await(IsNothingDue, "a session did not expire");
+        List<SimulatedPeer> followers = Voters().FindAll(peer => peer != world.Leader());
+        if (followers.Count == 0)
+            return;
+        // In these seeds, only a database of an added peer can already have a backup.
+        SimulatedPeer follower = random.Pick(followers);
+        if (!follower.Database.HasBackup)
+        {
+            Events.RunUntil(Events.NowUs + ElectionTimeoutUs);
+            follower.Database.TakeBackup();
+            long epoch = follower.Database.Find(follower.Key)!.Epoch;
+            if (random.Chance(0.5))
+            {
+                follower.CrashAll();
+                Await(() => follower.File?.Mark.Epoch > epoch, "a restarted peer did not write its durability marker");
+            }
+            else
+            {
+                Serve(TtlUs);
+                Events.RunUntil(Events.NowUs + (2 * world.Scenario.Options.WitnessIntervalUs));
+            }
+        }
+        if (!new InjectedFault(world, random.Fork()).TryRollBackDatabase(follower.Database))
+            return;
+        Events.RunUntil(Events.NowUs + (10 * ElectionTimeoutUs));
+        world.Network.Heal();
+        Serve(TtlUs);
+        Await(() => follower.IsFound, "a rolled-back database was not detected");
         Await(IsNothingDue, "a session did not expire");
     }
 

@@ -47,7 +47,9 @@ internal static class PlantedBugSearch
             : bug.Seed >= FailoverRun.FirstSeed ? FailoverRun.FirstSeed
             : bug.Seed >= PartitionWorkload.FirstSeed ? PartitionWorkload.FirstSeed
             : bug.Seed >= RolloutWorkload.FirstSeed ? RolloutWorkload.FirstSeed
-            : bug.Seed >= Scenario.OrderedReleasesFrom ? Scenario.OrderedReleasesFrom : 1;
+            : bug.Seed >= Scenario.OrderedReleasesFrom ? Scenario.OrderedReleasesFrom
+            : bug.Seed >= Scenario.ArchiveFrom ? Scenario.ArchiveFrom
+            : bug.Seed >= Scenario.HiddenRollbacksFrom ? Scenario.HiddenRollbacksFrom : 1;
         foreach (ulong seed in Enumerable.Range(0, (int)limit).Select(seed => first + (ulong)seed).Prepend(bug.Seed))
         {
             try
