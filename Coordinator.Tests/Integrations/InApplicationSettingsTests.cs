@@ -75,6 +75,28 @@ public class InApplicationSettingsTests(PostgresServer server) : InApplicationTe
     }
 
     [Fact]
+    [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
+    public async Task The_start_timeout_limits_each_stall_of_the_database_but_not_the_whole_read()
+    {
+        IHost instance = await StartAsync();
+        await Of(instance).Configuration.PutAsync("app/Shop/Currency", "EUR");
+        await StopAsync(instance);
+        await using NpgsqlConnection snapshot = await LockAsync("coordinator.snapshot_chunk"), log = await LockAsync("coordinator.log");
+
+        InvalidOperationException stalled = Assert.Throws<InvalidOperationException>(
+            () => Builder().Configuration.AddCoordinator("app/", options => options.StartTimeout = TimeSpan.FromSeconds(1)));
+        Assert.Contains("The database did not respond.", stalled.Message, StringComparison.Ordinal);
+
+        HostApplicationBuilder slow = Builder();
+        Task starting = Task.Run(() => slow.Configuration.AddCoordinator("app/"));
+        await StallAsync(snapshot, TimeSpan.FromSeconds(9));
+        await StallAsync(log, TimeSpan.FromSeconds(9));
+        await starting;
+        Assert.Equal("EUR", slow.Configuration["Shop:Currency"]);
+    }
+
+    [Fact]
     public void Adding_the_configuration_source_throws_if_the_database_is_not_known_yet()
     {
         HostApplicationBuilder builder = Empty();

@@ -86,6 +86,26 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
         return await command.ExecuteScalarAsync() is true;
     }
 
+    /// <summary>Locks a table until the returned connection is disposed.</summary>
+    protected async Task<NpgsqlConnection> LockAsync(string table)
+    {
+        NpgsqlConnection connection = await server.ConnectAsync(Database);
+        await using NpgsqlCommand command = new($"BEGIN; LOCK {table}", connection);
+        await command.ExecuteNonQueryAsync();
+        return connection;
+    }
+
+    /// <summary>Delays the statement that waits for a table of <see cref="LockAsync"/>, and then releases it.</summary>
+    protected async Task StallAsync(NpgsqlConnection locking, TimeSpan delay)
+    {
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        while (!await IsTrueAsync($"SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted AND {locking.ProcessID} = ANY (pg_blocking_pids(pid)))"))
+            await Task.Delay(20, timeout.Token);
+        await Task.Delay(delay);
+        await using NpgsqlCommand release = new("ROLLBACK", locking);
+        await release.ExecuteNonQueryAsync();
+    }
+
     protected Task<bool> IsThroughDatabaseAsync() => IsTrueAsync("SELECT EXISTS (SELECT FROM coordinator_orleans.instance_keeper)");
 
     protected Task<IHost> StartAsync(string? connectionString = null, string? folder = null) =>

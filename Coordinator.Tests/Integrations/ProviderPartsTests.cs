@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Coordinator.Client.Connection;
 using Coordinator.Configuration.Provider;
 using Microsoft.Extensions.Configuration.Memory;
 
@@ -29,24 +28,6 @@ public sealed class ProviderPartsTests
             building.Start();
             isAnnounced = building.Join(InProcessGroupFixture.WaitTimeout);
         }
-    }
-
-    [Fact]
-    public async Task A_slow_read_of_the_stored_state_continues_across_connection_attempts()
-    {
-        TaskCompletionSource<IMessageChannel> reading = new();
-        int reads = 0;
-        using ResumableChannelOpener stored = new(cancellationToken =>
-        {
-            Interlocked.Increment(ref reads);
-            return reading.Task.WaitAsync(cancellationToken);
-        });
-
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => stored.OpenAsync(new CancellationToken(canceled: true)));
-        reading.SetResult(null!);
-        await stored.OpenAsync(CancellationToken.None);
-
-        Assert.Equal(1, reads);
     }
 
     [Fact]

@@ -132,7 +132,7 @@ public sealed class RegistrationTests(PostgresServer server) : InApplicationTest
         // One peer might lack a confirmed change.
         databases["north"] = closed;
         await Assert.ThrowsAsync<NpgsqlException>(() => StoredStateReader.ReadGroupsAsync(
-            [.. databases.Values.Select(peer => InstanceDatabase.Of(new() { ConnectionString = peer }))], CancellationToken.None));
+            [.. databases.Values.Select(peer => InstanceDatabase.Of(new() { ConnectionString = peer }))], TimeSpan.FromMinutes(1), CancellationToken.None));
     }
 
     private WebApplicationBuilder Create(bool inSilo, string? connectionString, Func<OrleansGroupOptions, OrleansGroupOptions>? configure = null)

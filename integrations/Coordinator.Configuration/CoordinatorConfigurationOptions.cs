@@ -37,6 +37,10 @@ public sealed class CoordinatorConfigurationOptions
     public bool Optional { get; set; }
 
     /// <summary>Gets or sets how long startup waits for the settings.</summary>
+    /// <remarks>
+    /// If the application hosts Coordinator, the timeout limits the wait for an unavailable or unresponsive database. A
+    /// read that keeps receiving data can take longer.
+    /// </remarks>
     /// <value>
     /// From 0.1 seconds to 1 hour. The default is 15 seconds, or 3 seconds if a valid <see cref="CacheFile"/> exists to
     /// start from.

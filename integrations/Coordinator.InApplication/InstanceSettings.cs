@@ -1,12 +1,14 @@
 using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Configuration.Provider;
+using Coordinator.Replica.State;
 using Coordinator.Server.Instances;
 using Coordinator.Silo.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
+using Npgsql;
 
 namespace Coordinator.InApplication;
 
@@ -18,6 +20,8 @@ namespace Coordinator.InApplication;
 /// <param name="services">The application's service collection, before the service provider is built.</param>
 internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceCollection services, IHostEnvironment? environment)
 {
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
+
     private readonly TaskCompletionSource<ILocalSilo> _running = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // The sources of a starting application share one read of the database, without keeping the state in memory.
@@ -32,7 +36,7 @@ internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceColle
 
     public bool IsResettable => environment.IsDevelopmentOrTest();
 
-    public InApplicationCluster Service => new("the application's database", Prepare, OpenStoredAsync, OpenAsync, _running.Task, JoinBrieflyAsync)
+    public InApplicationCluster Service => new("the application's database", Prepare, ReadStoredAsync, OpenAsync, _running.Task, JoinBrieflyAsync)
     {
         IsResettable = IsResettable,
         HasSeveralPeers = IsInApplicationSilo,
@@ -55,16 +59,38 @@ internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceColle
     private IEnumerable<T> Instances<T>() =>
         services.Where(service => service.ServiceType == typeof(T)).Select(service => service.ImplementationInstance).OfType<T>();
 
-    private async Task<IMessageChannel> OpenStoredAsync(CancellationToken cancellationToken)
+    private async Task<Func<IMessageChannel>> ReadStoredAsync(TimeSpan timeout)
     {
         if (_running.Task.IsCompleted || !_stored.TryGetTarget(out StoredStateGateway[]? groups))
         {
-            InstanceDatabase[] databases =
-                [.. ReadPeerDatabases().Select(peer => new InstanceOptions { ConnectionString = peer }).DefaultIfEmpty(read()).Select(InstanceDatabase.Of)];
-            groups = [.. (await StoredStateReader.ReadGroupsAsync(databases, cancellationToken)).Select(state => new StoredStateGateway(state))];
+            groups = [.. (await ReadWithRetriesAsync(timeout)).Select(state => new StoredStateGateway(state))];
             _stored.SetTarget(groups);
         }
-        return InProcessConnection.Open(groups, _interfaces, groups[0].ClusterId, NullLogger.Instance, CancellationToken.None);
+        return () => InProcessConnection.Open(groups, _interfaces, groups[0].ClusterId, NullLogger.Instance, CancellationToken.None);
+    }
+
+    private async Task<CoordinationState[]> ReadWithRetriesAsync(TimeSpan timeout)
+    {
+        using CancellationTokenSource connecting = new(timeout);
+        Exception? cause = null;
+        do
+        {
+            try
+            {
+                InstanceDatabase[] databases =
+                    [.. ReadPeerDatabases().Select(peer => new InstanceOptions { ConnectionString = peer }).DefaultIfEmpty(read()).Select(InstanceDatabase.Of)];
+                return await StoredStateReader.ReadGroupsAsync(databases, timeout, connecting.Token);
+            }
+            // The caller handles every failure like an outage, so that a cache file can replace the database.
+            catch (Exception e)
+            {
+                cause = e is OperationCanceledException ? cause : e;
+            }
+            await Task.Delay(RetryDelay, connecting.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+        while (!connecting.IsCancellationRequested);
+        throw new TimeoutException(
+            cause is null or NpgsqlException { InnerException: TimeoutException } ? "The database did not respond." : $"{cause.Message.TrimEnd('.')}.", cause);
     }
 
     private async Task<IMessageChannel> OpenAsync(CancellationToken cancellationToken) =>

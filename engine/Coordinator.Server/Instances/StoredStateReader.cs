@@ -13,12 +13,14 @@ namespace Coordinator.Server.Instances;
 /// </summary>
 internal static class StoredStateReader
 {
+    private static readonly TimeSpan DefaultStallTimeout = TimeSpan.FromSeconds(30);
+
     /// <summary>Reads the state.</summary>
     /// <returns>The state, which is empty if no instance has run yet.</returns>
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>
     /// <exception cref="RecoveryException">The stored data is corrupt or was written by a later version.</exception>
     public static async Task<CoordinationState> ReadAsync(InstanceDatabase database, CancellationToken cancellationToken) =>
-        await ReadGroupsAsync([database], cancellationToken) is [var only]
+        await ReadGroupsAsync([database], DefaultStallTimeout, cancellationToken) is [var only]
             ? only
             : throw new RecoveryException("The database contains several groups. Connect to a server or to the endpoint of MapCoordinator instead.");
 
@@ -27,7 +29,10 @@ internal static class StoredStateReader
     /// The databases of the peers. A quorum of peers has every confirmed change, so the remaining databases can fail or
     /// be unresponsive.
     /// </param>
-    public static async Task<CoordinationState[]> ReadGroupsAsync(IReadOnlyList<InstanceDatabase> databases, CancellationToken cancellationToken)
+    /// <param name="stallTimeout">The maximum time without data from a database. The whole read has no limit.</param>
+    /// <param name="connecting">Cancels only the attempts to connect.</param>
+    public static async Task<CoordinationState[]> ReadGroupsAsync(
+        IReadOnlyList<InstanceDatabase> databases, TimeSpan stallTimeout, CancellationToken connecting)
     {
         List<SurvivingDatabase> read = [];
         ExceptionDispatchInfo? failure = null;
@@ -53,7 +58,7 @@ internal static class StoredStateReader
         {
             try
             {
-                return (await ReadPeersAsync(database, cancellationToken), null);
+                return (await ReadPeersAsync(database, stallTimeout, connecting), null);
             }
             // The exception is rethrown unless the other databases have a quorum.
             catch (Exception e)
@@ -75,15 +80,23 @@ internal static class StoredStateReader
     }
 
     /// <returns>Null if the database is missing or has no cluster.</returns>
-    private static async Task<SurvivingDatabase?> ReadPeersAsync(InstanceDatabase database, CancellationToken cancellationToken)
+    private static async Task<SurvivingDatabase?> ReadPeersAsync(InstanceDatabase database, TimeSpan stallTimeout, CancellationToken connecting)
     {
-        NpgsqlConnectionStringBuilder once = new(database.ConnectionString) { Pooling = false, MaxAutoPrepare = 0 };
-        await using NpgsqlDataSource source = ConnectionSettings.Source(once.ConnectionString, database.DataSource);
+        // Npgsql restarts the command timeout for each row.
+        NpgsqlConnectionStringBuilder once = new(database.ConnectionString)
+        {
+            Pooling = false,
+            MaxAutoPrepare = 0,
+            CommandTimeout = (int)Math.Ceiling(stallTimeout.TotalSeconds),
+            CancellationTimeout = -1,
+        };
+        // An initializer suppresses Npgsql's cancel request, which would wait for the unresponsive database again.
+        await using NpgsqlDataSource source = ConnectionSettings.Source(once.ConnectionString, database.DataSource, _ => Task.CompletedTask);
         try
         {
-            await using NpgsqlConnection connection = await source.OpenConnectionAsync(cancellationToken);
+            await using NpgsqlConnection connection = await source.OpenConnectionAsync(connecting);
             SurvivingDatabase? stored = await SurvivorReader.ReadInUseAsync(
-                $"database {connection.Database}", connection, verifiesAll: false, cancellationToken);
+                $"database {connection.Database}", connection, verifiesAll: false, CancellationToken.None);
             // Fail if any stored data is corrupt. If this method returned only the intact part of the state, the
             // application would not know that the state is stale.
             return stored?.Damaged is [var damaged, ..] ? throw new RecoveryException($"The stored settings cannot be read: {damaged.Why}") : stored;

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Coordinator.Client;
+using Coordinator.Client.Connection;
 using Coordinator.Client.Partitions;
 using Coordinator.Client.Rollouts;
 using Microsoft.Extensions.Hosting;
@@ -19,6 +20,9 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
 {
     /// <summary>The maximum time for which consecutive changes are batched before the application sees them.</summary>
     private static readonly TimeSpan MaxGathering = TimeSpan.FromMilliseconds(200);
+
+    /// <summary>The minimum timeout for reading from a copy of the state in memory, which has no outages.</summary>
+    private static readonly TimeSpan MinStoredCopyTimeout = TimeSpan.FromMinutes(5);
 
     private readonly string _prefix;
     private readonly CoordinatorConfigurationOptions _options;
@@ -135,15 +139,15 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         ConfigSnapshot formerRollouts = new(copy?.Revision ?? 0, copiedRollouts);
         TimeSpan timeout = _timeout.Left(_endpoints, copy is null ? _options.StartTimeout : _options.StartTimeoutWithCopy);
         long began = Stopwatch.GetTimestamp();
-        // Use a separate client with a short request timeout, so that one unavailable server does not use up the whole
-        // startup timeout.
-        _clientOptions.RequestTimeout = StartupSettingsReader.RequestTimeout(timeout);
-        using ResumableChannelOpener? stored = _own is null ? null : new ResumableChannelOpener(_own.OpenStored);
-        if (stored is not null)
-            InApplicationCluster.Connect(_clientOptions, stored.OpenAsync);
-        using CoordinatorClient starting = new(_clientOptions);
         try
         {
+            Func<IMessageChannel>? openStored = null;
+            if (_own is not null && !InApplicationCluster.IsReplaced(_clientOptions))
+            {
+                openStored = await _own.ReadStored(timeout).ConfigureAwait(false);
+                (timeout, began) = (timeout > MinStoredCopyTimeout ? timeout : MinStoredCopyTimeout, Stopwatch.GetTimestamp());
+            }
+            using CoordinatorClient starting = CreateStartupClient(timeout, openStored);
             (ConfigSnapshot snapshot, Exception? unconfirmed) = await StartupSettingsReader
                 .ReadAsync(starting.Configuration, _prefix, timeout, _stopping.Token).ConfigureAwait(false);
             _timeout.Renew(_endpoints);
@@ -183,6 +187,22 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             StartWithoutService(e, copy, noCopy);
             return 0;
         }
+    }
+
+    /// <summary>
+    /// Creates a separate client with a shorter request timeout, so that one unavailable server does not use up the
+    /// whole startup timeout.
+    /// </summary>
+    private CoordinatorClient CreateStartupClient(TimeSpan timeout, Func<IMessageChannel>? openStored)
+    {
+        _clientOptions.RequestTimeout = StartupSettingsReader.RequestTimeout(timeout);
+        if (openStored is null)
+            return new CoordinatorClient(_clientOptions);
+        InApplicationCluster.Connect(_clientOptions, _ => Task.FromResult(openStored()));
+        CoordinatorClient client = new(_clientOptions);
+        // The options outlive the startup, and must not keep the copy of the state in memory.
+        InApplicationCluster.Connect(_clientOptions, _own!.Open);
+        return client;
     }
 
     /// <summary>Reads the file of locally cached settings.</summary>

@@ -11,7 +11,10 @@ namespace Coordinator.Configuration.Provider;
 /// </summary>
 /// <param name="Name">A human-readable description of where the settings are stored.</param>
 /// <param name="Check">Throws if the settings cannot be read before the host is built.</param>
-/// <param name="OpenStored">Opens a read-only connection to the state in the database.</param>
+/// <param name="ReadStored">
+/// Reads the state from the database, and returns a function that opens read-only connections to that copy. It throws a
+/// <see cref="TimeoutException"/> if the database is unavailable for the given time, but not while data keeps arriving.
+/// </param>
 /// <param name="Open">Opens a connection to the running cluster.</param>
 /// <param name="Running">Completes when the cluster is running.</param>
 /// <param name="JoinBriefly">
@@ -19,7 +22,7 @@ namespace Coordinator.Configuration.Provider;
 /// process that fails before or after its host runs has no other way to reach the cluster.
 /// </param>
 internal sealed record InApplicationCluster(
-    string Name, Action Check, Func<CancellationToken, Task<IMessageChannel>> OpenStored, Func<CancellationToken, Task<IMessageChannel>> Open, Task Running,
+    string Name, Action Check, Func<TimeSpan, Task<Func<IMessageChannel>>> ReadStored, Func<CancellationToken, Task<IMessageChannel>> Open, Task Running,
     Func<Func<CoordinatorClient, Task>, CancellationToken, Task> JoinBriefly)
 {
     /// <summary>A placeholder address. No connection is ever made to it, and no message names it.</summary>
