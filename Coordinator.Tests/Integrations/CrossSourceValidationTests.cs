@@ -175,7 +175,7 @@ public sealed class CrossSourceValidationTests(InProcessGroupFixture group) : IC
     private static IEnumerable<Setting> Padding(string source, string value) => Enumerable.Range(0, 200).Select(i => new Setting($"{source}:Text:K{i}", value));
 
     /// <summary>Returns the verdict on a write. A server waits only two seconds for the instances.</summary>
-    private static async Task<bool> IsAcceptedAsync(Func<Task> write)
+    internal static async Task<bool> IsAcceptedAsync(Func<Task> write)
     {
         using CancellationTokenSource timeout = new(InProcessGroupFixture.WaitTimeout);
         while (true)

@@ -23,6 +23,8 @@ public sealed class InProcessGroupFixture : IAsyncLifetime
     private SiloGroups? _silo;
     private HttpTestSilo? _served;
 
+    public int Groups { get; init; } = 1;
+
     public string Address => _served!.Address.ToString().TrimEnd('/');
 
     /// <summary>The client that the tests share.</summary>
@@ -35,11 +37,11 @@ public sealed class InProcessGroupFixture : IAsyncLifetime
         {
             Database = new PeerDatabaseOptions { ConnectionString = _server.ConnectionString(await _server.CreateDatabaseAsync()) },
             SiloId = "test",
-            Groups = 1,
+            Groups = Groups,
             Replica = new ReplicaOptions { TickUs = 20_000 },
         };
         _silo = await SiloGroups.StartAsync(options, TimeProvider.System, NullLoggerFactory.Instance, CancellationToken.None);
-        _served = await HttpTestSilo.StartAsync([_silo[0].Gateway], clusterId: _silo.ClusterId.ToString());
+        _served = await HttpTestSilo.StartAsync(_silo.Gateways, clusterId: _silo.ClusterId.ToString());
         Client = new CoordinatorClient(new CoordinatorClientOptions { Endpoints = [Address], SessionTtl = TimeSpan.FromMinutes(2) });
     }
 
@@ -55,7 +57,7 @@ public sealed class InProcessGroupFixture : IAsyncLifetime
     /// Starts an additional HTTP and WebSocket server for the same group, optionally with different options.
     /// </summary>
     internal Task<HttpTestSilo> ServeAsync(Action<HttpInterfaceOptions>? configure = null) =>
-        HttpTestSilo.StartAsync([_silo![0].Gateway], configure, clusterId: _silo.ClusterId.ToString());
+        HttpTestSilo.StartAsync(_silo!.Gateways, configure, clusterId: _silo.ClusterId.ToString());
 
     /// <summary>
     /// Creates a TCP relay that forwards connections to the server. A test can use the relay to interrupt those
