@@ -6,8 +6,8 @@ namespace Coordinator.Client.Rollouts;
 /// Records that a rollout changed nothing, so that dropping "the latest rollout" does not revert the one before it.
 /// </summary>
 /// <remarks>
-/// The marker has its own key, which contains the ID of the earlier rollout. That rollout's record must not be written
-/// again, because its revision identifies the settings that it published.
+/// The marker has its own key, which contains the ID of the earlier rollout. That rollout's record is not written
+/// again, because earlier versions use its revision to identify the settings that it published.
 /// </remarks>
 internal static class EmptyRolloutMarker
 {

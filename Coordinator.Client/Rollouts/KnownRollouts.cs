@@ -102,7 +102,8 @@ internal sealed class KnownRollouts(string prefix, IReadOnlyList<string> labels)
     public IReadOnlyList<ActiveRollout> LiveAt(long revision) =>
     [
         .. _rollouts.Values.Where(one => one.Rollout.MatchesCanaryLabel(labels)
-                && (one.Rollout.State == RolloutState.Out || (one.Rollout.State == RolloutState.Published && one.Entry.ModifyRevision > revision)))
+                && (one.Rollout.State == RolloutState.Out
+                    || (one.Rollout.State == RolloutState.Published && (one.Rollout.PublishedRevision ?? one.Entry.ModifyRevision) > revision)))
             .OrderBy(one => one.Entry.ModifyRevision).Select(one => new ActiveRollout(one.Entry.Key, one.Rollout, one.Entry.ModifyRevision)),
     ];
 

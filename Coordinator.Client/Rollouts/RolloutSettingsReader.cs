@@ -32,11 +32,12 @@ internal static class RolloutSettingsReader
     /// Returns the changes that revert a published rollout. Settings that have changed since the publication are left
     /// out.
     /// </summary>
-    /// <param name="revision">The revision that published the rollout.</param>
+    /// <param name="revision">The revision of the rollout's record.</param>
     /// <exception cref="CoordinatorException">The previous value of a secret has been compacted.</exception>
     public static async Task<IReadOnlyList<RolloutChange>> FindReversalAsync(
         IRolloutStore store, StoredRollout rollout, long revision, CancellationToken cancellationToken)
     {
+        revision = rollout.PublishedRevision ?? revision;
         Dictionary<string, ConfigEntry> now = await ReadAsync(store, rollout.Prefix, [.. rollout.Keys], cancellationToken).ConfigureAwait(false);
         List<RolloutChange> reversal =
             [.. rollout.Changes.Where(change => IsUnchanged(change.Key, change.After is null)).Select(change => Restore(change.Key, change.Before))];
@@ -44,7 +45,7 @@ internal static class RolloutSettingsReader
             reversal.Add(Restore(secret.Key, secret.IsNew ? null : await ReadPreviousAsync(secret.Key).ConfigureAwait(false)));
         return reversal;
 
-        // One transaction wrote both the record and the settings, so an unchanged setting has the record's revision.
+        // One transaction wrote both the record and the settings, so an unchanged setting still has that revision.
         bool IsUnchanged(string key, bool isDeletion) => RevisionOf(key) == (isDeletion ? 0 : revision);
 
         long RevisionOf(string key) => now.GetValueOrDefault(key)?.ModifyRevision ?? 0;

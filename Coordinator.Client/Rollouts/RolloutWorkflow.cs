@@ -295,6 +295,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
             (StoredRollout rollout, long revision) = await GetAsync(started.Prefix, started.Id, cancellationToken).ConfigureAwait(false);
             if (rollout.State == RolloutState.Dropped)
                 throw WasDropped(rollout);
+            revision = rollout.PublishedRevision ?? revision;
             // A canary that stops reporting during the wait has not confirmed the rollout, so keep waiting for it.
             FindInstances find = rollout.State == RolloutState.Out
                 ? new() { Prefix = rollout.Prefix, NamesMax = ReleaseInstances.MaxNames, WaitedMs = (long)time.GetElapsedTime(began).TotalMilliseconds }

@@ -93,6 +93,12 @@ internal sealed record StoredRollout
     /// </summary>
     public IReadOnlyList<SecretChange>? Secrets { get; init; }
 
+    /// <summary>
+    /// The revision that published the rollout, if a server has written the record again to remove secrets. Otherwise,
+    /// the revision of the record is that revision.
+    /// </summary>
+    public long? PublishedRevision { get; init; }
+
     /// <summary>The keys of all settings that the rollout changes.</summary>
     [JsonIgnore]
     public IEnumerable<string> Keys => Changes.Select(change => change.Key).Concat(Secrets?.Select(secret => secret.Key) ?? []);

@@ -48,10 +48,10 @@ public sealed class OfflineSecretsTests
     public async Task A_first_secret_needs_the_key_that_a_starting_silo_recorded_once()
     {
         await using StateMachineGateway gateway = new();
-        PrefixList own = new() { Prefixes = { "vault/" }, KeyId = new SecretKey(new byte[32]).Id };
-        Assert.True(await SecretPrefixRecorder.TryRecordAsync(gateway, own, CancellationToken.None));
+        SecretValueProtector own = new(() => [new SecretKey(new byte[32])], ["vault/"], () => []);
+        Assert.True(await SecretPrefixRecorder.TryRecordAsync(gateway, 1, own, CancellationToken.None));
         long index = gateway.Log.State.AppliedIndex;
-        Assert.True(await SecretPrefixRecorder.TryRecordAsync(gateway, own, CancellationToken.None));
+        Assert.True(await SecretPrefixRecorder.TryRecordAsync(gateway, 1, own, CancellationToken.None));
         StateGroup restarted = gateway.Log.Copy();
 
         SecretValueProtector without = SecretValueProtector.Of(new OfflineSecrets([], CopiesCiphertext: false).OptionsFor(restarted.State), [gateway]);

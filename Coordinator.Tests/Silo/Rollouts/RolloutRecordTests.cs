@@ -119,6 +119,31 @@ public sealed class RolloutRecordTests : IAsyncLifetime
         Assert.DoesNotContain("-secret", (await Stored.GetAsync(RecordKey))!.GetString(), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(null)]
+    [InlineData("canary")]
+    public async Task A_record_loses_its_plaintext_when_a_prefix_becomes_secret_and_can_still_be_reverted(string? canary)
+    {
+        await Stored.ImportAsync("app/", [new("Db:Password", "old-secret"), new("Secrets:Token", "old-token"), new("User", "old")]);
+        Setting[] changes = [new("Db:Password", "new-secret"), new("User", "new"), new("Secrets:Token", canary is null ? "new-token" : "old-token")];
+        SettingsRelease rollout = await Stored.RollOutAsync("app/", changes, canary, RolloutServer.Unchecked);
+        Assert.Contains("-secret", ReadRaw(), StringComparison.Ordinal);
+        SecretValueProtector restarted = new(() => [new SecretKey(new byte[32])], ["app/Secrets/", "app/Db/"], () => []);
+
+        Assert.True(await SecretPrefixRecorder.TryRecordAsync(_server.Group, 1, restarted, CancellationToken.None));
+        long revision = _server.Group.Log.State.Revision;
+        Assert.True(await SecretPrefixRecorder.TryRecordAsync(_server.Group, 1, restarted, CancellationToken.None));
+
+        Assert.DoesNotContain("-secret", ReadRaw(), StringComparison.Ordinal);
+        Assert.Equal(revision, _server.Group.Log.State.Revision);
+        await rollout.PublishAsync(RolloutServer.Unchecked, CancellationToken.None);
+        Assert.Equal("new-secret", (await Stored.GetAsync("app/Db/Password"))!.GetString());
+        Assert.Empty(await rollout.DropAsync());
+        Assert.Equal(["old-secret", "old-token", "old"], (await Stored.SnapshotAsync("app/")).Entries.Select(entry => entry.GetString()));
+
+        string ReadRaw() => System.Text.Encoding.Latin1.GetString(_server.Group.Log.State.Config.Find(RecordKey)!.ValueSpan);
+    }
+
     [Fact]
     public async Task A_rollout_is_not_partly_reverted_if_the_previous_secret_was_compacted()
     {

@@ -9,7 +9,8 @@ namespace Coordinator.Server.Access;
 
 /// <summary>
 /// Records a starting silo's secret prefixes and encryption key ID in each group. The group then discards the old
-/// values under a new prefix, and <c>coordctl</c> knows which keys are secret while no instance runs.
+/// values under a new prefix, and <c>coordctl</c> knows which keys are secret while no instance runs. The
+/// records of earlier rollouts lose their plaintext under those prefixes.
 /// </summary>
 /// <remarks>Nothing is written to a group that already has this information, or that cannot store it yet.</remarks>
 internal sealed class SecretPrefixRecorder : IAsyncDisposable
@@ -27,20 +28,25 @@ internal sealed class SecretPrefixRecorder : IAsyncDisposable
     public SecretPrefixRecorder(Func<IReadOnlyList<GroupGateway>?> whenReady, HttpInterfaceOptions options, ILogger log) =>
         _recording = Task.Run(() => RunAsync(whenReady, options, log));
 
-    /// <summary>Returns false if the group is unavailable.</summary>
-    public static async Task<bool> TryRecordAsync(GroupGateway group, PrefixList own, CancellationToken stopping)
+    /// <summary>Returns false if the attempt must be repeated.</summary>
+    /// <param name="groups">The number of groups in the cluster.</param>
+    public static async Task<bool> TryRecordAsync(GroupGateway group, int groups, SecretValueProtector secrets, CancellationToken stopping)
     {
         Identity identity = FailedRolloutCanceler.Cluster.Identity;
         QueryAnswer summary = await group.QueryAsync(new Query { Identity = identity, GetSummary = new GetSummary() }, stopping);
         if (summary.SecretPrefixes is not { } recorded)
             return summary.Error is ErrorCode.Ok or ErrorCode.InvalidRequest;
-        IEnumerable<string> known = recorded.Prefixes.DefaultIfEmpty(SecretPrefixSet.DefaultPrefix);
-        if (recorded.KeyId == own.KeyId && !own.Prefixes.Except(known).Any())
-            return true;
-        // A transaction without operations changes nothing else.
-        Transaction nothing = new() { Compares = { new Compare { Key = "secrets", Exists = false } } };
-        CommandAnswer response = await group.ExecuteAsync(new Command { Identity = identity, Transaction = nothing, SecretPrefixes = own }, stopping);
-        return response.Result.Error == ErrorCode.Ok;
+        PrefixList own = secrets.Describe();
+        if (recorded.KeyId != own.KeyId || own.Prefixes.Except(recorded.Prefixes.DefaultIfEmpty(SecretPrefixSet.DefaultPrefix)).Any())
+        {
+            // A transaction without operations changes nothing else.
+            Transaction nothing = new() { Compares = { new Compare { Key = "secrets", Exists = false } } };
+            CommandAnswer response = await group.ExecuteAsync(new Command { Identity = identity, Transaction = nothing, SecretPrefixes = own }, stopping);
+            if (response.Result.Error != ErrorCode.Ok)
+                return false;
+        }
+        // A server that did not have a prefix yet might have written a record since the prefix was recorded.
+        return await RolloutSecretEraser.TryEraseAsync(group, ReleaseNames.FolderOfGroup(group.Group, groups), secrets, stopping);
     }
 
     public async ValueTask DisposeAsync()
@@ -58,7 +64,7 @@ internal sealed class SecretPrefixRecorder : IAsyncDisposable
                 await Task.Delay(ReadyInterval, _stopping.Token);
             foreach (GroupGateway group in groups)
             {
-                while (!await TryRecordAsync(group, SecretValueProtector.Of(options, groups).Describe(), _stopping.Token))
+                while (!await TryRecordAsync(group, groups.Count, SecretValueProtector.Of(options, groups), _stopping.Token))
                     await Task.Delay(RetryDelay, _stopping.Token);
             }
         }

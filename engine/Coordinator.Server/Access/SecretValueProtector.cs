@@ -176,7 +176,8 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
             || record.Reason?.StartsWith("by ", StringComparison.Ordinal) == false
             || record.Changes.Any(change => (change.Before ?? change.After) is not null && (change.LacksPreviousValue || HasPrefix(change.Key))));
 
-    private bool HasPrefix(string key) => prefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
+    /// <summary>Returns whether a key is under a secret prefix, even if no encryption key is configured.</summary>
+    public bool HasPrefix(string key) => prefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
 
     // A settings rollout can contain secret values, so it counts as secret whenever any silo has an encryption key.
     private bool IsBelowPrefix(string key) => HasPrefix(key) || (ReleaseNames.IsRelease(key) && (Keys.Count > 0 || others().Count > 0));

@@ -49,6 +49,22 @@ internal sealed class RolloutRecordSanitizer(ValidatingGateway gateway, Caller c
 
     public static bool IsSecret(RolloutChange change, ValidatingGateway gateway) => change.LacksPreviousValue || gateway.HasSecretPrefix(change.Key);
 
+    /// <summary>Returns a record without the secret values that its state no longer needs.</summary>
+    public static StoredRollout WithoutSecrets(StoredRollout rollout, Func<RolloutChange, bool> isSecret) => rollout.State switch
+    {
+        RolloutState.Published => rollout with
+        {
+            Changes = [.. rollout.Changes.Where(change => !isSecret(change))],
+            Secrets =
+            [
+                .. rollout.Secrets ?? [],
+                .. rollout.Changes.Where(isSecret).Select(change => new SecretChange(change.Key, change.Revision == 0, change.After is null)),
+            ],
+        },
+        RolloutState.Dropped => rollout with { Changes = [.. rollout.Changes.Select(change => change with { Before = null, After = null })] },
+        _ => rollout with { Changes = [.. rollout.Changes.Select(change => isSecret(change) ? change with { Before = null } : change)] },
+    };
+
     /// <summary>
     /// Returns a corrected copy of the command. The original is not modified, because it may be sent again.
     /// </summary>
@@ -62,7 +78,7 @@ internal sealed class RolloutRecordSanitizer(ValidatingGateway gateway, Caller c
                 continue;
             StoredRollout rollout = caller.Identity.Operator ? claimed : await AttributeAsync(put.Key, claimed);
             if (rollout.Changes.Any(IsSecret) && await CanWithholdSecretsAsync(group))
-                rollout = WithoutSecrets(rollout);
+                rollout = WithoutSecrets(rollout, IsSecret);
             if (rollout != claimed)
                 put.Value = ByteString.CopyFrom(rollout.ToBytes());
         }
@@ -93,17 +109,6 @@ internal sealed class RolloutRecordSanitizer(ValidatingGateway gateway, Caller c
             || (next.Secrets is null && stored.Changes.Zip(next.Changes).All(pair => StoredValue.AreEqual(pair.First.After, pair.Second.After))));
 
     private bool IsSecret(RolloutChange change) => IsSecret(change, gateway);
-
-    private StoredRollout WithoutSecrets(StoredRollout rollout) => rollout.State switch
-    {
-        RolloutState.Published => rollout with
-        {
-            Changes = [.. rollout.Changes.Where(change => !IsSecret(change))],
-            Secrets = [.. rollout.Changes.Where(IsSecret).Select(change => new SecretChange(change.Key, change.Revision == 0, change.After is null))],
-        },
-        RolloutState.Dropped => rollout with { Changes = [.. rollout.Changes.Select(change => change with { Before = null, After = null })] },
-        _ => rollout with { Changes = [.. rollout.Changes.Select(change => IsSecret(change) ? change with { Before = null } : change)] },
-    };
 
     /// <summary>
     /// Returns whether the upgrade is confirmed. Until then, the cluster can return to a version that needs all values
