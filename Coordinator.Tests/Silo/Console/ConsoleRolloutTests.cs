@@ -42,6 +42,25 @@ public sealed class ConsoleRolloutTests(ChromiumFixture chromium, InProcessGroup
     }
 
     [ChromiumFact]
+    public async Task A_deletion_that_leaves_invalid_options_needs_a_second_confirmation()
+    {
+        await group.Client.Configuration.PutAsync("delete/Shop", """{"Items":0}""");
+        await group.Client.Configuration.PutAsync("delete/Shop/Items", "5");
+        await using ShopApplication application = await ShopApplication.StartAsync("delete", group.Address);
+
+        IPage page = await chromium.OpenAsync(new Uri($"{group.Address}/#/key/delete%2FShop%2FItems"));
+        await page.GetByRole(AriaRole.Button, new() { Name = "Delete…" }).ClickAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Delete key" }).ClickAsync();
+        ILocator skip = page.GetByRole(AriaRole.Button, new() { Name = "Delete without validation" });
+        await Expect(skip).ToBeVisibleAsync();
+        Assert.NotNull(await group.Client.Configuration.GetAsync("delete/Shop/Items"));
+
+        await skip.ClickAsync();
+        await Expect(page.GetByText("This key does not exist.")).ToBeVisibleAsync();
+        await page.CloseAsync();
+    }
+
+    [ChromiumFact]
     public async Task An_active_rollout_is_shown_with_its_status_and_can_be_dropped_or_published()
     {
         await group.Client.Configuration.PutAsync("shop/Shop/Items", "5");

@@ -67,7 +67,11 @@ export async function saveKey(key, text, contentType, revision, validate) {
   return response.json();
 }
 
-export const deleteKey = (key, revision) => call('DELETE', pathOf('config', key), { query: { expectedRevision: revision } });
+/** @param validate whether the running instances must accept the settings without the key */
+export const deleteKey = (key, revision, validate) => call('DELETE', pathOf('config', key), { query: { expectedRevision: revision, validate } });
+
+/** Returns whether a write failed because the instances rejected it or did not respond. */
+export const isValidationError = error => ['ReleaseRefused', 'ReleaseNotChecked'].includes(error.code);
 
 function textOf(bytes) {
   try {

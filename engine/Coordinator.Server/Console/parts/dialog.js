@@ -1,15 +1,16 @@
 // A confirmation dialog that describes an action, runs it and shows any error.
 
 import { h, render } from '../lib/dom.js';
-import { note } from './words.js';
+import { button, note } from './words.js';
 
 /**
  * @param body the exact effect of the action
  * @param fields { name, title, hint, value, required }, with `options` for a select or `suggestions` for a text input
  * @param run performs the action with the field values; if it throws, the dialog shows the error and stays open
+ * @param alternativeTo returns the { confirm, run } of an action to offer after an error, if there is one
  * @returns whether the action was performed
  */
-export function ask({ title, body, fields = [], confirm, tone = 'main', run }) {
+export function ask({ title, body, fields = [], confirm, tone = 'main', run, alternativeTo }) {
   const opener = document.activeElement;
   const dialog = document.body.appendChild(document.createElement('dialog'));
   dialog.setAttribute('aria-labelledby', 'dialog-title');
@@ -53,7 +54,7 @@ export function ask({ title, body, fields = [], confirm, tone = 'main', run }) {
             field.hint && h('small', null, field.hint),
           ),
         ),
-        state.error && note('bad', state.error),
+        state.error && note('bad', state.error, state.alternative && [' ', button(state.alternative.confirm, () => perform(state.alternative.run))]),
         h(
           'div',
           { class: 'actions' },
@@ -64,16 +65,19 @@ export function ask({ title, body, fields = [], confirm, tone = 'main', run }) {
       ),
     );
   };
-  async function submit(event) {
+  function submit(event) {
     event.preventDefault();
     const values = Object.fromEntries(new FormData(event.target));
+    perform(() => run(values));
+  }
+  async function perform(action) {
     draw({ isBusy: true, error: null });
     try {
-      await run(values);
+      await action();
       isDone = true;
       dialog.close();
     } catch (error) {
-      draw({ isBusy: false, error: error.message });
+      draw({ isBusy: false, error: error.message, alternative: alternativeTo?.(error) });
     }
   }
   // Block Escape and a phone's back gesture while busy. Browsers ignore a second prevented cancel event, so the key

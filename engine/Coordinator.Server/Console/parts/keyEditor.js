@@ -4,7 +4,7 @@
 import { h } from '../lib/dom.js';
 import { dropDraft, keepDraft } from '../lib/drafts.js';
 import { beginsAsJson, jsonProblem } from '../lib/json.js';
-import { loadKey, saveKey } from '../lib/keys.js';
+import { isValidationError, loadKey, saveKey } from '../lib/keys.js';
 import { diff } from './diff.js';
 import { button, note } from './words.js';
 
@@ -63,7 +63,7 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
       await saveKey(key, state.text, state.contentType, state.over?.modifyRevision ?? 0, validate);
       end();
     } catch (error) {
-      const canSkipValidation = validate && ['ReleaseRefused', 'ReleaseNotChecked'].includes(error.code);
+      const canSkipValidation = validate && isValidationError(error);
       if (error.code !== 'ConditionFailed') return set({ isBusy: false, error: error.message, canSkipValidation });
       const theirs = await loadKey(key).catch(() => undefined);
       set({ isBusy: false, theirs, error: theirs === undefined ? 'The key has changed, and its new value could not be read.' : null });

@@ -3,7 +3,7 @@
 import { h } from '../lib/dom.js';
 import { draftOf } from '../lib/drafts.js';
 import { sizeOf } from '../lib/format.js';
-import { deleteKey, loadHistory, loadKey } from '../lib/keys.js';
+import { deleteKey, isValidationError, loadHistory, loadKey } from '../lib/keys.js';
 import { may } from '../lib/rights.js';
 import { link, replace } from '../lib/router.js';
 import { diff } from '../parts/diff.js';
@@ -148,5 +148,6 @@ const remove = entry =>
     ),
     confirm: 'Delete key',
     tone: 'danger',
-    run: () => deleteKey(entry.key, entry.modifyRevision),
+    run: () => deleteKey(entry.key, entry.modifyRevision, true),
+    alternativeTo: error => isValidationError(error) && { confirm: 'Delete without validation', run: () => deleteKey(entry.key, entry.modifyRevision) },
   });
