@@ -42,6 +42,7 @@ internal sealed class EmbeddedHost : SiloHost
         string connectionString, ServerOptions options, ClusterRestore? restore, ILoggerFactory loggers,
         CancellationToken cancellationToken)
     {
+        // coordctl recognizes this form in the peer's row, and then does not take over the database.
         string siloId = $"{Environment.MachineName}:{Environment.ProcessId}";
         OriginCheck? origin = null;
         try

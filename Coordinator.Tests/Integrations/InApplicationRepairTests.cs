@@ -142,6 +142,20 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
     }
 
     [Fact]
+    [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
+    public async Task An_offline_change_waits_for_a_peer_that_starts_slowly()
+    {
+        await StopAsync(await StartAsync());
+        await using NpgsqlConnection locking = await LockAsync("coordinator_orleans.orleansquery");
+
+        Task<CoordctlResult> repair = ConfigAsync("put", "app/Currency", "EUR");
+        await StallAsync(locking, TimeSpan.FromSeconds(11));
+
+        Assert.True((await repair).Code == 0, (await repair).Error);
+    }
+
+    [Fact]
     public async Task A_missing_host_and_an_emptied_database_are_reported()
     {
         StartupException noHost = await Assert.ThrowsAsync<StartupException>(() => ToolConnection.OpenAsync("", NoKeys, _ => { }, CancellationToken.None));

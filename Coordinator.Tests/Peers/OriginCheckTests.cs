@@ -1,7 +1,9 @@
 using System.Collections.Concurrent;
 using Coordinator.Contracts;
 using Coordinator.Grains;
+using Coordinator.Grains.Orleans;
 using Coordinator.Server.Hosts;
+using Coordinator.Server.Instances;
 using Coordinator.Silo.Hosts;
 using Coordinator.Tests.Postgres;
 using Npgsql;
@@ -40,6 +42,22 @@ public sealed class OriginCheckTests(PostgresServer server) : IClassFixture<Post
         await using NpgsqlConnection connection = await server.ConnectAsync(database);
         await using NpgsqlCommand tables = new("SELECT string_agg(tablename, ',') FROM pg_tables WHERE schemaname = 'coordinator_orleans'", connection);
         Assert.Equal("peer_witness", await tables.ExecuteScalarAsync());
+    }
+
+    [Fact]
+    public async Task The_tool_does_not_take_over_an_embedded_host_whose_database_has_Orleans_tables()
+    {
+        string connectionString = server.ConnectionString(await server.CreateDatabaseAsync());
+        await OrleansTables.InstallAsync(connectionString, CancellationToken.None);
+        await using EmbeddedHost host = await StartAsync(connectionString, peers: 1, isTrusted: false);
+        await using ToolConnection tool = await ToolConnection.OpenAsync(connectionString, new([], CopiesCiphertext: false), _ => { }, CancellationToken.None);
+        Coordinator.Client.CoordinatorClientOptions options = new() { RequestTimeout = WaitTimeout };
+        tool.Connect(options);
+        await using Coordinator.Client.CoordinatorClient client = new(options);
+
+        Exception rejection = await Assert.ThrowsAnyAsync<Exception>(() => client.Configuration.PutAsync("key", "value"));
+
+        Assert.Contains("belongs to a standalone server", rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -40,7 +40,11 @@ internal static class GlobalOptions
         Recursive = true,
     };
 
-    private static readonly Option<TimeSpan?> WaitTimeout = Durations.Option("--timeout", "How long to wait for a response. The default is 10 seconds.");
+    private static readonly Option<TimeSpan?> WaitTimeout = Durations.Option(
+        "--timeout", "How long to wait for a response. The default is 10 seconds, or 5 minutes with --database while no instance runs.");
+
+    /// <summary>Without a running instance, the first change waits until this process has started a peer.</summary>
+    private static readonly TimeSpan OfflineTimeout = TimeSpan.FromMinutes(5);
 
     private static readonly ConditionalWeakTable<ParseResult, ToolConnection> Databases = [];
 
@@ -131,7 +135,7 @@ internal static class GlobalOptions
             options.TokenProvider = cancelled => File.ReadAllTextAsync(file, cancelled);
         }
         options.ClientName = $"coordctl {Environment.UserName}@{Environment.MachineName}/{Environment.ProcessId}";
-        options.RequestTimeout = parsed.GetValue(WaitTimeout) ?? options.RequestTimeout;
+        options.RequestTimeout = parsed.GetValue(WaitTimeout) ?? (IsOffline(parsed) ? OfflineTimeout : options.RequestTimeout);
         return options;
     }
 
