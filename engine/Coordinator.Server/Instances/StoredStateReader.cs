@@ -36,16 +36,18 @@ internal static class StoredStateReader
     {
         List<SurvivingDatabase> read = [];
         ExceptionDispatchInfo? failure = null;
-        int pending = databases.Count;
+        int pending = databases.Count, empty = 0;
         await foreach (var reading in Task.WhenEach(databases.Select(TryReadAsync)))
         {
             (SurvivingDatabase? stored, ExceptionDispatchInfo? failed) = await reading;
             failure ??= failed;
             if (stored is { Survivors.Count: > 0 })
                 read.Add(stored);
+            else if (failed is null)
+                empty++;
             if (--pending == 0 && failure is null)
                 break;
-            if (read.Count > 0 && (read.Count > databases.Count / 2 || pending == 0) && PlansOf(read) is var plans
+            if (read.Count > 0 && ((read.Count > 1 && read.Count + empty > databases.Count / 2) || pending == 0) && PlansOf(read) is var plans
                 && plans.Length == read[0].Groups && plans.All(plan => plan.HasQuorum))
             {
                 return [.. plans.Select(plan => plan.State)];
