@@ -149,7 +149,12 @@ internal sealed class InstanceSiloRunner(
     {
         try
         {
-            return await SiloTlsKeys.OpenAsync(tables, TimeProvider.System, stopping);
+            long startedAt = Stopwatch.GetTimestamp();
+            SiloTlsKeys keys = await SiloTlsKeys.OpenAsync(tables, TimeProvider.System, stopping);
+            // This write can stall like the registration.
+            if (Stopwatch.GetElapsedTime(startedAt) > FailoverTimeouts.Read)
+                _admittedAt = Stopwatch.GetElapsedTime(0);
+            return keys;
         }
         catch (CryptographicException e)
         {
