@@ -26,8 +26,7 @@ internal sealed class UnfencedWriteObserver : IObserver<DiagnosticListener>, IOb
     {
         // An observer also receives the events that other observers have enabled.
         if (IsObserved(value.Key) && value.Value is CommandEventData { Context: { } context, CommandSource: not CommandSource.Migrations } command
-            && FenceScope.FindUnfencedWriteHandler(context) is { } handler && FenceExtensions.FindProblem(context) is not null
-            && (command.CommandSource == CommandSource.SaveChanges || SqlWriteDetector.Of(command.Command.CommandText).Writes))
+            && FenceScope.FindUnfencedWriteHandler(context) is { } handler && FenceExtensions.FindProblem(context) is not null && IsWrite(command))
         {
             handler(context);
         }
@@ -40,6 +39,11 @@ internal sealed class UnfencedWriteObserver : IObserver<DiagnosticListener>, IOb
     public void OnError(Exception error)
     {
     }
+
+    // A function is assumed to write if its statement is executed instead of queried.
+    private static bool IsWrite(CommandEventData command) => command.CommandSource == CommandSource.SaveChanges
+        || (SqlWriteDetector.Of(command.Command.CommandText) is var effects
+            && (effects.Writes || (effects.Routines.Count > 0 && command.CommandSource == CommandSource.ExecuteSqlRaw)));
 
     private static bool IsObserved(string eventName) => eventName == RelationalEventId.CommandExecuting.Name;
 }
