@@ -21,7 +21,7 @@ internal sealed class ExactlyOnce(LockReferenceModel ledger) : Invariant
 
     public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
     {
-        // NotLeader tells the caller that it can safely send the command again, even without a request ID.
+        // NotLeader means that the caller can safely send the command again, even without a request ID.
         foreach ((CommandTicket ticket, CommandAnswer response) in effects.Completed)
         {
             if (response.Result.Error == ErrorCode.NotLeader && ticket.EntryIndex != 0)
