@@ -73,7 +73,8 @@ public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture
         Assert.Empty(_asked);
         await page.GetByRole(AriaRole.Link, new() { Name = "View the wait graph" }).ClickAsync();
         await Expect(page.Locator("main")).ToContainTextAsync("No requests are waiting.");
-        Assert.Equal([""], _asked);
+        // The page repeats its query periodically.
+        Assert.Equal([""], _asked.Distinct());
     }
 
     [ChromiumFact]
