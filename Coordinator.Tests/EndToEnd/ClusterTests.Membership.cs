@@ -16,6 +16,7 @@ public sealed partial class ClusterTests
 
     [Fact]
     [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
     public async Task A_permanently_deleted_database_is_replaced_with_one_command()
     {
         await using CoordinatorClient client = cluster.Client();

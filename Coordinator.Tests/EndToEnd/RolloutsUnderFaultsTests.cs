@@ -12,6 +12,7 @@ namespace Coordinator.Tests.EndToEnd;
 [Collection(ClusterProcessCollection.Name)]
 [Trait("Category", "Processes")]
 [Trait("Category", "Long")]
+[Trait("Category", "Extended")]
 public sealed class RolloutsUnderFaultsTests(RunningCluster cluster, ITestOutputHelper output) : IClassFixture<RunningCluster>
 {
     private const int Instances = 50;

@@ -43,6 +43,7 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     }
 
     [UpgradeFact]
+    [Trait("Category", "Extended")]
     public async Task Orleans_servers_upgrade_and_roll_back_under_load_from_old_and_new_clients()
     {
         OrleansCluster cluster = new() { ProgramFolder = await EarlierVersionBuild.PreviousRelease.FolderAsync() };
