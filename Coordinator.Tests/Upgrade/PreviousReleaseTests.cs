@@ -103,6 +103,7 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     public Task Directly_connected_application_instances_upgrade_and_roll_back_under_load() => ReplaceInstancesAsync(InstanceConnections.Direct);
 
     [UpgradeFact]
+    [Trait("Category", "Extended")]
     public Task Application_instances_connected_through_the_database_upgrade_and_roll_back_under_load() =>
         ReplaceInstancesAsync(InstanceConnections.ThroughDatabase);
 
