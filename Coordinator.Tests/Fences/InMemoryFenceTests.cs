@@ -67,7 +67,7 @@ public sealed class InMemoryFenceTests : JobTest
     [InlineData(true, false)]
     [InlineData(false, true)]
     [InlineData(false, false)]
-    public async Task A_job_that_selects_its_tenant_after_it_has_started_writes_to_that_database_only_with_fences(bool hasDefault, bool hasFences)
+    public async Task A_job_that_selects_its_tenant_after_it_has_started_needs_fences_unless_a_default_tenant_has_them(bool hasDefault, bool hasFences)
     {
         await using Shop fallback = await CreateAsync(), tenant = await CreateAsync();
         JobInstance one = await StartWithAsync("one", services => services
@@ -89,8 +89,10 @@ public sealed class InMemoryFenceTests : JobTest
             .AddScheduledJob<Delegating>(Name, FenceEveryMinute));
         await RunAllJobsAsync(one);
 
-        Assert.Equal((0, hasFences ? 1 : 0), (await fallback.Orders.CountAsync(), await tenant.Orders.CountAsync()));
-        Assert.Equal(!hasFences, (await DescribeAsync()).Runs[0].Message.Contains("Call UseFences", StringComparison.Ordinal));
+        bool writes = hasFences || hasDefault;
+        Assert.Equal((0, writes ? 1 : 0), (await fallback.Orders.CountAsync(), await tenant.Orders.CountAsync()));
+        Assert.Equal(!writes, (await DescribeAsync()).Runs[0].Message.Contains("Call UseFences", StringComparison.Ordinal));
+        Assert.Equal(writes && !hasFences, one.Log.Lines.Any(line => line.Id == 4244));
     }
 
     [Fact]

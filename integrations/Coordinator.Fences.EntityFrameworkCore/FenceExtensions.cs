@@ -141,8 +141,8 @@ public static class FenceExtensions
     /// <typeparam name="TContext">
     /// The type of the context. It must be registered directly or through a factory, and it must be configured with
     /// <see cref="UseFences(DbContextOptionsBuilder)"/>. Otherwise the host does not start. Options can differ between
-    /// tenants, so each write is checked as well. A write without fences fails if <c>AddDbContext</c> or a similar
-    /// method has configured its context, and logs a warning if the application has built the options.
+    /// tenants, so each write is checked as well. A write without fences fails if the registered context depends on
+    /// <c>WorkContext</c> or cannot be created without a tenant. Any other write without fences logs a warning.
     /// </typeparam>
     /// <param name="work">The options of the job, task or service.</param>
     /// <example>
@@ -160,9 +160,9 @@ public static class FenceExtensions
         ArgumentNullException.ThrowIfNull(work);
         WorkFence fence = new(typeof(TContext));
         if (work is IFencedWorkOptions fenced)
-            fenced.FenceEachWith(fence.Begin, WorkFence.Check<TContext>);
+            fenced.FenceEachWith(fence.Begin, fence.Check<TContext>);
         else
-            work.BeginEachWith(fence.Begin, WorkFence.Check<TContext>);
+            work.BeginEachWith(fence.Begin, fence.Check<TContext>);
     }
 
     internal static string? FindProblem(DbContext context) => InterceptorsOf(context).Contains(FenceInterceptor.Instance)

@@ -14,6 +14,7 @@ namespace Coordinator.Fences.EntityFrameworkCore;
 internal sealed partial class WorkFence
 {
     private readonly Type _contextType;
+    private volatile bool _rejectsUnfencedWrites;
     private bool _hasWarned;
 
     public WorkFence(Type contextType)
@@ -23,7 +24,7 @@ internal sealed partial class WorkFence
     }
 
     /// <summary>Checks at startup the context that the application creates without a tenant, if there is one.</summary>
-    public static void Check<TContext>(IServiceProvider services)
+    public void Check<TContext>(IServiceProvider services)
         where TContext : DbContext
     {
         string? problem;
@@ -31,11 +32,13 @@ internal sealed partial class WorkFence
         {
             using IServiceScope scope = services.CreateScope();
             problem = FindProblem<TContext>(scope.ServiceProvider);
+            _rejectsUnfencedWrites = scope.ServiceProvider.GetService<WorkContextUsage>() is { IsResolved: true };
         }
         // The code that selects a tenant's database can throw any exception without a tenant. An exception that has
         // another cause recurs when the work creates its context.
         catch (Exception)
         {
+            _rejectsUnfencedWrites = true;
             return;
         }
         if (problem is not null)
@@ -66,9 +69,10 @@ internal sealed partial class WorkFence
 
     private void OnUnfencedWrite(DbContext context, HoldingHandle held, ILoggerFactory loggers)
     {
-        // Only the registered context must have fences. Applications can omit them from other contexts on purpose.
+        // Applications can omit fences on purpose from options that they build. Version 0.1.0 also let a tenant omit
+        // them if the context that was created without a tenant had them, and those applications must keep working.
         CoreOptionsExtension? options = context.GetService<IDbContextOptions>().FindExtension<CoreOptionsExtension>();
-        if (context.GetType() == _contextType && options?.ApplicationServiceProvider is not null)
+        if (_rejectsUnfencedWrites && options?.ApplicationServiceProvider is not null)
             throw new InvalidOperationException(FenceExtensions.FindProblem(context));
         if (!Interlocked.Exchange(ref _hasWarned, true))
             LogUnfencedWrite(loggers.CreateLogger("Coordinator.Fences"), context.GetType(), held.Name);

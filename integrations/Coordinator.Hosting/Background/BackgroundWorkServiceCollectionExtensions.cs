@@ -1,3 +1,4 @@
+using Coordinator.Client;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
@@ -40,7 +41,12 @@ public static class BackgroundWorkServiceCollectionExtensions
         services.AddOptions<BackgroundWorkOptions>().Validate(
             options => options.MaxConcurrentRuns is >= 1 and <= MaxConcurrentRuns,
             $"{nameof(BackgroundWorkOptions)}.{nameof(BackgroundWorkOptions.MaxConcurrentRuns)} must be from 1 to {MaxConcurrentRuns}.");
-        services.TryAddScoped(_ => new WorkContext(null, null, null));
+        services.TryAddScoped(_ => new WorkContextUsage());
+        services.TryAddScoped(scope =>
+        {
+            scope.GetRequiredService<WorkContextUsage>().IsResolved = true;
+            return new WorkContext(null, null, null);
+        });
         services.TryAddSingleton<LeaderServiceStopSignal>();
         return services.AddSingleton(
             provider => new EffectiveBackgroundWorkOptions(provider, provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderLog.Category)));
