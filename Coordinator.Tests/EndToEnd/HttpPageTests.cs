@@ -7,6 +7,7 @@ namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
 /// Verifies docs/reference/http.md by running each of its examples unchanged and in order against a real server.
+/// A longer transcript covers the routes that have no example on the page.
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Processes")]
@@ -14,14 +15,16 @@ public sealed class HttpPageTests
 {
     private static readonly string Page = File.ReadAllText(Path.Combine(RepositoryRoot.Path, "docs/reference/http.md"));
 
-    [Fact]
+    [Theory]
+    [InlineData("docs/reference/http.md")]
+    [InlineData("Coordinator.Tests/EndToEnd/http-transcript.txt")]
     [Trait("Category", "Long")]
-    public async Task Every_example_returns_the_response_shown_on_the_page()
+    public async Task Every_example_returns_the_response_shown_on_the_page(string path)
     {
         using TestSiloFolder home = new();
         await using SiloProcess silo = SiloProcess.Start(home);
         await silo.ReadyAsync();
-        HttpPageExample[] examples = HttpPageExample.AllOf(Page);
+        HttpPageExample[] examples = HttpPageExample.AllOf(await File.ReadAllTextAsync(Path.Combine(RepositoryRoot.Path, path)));
         Assert.True(examples.Length >= 15, $"Only {examples.Length} examples were found on the page.");
         // Maps the ids on the page to the ids that this server returns.
         Dictionary<string, string> numbers = [];
