@@ -5,6 +5,7 @@ using Coordinator.Benchmarks.Locks;
 using Coordinator.Benchmarks.Log;
 using Coordinator.Benchmarks.Matrix;
 using Coordinator.Benchmarks.Micro;
+using Coordinator.Benchmarks.NetworkDelay;
 using Coordinator.Benchmarks.Partitions;
 using Coordinator.Benchmarks.Security;
 using Coordinator.Benchmarks.Soak;
@@ -13,6 +14,7 @@ using Coordinator.Benchmarks.Takeover;
 return args switch
 {
     ["compare", .. string[] rest] => await CompareCommand.RunAsync(rest),
+    ["delayed", .. string[] rest] => await NetworkDelayCommand.RunAsync(rest),
     ["smoke", .. string[] rest] => await SmokeBenchmark.RunAsync(rest),
     ["stages", .. string[] rest] => await WriteStagesBenchmark.RunAsync(rest),
     ["raft", .. string[] rest] => RaftBenchmark.Run(rest),
@@ -50,6 +52,7 @@ static int Usage()
 
           compare [OPTION VALUE]...                compare three silos of each host with etcd, ZooKeeper and plain
                                                    PostgreSQL; see docs/reference/performance.md
+          delayed compare|locks [OPTION VALUE]...  the same benchmark with 1 ms added to every TCP round trip; requires root
           smoke [--seconds N] [--listen ADDRESS]   rate, p50 and p99 of acquire+release and put with 1 and 100 workers, through
                                                    the client, against a new silo (or the one at ADDRESS)
           stages [--seconds N]                     latency breakdown of a put on three Orleans silos, with 1 and 100 workers:
