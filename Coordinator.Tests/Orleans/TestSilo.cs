@@ -83,7 +83,8 @@ internal sealed class TestSilo : IAsyncDisposable
             : $"{hosted.Key} is not running yet.");
         PeerActivationBackoff blocked = Get<PeerActivationBackoff>();
         IEnumerable<string> tombstones = blocked.GetBlocked().Select(key => $"{key} has a tombstone for another {blocked.LeftOf(key)}.");
-        return string.Join(' ', [$"Silo {Address}, ready: {Groups.IsReady}.", .. peers, .. tombstones]);
+        string membership = Get<ISiloStatusOracle>().CurrentStatus.ToString();
+        return string.Join(' ', [$"Silo {Address} is {membership}, ready: {Groups.IsReady}.", Groups.Founded.Exception?.Message, .. peers, .. tombstones]);
     }
 
     public async ValueTask DisposeAsync()

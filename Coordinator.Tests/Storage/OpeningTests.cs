@@ -7,6 +7,7 @@ using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.Postgres;
+using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
 
 namespace Coordinator.Tests.Storage;
@@ -57,6 +58,19 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
         time.Asked.Clear();
         Assert.Equal(data.Length, (await ActivateAsync(database)).Snapshot.Data.Length);
         Assert.True(time.Asked.Max() >= least);
+    }
+
+    [Fact]
+    public async Task Opening_is_retried_if_PostgreSQL_ends_a_stalled_transaction()
+    {
+        int attempts = 0;
+        PostgresException ended = new("terminating connection due to idle-in-transaction timeout", "FATAL", "FATAL", "25P03");
+
+        await DatabaseOpener.WaitAsync(
+            () => ++attempts == 1 ? Task.FromException(ended) : Task.CompletedTask,
+            TimeSpan.FromMinutes(1), TimeSpan.Zero, TimeProvider.System, NullLogger.Instance, CancellationToken.None);
+
+        Assert.Equal(2, attempts);
     }
 
     [Fact]

@@ -10,6 +10,9 @@ namespace Coordinator.Peers.Storage;
 /// </summary>
 internal static class DatabaseOpener
 {
+    /// <summary>The SQLSTATE of a transaction that PostgreSQL has rolled back because this process stalled.</summary>
+    private const string IdleInTransactionTimeout = "25P03";
+
     /// <summary>Connects to the database and migrates its schema.</summary>
     /// <returns>The schema version.</returns>
     public static async Task<int> MigrateAsync(
@@ -60,6 +63,6 @@ internal static class DatabaseOpener
     }
 
     private static bool IsDelay(Exception e) => e is PostgresException reported
-        ? reported.SqlState == PostgresErrorCodes.CannotConnectNow || reported.IsTransient || reported.IsPoolerOutage()
+        ? reported.SqlState is PostgresErrorCodes.CannotConnectNow or IdleInTransactionTimeout || reported.IsTransient || reported.IsPoolerOutage()
         : e is not DatabaseRefusedException && DatabaseConnections.IsFault(e);
 }
