@@ -1,3 +1,4 @@
+using Coordinator.Replica.Registers;
 using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Registers;
 
@@ -13,5 +14,15 @@ public sealed class RegisterSimulationTests
 
         // Each run makes five writes after its failures have ended.
         Assert.True(writes > 10_000, $"Only {writes} writes took effect.");
+    }
+
+    [Fact]
+    public void A_copy_that_was_cloned_to_a_second_database_counts_once()
+    {
+        (Guid cloned, Guid other) = (Guid.NewGuid(), Guid.NewGuid());
+        RegisterVoters voters = new(new Dictionary<string, Guid> { ["a"] = cloned, ["b"] = other, ["c"] = cloned });
+
+        Assert.False(voters.IsQuorum([cloned]));
+        Assert.True(voters.IsQuorum([cloned, other]));
     }
 }

@@ -20,6 +20,7 @@ internal sealed record RegisterVoters(IReadOnlyDictionary<string, Guid> Current,
         : wanted is null || (wanted.Count == Current.Count && wanted.All(Current.Contains)) ? this
         : new(wanted, Current);
 
+    // A cloned database has the ID of its source, and a response from one of them must not count for both.
     private static int Surplus(IReadOnlyDictionary<string, Guid> voters, IReadOnlyCollection<Guid> copies) =>
-        voters.Values.Count(copies.Contains) - (voters.Count / 2) - 1;
+        voters.Values.Distinct().Count(copies.Contains) - (voters.Count / 2) - 1;
 }
