@@ -14,7 +14,7 @@ namespace Coordinator.Grains;
 /// </summary>
 internal sealed class PeerBalancer(
     IReadOnlyList<OrleansGroup> groups, SiloEligibility abilities, RemotePeerReports reports, PeerStorageLocations locations, OrleansGroupOptions options,
-    PeerDirectory whereabouts, ILogger log)
+    PeerDirectory whereabouts, SiloPeerReportClient others, ILogger log)
 {
     /// <summary>The maximum number of groups that move a peer concurrently.</summary>
     private const int MaxMoves = 16;
@@ -96,25 +96,29 @@ internal sealed class PeerBalancer(
             _strandedSince.Remove(key);
         foreach (PeerKey key in stranded)
         {
-            if (!_strandedSince.TryGetValue(key, out long since))
+            SiloAddress to = whereabouts.PeerSilos().First(host => abilities.CanRun(host.Silo, key)).Silo;
+            // The delay starts only when a move is possible. After an outage of all databases, the peer then has time
+            // to resume here.
+            if (!await CanMoveAsync(key, to) || _strandedSince.TryAdd(key, TimeProvider.System.GetTimestamp()))
+                continue;
+            if (groups[key.Group].FindHosted(key.Peer) is { } hosted && IsStranded(hosted)
+                && TimeProvider.System.GetElapsedTime(_strandedSince[key]) >= DelayOf(hosted))
             {
-                // Start the delay only when the grain directory responds. After an outage of all databases, the peer
-                // then has time to resume here.
-                _ = await whereabouts.ReadAsync(key.Group);
-                _strandedSince[key] = TimeProvider.System.GetTimestamp();
-            }
-            else if (groups[key.Group].FindHosted(key.Peer) is { } hosted && TimeProvider.System.GetElapsedTime(since) >= DelayOf(hosted))
-            {
-                // Check that the grain directory responds, because placement needs it. Otherwise, the peer would stop
-                // without being moved.
-                _ = await whereabouts.ReadAsync(key.Group);
-                if (!IsStranded(hosted))
-                    continue;
-                SiloAddress to = whereabouts.PeerSilos().First(host => abilities.CanRun(host.Silo, key)).Silo;
                 OrleansLog.PeerStranded(log, key.ToString(), to.ToString());
                 await hosted.MoveAsync(to);
             }
         }
+    }
+
+    /// <summary>Checks that the grain directory responds. Otherwise, the peer would stop without being moved.</summary>
+    internal async Task<bool> CanMoveAsync(PeerKey key, SiloAddress to)
+    {
+        // After a database failover, only the running peer knows whether writes were lost (safety rule 4). The other
+        // silo must therefore reach the same PostgreSQL process. The failover policy replaces a primary instance.
+        if (abilities.LostSharedDatabase is { } lost && !options.RenewsStorage)
+            return await others.ReadDatabaseStartAsync(to) == lost.Health.ServerStart;
+        _ = await whereabouts.ReadAsync(key.Group);
+        return true;
     }
 
     private TimeSpan DelayOf(HostedPeer hosted) => hosted.Runs && options.RenewsStorage ? ReconnectTimeout : options.BalanceDelay;

@@ -34,13 +34,15 @@ internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, IReadOnly
             await Task.Delay(CheckInterval, TimeProvider.System);
         SiloAddress[] able = [.. context.GetCompatibleSilos(target).GroupBy(host => (abilities.AbilityOf(host, key), abilities.IsNextToDatabase(host, key)))
             .MaxBy(hosts => hosts.Key)!];
+        // For a peer that is being moved, the hint is the silo that the balancer chose. That silo registers the peer.
+        SiloAddress? wanted = IPlacementDirector.GetPlacementHint(target.RequestContextData, able);
+        if (wanted is not null && abilities.LostSharedDatabase is not null)
+            return wanted;
         IReadOnlyList<ZonedSilo<SiloAddress>> hosts = whereabouts.WithZones(able);
         IReadOnlyDictionary<PeerId, SiloAddress> placed = await whereabouts.ReadAsync(key.Group);
-        // For a peer that is being moved, the hint is the silo that the balancer chose.
-        return IPlacementDirector.GetPlacementHint(target.RequestContextData, able) is { } wanted
-            && PeerPlacementPolicy.CanHost(wanted, key.Peer, hosts, placed)
-                ? wanted
-                : PeerPlacementPolicy.Choose(key, hosts, placed, whereabouts.PeersWith(key));
+        return wanted is not null && PeerPlacementPolicy.CanHost(wanted, key.Peer, hosts, placed)
+            ? wanted
+            : PeerPlacementPolicy.Choose(key, hosts, placed, whereabouts.PeersWith(key));
     }
 
     // A silo that has just joined knows neither the other silos' abilities nor the group's feature level. It would

@@ -1,4 +1,5 @@
 using Coordinator.Contracts;
+using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Replica.Storage;
 using Orleans.Runtime;
@@ -11,6 +12,9 @@ internal sealed class SiloEligibility(
     SiloAddress own, Func<SiloFacts?> ownLimits, RemotePeerReports reports, IReadOnlyList<OrleansGroup> groups, PeerDatabases databases,
     PeerStorageLocations locations)
 {
+    /// <summary>The shared database, if this silo has lost it and therefore also the grain directory.</summary>
+    public PeerDatabase? LostSharedDatabase => locations.IsShared && databases.Find("") is { IsResponsive: false } lost ? lost : null;
+
     /// <summary>
     /// Returns whether the silo belongs to this cluster. A silo with different databases or a different number of
     /// groups does not.

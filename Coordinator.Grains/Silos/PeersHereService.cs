@@ -44,12 +44,18 @@ internal interface IPeersHereService : IGrainService
     [Alias("FindOpen")]
     [ResponseTimeout("00:00:03")]
     Task<long[]> FindOpenAsync(long[] forwarded);
+
+    /// <summary>Queries the start time of the shared database's server through the called silo's connection.</summary>
+    /// <returns>The start time, or <see langword="null"/> if the called silo has not opened that database.</returns>
+    [Alias("ReadDatabaseStart")]
+    [ResponseTimeout("00:00:03")]
+    Task<long?> ReadDatabaseStartAsync();
 }
 
 /// <inheritdoc cref="IPeersHereService"/>
 internal sealed class PeersHereService(
     GrainId id, global::Orleans.Runtime.Silo silo, ILoggerFactory logs, LocalPeerReports reports, ForwardedRequestTracker calls,
-    PeerDirectory whereabouts, SiloProbeResults probes)
+    PeerDirectory whereabouts, SiloProbeResults probes, PeerDatabases databases)
     : GrainService(id, silo, logs), IPeersHereService
 {
     // Run outside the silo's scheduler to avoid delaying its other work.
@@ -63,6 +69,9 @@ internal sealed class PeersHereService(
         Task.FromResult(probes.ContactOf(SiloAddress.FromParsableString(silo)) is not (MemberContact.Unknown or MemberContact.Responsive));
 
     public Task<long[]> FindOpenAsync(long[] forwarded) => Task.Run(() => calls.FindOpen(forwarded));
+
+    public Task<long?> ReadDatabaseStartAsync() =>
+        Task.Run<long?>(async () => databases.Find("") is { } shared ? await shared.ReadServerStartAsync(databases.Closing) : null);
 }
 
 /// <summary>Calls the <see cref="IPeersHereService"/> of other silos.</summary>
@@ -77,4 +86,6 @@ internal sealed class SiloPeerReportClient(IServiceProvider services) : GrainSer
         GetGrainService(silo).IsUnresponsiveAsync(other.ToParsableString());
 
     public Task<long[]> FindOpenAsync(SiloAddress silo, long[] forwarded) => GetGrainService(silo).FindOpenAsync(forwarded);
+
+    public Task<long?> ReadDatabaseStartAsync(SiloAddress silo) => GetGrainService(silo).ReadDatabaseStartAsync();
 }

@@ -39,6 +39,13 @@ internal static class DatabaseSession
     // The socket identifies a physical connection, which outlives the NpgsqlConnection objects that borrow it.
     private static readonly ConditionalWeakTable<Socket, Session> Sessions = [];
 
+    /// <summary>Reads the server's start time in microseconds, which a restart or failover changes.</summary>
+    public static async Task<long> ReadServerStartAsync(NpgsqlConnection connection)
+    {
+        await using NpgsqlCommand read = new($"SELECT {ServerStart}", connection);
+        return (long)(await read.ExecuteScalarAsync())!;
+    }
+
     /// <summary>Initializes a new physical connection.</summary>
     public static async Task InitializeAsync(NpgsqlConnection connection)
     {

@@ -1,0 +1,54 @@
+using Coordinator.Client;
+using Coordinator.Client.Orleans;
+using Coordinator.Grains;
+using Coordinator.Grains.Orleans;
+using Coordinator.Tests.Postgres;
+using Npgsql;
+
+namespace Coordinator.Tests.Orleans;
+
+/// <summary>Tests a silo that loses its connection to the shared database, and stays an Orleans member.</summary>
+public sealed class SharedDatabaseCutTests(PostgresServer server) : SiloScenario(server)
+{
+    protected override int Silos => 0;
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task Service_resumes_while_the_silo_with_two_of_three_peers_has_no_database()
+    {
+        (_, TestSilo healthy) = await CutFirstSiloAsync();
+
+        await UntilAsync(() => Task.FromResult(healthy.Group.Peers.Count == 3), "the second silo has all peers");
+        await using LockHandle held = await healthy.Grains.GetCoordinator().Locks.AcquireAsync("orders/42", WaitTimeout);
+
+        Assert.False(held.LostToken.IsCancellationRequested);
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_peer_cannot_move_to_a_silo_that_reaches_a_newer_PostgreSQL_process()
+    {
+        (TestSilo cut, TestSilo healthy) = await CutFirstSiloAsync();
+
+        await Server.StopAsync();
+        await Server.StartAsync();
+        await UntilAsync(
+            () => Task.FromResult(cut.Get<SiloEligibility>().LostSharedDatabase is { } lost
+                && healthy.Get<PeerDatabases>().Find("")!.Health.ServerStart > lost.Health.ServerStart),
+            "only the second silo has reconnected");
+
+        Assert.False(await cut.Get<PeerBalancer>().CanMoveAsync(new(0, new(1)), healthy.Address));
+    }
+
+    private async Task<(TestSilo Cut, TestSilo Healthy)> CutFirstSiloAsync()
+    {
+        OrleansGroupOptions direct = new() { ConnectionString = Server.ConnectionString(Database) };
+        await using PostgresProxy proxy = new(Server.SocketPath);
+        string proxied = new NpgsqlConnectionStringBuilder(direct.ConnectionString) { Host = "127.0.0.1", Port = proxy.Port }.ConnectionString;
+        TestSilo cut = await StartAsync(direct with { ConnectionString = proxied }, clustering: direct.ConnectionString);
+        await UntilAsync(() => Task.FromResult(cut.Group.Peers.Count == 3 && cut.Group.AllRun), "the first silo has all peers");
+        TestSilo healthy = await StartAsync(direct);
+        await UntilAsync(() => Task.FromResult(healthy.Group.Peers.Count == 1 && healthy.Group.AllRun), "the second silo has one peer");
+        return (cut, healthy);
+    }
+}
