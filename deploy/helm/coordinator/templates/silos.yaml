@@ -102,8 +102,16 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {{- include "coordinator.selector" . | nindent 18 }}
-          {{- else }}
+          {{- end }}
           preferredDuringSchedulingIgnoredDuringExecution:
+            {{- /* A node with a server and another peer's database stops two peers when it fails. */}}
+            - weight: 25
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchExpressions:
+                    - {key: cnpg.io/cluster, operator: Exists}
+          {{- if ne .Values.antiAffinity "required" }}
             - weight: 100
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
