@@ -15,7 +15,7 @@ public sealed class ValidatedSettingsWriteTests
     [Theory]
     [InlineData("never", ErrorCode.Ok, false)]
     [InlineData("before", ErrorCode.ReleaseNotChecked, false)]
-    [InlineData("unavailable", ErrorCode.ReleaseNotChecked, false)]
+    [InlineData("unavailable", ErrorCode.Ok, true)]
     [InlineData("during", ErrorCode.Ok, true)]
     [InlineData("withheld", ErrorCode.Ok, true)]
     public async Task The_write_is_rejected_or_has_a_warning_unless_the_source_is_unchanged(string change, ErrorCode expected, bool hasWarning)
@@ -52,12 +52,92 @@ public sealed class ValidatedSettingsWriteTests
         Assert.Equal(ErrorCode.Ok, (await PutAsync([first, second], second, Other + "Range/Min", current)).Result.Error);
     }
 
+    [Theory]
+    [InlineData(ErrorCode.NoQuorum)]
+    [InlineData(ErrorCode.OutcomeUnknown)]
+    public async Task The_write_succeeds_if_the_lease_is_unavailable(ErrorCode error)
+    {
+        await using LeasingGroups groups = new((command, apply) => command.AcquireLease is null ? apply() : Failure(error));
+
+        CommandAnswer response = await groups.PutAsync(CancellationToken.None);
+
+        Assert.Equal((ErrorCode.Ok, ""), (response.Result.Error, response.ValidationWarning));
+    }
+
+    [Theory]
+    [InlineData(Command.OperationOneofCase.AcquireLease)]
+    [InlineData(Command.OperationOneofCase.PutConfig)]
+    public async Task The_lease_is_released_if_the_caller_cancels(Command.OperationOneofCase during)
+    {
+        using CancellationTokenSource caller = new();
+        await using LeasingGroups groups = new(async (command, apply) =>
+        {
+            if (command.OperationCase == during)
+                await caller.CancelAsync();
+            return await apply();
+        });
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => groups.PutAsync(caller.Token));
+
+        await groups.WaitForReleaseAsync();
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_lease_that_is_granted_after_the_write_is_released(bool isResponseLost)
+    {
+        TaskCompletionSource written = new();
+        await using LeasingGroups groups = new(async (command, apply) =>
+        {
+            if (command.AcquireLease is null || written.Task.IsCompleted)
+                return await apply();
+            await written.Task;
+            CommandAnswer granted = await apply();
+            return isResponseLost ? await Failure(ErrorCode.OutcomeUnknown) : granted;
+        });
+
+        await groups.PutAsync(CancellationToken.None);
+        written.SetResult();
+
+        await groups.WaitForReleaseAsync();
+    }
+
+    private static Task<CommandAnswer> Failure(ErrorCode error) => Task.FromResult(new CommandAnswer { Result = new CommandResult { Error = error } });
+
     private static string PrefixIn(int group) => Enumerable.Range(0, 100).Select(i => $"source{i}/").First(prefix => GroupOfName.OfPrefix(prefix, 2) == group);
 
     private static Task<CommandAnswer> PutAsync(GroupGateway[] groups, GroupGateway group, string key, SettingsVersion source) =>
         ValidatedSettingsWrite.ExecuteAsync(
             new ValidatingGateway(groups, new HttpInterfaceOptions(), NullLogger.Instance), group, new Command { PutConfig = new PutConfig { Key = key } },
             [source], CancellationToken.None);
+
+    /// <summary>Acts as both groups, and passes each command to <paramref name="intercept"/>.</summary>
+    private sealed class LeasingGroups(Func<Command, Func<Task<CommandAnswer>>, Task<CommandAnswer>> intercept) : GroupGateway
+    {
+        private readonly State.StateGroup _log = new();
+        private readonly TaskCompletionSource _released = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public Task WaitForReleaseAsync() => _released.Task.WaitAsync(TimeSpan.FromSeconds(20));
+
+        public Task<CommandAnswer> PutAsync(CancellationToken abandoned) => ValidatedSettingsWrite.ExecuteAsync(
+            new ValidatingGateway([this, this], new HttpInterfaceOptions(), NullLogger.Instance), this,
+            new Command { PutConfig = new PutConfig { Key = Own + "Range/Max" } }, [ValidationRules.VersionOf(Other, ["RANGE"], [])], abandoned);
+
+        public override Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned) =>
+            abandoned.IsCancellationRequested ? Task.FromCanceled<QueryAnswer>(abandoned) : Task.FromResult(new QueryAnswer());
+
+        public override async Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned)
+        {
+            abandoned.ThrowIfCancellationRequested();
+            CommandAnswer response = await intercept(command, () => Task.FromResult(new CommandAnswer { Result = _log.Apply(command).Result }))
+                .WaitAsync(abandoned);
+            if (response.Result.Outcome == Outcome.Released)
+                _released.SetResult();
+            abandoned.ThrowIfCancellationRequested();
+            return response;
+        }
+    }
 
     /// <summary>A group that calls <paramref name="meanwhile"/> before it applies a put.</summary>
     private sealed class InterruptedGateway(int group, StateMachineGateway inner, Action meanwhile) : GroupGateway(group)

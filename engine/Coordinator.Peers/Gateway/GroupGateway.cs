@@ -234,7 +234,8 @@ public partial class GroupGateway : IAsyncDisposable
 
     private RequestOrigin NewOrigin() => new(_time.GetTimestamp(), IsForwarded: false);
 
-    private void RunInBackground(Task work)
+    /// <summary>Tracks work that <see cref="DisposeAsync"/> waits for.</summary>
+    internal void RunInBackground(Task work)
     {
         if (work.IsCompletedSuccessfully)
             return;

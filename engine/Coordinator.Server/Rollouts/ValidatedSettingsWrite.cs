@@ -1,8 +1,6 @@
-using System.Diagnostics;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Server.Access;
-using Google.Protobuf;
 
 namespace Coordinator.Server.Rollouts;
 
@@ -10,21 +8,13 @@ namespace Coordinator.Server.Rollouts;
 /// <remarks>
 /// A group compares only its own keys atomically. A write with sources in other groups holds a lease while it compares
 /// them and commits, which excludes other validated writes. It compares them again afterward, because unvalidated
-/// writes take no lease and a lease can expire.
+/// writes take no lease and the lease can expire or be unavailable.
 /// Invariant: an applied command has a warning unless all of its sources were unchanged when it was committed.
 /// </remarks>
 internal static class ValidatedSettingsWrite
 {
-    private const string LeaseName = "~releases/~validated-write";
-
     /// <summary>Limits each request to another group.</summary>
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(1);
-
-    /// <summary>With the 2 s of a validation, this stays below the 2.5 s after which a client resends.</summary>
-    private static readonly TimeSpan MaxLeaseWait = TimeSpan.FromMilliseconds(300);
-
-    private static readonly TimeSpan LeaseTtl = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan LeaseRetryDelay = TimeSpan.FromMilliseconds(20);
 
     /// <summary>Removes the version of a source that the caller is not allowed to read.</summary>
     public static void Withhold(SettingsVersion source)
@@ -39,79 +29,53 @@ internal static class ValidatedSettingsWrite
         SettingsVersion[] known = [.. sources.Where(source => source.Sections.Count > 0 && GroupOf(source) is not null)];
         SettingsVersion[] own = [.. known.Where(source => GroupOf(source) == group.Group)];
         SettingsVersion[] others = [.. known.Except(own)];
-        long? lease = others.Length == 0 ? 0 : await AcquireLeaseAsync(gateway, abandoned);
-        ILookup<bool?, string> before = lease is null
-            ? others.ToLookup(_ => (bool?)null, source => source.Prefix)
-            : await CompareAsync(gateway, others, abandoned);
-        // An impossible version lets the group reject the command, unless it is the retry of an applied request (safety
-        // rule 14).
-        IEnumerable<SettingsVersion> outdated = before[false].Concat(before[null]).Select(prefix => new SettingsVersion { Prefix = prefix, KeyCount = -1 });
-        CommandAnswer response = await group.ExecuteAsync(new Command(proposed) { ValidationBasis = new() { Sources = { own, outdated } } }, abandoned);
-        if (response.Result.Error == ErrorCode.Ok)
+        ValidatedWriteLease lease = new(gateway);
+        bool mightStillCommit = false;
+        try
         {
-            ILookup<bool?, string> after = await CompareAsync(gateway, others, abandoned);
-            if (Quote(after[false].Concat(after[null]).Concat(sources.Except(known).Select(source => source.Prefix))) is { Length: > 0 } doubtful)
+            bool isContended = others.Length > 0 && !await lease.TryEnterAsync(RequestTimeout, abandoned);
+            ILookup<bool?, SettingsVersion> before = isContended ? others.ToLookup(_ => (bool?)false) : await CompareAsync(gateway, others, abandoned);
+            // An impossible version lets the group reject the command, unless it is the retry of an applied request
+            // (safety rule 14).
+            IEnumerable<SettingsVersion> outdated = before[false].Select(source => new SettingsVersion { Prefix = source.Prefix, KeyCount = -1 });
+            abandoned.ThrowIfCancellationRequested();
+            mightStillCommit = true;
+            CommandAnswer response = await CommitAsync(group, new Command(proposed) { ValidationBasis = new() { Sources = { own, outdated } } }, abandoned);
+            mightStillCommit = response.Result.Error == ErrorCode.OutcomeUnknown;
+            if (response.Result.Error == ErrorCode.ReleaseNotChecked && isContended)
+                return new CommandAnswer(response) { Message = "Another validated write of settings is in progress. Nothing was changed. Try again." };
+            if (response.Result.Error != ErrorCode.Ok)
+                return response;
+            ILookup<bool?, SettingsVersion> after = await CompareAsync(gateway, [.. others.Except(before[null])], abandoned);
+            string doubtful = string.Join(", ", sources.Except(own).Except(after[true]).Select(source => $"\"{source.Prefix}\"").Distinct());
+            return doubtful.Length == 0 ? response : new CommandAnswer(response)
             {
-                response = new CommandAnswer(response)
-                {
-                    ValidationWarning = $"The validation might be outdated, because a concurrent change under {doubtful} could not be ruled out.",
-                };
-            }
-        }
-        else if (response.Result.Error == ErrorCode.ReleaseNotChecked && before.Contains(null))
-        {
-            response = new CommandAnswer(response)
-            {
-                Message = $"The validation also depends on the settings under {Quote(before[null])}, whose group is busy or unavailable. "
-                    + "Nothing was changed. Try again.",
+                ValidationWarning = $"The validation might be outdated, because a concurrent change under {doubtful} could not be ruled out.",
             };
         }
-        // A command with an unknown outcome can still be committed, so its lease is left to expire.
-        if (lease is > 0 and { } id && response.Result.Error != ErrorCode.OutcomeUnknown)
-            await ExecuteOnLeaseAsync(gateway, new Command { ReleaseLease = new() { Name = LeaseName, LeaseId = id } }, abandoned);
-        return response;
+        finally
+        {
+            // The lease of a command with an unknown outcome is left to expire.
+            if (!mightStillCommit)
+                lease.Release();
+        }
 
         int? GroupOf(SettingsVersion source) => GroupOfName.OfPrefix(source.Prefix, gateway.Groups);
     }
 
-    private static string Quote(IEnumerable<string> prefixes) => string.Join(", ", prefixes.Distinct().Select(prefix => $"\"{prefix}\""));
-
-    /// <returns>The lease's ID, 0 if the cluster grants no leases at present, or null if the wait timed out.</returns>
-    private static async Task<long?> AcquireLeaseAsync(ValidatingGateway gateway, CancellationToken abandoned)
+    /// <summary>Executes the command, and briefly outlasts the caller to learn whether the lease is needed.</summary>
+    private static async Task<CommandAnswer> CommitAsync(GroupGateway group, Command command, CancellationToken abandoned)
     {
-        AcquireLease acquire = new()
-        {
-            Name = LeaseName,
-            Owner = "validated write of settings",
-            TtlUs = (long)LeaseTtl.TotalMicroseconds,
-            Nonce = ByteString.CopyFrom(Guid.NewGuid().ToByteArray()),
-        };
-        long began = Stopwatch.GetTimestamp();
-        do
-        {
-            CommandResult? result = await ExecuteOnLeaseAsync(gateway, new Command { AcquireLease = acquire }, abandoned);
-            if (result is { Error: ErrorCode.Ok, Token: > 0 })
-                return result.Token;
-            // Settings must stay writable during the grace period after a restore.
-            if (result?.Error is ErrorCode.GrantsHeldBack or ErrorCode.TooManyLeases)
-                return 0;
-            await Task.Delay(LeaseRetryDelay, abandoned);
-        }
-        while (Stopwatch.GetElapsedTime(began) < MaxLeaseWait);
-        return null;
+        using CancellationTokenSource limit = new();
+        await using CancellationTokenRegistration delayed = abandoned.Register(() => limit.CancelAfter(RequestTimeout));
+        return await group.ExecuteAsync(command, limit.Token);
     }
 
-    private static async Task<CommandResult?> ExecuteOnLeaseAsync(ValidatingGateway gateway, Command command, CancellationToken abandoned)
-    {
-        command.Identity = FailedRolloutCanceler.Cluster.Identity;
-        GroupGateway group = gateway.Gateways[GroupOfName.Of(LeaseName, gateway.Groups)];
-        return (await WithinTimeoutAsync(limit => group.ExecuteAsync(command, limit), abandoned))?.Result;
-    }
-
-    /// <summary>Groups the prefixes by whether the source is unchanged, or by null if that is unknown.</summary>
-    private static async Task<ILookup<bool?, string>> CompareAsync(ValidatingGateway gateway, SettingsVersion[] sources, CancellationToken abandoned) =>
+    /// <summary>Groups the sources by whether they are unchanged, or by null if that is unknown.</summary>
+    private static async Task<ILookup<bool?, SettingsVersion>> CompareAsync(
+        ValidatingGateway gateway, SettingsVersion[] sources, CancellationToken abandoned) =>
         (await Task.WhenAll(sources.Select(source => IsCurrentAsync(gateway, source, abandoned)))).Zip(sources)
-            .ToLookup(pair => pair.First, pair => pair.Second.Prefix);
+            .ToLookup(pair => pair.First, pair => pair.Second);
 
     private static async Task<bool?> IsCurrentAsync(ValidatingGateway gateway, SettingsVersion source, CancellationToken abandoned)
     {
@@ -122,7 +86,7 @@ internal static class ValidatedSettingsWrite
         {
             ListConfig list = new() { Prefix = source.Prefix, AfterKey = keys.LastOrDefault().Key ?? "", KeysOnly = true, Limit = Limits.PageItemsMax };
             Query query = new() { Identity = FailedRolloutCanceler.Cluster.Identity, ListConfig = list };
-            page = await WithinTimeoutAsync(limit => group.QueryAsync(query, limit), abandoned);
+            page = await TryQueryAsync(group, query, abandoned);
             if (page is not { Error: ErrorCode.Ok })
                 return null;
             keys.AddRange(page.Entries.Select(entry => (entry.Key, entry.ModifyRevision)));
@@ -132,14 +96,13 @@ internal static class ValidatedSettingsWrite
     }
 
     /// <summary>Returns the response to a request, or null if the request timed out.</summary>
-    private static async Task<T?> WithinTimeoutAsync<T>(Func<CancellationToken, Task<T>> request, CancellationToken abandoned)
-        where T : class
+    private static async Task<QueryAnswer?> TryQueryAsync(GroupGateway group, Query query, CancellationToken abandoned)
     {
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(abandoned);
         limit.CancelAfter(RequestTimeout);
         try
         {
-            return await request(limit.Token);
+            return await group.QueryAsync(query, limit.Token);
         }
         catch (OperationCanceledException) when (!abandoned.IsCancellationRequested)
         {
