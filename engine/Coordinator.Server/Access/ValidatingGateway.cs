@@ -94,9 +94,14 @@ internal sealed class ValidatingGateway(
                 : GroupRules.Route(command, requestedGroup, Groups),
             async group =>
             {
-                Command proposed = RolloutRecordSanitizer.AreIn(command)
-                    ? await new RolloutRecordSanitizer(this, caller, abandoned).CorrectAsync(command, group.Group)
-                    : command;
+                Command proposed = command;
+                if (RolloutRecordSanitizer.AreIn(command))
+                {
+                    proposed = await new RolloutRecordSanitizer(this, caller, abandoned).CorrectAsync(command, group.Group);
+                    // A corrected drop can restore secrets that the client's command did not contain.
+                    if (command.AuditAction == AuditAction.DropRollout && _secrets.Check(proposed) is { } problem)
+                        throw Client.ErrorMapper.Of(problem.Code, problem.Message);
+                }
                 proposed = _secrets.Protect(proposed);
                 CommandAnswer response = options.CheckedPrefixes.Count > 0 || command.Validate || command.ValidationBasis is not null
                     ? await SettingsWriteValidator.ExecuteAsync(this, group, options.CheckedPrefixes, command, proposed, caller, abandoned)

@@ -72,6 +72,8 @@ internal sealed class RolloutRecordSanitizer(ValidatingGateway gateway, Caller c
     public async Task<Command> CorrectAsync(Command command, int group)
     {
         Command corrected = command.Clone();
+        if (command.AuditAction == AuditAction.DropRollout)
+            await CompleteDropAsync(corrected.Transaction);
         foreach (PutConfig put in SecretValueProtector.PutsOf(corrected).Where(put => ReleaseNames.IsRelease(put.Key)))
         {
             if (StoredRollout.Read(put.Key, put.Value.Span) is not { } claimed)
@@ -84,6 +86,28 @@ internal sealed class RolloutRecordSanitizer(ValidatingGateway gateway, Caller c
         }
         return corrected;
     }
+
+    /// <summary>
+    /// Replaces the reversal in a drop by a client that ignores <see cref="StoredRollout.PublishedRevision"/>. After
+    /// <see cref="RolloutSecretEraser"/> has rewritten the record, that client considers all settings changed since.
+    /// </summary>
+    private async Task CompleteDropAsync(Transaction drop)
+    {
+        PutConfig record = drop.Then[0].Put;
+        if (StoredRollout.Read(record.Key, record.Value.Span) is not { PublishedRevision: null } claimed
+            || await ReadRecordAsync(record.Key) is not { State: RolloutState.Published, PublishedRevision: { } revision } stored || stored.Id != claimed.Id)
+        {
+            return;
+        }
+        IReadOnlyList<RolloutChange> reversal =
+            await RolloutSettingsReader.FindReversalAsync(new GatewayRolloutStore(gateway, caller), stored, revision, abandoned);
+        drop.Compares.AddRange([.. reversal.Select(change => Check.ModifyRevision(change.Key).Is(change.Revision).Compare).Except(drop.Compares)]);
+        drop.Then.Clear();
+        drop.Then.AddRange([new ConfigOperation { Put = record }, .. reversal.Select(change => change.ToStep().Operation)]);
+    }
+
+    private async Task<StoredRollout?> ReadRecordAsync(string key) =>
+        await new GatewayRolloutStore(gateway, FailedRolloutCanceler.Cluster).GetAsync(key, abandoned) is { } entry ? StoredRollout.Read(entry) : null;
 
     private async Task<StoredRollout> AttributeAsync(string key, StoredRollout claimed)
     {
@@ -102,8 +126,7 @@ internal sealed class RolloutRecordSanitizer(ValidatingGateway gateway, Caller c
 
     private async Task<bool> ContinuesStoredAsync(string key, StoredRollout next) =>
         next.State is RolloutState.Published or RolloutState.Dropped
-        && await new GatewayRolloutStore(gateway, FailedRolloutCanceler.Cluster).GetAsync(key, abandoned) is { } entry
-        && StoredRollout.Read(entry) is { } stored && stored.State < next.State
+        && await ReadRecordAsync(key) is { } stored && stored.State < next.State
         && (stored.Id, stored.By, stored.At, stored.First) == (next.Id, next.By, next.At, next.First) && stored.Keys.SequenceEqual(next.Keys)
         && (next.State == RolloutState.Dropped
             || (next.Secrets is null && stored.Changes.Zip(next.Changes).All(pair => StoredValue.AreEqual(pair.First.After, pair.Second.After))));
