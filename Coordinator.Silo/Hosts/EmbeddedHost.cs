@@ -42,7 +42,6 @@ internal sealed class EmbeddedHost : SiloHost
         string connectionString, ServerOptions options, ClusterRestore? restore, ILoggerFactory loggers,
         CancellationToken cancellationToken)
     {
-        // coordctl recognizes this form in the peer's row, and then does not take over the database.
         string siloId = $"{Environment.MachineName}:{Environment.ProcessId}";
         OriginCheck? origin = null;
         try
@@ -70,7 +69,7 @@ internal sealed class EmbeddedHost : SiloHost
     private static SiloGroupOptions GroupOptions(
         string connectionString, ServerOptions options, ClusterRestore? restore, string siloId) => new()
         {
-            Database = new PeerDatabaseOptions { ConnectionString = connectionString, AllowFsyncOff = options.AllowFsyncOff },
+            Database = new PeerDatabaseOptions { ConnectionString = connectionString, AllowFsyncOff = options.AllowFsyncOff, ShowsPresence = true },
             SiloId = siloId,
             Groups = options.Groups,
             Peers = options.Peers,

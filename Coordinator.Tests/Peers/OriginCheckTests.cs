@@ -45,19 +45,27 @@ public sealed class OriginCheckTests(PostgresServer server) : IClassFixture<Post
     }
 
     [Fact]
-    public async Task The_tool_does_not_take_over_an_embedded_host_whose_database_has_Orleans_tables()
+    public async Task The_tool_writes_to_a_database_with_Orleans_tables_only_after_its_embedded_host_has_stopped()
     {
         string connectionString = server.ConnectionString(await server.CreateDatabaseAsync());
         await OrleansTables.InstallAsync(connectionString, CancellationToken.None);
-        await using EmbeddedHost host = await StartAsync(connectionString, peers: 1, isTrusted: false);
-        await using ToolConnection tool = await ToolConnection.OpenAsync(connectionString, new([], CopiesCiphertext: false), _ => { }, CancellationToken.None);
-        Coordinator.Client.CoordinatorClientOptions options = new() { RequestTimeout = WaitTimeout };
-        tool.Connect(options);
-        await using Coordinator.Client.CoordinatorClient client = new(options);
+        await using (await StartAsync(connectionString, peers: 3, isTrusted: false))
+        {
+            Exception rejection = await Assert.ThrowsAnyAsync<Exception>(WriteAsync);
+            Assert.Contains("belongs to a standalone server", rejection.Message, StringComparison.Ordinal);
+        }
 
-        Exception rejection = await Assert.ThrowsAnyAsync<Exception>(() => client.Configuration.PutAsync("key", "value"));
+        await WriteAsync();
 
-        Assert.Contains("belongs to a standalone server", rejection.Message, StringComparison.Ordinal);
+        async Task WriteAsync()
+        {
+            await using ToolConnection tool =
+                await ToolConnection.OpenAsync(connectionString, new([], CopiesCiphertext: false), _ => { }, CancellationToken.None);
+            Coordinator.Client.CoordinatorClientOptions options = new() { RequestTimeout = WaitTimeout };
+            tool.Connect(options);
+            await using Coordinator.Client.CoordinatorClient client = new(options);
+            await client.Configuration.PutAsync("key", "value");
+        }
     }
 
     [Fact]

@@ -33,6 +33,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     private readonly SingleThreadContext? _background;
     private readonly TimeProvider _time;
     private readonly bool _allowFsyncOff;
+    private readonly bool _showsPresence;
     private volatile IReadOnlyList<string> _rejections = [];
     private volatile PostgresNotice? _warning;
     private volatile Rejection? _rejection;
@@ -51,6 +52,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
             (_commands, _background) = (new PeerThreads("Coordinator database", maxThreads: 1), SingleThreadContext.Start("Coordinator storage"));
         _time = time;
         _allowFsyncOff = options.AllowFsyncOff;
+        _showsPresence = options.ShowsPresence;
         CommandTimeout = options.CommandTimeout;
         Writes = new AdaptiveTimeout(options.WriteTimeout, options.CommandTimeout, time);
         Reads = new AdaptiveTimeout(options.WriteTimeout, options.CommandTimeout, time);
@@ -295,6 +297,8 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     {
         IsLocal = ConnectionSocket.IsLocal(connection);
         await DatabaseSession.InitializeAsync(connection);
+        if (_showsPresence)
+            await ServerPresenceLock.AcquireAsync(connection);
         PostgresDurabilityRequirements settings = await PostgresDurabilityRequirements.ReadAsync(connection);
         if (settings.Rejections(_allowFsyncOff) is { Count: > 0 } rejections)
         {

@@ -16,7 +16,7 @@ namespace Coordinator.Peers.Storage;
 /// </remarks>
 internal static class DatabaseSession
 {
-    private const int InitializeTimeoutSeconds = 5;
+    public const int InitializeTimeoutSeconds = 5;
     private const string ServerStart = "(extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint";
 
     // PostgreSQL resets this setting for each transaction. Unlike SET TRANSACTION, the statement raises no warning

@@ -35,6 +35,9 @@ public sealed record PeerDatabaseOptions
     /// </summary>
     internal bool IsCompact { get; init; }
 
+    /// <summary>Whether the connections hold the <see cref="ServerPresenceLock"/>.</summary>
+    internal bool ShowsPresence { get; init; }
+
     /// <summary>
     /// An existing pool for the same database, which its owner disposes, or <see langword="null"/> to open a new pool.
     /// </summary>

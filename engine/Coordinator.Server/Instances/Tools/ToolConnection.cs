@@ -109,7 +109,7 @@ internal sealed class ToolConnection : IAsyncDisposable
             }
         }
         CoordinationState state = await StoredStateReader.ReadAsync(_database, cancellationToken);
-        if (state.Membership.ClusterId != Guid.Empty && (!hasInstanceTables || await IsOwnedByEmbeddedHostAsync(connection, cancellationToken)))
+        if (state.Membership.ClusterId != Guid.Empty && (!hasInstanceTables || await ServerPresenceLock.IsHeldAsync(connection, cancellationToken)))
             objection = "The database belongs to a standalone server. Change its settings with --endpoint.";
         _offlineOptions = secrets.OptionsFor(state);
         string caveat = (secrets.Keys.Count > 0, _offlineOptions.Offline!.IsKeyInUse) switch
@@ -120,16 +120,6 @@ internal sealed class ToolConnection : IAsyncDisposable
             (false, false) => " Without --key-file, new values are not encrypted.",
         };
         _offline = new OfflineGateway(_database, state, objection, warn) { SecretsWarning = caveat };
-    }
-
-    /// <summary>
-    /// Returns whether the embedded host activated a peer last. That host can use a database with Orleans tables, but
-    /// writes no heartbeats there. Only its owner names have the form "machine:process".
-    /// </summary>
-    private static async Task<bool> IsOwnedByEmbeddedHostAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
-    {
-        await using NpgsqlCommand find = new("SELECT EXISTS (SELECT FROM coordinator.peer WHERE owner ~ '^[^ :]+:[0-9]+$')", connection);
-        return await find.ExecuteScalarAsync(cancellationToken) is true;
     }
 
     private async Task<bool> InviteAsync(CancellationToken cancellationToken)
