@@ -8,14 +8,14 @@ namespace Coordinator.Silo.Hosting;
 /// and the cluster secrets.
 /// </summary>
 /// <remarks>
-/// If a file is missing or invalid, the previous secret stays in effect and the problem is logged once. If a file is
-/// written in several steps, each valid intermediate state takes effect.
+/// If a file is missing or invalid, the previous secret stays in effect and the problem is logged once. A change
+/// takes effect when two consecutive checks find it, because a partially written file can be valid.
 /// </remarks>
 /// <param name="options">The options at startup.</param>
 /// <param name="take">A callback that receives the complete updated options. Calls do not overlap.</param>
 internal sealed class SecretFileReloader(CoordinatorOptions options, Action<CoordinatorOptions> take, ILogger logger, TimeProvider time) : IAsyncDisposable
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2.5);
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly SecretFile[] _files = [.. FilesOf(options)];
@@ -37,10 +37,18 @@ internal sealed class SecretFileReloader(CoordinatorOptions options, Action<Coor
         {
             try
             {
-                CoordinatorOptions renewed = file.Read(_options);
+                CoordinatorOptions? pending = file.Pending;
+                file.Pending = null;
+                Func<CoordinatorOptions, CoordinatorOptions> apply = file.Read();
+                CoordinatorOptions renewed = apply(_options);
                 file.Problem = null;
                 if (renewed == _options)
                     continue;
+                if (pending is null || apply(pending) != pending)
+                {
+                    file.Pending = renewed;
+                    continue;
+                }
                 _options = renewed;
                 take(renewed);
                 logger.SecretTaken(file.Path);
@@ -77,22 +85,17 @@ internal sealed class SecretFileReloader(CoordinatorOptions options, Action<Coor
     private static IEnumerable<SecretFile> FilesOf(CoordinatorOptions options)
     {
         if (options.OperatorTokenPath is { } token)
-            yield return new SecretFile(token, now => now with { OperatorToken = OperatorTokenFile.Read(token) });
+            yield return SecretFile.Of(token, OperatorTokenFile.Read, (now, read) => now with { OperatorToken = read });
         if (options.SecretKeyPath is { } keys)
-        {
-            yield return new SecretFile(keys, now => SecretKeyFile.Read(keys) is var read && AreSame(read, now.SecretKeys)
-                ? now
-                : now with { SecretKeys = read });
-        }
+            yield return SecretFile.Of(keys, SecretKeyFile.Read, (now, read) => AreSame(read, now.SecretKeys) ? now : now with { SecretKeys = read });
         if (options.Cluster is { SecretPath: { } secret })
         {
-            yield return new SecretFile(secret, now => Read(secret) is var read && read.IsSameAs(now.Cluster!.Secret)
-                ? now
-                : now with { Cluster = now.Cluster with { Secret = read } });
+            yield return SecretFile.Of(
+                secret, Read, (now, read) => read.IsSameAs(now.Cluster!.Secret) ? now : now with { Cluster = now.Cluster with { Secret = read } });
         }
         if (options.Cluster is { AcceptedSecretPath: { } accepted })
         {
-            yield return new SecretFile(accepted, now => Read(accepted) is var read && read.IsSameAs(now.Cluster!.AcceptedSecret)
+            yield return SecretFile.Of(accepted, Read, (now, read) => read.IsSameAs(now.Cluster!.AcceptedSecret)
                 ? now : now with { Cluster = now.Cluster with { AcceptedSecret = read } });
         }
     }
@@ -103,14 +106,24 @@ internal sealed class SecretFileReloader(CoordinatorOptions options, Action<Coor
     private static ClusterSecret Read(string path) => ClusterSecret.OfFile(path) is { IsShort: false } secret
         ? secret : throw new FormatException("the secret is too short.");
 
-    private sealed class SecretFile(string path, Func<CoordinatorOptions, CoordinatorOptions> read)
+    private sealed class SecretFile(string path, Func<Func<CoordinatorOptions, CoordinatorOptions>> read)
     {
         public string Path => path;
 
-        public Func<CoordinatorOptions, CoordinatorOptions> Read => read;
+        /// <summary>The options with a change that only the previous check has found, or null.</summary>
+        public CoordinatorOptions? Pending { get; set; }
 
         public string? Problem { get; set; }
 
         public bool IsReported { get; set; }
+
+        public static SecretFile Of<T>(string path, Func<string, T> parse, Func<CoordinatorOptions, T, CoordinatorOptions> apply) => new(path, () =>
+        {
+            T content = parse(path);
+            return now => apply(now, content);
+        });
+
+        /// <summary>Reads the file once, and returns a function that applies its content to options.</summary>
+        public Func<CoordinatorOptions, CoordinatorOptions> Read() => read();
     }
 }

@@ -22,7 +22,7 @@ public sealed class RenewedSecretsTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void A_secret_takes_effect_as_soon_as_its_file_changes()
+    public void A_secret_takes_effect_when_its_file_has_stopped_changing()
     {
         Mount("the-operator-of-before", FirstKey, "the secret of before", "the secret of before");
         CoordinatorOptions options = Read(), now = options;
@@ -30,7 +30,12 @@ public sealed class RenewedSecretsTests : IDisposable
         secrets.Check();
         Assert.Same(options, now);
 
+        // Each partially written file is valid.
+        Mount("the-operator-from-now", NextKey, "the secret of before", "the secret of late");
+        secrets.Check();
         Mount("the-operator-from-now-on", $"{NextKey}\n{FirstKey}", "the secret of before", "the secret of later");
+        secrets.Check();
+        Assert.Same(options, now);
         secrets.Check();
         Assert.Equal("the-operator-from-now-on", now.OperatorToken);
         Assert.Equal([7, 0], now.SecretKeys.Select(key => key.Span[0]));
@@ -61,6 +66,7 @@ public sealed class RenewedSecretsTests : IDisposable
         Assert.DoesNotContain(_log.Lines, line => line.Text.Contains("no key", StringComparison.Ordinal));
 
         Mount("the-operator-from-now-on", FirstKey, "the secret of before", "the secret of before");
+        secrets.Check();
         secrets.Check();
         Assert.Equal("the-operator-from-now-on", now.OperatorToken);
     }
