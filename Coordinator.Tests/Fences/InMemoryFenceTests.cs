@@ -7,6 +7,7 @@ using Coordinator.Tests.Integrations;
 using Coordinator.Tests.Integrations.Jobs;
 using Microsoft.Data.Sqlite;
 using Microsoft.EntityFrameworkCore;
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace Coordinator.Tests.Fences;
@@ -37,13 +38,16 @@ public sealed class InMemoryFenceTests : JobTest
     }
 
     [Theory]
-    [InlineData(null)]
-    [InlineData("a")]
-    public async Task Each_tenant_writes_to_its_own_database_and_a_tenant_without_fences_fails(string? defaultTenant)
+    [InlineData(null, false)]
+    [InlineData("a", false)]
+    [InlineData("a", true)]
+    public async Task Each_tenant_writes_to_its_own_database_and_a_tenant_without_fences_fails(string? defaultTenant, bool isReloaded)
     {
+        IConfigurationRoot configuration = new ConfigurationBuilder().AddInMemoryCollection().Build();
         await using Shop a = await CreateAsync(), b = await CreateAsync();
         Dictionary<string, Shop> databases = new() { ["a"] = a, ["b"] = b, ["unfenced"] = a };
         JobInstance one = await StartWithAsync("one", services => services.AddSingleton(new Tenants([.. databases.Keys]))
+            .Configure<ScheduledJobOptions>(Name, configuration)
             .AddDbContext<Shop>((scope, options) =>
             {
                 string tenant = scope.GetRequiredService<WorkContext>().Partition ?? defaultTenant!;
@@ -56,6 +60,8 @@ public sealed class InMemoryFenceTests : JobTest
                 FenceEveryMinute(job);
                 job.UsePartitionSource<TenantSource>();
             }));
+        if (isReloaded)
+            configuration.Reload();
         await RunAllJobsAsync(one);
 
         Assert.Equal(("a", "b"), ((await a.Orders.SingleAsync()).State, (await b.Orders.SingleAsync()).State));

@@ -160,9 +160,9 @@ public static class FenceExtensions
         ArgumentNullException.ThrowIfNull(work);
         WorkFence fence = new(typeof(TContext));
         if (work is IFencedWorkOptions fenced)
-            fenced.FenceEachWith(fence.Begin, fence.Check<TContext>);
+            fenced.FenceEachWith(fence.Begin, WorkFence.Check<TContext>);
         else
-            work.BeginEachWith(fence.Begin, fence.Check<TContext>);
+            work.BeginEachWith(fence.Begin, WorkFence.Check<TContext>);
     }
 
     internal static string? FindProblem(DbContext context) => InterceptorsOf(context).Contains(FenceInterceptor.Instance)

@@ -14,7 +14,6 @@ namespace Coordinator.Fences.EntityFrameworkCore;
 internal sealed partial class WorkFence
 {
     private readonly Type _contextType;
-    private volatile bool _rejectsUnfencedWrites;
     private bool _hasWarned;
 
     public WorkFence(Type contextType)
@@ -24,21 +23,23 @@ internal sealed partial class WorkFence
     }
 
     /// <summary>Checks at startup the context that the application creates without a tenant, if there is one.</summary>
-    public void Check<TContext>(IServiceProvider services)
+    public static void Check<TContext>(IServiceProvider services)
         where TContext : DbContext
     {
+        TenantContextRegistry? tenantContexts = services.GetService<TenantContextRegistry>();
         string? problem;
         try
         {
             using IServiceScope scope = services.CreateScope();
             problem = FindProblem<TContext>(scope.ServiceProvider);
-            _rejectsUnfencedWrites = scope.ServiceProvider.GetService<WorkContextUsage>() is { IsResolved: true };
+            if (scope.ServiceProvider.GetService<WorkContextUsage>() is { IsResolved: true })
+                tenantContexts?.Add(typeof(TContext));
         }
         // The code that selects a tenant's database can throw any exception without a tenant. An exception that has
         // another cause recurs when the work creates its context.
         catch (Exception)
         {
-            _rejectsUnfencedWrites = true;
+            tenantContexts?.Add(typeof(TContext));
             return;
         }
         if (problem is not null)
@@ -49,7 +50,8 @@ internal sealed partial class WorkFence
     {
         // The scope can outlive the services.
         ILoggerFactory loggers = services.GetService<ILoggerFactory>() ?? NullLoggerFactory.Instance;
-        return new FenceScope(held, _contextType, context => OnUnfencedWrite(context, held, loggers));
+        bool dependsOnTenant = services.GetService<TenantContextRegistry>()?.Contains(_contextType) == true;
+        return new FenceScope(held, _contextType, context => OnUnfencedWrite(context, dependsOnTenant, held, loggers));
     }
 
     private static string? FindProblem<TContext>(IServiceProvider services)
@@ -67,12 +69,12 @@ internal sealed partial class WorkFence
         "The writes of a {Context} in \"{Name}\" are not fenced, so they succeed even after the lock is lost. Call UseFences on its options")]
     private static partial void LogUnfencedWrite(ILogger log, Type context, string name);
 
-    private void OnUnfencedWrite(DbContext context, HoldingHandle held, ILoggerFactory loggers)
+    private void OnUnfencedWrite(DbContext context, bool dependsOnTenant, HoldingHandle held, ILoggerFactory loggers)
     {
         // Applications can omit fences on purpose from options that they build. Version 0.1.0 also let a tenant omit
         // them if the context that was created without a tenant had them, and those applications must keep working.
         CoreOptionsExtension? options = context.GetService<IDbContextOptions>().FindExtension<CoreOptionsExtension>();
-        if (_rejectsUnfencedWrites && options?.ApplicationServiceProvider is not null)
+        if (dependsOnTenant && options?.ApplicationServiceProvider is not null)
             throw new InvalidOperationException(FenceExtensions.FindProblem(context));
         if (!Interlocked.Exchange(ref _hasWarned, true))
             LogUnfencedWrite(loggers.CreateLogger("Coordinator.Fences"), context.GetType(), held.Name);

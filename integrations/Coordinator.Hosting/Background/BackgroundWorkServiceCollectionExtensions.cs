@@ -41,6 +41,7 @@ public static class BackgroundWorkServiceCollectionExtensions
         services.AddOptions<BackgroundWorkOptions>().Validate(
             options => options.MaxConcurrentRuns is >= 1 and <= MaxConcurrentRuns,
             $"{nameof(BackgroundWorkOptions)}.{nameof(BackgroundWorkOptions.MaxConcurrentRuns)} must be from 1 to {MaxConcurrentRuns}.");
+        services.TryAddSingleton(_ => new TenantContextRegistry());
         services.TryAddScoped(_ => new WorkContextUsage());
         services.TryAddScoped(scope =>
         {
