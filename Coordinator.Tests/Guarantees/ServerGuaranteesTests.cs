@@ -34,16 +34,23 @@ public sealed class ServerGuaranteesTests
     }
 
     [Fact]
-    public async Task The_guarantees_hold_when_all_servers_of_the_cluster_host_are_killed()
+    public Task The_guarantees_hold_when_all_servers_of_the_cluster_host_are_killed() => KillAllAsync(new RunningCluster());
+
+    [Fact]
+    [Trait("Category", "Extended")]
+    public Task The_guarantees_hold_when_all_Orleans_servers_with_a_database_per_peer_are_killed() => KillAllAsync(new RunningCluster { IsOrleans = true });
+
+    private static async Task KillAllAsync(RunningCluster cluster)
     {
-        RunningCluster cluster = new();
         try
         {
             await cluster.InitializeAsync();
             await RunAsync(cluster.Urls[0], cluster.Urls[1], async () =>
             {
                 await Task.WhenAll(RunningCluster.All.Select(cluster.KillAsync));
-                await cluster.InitializeAsync();
+                foreach (int silo in RunningCluster.All)
+                    cluster.Start(silo);
+                await cluster.AwaitAllAsync();
             });
         }
         finally
