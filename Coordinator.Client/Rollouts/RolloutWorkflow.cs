@@ -184,8 +184,8 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
             // Instances might have started since the first validation, and other settings might have changed.
             if (timeout is { } limit)
             {
-                StoredRollout draft = DraftOf(prefix, rollout.Changes) with { First = rollout.First };
-                DraftValidationResults responses = await Validation.CheckAsync(folder, draft, limit, atLeast, cancellationToken).ConfigureAwait(false);
+                DraftValidationResults responses =
+                    await RevalidateAsync(folder, rollout, limit, atLeast, ignoresCanaries, cancellationToken).ConfigureAwait(false);
                 InstanceReports known = await FindCanariesAsync(rollout, cancellationToken).ConfigureAwait(false);
                 string? warning = CanaryVerdict.Evaluate(rollout, responses.Instances, known.Missing, ignoresCanaries);
                 rollout = rollout with { Check = new ReleaseCheck(responses.Instances, warning) };
@@ -308,6 +308,29 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
                 ? reports.GatheredMs > reports.NextMs + 1000 && reports.Summaries.Where(rollout.Affects).All(instances => instances.Revision >= revision)
                 : canaries.IsConfirmed(rollout, reports, time.GetElapsedTime(lastLooked));
         }
+    }
+
+    /// <summary>Validates an active rollout before it is published.</summary>
+    private async Task<DraftValidationResults> RevalidateAsync(
+        string folder, StoredRollout rollout, TimeSpan timeout, TimeSpan atLeast, bool ignoresCanaries, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await CheckAsync(atLeast).ConfigureAwait(false);
+        }
+        // A canary that has just crashed fails the validation. That error suggests skipping the validation, which would
+        // publish the cause of the crash.
+        catch (CoordinatorException e) when (e.Code == ErrorCode.ReleaseNotChecked)
+        {
+            InstanceReports known = await FindCanariesAsync(rollout, cancellationToken).ConfigureAwait(false);
+            if (CanaryVerdict.FindCrashed(rollout, known.Missing).Length == 0)
+                throw;
+            _ = CanaryVerdict.Evaluate(rollout, [], known.Missing, ignoresCanaries);
+            return await CheckAsync(TimeSpan.Zero).ConfigureAwait(false);
+        }
+
+        Task<DraftValidationResults> CheckAsync(TimeSpan minWait) =>
+            Validation.CheckAsync(folder, DraftOf(rollout.Prefix, rollout.Changes) with { First = rollout.First }, timeout, minWait, cancellationToken);
     }
 
     /// <summary>Lists the instances, after a new leader has had time to hear from all running canaries.</summary>
