@@ -27,6 +27,17 @@ public sealed class ImportWarningsTests : IDisposable
         Assert.Equal([new Setting("A", "text"), new Setting("Db:Url", "new")], await server.Operator.ExportAsync(prefix));
     }
 
+    [Fact]
+    public async Task A_list_of_Secrets_causes_a_warning_if_it_is_stored_unencrypted()
+    {
+        await using RolloutServer server = await RolloutServer.StartAsync();
+        await File.WriteAllTextAsync(_file, $$"""{"apiVersion":"v1","kind":"List","items":[{{Secret}}]}""");
+
+        CoordctlResult result = await new CoordctlRunner(server.Address).AskAsync("config", "import", _file, "--prefix", "app/", "--timeout", "60s");
+
+        Assert.Contains("unencrypted", result.Error, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("URL=postgres://${DB_USER}@db", true)]
     [InlineData("URL=\"$DB_USER\"\r\n", true)]

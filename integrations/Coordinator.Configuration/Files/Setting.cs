@@ -22,9 +22,6 @@ public sealed record Setting(string Path, string Value, bool IsJson = false)
         init;
     }
 
-    /// <summary>Whether the setting was read from a Kubernetes Secret.</summary>
-    internal bool IsSecret { get; init; }
-
     /// <summary>Why the setting is probably not stored as the file's author intended, or null.</summary>
     internal string? Warning { get; init; }
 

@@ -60,7 +60,6 @@ internal static class ToolExportReader
 
     private static Setting OfKubernetes(string name, string value, bool isSecret) => new(SettingPath.Of(name), value)
     {
-        IsSecret = isSecret,
         Warning = name.EndsWith(".json", StringComparison.OrdinalIgnoreCase) || name.EndsWith(".env", StringComparison.OrdinalIgnoreCase)
             ? $"the embedded file {name} is stored as one text value. To import its settings, run kubectl get {(isSecret ? "secret" : "configmap")} NAME "
                 + $"-o go-template='{{{{index .data \"{name}\"{(isSecret ? " | base64decode" : "")}}}}}' | coordctl config import - --prefix PREFIX"

@@ -131,7 +131,7 @@ internal static class ImportExportCommands
             if (read.FirstOrDefault(HasEmptySegment) is { } nameless)
                 throw new ArgumentException($"{file}: the setting \"{nameless.Path}\" cannot be stored because a segment of its name is empty.");
             if (SecretSettingDetector.HasKubernetesSecret(TextDecoder.Decode(text) ?? ""))
-                (secrets ??= []).AddRange(read.Where(setting => setting.IsSecret));
+                (secrets ??= []).AddRange(read);
             foreach (string warning in read.Select(setting => setting.Warning).OfType<string>())
                 await Console.Error.WriteLineAsync(CommandOutput.Printable($"coordctl: {warning}"));
             if (files.Length == 1)
