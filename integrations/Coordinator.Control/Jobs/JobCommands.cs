@@ -28,6 +28,8 @@ internal static class JobCommands
                 found.ForEach(CommandOutput.WriteJson);
             else
                 CommandOutput.WriteTable(["job", "schedule", "next run", "last run", "where"], found.Select(RowOf));
+            if (found.Count == 0 && await client.Jobs.ListAsync(parsed.GetRequiredValue(prefix), true, cancelled).AnyAsync(cancelled))
+                await Console.Error.WriteLineAsync("coordctl: jobs exist, but no running instance registers them. Add --all to show them.");
             return ExitCode.Done;
         });
         return jobs;
