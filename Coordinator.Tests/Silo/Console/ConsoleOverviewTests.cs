@@ -25,9 +25,12 @@ public sealed class ConsoleOverviewTests(ChromiumFixture chromium, InProcessGrou
             (options.ClientName, options.SessionTtl) = ("<i>web</i>", InProcessGroupFixture.WaitTimeout);
         });
         builder.Services.AddPartitionedService<Idle>("orders/views", options => (options.PartitionCount, options.MaxPartitionsPerInstance) = (60, 58));
-        builder.Services.AddScheduledJob<Failing>("billing/export", job => job.Schedule = "* * * * * *");
+        builder.Services.AddScheduledJob<Failing>("billing/export", job => job.Schedule = "0 0 1 1 *");
         using IHost host = builder.Build();
         await host.StartAsync();
+        // The job runs only once, because the overview counts the lock of a run.
+        await UntilAsync(async () => await group.Client.Jobs.GetAsync("billing/export") is not null);
+        await group.Client.Jobs.RunNowAsync("billing/export");
         await using LockHandle held = await group.Client.Locks.AcquireAsync("orders/42");
         await group.Client.Configuration.ReleaseAsync("stock", [new("Limit", "100")], options: new ReleaseOptions { SkipValidation = true });
         await group.Client.Configuration.ReleaseAsync("shop", [new("Items", "6")], first: "canary", options: new ReleaseOptions { SkipValidation = true });
