@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Security.Cryptography;
 using System.Text.Json;
 using Coordinator.Benchmarks.Compare;
 using Coordinator.Client;
@@ -9,7 +10,7 @@ namespace Coordinator.Benchmarks;
 /// <summary>
 /// Measures memory use, write stalls during snapshots, and restart time with a large state. The benchmark first runs a
 /// single silo that hosts all three peers, and measures it with 0%, 10% and 100% of the keys. The benchmark then runs
-/// three silos with one peer each.
+/// three silos with one peer each. With a baseline, it measures only the full single silo of each build.
 /// </summary>
 internal static class FillBenchmark
 {
@@ -25,19 +26,25 @@ internal static class FillBenchmark
 
     public static async Task<int> RunAsync(string[] args)
     {
-        if (NumberOption.Keys.Parse("fill", args) is not { } keys)
+        if (!BaselineOption.TryTake(ref args, out string? baseline) || NumberOption.Keys.Parse("fill", args) is not { } keys)
             return 2;
         Console.WriteLine(MachineDescription.Description);
         Console.WriteLine(
-            $"{"silos",5} {"keys",9} {"locks",8} {"sessions",9} {"fill s",9} {"longest write ms",17} {"silo MiB",9} "
+            $"{"build",-8} {"silos",5} {"keys",9} {"locks",8} {"sessions",9} {"fill s",9} {"longest write ms",17} {"silo MiB",9} "
             + $"{"PostgreSQL MiB",15} {"stop s",10} {"restart s",9} {"CPU s",12} {"silo MiB",9}");
+        if (baseline is not null)
+        {
+            await MeasureAsync(() => [SiloUnderTest.BeginBuild(baseline)], keys, "baseline");
+            await MeasureAsync(() => [SiloUnderTest.BeginBuild(null)], keys);
+            return 0;
+        }
         foreach (int count in (int[])[0, keys / 10, keys])
-            await MeasureAsync(() => [SiloUnderTest.Begin($"http://127.0.0.1:{ServerProcess.FreePort()}")], count);
+            await MeasureAsync(() => [SiloUnderTest.BeginBuild(null)], count);
         await MeasureAsync(() => SiloCluster.BeginLinked(groups: 1), keys);
         return 0;
     }
 
-    private static async Task MeasureAsync(Func<SiloUnderTest[]> begin, int keys)
+    private static async Task MeasureAsync(Func<SiloUnderTest[]> begin, int keys, string build = "this")
     {
         int locks = keys / KeysPerLock;
         SiloUnderTest[] silos = begin();
@@ -61,8 +68,8 @@ internal static class FillBenchmark
             double processor = ProcessUsageReader.Of([silos[^1].Pid]).TotalSeconds;
             await RequireAsync(silos[^1].Address, keys, locks);
             Console.WriteLine(
-                $"{silos.Length,5} {keys,9} {locks,8} {locks / LocksPerSession,9} {filled,9:F1} {longest.TotalMilliseconds,17:F0} {memory,9:F0} "
-                + $"{memoryOfServers,15:F0} {stopped,10:F1} {serves,9:F1} {processor,12:F1} {MemoryOf(silos[^1..]),9:F0}");
+                $"{build,-8} {silos.Length,5} {keys,9} {locks,8} {locks / LocksPerSession,9} {filled,9:F1} {longest.TotalMilliseconds,17:F0} "
+                + $"{memory,9:F0} {memoryOfServers,15:F0} {stopped,10:F1} {serves,9:F1} {processor,12:F1} {MemoryOf(silos[^1..]),9:F0}");
         }
         finally
         {
@@ -101,7 +108,7 @@ internal static class FillBenchmark
         await using CoordinatorClient client = new(address), watched = new(address);
         await using WireConnection connection = await WireConnection.OpenAsync(address, CancellationToken.None);
         return await LongestWriteProbe.UntilAsync(
-            FillAsync(client, connection, keys, locks, value),
+            FillAsync(client, connection, keys, locks),
             () => watched.Configuration.PutAsync("bench/probe", value), ProbeInterval);
     }
 
@@ -109,9 +116,9 @@ internal static class FillBenchmark
     /// Writes the keys and acquires the locks. All sessions share one wire connection, because the .NET client would
     /// open one connection per session.
     /// </summary>
-    private static async Task FillAsync(CoordinatorClient client, WireConnection connection, int keys, int locks, byte[] value)
+    private static async Task FillAsync(CoordinatorClient client, WireConnection connection, int keys, int locks)
     {
-        await ShareAsync(keys, i => client.Configuration.PutAsync(KeyOf(i), value));
+        await ShareAsync(keys, i => client.Configuration.PutAsync(KeyOf(i), RandomNumberGenerator.GetBytes(ValueBytes)));
         await ShareAsync(locks / LocksPerSession, async i =>
         {
             long session = await connection.OpenSessionAsync();

@@ -67,7 +67,8 @@ static int Usage()
                                                    size
           fill [--keys N]                          memory, longest write latency and restart time of a single silo that is filled with
                                                    N keys (default 1000000), N/10 held locks and N/100 sessions, compared with 10% of
-                                                   that size and with an empty silo
+                                                   that size and with an empty silo; --baseline FOLDER only compares the full silo with
+                                                   that of another build
           failover [--rounds N]                    longest time without an acknowledged write when the leader is killed or frozen,
                                                    N times each (default 5), for three silos of each host and three etcd members
           matrix DEPLOYMENTS [SCENARIO]...         safety and availability while machines, links and databases fail; without arguments,

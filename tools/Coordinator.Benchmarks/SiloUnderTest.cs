@@ -12,14 +12,16 @@ internal sealed class SiloUnderTest : IAsyncDisposable
 
     private static readonly HttpClient Plain = new();
 
+    private readonly string _program;
     private readonly string _folder;
     private readonly HttpClient _http;
     private readonly string[] _options;
     private ServerProcess _process;
     private PostgresServer[] _servers = [];
 
-    private SiloUnderTest(string folder, string address, HttpClient http, string[] options)
+    private SiloUnderTest(string folder, string address, HttpClient http, string[] options, string? build = null)
     {
+        _program = ProgramOf(build);
         _folder = folder;
         _http = http;
         _options = options;
@@ -34,17 +36,14 @@ internal sealed class SiloUnderTest : IAsyncDisposable
     public string DataFolder => Path.Combine(_folder, "data");
 
     /// <summary>
-    /// The path of the silo assembly. The silo project's own build output is preferred, because that output does not
-    /// include the packages that only the benchmarks need.
+    /// Returns the path of the silo assembly. The silo project's own build output is preferred, because that output
+    /// does not include the packages that only the benchmarks need.
     /// </summary>
-    private static string Program
+    private static string ProgramOf(string? build)
     {
-        get
-        {
-            DirectoryInfo own = new(AppContext.BaseDirectory);
-            string built = Path.Combine(own.Parent!.Parent!.FullName, "Coordinator.Silo", own.Name, "Coordinator.Silo.dll");
-            return File.Exists(built) ? built : Path.Combine(own.FullName, "Coordinator.Silo.dll");
-        }
+        DirectoryInfo own = new(Path.GetDirectoryName(build) ?? AppContext.BaseDirectory);
+        string built = Path.GetFullPath(Path.Combine(own.FullName, "..", "..", "Coordinator.Silo", own.Name, "Coordinator.Silo.dll"));
+        return File.Exists(built) ? built : Path.Combine(own.FullName, "Coordinator.Silo.dll");
     }
 
     public static async Task<SiloUnderTest> StartAsync()
@@ -69,6 +68,10 @@ internal sealed class SiloUnderTest : IAsyncDisposable
     /// <inheritdoc cref="Begin(string,string[])"/>
     /// <param name="http">A client that trusts the silo's certificate.</param>
     public static SiloUnderTest Begin(string address, HttpClient http, params string[] options) => new(CreateFolder(), address, http, options);
+
+    /// <summary>Starts a silo with default options, without waiting for it to become ready.</summary>
+    /// <param name="build">Another build of the benchmarks, or <see langword="null"/> for this build.</param>
+    public static SiloUnderTest BeginBuild(string? build) => new(CreateFolder(), $"http://127.0.0.1:{ServerProcess.FreePort()}", Plain, [], build);
 
     /// <summary>Creates a temporary folder for the data of a silo or a private PostgreSQL.</summary>
     public static string CreateFolder()
@@ -124,7 +127,7 @@ internal sealed class SiloUnderTest : IAsyncDisposable
     }
 
     private ServerProcess StartProcess() => ServerProcess.Start(
-        "dotnet", [Program, "--listen", Address, "--data", DataFolder, .. _options], "Coordinator__", "ConnectionStrings__");
+        "dotnet", [_program, "--listen", Address, "--data", DataFolder, .. _options], "Coordinator__", "ConnectionStrings__");
 
     private async Task<bool> IsReadyAsync(CancellationToken cancellationToken)
     {
