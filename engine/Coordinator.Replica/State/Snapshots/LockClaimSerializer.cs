@@ -84,9 +84,8 @@ internal static class LockClaimSerializer
         if (claim.IsHolding && claim.Token < id)
             reader.Fail($"the claim of entry {id} was granted by the earlier entry {claim.Token}.");
         claim.UpgradedFrom = reader.Int64("the token before an upgrade", 0, claim.IsUpgrade ? claim.Token : 0);
-        reader.Require(
-            !claim.WasUpgradeable || (claim.IsUpgrade && claim.IsHolding),
-            $"the claim of entry {id} is marked as formerly upgradeable but is not a granted upgrade.");
+        if (claim.WasUpgradeable && !(claim.IsUpgrade && claim.IsHolding))
+            reader.Fail($"the claim of entry {id} is marked as formerly upgradeable but is not a granted upgrade.");
         ReadParts(state, reader, claim);
         return claim;
     }
@@ -152,18 +151,20 @@ internal static class LockClaimSerializer
                 reader.Require(!ReferenceEquals(other.Resource, part.Resource), "a claim lists a resource twice.");
             claim.Parts.Add(part);
         }
-        reader.Require(count > 0, $"the claim of entry {claim.Id} has no resources.");
+        if (count == 0)
+            reader.Fail($"the claim of entry {claim.Id} has no resources.");
         bool isAlone = claim.IsUpgrade || claim.Lease is not null || claim.Parts[0].Resource.Kind is HoldingKind.Election;
-        reader.Require(!isAlone || count == 1, $"the claim of entry {claim.Id} has several resources, but an upgrade, lease or election can have only one.");
-        reader.Require(
-            (claim.Lease is null) == (claim.Parts[0].Resource.Kind != HoldingKind.Lease),
-            $"the claim of entry {claim.Id} has lease terms that do not match its resource kind.");
+        if (isAlone && count > 1)
+            reader.Fail($"the claim of entry {claim.Id} has several resources, but an upgrade, lease or election can have only one.");
+        if ((claim.Lease is null) == (claim.Parts[0].Resource.Kind == HoldingKind.Lease))
+            reader.Fail($"the claim of entry {claim.Id} has lease terms that do not match its resource kind.");
     }
 
     private static LockClaimPart ReadPart(CoordinationState state, SnapshotReader reader, LockClaim claim)
     {
         var kind = (HoldingKind)reader.Byte("a resource's kind");
-        reader.Require(Enum.IsDefined(kind), $"{(int)kind} is not a valid resource kind.");
+        if (!Enum.IsDefined(kind))
+            reader.Fail($"{(int)kind} is not a valid resource kind.");
         string name = reader.Text("a resource's name");
         var mode = (LockMode)reader.Byte("a mode");
         bool isOfKind = kind switch
@@ -173,14 +174,16 @@ internal static class LockClaimSerializer
                 || (mode == LockMode.Upgradeable && state.FeatureLevel >= FeatureLevels.UpgradeableLocks),
             _ => mode == LockMode.Exclusive,
         };
-        reader.Require(isOfKind, $"mode {(int)mode} is not valid for the resource kind {kind}.");
+        if (!isOfKind)
+            reader.Fail($"mode {(int)mode} is not valid for the resource kind {kind}.");
         if (state.Holdings.Find(kind, name) is not { } resource)
         {
             reader.Fail($"the claim of entry {claim.Id} refers to {kind} '{name}', which does not exist.");
             return null!;
         }
         int permits = reader.Count("permits", claim.IsHolding ? MaxPermitsHeld(state, resource) : resource.Limit);
-        reader.Require((permits > 0) == (mode == LockMode.Permits), $"the permit count {permits} is not valid for {kind} '{name}'.");
+        if ((permits > 0) != (mode == LockMode.Permits))
+            reader.Fail($"the permit count {permits} is not valid for {kind} '{name}'.");
         var part = new LockClaimPart(claim, resource, mode, permits)
         {
             Floor = reader.Int64("a token floor", claim.IsHolding ? 1 : 0, claim.Token),
@@ -208,6 +211,7 @@ internal static class LockClaimSerializer
             long endsUs = state.FeatureLevel >= FeatureLevels.HoldTimesApart ? reader.Int64("a reentrant hold's deadline", 0, long.MaxValue) : 0;
             (part.Reentries ??= []).Add(new Reentry(requestId, isShared, endsUs));
         }
-        reader.Require(part.Holds > 0, $"the claim of entry {part.Claim.Id} has no holds on {part.Resource.Kind} '{part.Resource.Name}'.");
+        if (part.Holds == 0)
+            reader.Fail($"the claim of entry {part.Claim.Id} has no holds on {part.Resource.Kind} '{part.Resource.Name}'.");
     }
 }
