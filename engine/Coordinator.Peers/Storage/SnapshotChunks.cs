@@ -28,6 +28,8 @@ internal static class SnapshotChunks
     /// </summary>
     private const int DeleteBatchSize = 16;
 
+    private static readonly SnapshotBuffer.Pool Buffers = new();
+
     public static ReadOnlyMemory<byte> Slice(ReadOnlyMemory<byte> data, int chunk)
     {
         int start = checked(chunk * SnapshotPointer.ChunkBytes);
@@ -112,25 +114,30 @@ internal static class SnapshotChunks
         command.Add(key.Group).Add(key.Peer.Value).Add(pointer.Epoch).Add(pointer.Id);
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
         // The length comes from a verified row, so it is safe to allocate.
-        byte[] data = new byte[pointer.Bytes];
+        SnapshotBuffer buffer = Buffers.Open(key.Group, pointer.Index, pointer.Bytes);
+        byte[] bytes = [];
         long read = 0;
         int next = 0;
         for (; await reader.ReadAsync(); next++)
         {
             int chunk = reader.GetInt32(0);
-            byte[] bytes = reader.GetFieldValue<byte[]>(1);
-            if (chunk != next || reader.GetInt32(2) != RowChecksums.Chunk(key, pointer.Epoch, pointer.Id, chunk, bytes))
+            int length = (int)reader.GetBytes(1, 0, null, 0, 0);
+            if (bytes.Length < length)
+                bytes = new byte[length];
+            if (length > 0)
+                reader.GetBytes(1, 0, bytes, 0, length);
+            if (chunk != next || reader.GetInt32(2) != RowChecksums.Chunk(key, pointer.Epoch, pointer.Id, chunk, bytes.AsSpan(0, length)))
             {
                 throw Damaged(key, pointer, next, chunk == next ? "checksum mismatch" : "missing");
             }
 
-            if (bytes.Length <= data.Length - read)
-                bytes.CopyTo(data, read);
-            read += bytes.Length;
+            if (length <= pointer.Bytes - read)
+                buffer.Append(bytes.AsSpan(0, length));
+            read += length;
         }
 
         return next == pointer.Chunks && read == pointer.Bytes
-            ? data
+            ? buffer.Data
             : throw Damaged(
                 key, pointer, next, $"found {next} chunks with {read} bytes, expected {pointer.Chunks} chunks with {pointer.Bytes} bytes");
     }

@@ -1,0 +1,65 @@
+namespace Coordinator.Peers.Storage;
+
+/// <summary>
+/// Collects the verified chunks of a snapshot. Peers in one process usually store equal snapshots, and then load them
+/// into one array.
+/// </summary>
+/// <remarks>
+/// Invariants: a byte is written once. A peer keeps a shared array only while each of its own chunks equals the bytes
+/// in that array, so a peer never loads another peer's data (safety rule 9).
+/// </remarks>
+internal sealed class SnapshotBuffer
+{
+    private Share? _share;
+    private int _position;
+
+    private SnapshotBuffer(byte[] data, Share share) => (Data, _share) = (data, share);
+
+    public byte[] Data { get; private set; }
+
+    /// <summary>Adds the next chunk, which must fit.</summary>
+    public void Append(ReadOnlySpan<byte> chunk)
+    {
+        if (_share is not null && !_share.TryAppend(Data, _position, chunk))
+            (Data, _share) = ([.. Data], null);
+        if (_share is null)
+            chunk.CopyTo(Data.AsSpan(_position));
+        _position += chunk.Length;
+    }
+
+    /// <summary>Remembers the latest array of each group, without keeping the array alive.</summary>
+    internal sealed class Pool
+    {
+        private readonly Dictionary<int, (long Index, WeakReference<byte[]> Data, Share Share)> _latest = [];
+
+        public SnapshotBuffer Open(int group, long index, long bytes)
+        {
+            lock (_latest)
+            {
+                if (!_latest.TryGetValue(group, out var latest) || latest.Index != index || !latest.Data.TryGetTarget(out byte[]? data) || data.Length != bytes)
+                    _latest[group] = latest = (index, new WeakReference<byte[]>(data = new byte[bytes]), new Share());
+                return new SnapshotBuffer(data, latest.Share);
+            }
+        }
+    }
+
+    private sealed class Share
+    {
+        private readonly Lock _gate = new();
+        private int _written;
+
+        /// <summary>Writes a chunk, or compares it with the bytes that another peer has written there.</summary>
+        public bool TryAppend(byte[] data, int position, ReadOnlySpan<byte> chunk)
+        {
+            Span<byte> target = data.AsSpan(position, chunk.Length);
+            lock (_gate)
+            {
+                if (position < _written)
+                    return position + chunk.Length <= _written && chunk.SequenceEqual(target);
+                chunk.CopyTo(target);
+                _written += chunk.Length;
+                return true;
+            }
+        }
+    }
+}
