@@ -108,14 +108,13 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
     public PeerLoop Run(HostedPeer hosted, ActivatedPeer activated, PeerAddition? addition, PeerDatabase database)
     {
         OrleansLog.PeerActive(_log, hosted.Key.ToString(), activated.Loaded.Epoch);
-        return new PeerLoop(
-            PeerActivation.Seeded(Options.Replica, _locations.IsShared), activated, database, _storage.Owner, _grains.Send,
-            Gateway.SessionEnded, () => Changed(hosted), Time, _log)
+        return Hosted.CreatePeer(PeerActivation.Seeded(Options.Replica, _locations.IsShared), replica => new PeerLoop(
+            replica, activated, database, _storage.Owner, _grains.Send, Gateway.SessionEnded, () => Changed(hosted), Time, _log)
         {
             Addition = addition,
             RenewsStorage = Options.RenewsStorage,
             TurnEnded = Hosted.PeerStatusChanged,
-        };
+        });
     }
 
     /// <summary>Updates the list of local peers after a peer has started or stopped.</summary>

@@ -67,7 +67,7 @@ public sealed class ReplicaMachine
         int level = loaded.Damage is null ? CoordinationState.ReadFeatureLevel(loaded.Snapshot.Data) : 0;
         if (level > options.SupportedLevel || loaded.Damage is not null)
             loaded = loaded.WithBlankState();
-        _replica = new ReplicaContext(options, loaded.Key, CoordinationState.ReadSnapshot(loaded.Snapshot.Data), nowUs);
+        _replica = new ReplicaContext(options, loaded.Key, CoordinationState.ReadShared(loaded.Snapshot.Data, options.RecordPool), nowUs);
         _tickedUs = nowUs;
         var checks = new StateHashSchedule(options);
         var rounds = new ReadRounds(options.TickUs * options.HeartbeatTicks * 2);
@@ -483,7 +483,7 @@ public sealed class ReplicaMachine
         if (_applier.StopsAt(loaded.Snapshot.Data))
             return;
         if (loaded.Snapshot.Pointer.Index > State.AppliedIndex)
-            _applier.Replace(CoordinationState.ReadSnapshot(loaded.Snapshot.Data));
+            _applier.Replace(CoordinationState.ReadShared(loaded.Snapshot.Data, _replica.Options.RecordPool));
         _history.ObservedPositions.StoreAgain(_replica.NowUs);
         Activate(loaded);
         _service.Run();

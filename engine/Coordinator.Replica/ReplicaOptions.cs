@@ -109,6 +109,9 @@ public sealed record ReplicaOptions
     /// </summary>
     internal const long MaxSnapshotStretch = 4;
 
+    /// <summary>The pool of the group's replicas in this process, or null to share no records.</summary>
+    internal ConfigRecordPool? RecordPool { get; init; }
+
     /// <summary>The number of applied entries after which a new snapshot is due, unless the state is large.</summary>
     public long SnapshotEntries { get; init; } = 50_000;
 

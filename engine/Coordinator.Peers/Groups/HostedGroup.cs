@@ -28,6 +28,8 @@ internal sealed class HostedGroup : IAsyncDisposable
     private readonly LeaderStatisticCache<int> _unregisteredJobs;
     private readonly LeaderStatisticCache<LongWaits> _longWaits;
     private readonly Lock _attaching = new();
+    private readonly Lock _creating = new();
+    private readonly ConfigRecordPool _records = new();
     private volatile IReadOnlyList<PeerLoop> _peers = [];
     private long _version;
     private volatile bool _hasTakenPart;
@@ -79,6 +81,16 @@ internal sealed class HostedGroup : IAsyncDisposable
 
     /// <summary>Serializes membership changes and the addition and removal of local peers.</summary>
     public SemaphoreSlim Changing { get; } = new(1, 1);
+
+    /// <summary>
+    /// Creates a peer that shares equal keys and values with the group's other local peers. The peers parse their
+    /// snapshots one at a time, because a peer can share only the records that another peer already has.
+    /// </summary>
+    public PeerLoop CreatePeer(ReplicaOptions options, Func<ReplicaOptions, PeerLoop> create)
+    {
+        lock (_creating)
+            return create(options with { RecordPool = _records });
+    }
 
     /// <summary>
     /// Stops the group's gateway and any membership change in progress. The host is responsible for stopping the peers.

@@ -95,14 +95,13 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
         ActivatedPeer activated = await PeerActivation.ActivateAsync(
             key, storageId, Storage, Options.Witness with { IsShared = isShared }, Options.SiloId,
             Options.ActivationTimeout, _time, _log, cancellationToken);
-        var peer = new PeerLoop(
-            PeerActivation.Seeded(Options.Replica, isShared), activated, Storage, Options.SiloId, Deliver,
-            Gateway.SessionEnded, Gateway.LeadershipChanged, _time, _log)
+        PeerLoop peer = Hosted.CreatePeer(PeerActivation.Seeded(Options.Replica, isShared), replica => new PeerLoop(
+            replica, activated, Storage, Options.SiloId, Deliver, Gateway.SessionEnded, Gateway.LeadershipChanged, _time, _log)
         {
             Addition = addition?.StorageId == activated.Loaded.StorageId ? addition : null,
             TurnEnded = Hosted.PeerStatusChanged,
             RenewsStorage = Options.Witness.Renews,
-        };
+        });
         _peers.TryAdd(key.Peer, peer);
         AttachPeers();
         // Attach the peer before delaying its first election. Only attached peers are notified if the silo of the

@@ -61,7 +61,7 @@ internal sealed class EntryApplier(
         replica.Effects.SnapshotInForce = stored.Pointer;
         if (stored.Snapshot.Index <= replica.State.AppliedIndex)
             return;
-        Replace(CoordinationState.ReadSnapshot(stored.Snapshot.Data));
+        Replace(CoordinationState.ReadShared(stored.Snapshot.Data, replica.Options.RecordPool));
         MembershipChanged();
     }
 

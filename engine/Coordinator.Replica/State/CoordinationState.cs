@@ -237,8 +237,10 @@ public sealed partial class CoordinationState
 
     /// <summary>Reads a state from a snapshot.</summary>
     /// <exception cref="InvalidDataException">The data is not a valid snapshot.</exception>
-    public static CoordinationState ReadSnapshot(ReadOnlyMemory<byte> data) =>
-        StateSnapshot.Read(SnapshotReader.Open(data));
+    public static CoordinationState ReadSnapshot(ReadOnlyMemory<byte> data) => ReadShared(data, pool: null);
+
+    /// <summary>Reads a state that shares equal records with the other states of a pool.</summary>
+    internal static CoordinationState ReadShared(ReadOnlyMemory<byte> data, ConfigRecordPool? pool) => StateSnapshot.Read(SnapshotReader.Open(data), pool);
 
     /// <summary>Reads only the membership from a snapshot.</summary>
     /// <exception cref="InvalidDataException">The data is not a valid snapshot.</exception>

@@ -36,13 +36,14 @@ internal sealed class BlockSortedMap<TKey, TValue, TOrder>
     public BlockSortedMap<TKey, TValue, TOrder> Copy()
     {
         _owner = new object();
-        return new BlockSortedMap<TKey, TValue, TOrder>
-        {
-            _blocks = _blocks[.._blockCount],
-            _blockCount = _blockCount,
-            Count = Count,
-        };
+        var copy = new BlockSortedMap<TKey, TValue, TOrder>();
+        copy.CopyFrom(this);
+        return copy;
     }
+
+    /// <summary>Replaces all items with those of a map that has not changed since <see cref="Copy"/>.</summary>
+    public void CopyFrom(BlockSortedMap<TKey, TValue, TOrder> frozen) =>
+        (_blocks, _blockCount, Count) = (frozen._blocks[..frozen._blockCount], frozen._blockCount, frozen.Count);
 
     public bool TryGet(TKey key, [MaybeNullWhen(false)] out TValue value) => TryGet(key, out _, out value);
 
@@ -56,14 +57,31 @@ internal sealed class BlockSortedMap<TKey, TValue, TOrder>
         return slot >= 0;
     }
 
+    /// <summary>
+    /// Looks up a key while another thread may be modifying the map. A concurrent change can cause a miss, or return
+    /// another item's key or value, so the caller must verify both. The comparer must accept default keys.
+    /// </summary>
+    public (TKey? Key, TValue? Value) Peek(TKey key)
+    {
+        Block?[] blocks = _blocks;
+        int b = BlockFor(blocks, Math.Min(_blockCount, blocks.Length), key);
+        return b >= 0 && blocks[b] is { } block && block.Find(key) is >= 0 and var slot ? (block.Keys[slot], block.Values[slot]) : default;
+    }
+
     /// <summary>Adds a key.</summary>
     /// <exception cref="InvalidOperationException">The key already exists.</exception>
     public void Add(TKey key, TValue value)
     {
         if (_blockCount == 0)
             InsertBlock(0, TakeBlock());
-        int b = Math.Max(BlockFor(key), 0);
-        int slot = ~_blocks[b].Find(key);
+        // The keys of a snapshot ascend, and need no search.
+        int b = _blockCount - 1;
+        int slot = _blocks[b].Count;
+        if (slot > 0 && default(TOrder).Compare(_blocks[b].Keys[slot - 1], key) >= 0)
+        {
+            b = Math.Max(BlockFor(key), 0);
+            slot = ~_blocks[b].Find(key);
+        }
         if (slot < 0)
             throw new InvalidOperationException($"The key {key} already exists.");
         if (_blocks[b].Count == BlockCapacity && Split(b, slot))
@@ -117,15 +135,17 @@ internal sealed class BlockSortedMap<TKey, TValue, TOrder>
         return new Cursor(this, b, before);
     }
 
+    private int BlockFor(TKey key) => BlockFor(_blocks, _blockCount, key);
+
     // Returns the last block whose first key is not greater than the key, or -1 if the key precedes all blocks.
-    private int BlockFor(TKey key)
+    private static int BlockFor(Block?[] blocks, int count, TKey key)
     {
         int low = 0;
-        int high = _blockCount - 1;
+        int high = count - 1;
         while (low <= high)
         {
             int middle = (low + high) >>> 1;
-            if (default(TOrder).Compare(_blocks[middle].Keys[0], key) <= 0)
+            if (blocks[middle] is { } block && default(TOrder).Compare(block.Keys[0], key) <= 0)
                 low = middle + 1;
             else
                 high = middle - 1;

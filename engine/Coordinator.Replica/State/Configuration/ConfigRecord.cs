@@ -68,6 +68,10 @@ internal class ConfigRecord
     /// <summary>Returns the number of bytes that count against a quota for this key.</summary>
     public long SizeWith(string key) => Encoding.UTF8.GetByteCount(key) + _value.Length + Encoding.UTF8.GetByteCount(ContentType);
 
+    public bool HasSameContents(ConfigRecord other) =>
+        ModifyRevision == other.ModifyRevision && CreateRevision == other.CreateRevision && Version == other.Version && ModifyUnixMs == other.ModifyUnixMs
+        && SessionId == other.SessionId && Writer == other.Writer && ContentType == other.ContentType && ValueSpan.SequenceEqual(other.ValueSpan);
+
     public ulong HashWith(string key)
     {
         var hash = new StateHash(StateHash.Of(key));

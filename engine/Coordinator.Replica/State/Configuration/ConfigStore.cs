@@ -25,6 +25,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
     private readonly BlockSortedMap<string, ConfigRecord, OrdinalOrder> _records = new();
     private ulong _recordsHash;
     private long _recordBytes;
+    private ConfigRecordPool? _pool;
 
     public BlockSortedMap<string, ConfigRecord, OrdinalOrder> Records => _records;
 
@@ -50,6 +51,15 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
     /// estimate and is not part of the replicated state.
     /// </summary>
     public long Bytes => _recordBytes + ((long)_records.Count * FixedBytes);
+
+    /// <summary>Whether this store has ever used a record of another replica.</summary>
+    public bool SharesRecords { get; private set; }
+
+    public void Join(ConfigRecordPool pool)
+    {
+        _pool = pool;
+        pool.Add(_records);
+    }
 
     public ConfigRecord? Find(string key) => _records.TryGet(key, out ConfigRecord? record) ? record : null;
 
@@ -99,10 +109,11 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
         if (draft.Changes.Count == 0)
             return;
         Revision++;
-        foreach ((string named, ConfigRecord? after) in draft.Changes)
+        foreach ((string named, ConfigRecord? drafted) in draft.Changes)
         {
             // Reuse the stored key string, so that the history does not keep a copy for each change.
             string key = _records.TryGet(named, out string? kept, out ConfigRecord? before) ? kept : named;
+            ConfigRecord? after = drafted is null ? null : Share(ref key, drafted);
             var change = new ConfigChange(key, Revision, logTimeUs, draft.UnixMs, before, after);
             if (before is not null)
                 Remove(key, before, change.BeforeHash, isReplaced: after is not null);
@@ -148,7 +159,23 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
     }
 
     /// <summary>Adds a record from a snapshot.</summary>
-    public void Restore(string key, ConfigRecord record) => Insert(key, record, isNew: true);
+    public void Restore(string key, ConfigRecord record)
+    {
+        record = Share(ref key, record);
+        Insert(key, record, isNew: true);
+    }
+
+    /// <summary>Adds all records of a snapshot to an empty store. The caller recounts the quota usage.</summary>
+    public void Restore(ParsedKeys parsed)
+    {
+        _records.CopyFrom(parsed.Records);
+        (_recordsHash, _recordBytes, SharesRecords) = (parsed.Hash, parsed.Bytes, _records.Count > 0);
+        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = _records.All();
+        while (records.MoveNext())
+            Bind(records.Key, records.Current);
+    }
+
+    public ParsedKeys ToParsedKeys(int end) => new(_records.Copy(), _recordsHash, _recordBytes, end);
 
     /// <summary>Interns a content type, because a few content types are shared by many keys.</summary>
     public string InternContentType(string contentType)
@@ -167,6 +194,12 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
     private static long SizeOf(string key, ConfigRecord record) =>
         record.SizeWith(key) + (record.Writer is { } writer ? Encoding.UTF8.GetByteCount(writer) : 0);
 
+    private ConfigRecord Share(ref string key, ConfigRecord record)
+    {
+        SharesRecords |= _pool is not null && _pool.TryShare(_records, ref key, ref record);
+        return record;
+    }
+
     private void Insert(string key, ConfigRecord record, bool isNew)
     {
         if (isNew)
@@ -176,6 +209,11 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
         _recordsHash += record.HashWith(key);
         _recordBytes += SizeOf(key, record);
         quotas.Count(key, record, 1);
+        Bind(key, record);
+    }
+
+    private void Bind(string key, ConfigRecord record)
+    {
         if (record.SessionId == 0)
             return;
         if (!_bySession.TryGet(record.SessionId, out SortedSet<string>? keys))

@@ -56,7 +56,9 @@ internal static class ConfigHistorySnapshotSection
             : revision == newer.Revision - 1;
         if (!isInOrder)
             reader.Fail($"the change of '{key}' at revision {revision} is out of order.");
-        ConfigRecord? after = then.TryGetValue(key, out ConfigRecord? known) ? known : store.Find(key);
+        if (store.Records.TryGet(key, out string? kept, out ConfigRecord? current))
+            key = kept;
+        ConfigRecord? after = then.TryGetValue(key, out ConfigRecord? known) ? known : current;
         if (!Follows(before, after, revision) || (after is not null && after.ModifyUnixMs != unixMs))
             reader.Fail($"the change of '{key}' at revision {revision} is inconsistent with the key's other records.");
         then[key] = before;

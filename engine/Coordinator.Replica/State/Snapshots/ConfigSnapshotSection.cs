@@ -12,7 +12,27 @@ internal static class ConfigSnapshotSection
         WriteRecord(record, level, writer);
     }
 
-    public static void Read(CoordinationState state, SnapshotReader reader)
+    public static void Read(CoordinationState state, SnapshotReader reader, ConfigRecordPool? pool)
+    {
+        if (pool is not null)
+            state.Config.Join(pool);
+        if (pool is null || reader.Source is not { } source)
+        {
+            Parse(state, reader);
+        }
+        else if (pool.Parsed.TryGetValue(source, out ParsedKeys? parsed))
+        {
+            state.Config.Restore(parsed);
+            reader.Position = parsed.End;
+        }
+        else
+        {
+            Parse(state, reader);
+            pool.Parsed.TryAdd(source, state.Config.ToParsedKeys(reader.Position));
+        }
+    }
+
+    private static void Parse(CoordinationState state, SnapshotReader reader)
     {
         int count = reader.Count("the number of keys", int.MaxValue);
         string? previousKey = null;

@@ -30,6 +30,7 @@ public sealed class FrozenState
     private readonly ConfigChange[] _changes;
     private readonly ArchivedVersion[] _archived;
     private readonly int _level;
+    private readonly ulong? _sharedHash;
 
     internal FrozenState(CoordinationState state, int expectedBytes)
     {
@@ -51,6 +52,7 @@ public sealed class FrozenState
         _records = state.Config.Records.Copy();
         _changes = state.Config.History.Copy();
         _archived = state.Config.Archive.Versions.Copy();
+        _sharedHash = state.Config.SharesRecords ? state.Config.ContentsHash : null;
     }
 
     public long Index { get; }
@@ -141,8 +143,26 @@ public sealed class FrozenState
             ArchiveSnapshotSection.Write(version, _level, writer);
             yield return false;
         }
+        // Damaged memory in a shared record would reach the snapshots of all peers, where no comparison could find it
+        // (safety rule 9). The peer stops instead, and its storage stays intact.
+        if (_sharedHash is { } expected && expected != HashConfiguration())
+            throw new InvalidOperationException($"The settings at index {Index} were damaged in memory. Check this machine's memory, and restart the server.");
         writer.Finish();
         yield return true;
+    }
+
+    /// <summary>Computes <see cref="ConfigStore.ContentsHash"/> again, without using cached hashes.</summary>
+    private ulong HashConfiguration()
+    {
+        ulong hash = 0;
+        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = _records.All();
+        while (records.MoveNext())
+            hash += records.Current.HashWith(records.Key);
+        foreach (ConfigChange change in _changes)
+            hash += new ConfigChange(change.Key, change.Revision, change.LogTimeUs, change.UnixMs, change.Before, change.After).Hash();
+        foreach (ArchivedVersion version in _archived)
+            hash += new ArchivedVersion(version.Kind, version.Key, version.Record, version.Start, version.End, version.EndLogTimeUs).Hash;
+        return hash;
     }
 
     /// <summary>

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.InteropServices;
 using System.Text;
 using Coordinator.Contracts;
 
@@ -14,9 +15,13 @@ internal sealed class SnapshotReader
     private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
     private readonly ReadOnlyMemory<byte> _data;
-    private int _position;
 
     private SnapshotReader(ReadOnlyMemory<byte> data) => _data = data;
+
+    public int Position { get; set; }
+
+    /// <summary>The array that starts with the snapshot, or null if there is no such array.</summary>
+    public byte[]? Source => MemoryMarshal.TryGetArray(_data, out ArraySegment<byte> segment) && segment.Offset == 0 ? segment.Array : null;
 
     /// <summary>Opens a part of a snapshot without verifying the checksum.</summary>
     public static SnapshotReader OpenUnverified(ReadOnlyMemory<byte> part) => new(part);
@@ -37,7 +42,7 @@ internal sealed class SnapshotReader
 
     [DoesNotReturn]
     public void Fail(string what) =>
-        throw new InvalidDataException($"The snapshot is invalid before byte {_position}: {what}");
+        throw new InvalidDataException($"The snapshot is invalid before byte {Position}: {what}");
 
     /// <summary>
     /// Throws an <see cref="InvalidDataException"/> with the given description if a condition is false.
@@ -111,14 +116,14 @@ internal sealed class SnapshotReader
 
     public ReadOnlySpan<byte> Bytes(string field, int max) => Take(Count(field, max), field);
 
-    public void End() => Require(_position == _data.Length, $"{_data.Length - _position} unexpected bytes follow the end.");
+    public void End() => Require(Position == _data.Length, $"{_data.Length - Position} unexpected bytes follow the end.");
 
     private ReadOnlySpan<byte> Take(int bytes, string field)
     {
-        if (_data.Length - _position < bytes)
+        if (_data.Length - Position < bytes)
             Fail($"the data ends in the middle of {field}.");
-        ReadOnlySpan<byte> taken = _data.Span.Slice(_position, bytes);
-        _position += bytes;
+        ReadOnlySpan<byte> taken = _data.Span.Slice(Position, bytes);
+        Position += bytes;
         return taken;
     }
 }

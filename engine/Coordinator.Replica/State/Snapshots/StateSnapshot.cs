@@ -46,7 +46,7 @@ internal static class StateSnapshot
 
     /// <summary>Reads a complete state.</summary>
     /// <exception cref="InvalidDataException">The data is not a valid snapshot.</exception>
-    public static CoordinationState Read(SnapshotReader reader)
+    public static CoordinationState Read(SnapshotReader reader, ConfigRecordPool? pool)
     {
         CoordinationState state = SnapshotHeader.Read(reader);
         SessionSnapshotSection.Read(state, reader);
@@ -56,7 +56,7 @@ internal static class StateSnapshot
         JobSnapshotSection.Read(state, reader);
         PastGrantSnapshotSection.Read(state, reader);
         ArchiveSnapshotSection.ReadLimits(state, reader);
-        ConfigSnapshotSection.Read(state, reader);
+        ConfigSnapshotSection.Read(state, reader, pool);
         ConfigHistorySnapshotSection.Read(state, reader);
         ArchiveSnapshotSection.ReadVersions(state, reader);
         reader.End();

@@ -1,0 +1,43 @@
+using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
+using RecordMap = Coordinator.Replica.State.BlockSortedMap<string, Coordinator.Replica.State.ConfigRecord, Coordinator.Replica.State.OrdinalOrder>;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>
+/// Lets the replicas of a group that run in one process keep a single copy of each key and record. The pool looks
+/// records up in the replicas' own maps and keeps nothing alive. It is thread-safe.
+/// </summary>
+/// <remarks>
+/// Invariant: a replica uses another replica's record only if its own snapshot or log contains an equal record.
+/// The pool therefore changes no result, and neither spreads nor hides damaged storage (safety rule 9).
+/// </remarks>
+internal sealed class ConfigRecordPool
+{
+    private ImmutableArray<WeakReference<RecordMap>> _maps = [];
+
+    /// <summary>The keys that were parsed from each snapshot array, for replicas that load the same array.</summary>
+    public ConditionalWeakTable<byte[], ParsedKeys> Parsed { get; } = [];
+
+    public void Add(RecordMap map) =>
+        ImmutableInterlocked.Update(ref _maps, maps => maps.RemoveAll(one => !one.TryGetTarget(out _)).Add(new WeakReference<RecordMap>(map)));
+
+    /// <summary>Replaces a key and its record with the instances of another replica, if they are equal.</summary>
+    public bool TryShare(RecordMap own, ref string key, ref ConfigRecord record)
+    {
+        foreach (WeakReference<RecordMap> reference in _maps)
+        {
+            if (reference.TryGetTarget(out RecordMap? map) && map != own
+                && map.Peek(key) is ({ } otherKey, { } other) && otherKey == key && other.HasSameContents(record))
+            {
+                (key, record) = (otherKey, other);
+                return true;
+            }
+        }
+        return false;
+    }
+}
+
+/// <summary>The immutable result of parsing the keys of a snapshot.</summary>
+/// <param name="End">The position in the snapshot that follows the keys.</param>
+internal sealed record ParsedKeys(RecordMap Records, ulong Hash, long Bytes, int End);
