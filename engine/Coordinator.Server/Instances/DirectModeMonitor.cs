@@ -28,6 +28,9 @@ internal sealed class DirectModeMonitor(
     /// <summary>Completes when the instances have switched to communication through the database.</summary>
     public Task Switched => _switched.Task;
 
+    /// <summary>The endpoint of this instance's silo, which is not probed, or null until it is chosen.</summary>
+    public IPEndPoint? OwnEndpoint { get; set; }
+
     public void ReportSwitch() => _switched.TrySetResult();
 
     /// <summary>Runs until the instances have switched, and then cancels <paramref name="ending"/>.</summary>
@@ -87,6 +90,7 @@ internal sealed class DirectModeMonitor(
         // An instance needs only the primary, if there is one.
         if (listed.Find(one => one.IsPrimary) is { } primary)
             listed = [primary];
+        listed.RemoveAll(one => one.Place.Equals(OwnEndpoint));
         if (await reach.CallAsync(listed, cancellationToken) is { } endpoint && !isReady())
             ReportUnreachable(endpoint);
     }

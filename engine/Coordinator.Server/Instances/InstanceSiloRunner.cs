@@ -11,6 +11,7 @@ using Coordinator.Server.Instances.Streams;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
 using Npgsql;
+using Orleans.Configuration;
 
 namespace Coordinator.Server.Instances;
 
@@ -211,6 +212,7 @@ internal sealed class InstanceSiloRunner(
             {
                 ExceptionSafeLogger log = new(_log);
                 InstanceHeartbeat.AddTo(builder, HeartbeatTimeout, _admittedAt, tables, monitor.ReportSwitch, database.Invitations, log);
+                builder.Services.PostConfigure<EndpointOptions>(endpoints => monitor.OwnEndpoint = new IPEndPoint(address, endpoints.SiloPort));
                 LowFootprintOrleans.Configure(builder);
                 StreamServer.AddTo(builder, keys, interfaces, log);
             },

@@ -281,7 +281,10 @@ internal sealed class SiloTlsKeys : IAsyncDisposable
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         CertificateRequest request = new("CN=instance", key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid("1.3.6.1.5.5.7.3.1"), new Oid("1.3.6.1.5.5.7.3.2")], critical: false));
-        using X509Certificate2 made = request.CreateSelfSigned(now - Validity, now + Validity);
+        X509Certificate2 created = request.CreateSelfSigned(now - Validity, now + Validity);
+        if (OperatingSystem.IsLinux())
+            return created;
+        using X509Certificate2 made = created;
         // Windows cannot use an in-memory (ephemeral) private key for TLS, so export the certificate to PKCS #12 and
         // load it again.
         byte[] exported = made.Export(X509ContentType.Pkcs12);
