@@ -1,5 +1,6 @@
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Statistics;
 
 namespace Coordinator.Server.Instances;
 
@@ -13,6 +14,8 @@ internal static class LowFootprintOrleans
     {
         // Peer placement ignores the load statistics that Orleans otherwise sends to every silo each second.
         silo.Configure<DeploymentLoadPublisherOptions>(load => load.DeploymentLoadPublisherRefreshTime = TimeSpan.FromMinutes(1));
+        // Orleans' own provider enables the runtime's event counters, which a thread then polls each second.
+        silo.Services.AddSingleton<IEnvironmentStatisticsProvider>(new NoStatistics());
         // Orleans otherwise allocates about 20 MiB of caches for a million grains.
         silo.Configure<GrainDirectoryOptions>(directory => directory.CacheSize = 1_000);
         // This analysis only reports slow grain calls.
@@ -23,5 +26,10 @@ internal static class LowFootprintOrleans
             reminders.RefreshReminderListPeriod = TimeSpan.FromHours(1);
             reminders.ReminderLoadingWindow = TimeSpan.FromHours(2);
         });
+    }
+
+    private sealed class NoStatistics : IEnvironmentStatisticsProvider
+    {
+        public EnvironmentStatistics GetEnvironmentStatistics() => default;
     }
 }
