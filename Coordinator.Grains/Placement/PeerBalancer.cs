@@ -51,6 +51,11 @@ internal sealed class PeerBalancer(
 
     private async Task CheckAsync(CancellationToken stopping)
     {
+        if (whereabouts.OtherPossibleSilos().Count == 0)
+        {
+            _unevenSince = 0;
+            return;
+        }
         // Exclude silos that reach fewer databases than this silo or that run too old a version. Balancing never moves
         // peers to them.
         ZonedSilo<SiloAddress>[] hosts = [.. whereabouts.PeerSilos().Where(host => abilities.IsAtLeastAsCapable(host.Silo))];

@@ -29,6 +29,8 @@ internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, IReadOnly
     {
         if (PeerStorageLocations.ParseKey(target.GrainIdentity.Key.ToString()!) is not { } key)
             throw new ArgumentException($"Grain {target.GrainIdentity} is not a peer.");
+        if (whereabouts.OtherPossibleSilos().Count == 0 && context.GetCompatibleSilos(target) is [var only])
+            return only;
         long startedAt = TimeProvider.System.GetTimestamp();
         while (AwaitsFirstReport(key) && TimeProvider.System.GetElapsedTime(startedAt) < FirstReportTimeout)
             await Task.Delay(CheckInterval, TimeProvider.System);

@@ -38,7 +38,7 @@ public sealed class InApplicationUpgradeTests
 
     private sealed class GatewayAtLevel(int level) : GroupGateway
     {
-        public override GroupStatus GetStatus() => new(0, 1, 1, 1, 1, 0, []) { Upgrade = new UpgradeStatus(level, FeatureLevels.Known, CanGoBack: true) };
+        internal override int? KnownFeatureLevel => level;
     }
 
     private sealed class HostOf(GroupGateway group) : SiloHost

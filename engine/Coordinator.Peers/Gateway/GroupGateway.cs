@@ -99,6 +99,9 @@ public partial class GroupGateway : IAsyncDisposable
     public virtual bool IsReady =>
         GetUncertainty() is null && (_peers.Any(peer => peer.Status.IsReady) || IsLeaderServing());
 
+    /// <summary>The feature level, or null if unknown. Reading it costs less than <see cref="GetStatus"/>.</summary>
+    internal virtual int? KnownFeatureLevel => GroupView.Of(_group, _peers, _others).FeatureLevel is > 0 and var level ? level : null;
+
     // A caller on a dedicated thread must not wait for requests that need the thread pool.
     private bool QueuesBursts => _others is not null && !SingleThreadTasks.IsDedicated;
 

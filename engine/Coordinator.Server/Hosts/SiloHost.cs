@@ -69,7 +69,7 @@ internal abstract class SiloHost : IAsyncDisposable
     public DateTimeOffset? HeldBackUntil => Gateways.Max(group => group.GetStatus().HeldBackUntil);
 
     /// <summary>The lowest feature level of the groups, or null if this silo does not know it.</summary>
-    public int? FeatureLevel => Gateways.Min(group => group.GetStatus().Upgrade?.Level);
+    public int? FeatureLevel => Gateways.Min(group => group.KnownFeatureLevel);
 
     /// <summary>
     /// Returns the id of a silo that encrypts secret values with a key that is not in <paramref name="known"/>, or null

@@ -14,6 +14,8 @@ internal sealed class InstanceGateway(
     int group, TimeSpan leaderTimeout, RemoteSiloReports others, Func<GroupGateway?> here, Func<IEnumerable<SiloStatus>> failed)
     : GroupGateway(group, leaderTimeout, TimeProvider.System, others)
 {
+    internal override int? KnownFeatureLevel => here()?.KnownFeatureLevel ?? base.KnownFeatureLevel;
+
     public override GroupStatus GetStatus() =>
         here()?.GetStatus() is { } own ? own with { Silos = [.. own.Silos, .. failed()] } : OnPrimary(base.GetStatus());
 
