@@ -51,11 +51,9 @@ internal sealed class PeerBalancer(
 
     private async Task CheckAsync(CancellationToken stopping)
     {
-        if (whereabouts.OtherPossibleSilos().Count == 0)
-        {
-            _unevenSince = 0;
+        // The only peer of a shared database has no better silo, so an application instance never compiles the policy.
+        if (locations.IsShared && groups.Count == 1 && locations.PeersOf(0).Count == 1)
             return;
-        }
         // Exclude silos that reach fewer databases than this silo or that run too old a version. Balancing never moves
         // peers to them.
         ZonedSilo<SiloAddress>[] hosts = [.. whereabouts.PeerSilos().Where(host => abilities.IsAtLeastAsCapable(host.Silo))];
