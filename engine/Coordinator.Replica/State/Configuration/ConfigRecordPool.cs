@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
 using RecordMap = Coordinator.Replica.State.BlockSortedMap<string, Coordinator.Replica.State.ConfigRecord, Coordinator.Replica.State.OrdinalOrder>;
 
@@ -6,7 +5,7 @@ namespace Coordinator.Replica.State;
 
 /// <summary>
 /// Lets the replicas of a group that run in one process keep a single copy of each key and record. The pool looks
-/// records up in the replicas' own maps and keeps nothing alive. It is thread-safe.
+/// records up in the replicas' own maps and keeps nothing alive. The replicas can run on different threads.
 /// </summary>
 /// <remarks>
 /// Invariant: a replica uses another replica's record only if its own snapshot or log contains an equal record.
@@ -14,13 +13,13 @@ namespace Coordinator.Replica.State;
 /// </remarks>
 internal sealed class ConfigRecordPool
 {
-    private ImmutableArray<WeakReference<RecordMap>> _maps = [];
+    private WeakReference<RecordMap>[] _maps = [];
 
     /// <summary>The keys that were parsed from each snapshot array, for replicas that load the same array.</summary>
     public ConditionalWeakTable<byte[], ParsedKeys> Parsed { get; } = [];
 
-    public void Add(RecordMap map) =>
-        ImmutableInterlocked.Update(ref _maps, maps => maps.RemoveAll(one => !one.TryGetTarget(out _)).Add(new WeakReference<RecordMap>(map)));
+    /// <summary>Offers a map's records. Overlapping calls may leave one map out, which only costs memory.</summary>
+    public void Add(RecordMap map) => _maps = [.. _maps.Where(one => one.TryGetTarget(out _)), new WeakReference<RecordMap>(map)];
 
     /// <summary>Replaces a key and its record with the instances of another replica, if they are equal.</summary>
     public bool TryShare(RecordMap own, ref string key, ref ConfigRecord record)
