@@ -126,7 +126,7 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     /// groups, use <see cref="SessionIdOf"/>.
     /// </value>
     /// <remarks>After a session is lost, the next request that needs a session opens a new one.</remarks>
-    public virtual long? SessionId => _groups?.SessionIdOf(RoutingScope.OnlyGroup);
+    public virtual long? SessionId => _groups?.SessionIdOf(GroupRoutingKey.OnlyGroup);
 
     /// <summary>
     /// Gets the ID of the session that the client uses for new requests to the specified resource or key.
@@ -141,7 +141,7 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     public virtual long? SessionIdOf(string name)
     {
         AcquireExecutor.CheckName(name);
-        return _groups?.SessionIdOf(RoutingScope.Of(name));
+        return _groups?.SessionIdOf(GroupRoutingKey.Of(name));
     }
 
     /// <summary>

@@ -250,7 +250,7 @@ public sealed class CoordinatorClientOptions
         try
         {
             if (CertificateAuthority is { } file)
-                TrustedAuthority.Read(file);
+                TrustedCertificateAuthority.Read(file);
         }
         catch (IOException e)
         {

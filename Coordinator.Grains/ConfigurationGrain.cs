@@ -83,7 +83,7 @@ internal sealed class ConfigurationGrain(IGrainGateway gateway) : Grain, IConfig
 
     private async Task<long?> WriteAsync(Command write, Guid nonce)
     {
-        CommandResult result = await SharedWriteSessions.ExecuteAsync(Requests, write, nonce, ErrorCode.ConditionFailed, ErrorCode.KeyNotFound);
+        CommandResult result = await ConfigWriteSessionPool.ExecuteAsync(Requests, write, nonce, ErrorCode.ConditionFailed, ErrorCode.KeyNotFound);
         return result.Error == ErrorCode.Ok ? result.Revision : null;
     }
 }

@@ -106,7 +106,7 @@ public class ConfigTransaction
         return _configuration.WriteAsync(command, ScopeOf(transaction), cancellationToken);
     }
 
-    private static RoutingScope ScopeOf(Transaction transaction)
+    private static GroupRoutingKey ScopeOf(Transaction transaction)
     {
         List<string> keys = [.. transaction.Compares.Select(compare => compare.Key)];
         List<string> prefixes = [];
@@ -117,6 +117,6 @@ public class ConfigTransaction
             else
                 keys.Add(step.Put?.Key ?? step.Delete?.Key ?? step.Get.Key);
         }
-        return RoutingScope.Of(keys, prefixes);
+        return GroupRoutingKey.Of(keys, prefixes);
     }
 }

@@ -22,7 +22,7 @@ public partial class CoordinatorConfiguration
     [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
     internal async Task<InstanceReports> RequestInstancesAsync(string prefix, ClusterRequest request, CancellationToken cancellationToken)
     {
-        RoutingScope scope = RoutingScope.OfPrefix(prefix);
+        GroupRoutingKey scope = GroupRoutingKey.OfPrefix(prefix);
         int groups = await _groups.CountAsync(cancellationToken).ConfigureAwait(false);
         if (scope.In(groups) is not { } group)
         {

@@ -22,6 +22,6 @@ public partial class CoordinatorConfiguration
     public virtual async Task<KeptKey> KeepAsync(string key, string value, CancellationToken cancellationToken = default)
     {
         ConfigRevision put = await PutAsync(key, value, new PutOptions { BindToSession = true }, cancellationToken).ConfigureAwait(false);
-        return new KeptKey(this, () => _groups.SessionIdOf(RoutingScope.Of(key)), _groups.Options.TimeProvider, key, value, put.Revision);
+        return new KeptKey(this, () => _groups.SessionIdOf(GroupRoutingKey.Of(key)), _groups.Options.TimeProvider, key, value, put.Revision);
     }
 }

@@ -23,7 +23,7 @@ public partial class CoordinatorConfiguration
         ConfigArguments.CheckKey(key);
         Query query = Read(options);
         query.GetConfig = new GetConfig { Key = key, Revision = options?.Revision ?? 0 };
-        QueryAnswer response = await ReadAsync(query, RoutingScope.Of(key), cancellationToken).ConfigureAwait(false);
+        QueryAnswer response = await ReadAsync(query, GroupRoutingKey.Of(key), cancellationToken).ConfigureAwait(false);
         return response.Error == ErrorCode.KeyNotFound || response.Entries.Count == 0
             ? null
             : ConfigEntry.Of(response.Entries[0], response.Position);
@@ -70,7 +70,7 @@ public partial class CoordinatorConfiguration
             History = options?.Revision is not null,
             AfterKey = After(options),
         };
-        return (await ReadAsync(query, RoutingScope.OfPrefix(prefix), cancellationToken).ConfigureAwait(false)).Count;
+        return (await ReadAsync(query, GroupRoutingKey.OfPrefix(prefix), cancellationToken).ConfigureAwait(false)).Count;
     }
 
     /// <summary>Finds the revision that was current at a given time, according to the servers' clocks.</summary>
@@ -90,7 +90,7 @@ public partial class CoordinatorConfiguration
         Query query = Read(options: null);
         query.FindRevision = new FindRevision { UnixMs = Math.Max(1, at.ToUnixTimeMilliseconds()), Prefix = prefix };
         // The caller can pass a complete key as the prefix, so the group is selected in the same way as for a key.
-        RoutingScope scope = prefix.Length == 0 ? RoutingScope.OfPrefix(prefix) : RoutingScope.Of(prefix);
+        GroupRoutingKey scope = prefix.Length == 0 ? GroupRoutingKey.OfPrefix(prefix) : GroupRoutingKey.Of(prefix);
         return (await ReadAsync(query, scope, cancellationToken).ConfigureAwait(false)).Revision;
     }
 
@@ -156,7 +156,7 @@ public partial class CoordinatorConfiguration
         {
             Query query = Read(options);
             query.ListConfig = list.Clone();
-            CallResult.Read read = await RequestAsync(query, RoutingScope.OfPrefix(prefix), cancellationToken).ConfigureAwait(false);
+            CallResult.Read read = await RequestAsync(query, GroupRoutingKey.OfPrefix(prefix), cancellationToken).ConfigureAwait(false);
             yield return read;
             page = read.Response;
             if (list.Revision == 0)
@@ -176,17 +176,17 @@ public partial class CoordinatorConfiguration
     {
         Query query = Read(options);
         query.GetConfig = new GetConfig { Key = key };
-        await ReadAsync(query, RoutingScope.Of(key), cancellationToken, isProbe: true).ConfigureAwait(false);
+        await ReadAsync(query, GroupRoutingKey.Of(key), cancellationToken, isProbe: true).ConfigureAwait(false);
     }
 
     [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
-    internal async Task<QueryAnswer> QueryAsync(Query query, RoutingScope scope, CancellationToken cancellationToken) =>
+    internal async Task<QueryAnswer> QueryAsync(Query query, GroupRoutingKey scope, CancellationToken cancellationToken) =>
         await ReadAsync(query, scope, cancellationToken).ConfigureAwait(false);
 
-    private async Task<QueryAnswer> ReadAsync(Query query, RoutingScope scope, CancellationToken cancellationToken, bool isProbe = false) =>
+    private async Task<QueryAnswer> ReadAsync(Query query, GroupRoutingKey scope, CancellationToken cancellationToken, bool isProbe = false) =>
         (await RequestAsync(query, scope, cancellationToken, isProbe).ConfigureAwait(false)).Response;
 
-    private async Task<CallResult.Read> RequestAsync(Query query, RoutingScope scope, CancellationToken cancellationToken, bool isProbe = false)
+    private async Task<CallResult.Read> RequestAsync(Query query, GroupRoutingKey scope, CancellationToken cancellationToken, bool isProbe = false)
     {
         var read = (CallResult.Read)
             await _groups.RunAsync(new QueryOperation(query) { IsProbe = isProbe }, scope, cancellationToken).ConfigureAwait(false);

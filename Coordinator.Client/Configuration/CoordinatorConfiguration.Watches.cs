@@ -32,7 +32,7 @@ public partial class CoordinatorConfiguration
         string key, WatchOptions? options = null, CancellationToken cancellationToken = default)
     {
         ConfigArguments.CheckKey(key);
-        return Updates(new WatchConfig { Key = key }, RoutingScope.Of(key), Checked(options), cancellationToken);
+        return Updates(new WatchConfig { Key = key }, GroupRoutingKey.Of(key), Checked(options), cancellationToken);
     }
 
     /// <summary>Watches all keys that start with a prefix for changes.</summary>
@@ -45,15 +45,15 @@ public partial class CoordinatorConfiguration
     {
         ConfigArguments.CheckPrefix(prefix);
         WatchConfig watch = new() { Key = prefix, IsPrefix = true };
-        return Updates(watch, RoutingScope.OfPrefix(prefix), Checked(options), cancellationToken);
+        return Updates(watch, GroupRoutingKey.OfPrefix(prefix), Checked(options), cancellationToken);
     }
 
     private CallerEnumerable<ConfigUpdate> Updates(
-        WatchConfig watch, RoutingScope scope, WatchOptions options, CancellationToken cancellationToken) =>
+        WatchConfig watch, GroupRoutingKey scope, WatchOptions options, CancellationToken cancellationToken) =>
         new(UpdatesAsync(watch, scope, options, cancellationToken));
 
     private async IAsyncEnumerable<ConfigUpdate> UpdatesAsync(
-        WatchConfig watch, RoutingScope scope, WatchOptions options, [EnumeratorCancellation] CancellationToken cancellationToken)
+        WatchConfig watch, GroupRoutingKey scope, WatchOptions options, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         watch.FromRevision = options.FromRevision ?? 0;
         watch.WithPrevious = options.WithPrevious;

@@ -59,7 +59,7 @@ public partial class CoordinatorConfiguration
         PutConfig put = ConfigArguments.CreatePut(key, value.Span, options?.ContentType ?? "");
         options?.Apply(put);
         CommandAnswer response =
-            await WriteAsync(new Command { PutConfig = put }, RoutingScope.Of(key), cancellationToken).ConfigureAwait(false);
+            await WriteAsync(new Command { PutConfig = put }, GroupRoutingKey.Of(key), cancellationToken).ConfigureAwait(false);
         return new ConfigRevision(response.Result.Revision, response.Result.Version, response.Position?.Group ?? 0) { Check = ReleaseCheck.Of(response) };
     }
 
@@ -125,7 +125,7 @@ public partial class CoordinatorConfiguration
         DeleteConfig delete = new() { Key = key };
         options?.Apply(delete);
         CommandAnswer response =
-            await WriteAsync(new Command { DeleteConfig = delete }, RoutingScope.Of(key), cancellationToken).ConfigureAwait(false);
+            await WriteAsync(new Command { DeleteConfig = delete }, GroupRoutingKey.Of(key), cancellationToken).ConfigureAwait(false);
         return response.Result.Error == ErrorCode.Ok;
     }
 
@@ -156,7 +156,7 @@ public partial class CoordinatorConfiguration
         Command command = new() { CompactConfig = new CompactConfig { Revision = revision } };
         try
         {
-            await WriteAsync(command, RoutingScope.OfGroup(group), cancellationToken).ConfigureAwait(false);
+            await WriteAsync(command, GroupRoutingKey.OfGroup(group), cancellationToken).ConfigureAwait(false);
         }
         catch (RevisionCompactedException)
         {
@@ -186,11 +186,11 @@ public partial class CoordinatorConfiguration
         ConfigArguments.CheckRevision(revision);
         Command command = new() { RollBackConfig = new RollBackConfig { Prefix = prefix, Revision = revision } };
         CommandAnswer response =
-            await WriteAsync(command, RoutingScope.OfPrefix(prefix), cancellationToken).ConfigureAwait(false);
+            await WriteAsync(command, GroupRoutingKey.OfPrefix(prefix), cancellationToken).ConfigureAwait(false);
         return response.Result.Revision;
     }
 
-    internal async Task<CommandAnswer> WriteAsync(Command command, RoutingScope scope, CancellationToken cancellationToken)
+    internal async Task<CommandAnswer> WriteAsync(Command command, GroupRoutingKey scope, CancellationToken cancellationToken)
     {
         CallResult completion =
             await _groups.RunAsync(new WriteOperation(command), scope, cancellationToken).ConfigureAwait(false);

@@ -26,7 +26,7 @@ internal static class AcquireExecutor
         Check(request, wait);
         CheckMaxHold(request.MaxHold, groups.Options);
         request = request with { RejectsDeadlock = request.RejectsDeadlock ?? groups.Options.RejectDeadlocks };
-        RoutingScope scope = RoutingScope.Of(request.Names);
+        GroupRoutingKey scope = GroupRoutingKey.Of(request.Names);
         TimeSpan start = groups.Clock.Now().Monotonic;
         TimeSpan remaining = wait;
         for (int grants = 1; ; grants++)
@@ -55,7 +55,7 @@ internal static class AcquireExecutor
     }
 
     private static async Task<CallResult> RunAsync(
-        ClientGroupRouter groups, AcquireOperation acquire, RoutingScope scope, CancellationToken cancellationToken)
+        ClientGroupRouter groups, AcquireOperation acquire, GroupRoutingKey scope, CancellationToken cancellationToken)
     {
         try
         {

@@ -29,14 +29,14 @@ internal sealed class ClientClock(TimeProvider time, IClientPlatform? platform =
     /// </summary>
     public bool IsSystem => time == TimeProvider.System;
 
-    public ClientInstant Now()
+    public DualClockTimestamp Now()
     {
         // Read the wall clock first. A process pause between the two readings then appears as elapsed time on the
         // trusted monotonic clock. In the opposite order, the pause would look like a wall clock jump.
         TimeSpan wall = time.GetUtcNow() - DateTimeOffset.UnixEpoch;
         if (!_hasBootTime || !TryReadBootTime(out TimeSpan monotonic))
             monotonic = time.GetElapsedTime(0, time.GetTimestamp());
-        return new ClientInstant(monotonic, wall);
+        return new DualClockTimestamp(monotonic, wall);
     }
 
     private static bool TryReadBootTime(out TimeSpan value)

@@ -82,20 +82,20 @@ internal sealed class ClientGroupRouter : IAsyncDisposable
     /// Returns the ID of the client's session in the Raft group that <paramref name="scope"/> maps to, or
     /// <see langword="null"/> if there is no session or the group is not known yet.
     /// </summary>
-    public long? SessionIdOf(RoutingScope scope) =>
+    public long? SessionIdOf(GroupRoutingKey scope) =>
         scope.In(Math.Max(Count, 1)) is { } group && group < _runtimes.Length ? _runtimes[group]?.SessionId : null;
 
     /// <summary>
     /// Returns the runtime of the Raft group that stores the resource <paramref name="name"/>. Call it only for a
     /// resource that was acquired, because the number of groups must already be known.
     /// </summary>
-    public GroupClient Of(string name) => At(GroupOf(RoutingScope.Of(name), Count));
+    public GroupClient Of(string name) => At(GroupOf(GroupRoutingKey.Of(name), Count));
 
     /// <summary>Runs an operation in the Raft group that <paramref name="scope"/> maps to.</summary>
     /// <returns>
     /// The result, if the cluster responded. A timeout, cancellation or other failure is thrown as an exception.
     /// </returns>
-    public Task<CallResult> RunAsync(ClientOperation operation, RoutingScope scope, CancellationToken cancellationToken) =>
+    public Task<CallResult> RunAsync(ClientOperation operation, GroupRoutingKey scope, CancellationToken cancellationToken) =>
         Route(operation, scope).RunAsync(operation, cancellationToken);
 
     /// <summary>
@@ -107,7 +107,7 @@ internal sealed class ClientGroupRouter : IAsyncDisposable
 
     /// <inheritdoc cref="GroupClient.StreamAsync"/>
     public IAsyncEnumerable<StreamItem> StreamAsync(
-        StreamOperation stream, RoutingScope scope, CancellationToken cancellationToken) =>
+        StreamOperation stream, GroupRoutingKey scope, CancellationToken cancellationToken) =>
         Route(stream, scope).StreamAsync(stream, cancellationToken);
 
     /// <summary>
@@ -150,7 +150,7 @@ internal sealed class ClientGroupRouter : IAsyncDisposable
             .ConfigureAwait(false);
     }
 
-    private GroupClient Route(ClientOperation operation, RoutingScope scope)
+    private GroupClient Route(ClientOperation operation, GroupRoutingKey scope)
     {
         int count = Count;
         if (count != 0)
@@ -159,7 +159,7 @@ internal sealed class ClientGroupRouter : IAsyncDisposable
         return At(0);
     }
 
-    private int GroupOf(RoutingScope scope, int count)
+    private int GroupOf(GroupRoutingKey scope, int count)
     {
         if (scope.In(count) is not { } group)
         {

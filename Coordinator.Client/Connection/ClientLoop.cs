@@ -38,17 +38,17 @@ internal sealed class ClientLoop
     private readonly Dictionary<Session, LivenessFile> _livenessFiles = [];
 
     // The stream consumers to wake at the end of the current loop iteration, because they might have received items.
-    private readonly HashSet<StreamCall> _toWake = [];
+    private readonly HashSet<StreamConsumer> _toWake = [];
 
     // The monitors of sessions, locks and leases that were lost in the current loop iteration. Their LostToken is
     // canceled before the loop sends another frame or completes another call.
     private readonly List<LostTokenMonitor> _justLost = [];
     private readonly TaskCompletionSource _ended = new();
     private readonly TaskCompletionSource _releasesCommitted = new();
-    private volatile SocketLink? _link;
+    private volatile ConnectionSocketPump? _link;
 
     // A connection that is being opened to replace the current one.
-    private SocketLink? _next;
+    private ConnectionSocketPump? _next;
     private TimeSpan _tickAt = TimeSpan.MaxValue;
     private int _finishings;
     private bool _hasSent;
@@ -128,7 +128,7 @@ internal sealed class ClientLoop
         if (input.Kind == LoopInputKind.Submit)
             FailCall(input.Call!, null);
         else if (input.Kind == LoopInputKind.Waits)
-            WakeConsumer((StreamCall)input.Call!);
+            WakeConsumer((StreamConsumer)input.Call!);
     }
 
     /// <summary>Stops waiting for the cluster to confirm pending releases and the client's shutdown.</summary>
@@ -153,7 +153,7 @@ internal sealed class ClientLoop
     public void Wake() => _inbox.Signal();
 
     /// <summary>Processes received frames on the thread that read them.</summary>
-    public void Receive(SocketLink link, IReadOnlyList<ServerFrame> frames)
+    public void Receive(ConnectionSocketPump link, IReadOnlyList<ServerFrame> frames)
     {
         if (TakeTurn(link, frames))
             Wake();
@@ -192,10 +192,10 @@ internal sealed class ClientLoop
     /// effects.
     /// </summary>
     /// <returns>Whether the loop thread must wake to write frames or to schedule an earlier tick.</returns>
-    private bool TakeTurn(SocketLink? link, IReadOnlyList<ServerFrame> frames)
+    private bool TakeTurn(ConnectionSocketPump? link, IReadOnlyList<ServerFrame> frames)
     {
         List<(PendingCall Call, CallResult Completion)> ended = [];
-        StreamCall[] toWake;
+        StreamConsumer[] toWake;
         bool isLoopNeeded;
         lock (_turn)
         {
@@ -243,7 +243,7 @@ internal sealed class ClientLoop
         bool holds = DeferredLoopInputs.Begin();
         foreach ((PendingCall call, CallResult completion) in ended)
             call.End(completion);
-        foreach (StreamCall consumer in toWake)
+        foreach (StreamConsumer consumer in toWake)
             consumer.Wake();
         if (holds)
             DeferredLoopInputs.End();
@@ -252,7 +252,7 @@ internal sealed class ClientLoop
 
     private void Handle(LoopInput input)
     {
-        ClientInstant now = _clock.Now();
+        DualClockTimestamp now = _clock.Now();
         switch (input.Kind)
         {
             case LoopInputKind.Submit:
@@ -267,10 +267,10 @@ internal sealed class ClientLoop
                 _machine.Cancel(input.Call!.Operation, now);
                 break;
             case LoopInputKind.Taken:
-                _machine.Taken(((StreamCall)input.Call!).Stream, input.Items, input.Bytes, now);
+                _machine.Taken(((StreamConsumer)input.Call!).Stream, input.Items, input.Bytes, now);
                 break;
             case LoopInputKind.Waits:
-                StreamCall consumer = (StreamCall)input.Call!;
+                StreamConsumer consumer = (StreamConsumer)input.Call!;
                 consumer.BeginWait();
                 _toWake.Add(consumer);
                 if (input.Items > 0)
@@ -324,7 +324,7 @@ internal sealed class ClientLoop
     /// Immediately fails all calls that have not been sent yet. It is called after a connection error that would also
     /// occur on the next connection attempt.
     /// </summary>
-    private void RejectUnsent(ErrorCode code, string reason, ClientInstant now)
+    private void RejectUnsent(ErrorCode code, string reason, DualClockTimestamp now)
     {
         foreach (PendingCall call in _calls.ToArray())
             _machine.Reject(call.Operation, code, reason, now);
@@ -349,7 +349,7 @@ internal sealed class ClientLoop
                     Complete((PendingCall)completed.Caller, completed.Completion, ended);
                     break;
                 case ClientEffect.Arrived arrived:
-                    StreamCall consumer = (StreamCall)arrived.Caller;
+                    StreamConsumer consumer = (StreamConsumer)arrived.Caller;
                     consumer.Add(arrived.Item);
                     _toWake.Add(consumer);
                     break;
@@ -410,9 +410,9 @@ internal sealed class ClientLoop
         AwaitLostTokens();
     }
 
-    private SocketLink Open(int number, string endpoint)
+    private ConnectionSocketPump Open(int number, string endpoint)
     {
-        SocketLink opening = new(number, endpoint, _options, _clientMachineOptions.ResponseTimeout, this);
+        ConnectionSocketPump opening = new(number, endpoint, _options, _clientMachineOptions.ResponseTimeout, this);
         opening.Start();
         return opening;
     }
@@ -452,7 +452,7 @@ internal sealed class ClientLoop
     }
 
     /// <summary>Forwards a call to the loop of its group, preserving the submission order.</summary>
-    private void PassOn(PendingCall call, RoutingScope scope, List<(PendingCall Call, CallResult Completion)> ended)
+    private void PassOn(PendingCall call, GroupRoutingKey scope, List<(PendingCall Call, CallResult Completion)> ended)
     {
         if (scope.In(_groups.Count) is not { } group)
         {
@@ -577,7 +577,7 @@ internal sealed class ClientLoop
         _calls.Clear();
     }
 
-    private static void WakeConsumer(StreamCall consumer)
+    private static void WakeConsumer(StreamConsumer consumer)
     {
         consumer.BeginWait();
         consumer.Wake();
@@ -612,7 +612,7 @@ internal sealed class ClientLoop
         {
             if (input is { Kind: LoopInputKind.Submit, Call: { } call })
                 FailCall(call, null);
-            else if (input is { Kind: LoopInputKind.Waits, Call: StreamCall consumer })
+            else if (input is { Kind: LoopInputKind.Waits, Call: StreamConsumer consumer })
                 WakeConsumer(consumer);
         }
     }

@@ -74,7 +74,7 @@ internal sealed class GroupClient : IAsyncDisposable
         StreamOperation stream, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        StreamCall call = new(stream);
+        StreamConsumer call = new(stream);
         try
         {
             if (Interlocked.Increment(ref _openCalls) > _maxOpenCalls)

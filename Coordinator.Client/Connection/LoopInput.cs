@@ -53,5 +53,5 @@ internal enum LoopInputKind
 
 /// <summary>An event for the client loop. The kind determines which fields are used.</summary>
 internal readonly record struct LoopInput(
-    LoopInputKind Kind, PendingCall? Call = null, SocketLink? Link = null, string Reason = "", LostTokenMonitor? Monitor = null,
+    LoopInputKind Kind, PendingCall? Call = null, ConnectionSocketPump? Link = null, string Reason = "", LostTokenMonitor? Monitor = null,
     int Items = 0, long Bytes = 0, ErrorCode Code = ErrorCode.Ok, ClientEffect.RevocationChanged? Revocation = null, bool IsPermanent = false);

@@ -70,7 +70,7 @@ internal sealed class LostTokenMonitor : IDisposable
     {
         get
         {
-            ClientInstant now = _clock.Now();
+            DualClockTimestamp now = _clock.Now();
             TimeSpan remaining = Remaining(now);
             return DateTimeOffset.UnixEpoch + now.Wall + remaining;
         }
@@ -133,7 +133,7 @@ internal sealed class LostTokenMonitor : IDisposable
     public void AwaitToken()
     {
         if (IsLost)
-            DeadlineThreads.AwaitCancelled(_lost);
+            DeadlineMonitorThreads.AwaitCancelled(_lost);
     }
 
     /// <summary>Returns the maximum time until <see cref="Check"/> must be called again.</summary>
@@ -155,7 +155,7 @@ internal sealed class LostTokenMonitor : IDisposable
             // sleeps, so a single timer would fire too late.
             if (_clock.IsSystem)
             {
-                DeadlineThreads.OfProcess.Watch(this);
+                DeadlineMonitorThreads.OfProcess.Watch(this);
             }
             else
             {
@@ -177,7 +177,7 @@ internal sealed class LostTokenMonitor : IDisposable
         _dependents?.Cancel();
         CancelIsolatedToken();
         _clock.Platform?.BeginCancelling(_lost.Token);
-        DeadlineThreads.OfProcess.Cancel(_lost);
+        DeadlineMonitorThreads.OfProcess.Cancel(_lost);
         StopTimer();
     }
 
@@ -189,7 +189,7 @@ internal sealed class LostTokenMonitor : IDisposable
         if (_releaseReason is null)
             _clock.Platform?.BeginCancelling(_releaseRequested.Token);
         _releaseReason = reason;
-        DeadlineThreads.OfProcess.Cancel(_releaseRequested);
+        DeadlineMonitorThreads.OfProcess.Cancel(_releaseRequested);
     }
 
     /// <summary>
@@ -211,7 +211,7 @@ internal sealed class LostTokenMonitor : IDisposable
             _isIsolatedCanceled = true;
         }
         _clock.Platform?.BeginCancelling(_isolatedLost.Token);
-        DeadlineThreads.OfProcess.Cancel(_isolatedLost);
+        DeadlineMonitorThreads.OfProcess.Cancel(_isolatedLost);
     }
 
     private CancellationTokenSource NewToken()
@@ -231,7 +231,7 @@ internal sealed class LostTokenMonitor : IDisposable
             _isDisposed = true;
             _timer?.Dispose();
             if (_isWatched && _timer is null)
-                DeadlineThreads.OfProcess.Forget(this);
+                DeadlineMonitorThreads.OfProcess.Forget(this);
         }
     }
 
@@ -253,9 +253,9 @@ internal sealed class LostTokenMonitor : IDisposable
         Check();
     }
 
-    private TimeSpan Remaining(ClientInstant now) => Shorter(_lifetime?.Remaining(now), _session?.Remaining(now));
+    private TimeSpan Remaining(DualClockTimestamp now) => Shorter(_lifetime?.Remaining(now), _session?.Remaining(now));
 
-    private TimeSpan LossDueIn(ClientInstant now) => Shorter(_lifetime?.LossDueIn(now), _session?.LossDueIn(now));
+    private TimeSpan LossDueIn(DualClockTimestamp now) => Shorter(_lifetime?.LossDueIn(now), _session?.LossDueIn(now));
 
     private TimeSpan Shorter(TimeSpan? own, TimeSpan? ofSession)
     {

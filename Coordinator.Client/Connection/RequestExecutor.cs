@@ -10,7 +10,7 @@ namespace Coordinator.Client.Connection;
 internal static class RequestExecutor
 {
     public static async Task<CommandResult> ExecuteAsync(
-        this ClientGroupRouter groups, ClientOperation operation, RoutingScope scope, CancellationToken cancellationToken,
+        this ClientGroupRouter groups, ClientOperation operation, GroupRoutingKey scope, CancellationToken cancellationToken,
         ErrorCode? allowed = null) =>
         ResultOf(await groups.RunAsync(operation, scope, cancellationToken).ConfigureAwait(false), allowed);
 
@@ -23,7 +23,7 @@ internal static class RequestExecutor
     /// The deadline on the monotonic clock, or <see langword="null"/> to use the request timeout.
     /// </param>
     public static async Task<QueryAnswer> ReadAsync(
-        this ClientGroupRouter groups, Query query, RoutingScope scope, CancellationToken cancellationToken,
+        this ClientGroupRouter groups, Query query, GroupRoutingKey scope, CancellationToken cancellationToken,
         ErrorCode? allowed = null, TimeSpan? giveUpAt = null)
     {
         QueryOperation operation = new(query);

@@ -27,7 +27,7 @@ internal sealed class SocketConnector(
         if (options.OpenRoute?.Invoke(uri, maxStall, stalled, aborted) is { } routed)
             return routed;
         if (options.OpenSocket is { } open)
-            return new ChannelSocket(open(uri, options, aborted).GetAwaiter().GetResult(), stalled, aborted);
+            return new BlockingChannelSocket(open(uri, options, aborted).GetAwaiter().GetResult(), stalled, aborted);
         ClientWebSocket client = new();
         ClientWebSocketOptions wanted = client.Options;
         wanted.KeepAliveInterval = PingInterval;
@@ -41,7 +41,7 @@ internal sealed class SocketConnector(
         {
             wanted.CollectHttpResponseDetails = true;
             Handshake(() => client.ConnectAsync(uri, aborted), () => client.HttpStatusCode);
-            return new ChannelSocket(new WebSocketChannel(client), stalled, aborted);
+            return new BlockingChannelSocket(new WebSocketChannel(client), stalled, aborted);
         }
         Socket socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try

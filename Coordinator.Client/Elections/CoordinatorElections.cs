@@ -106,7 +106,7 @@ public class CoordinatorElections : CoordinatorHoldings
     {
         AcquireExecutor.CheckName(name);
         await foreach (StreamItem item in
-            Groups.StreamAsync(new ElectionStream(name), RoutingScope.Of(name), cancellationToken).ConfigureAwait(false))
+            Groups.StreamAsync(new ElectionStream(name), GroupRoutingKey.Of(name), cancellationToken).ConfigureAwait(false))
         {
             ElectionState state = ((StreamItem.Election)item).State;
             yield return state.Token == 0

@@ -170,7 +170,7 @@ public abstract class CoordinatorHoldings
     {
         Query query = new() { GetLock = new GetLock { Kind = _kind, Name = name } };
         QueryAnswer response =
-            await Groups.ReadAsync(query, RoutingScope.Of(name), cancellationToken, ErrorCode.LockNotFound, giveUpAt).ConfigureAwait(false);
+            await Groups.ReadAsync(query, GroupRoutingKey.Of(name), cancellationToken, ErrorCode.LockNotFound, giveUpAt).ConfigureAwait(false);
         return response.Locks.Count == 0 ? null : HoldingDescription.Of(response.Locks[0]);
     }
 
@@ -182,7 +182,7 @@ public abstract class CoordinatorHoldings
             throw new ArgumentException(problem, nameof(prefix));
         prefix ??= "";
         int groups = await Groups.CountAsync(cancellationToken).ConfigureAwait(false);
-        IEnumerable<int> those = RoutingScope.OfPrefix(prefix).In(groups) is { } one ? [one] : Enumerable.Range(0, groups);
+        IEnumerable<int> those = GroupRoutingKey.OfPrefix(prefix).In(groups) is { } one ? [one] : Enumerable.Range(0, groups);
         IAsyncEnumerable<HoldingDescription>[] listings =
             [.. those.Select(group => listIn(group, prefix, cancellationToken))];
         await foreach (HoldingDescription description in
@@ -211,7 +211,7 @@ public abstract class CoordinatorHoldings
         do
         {
             Query query = new() { ListLocks = list.Clone() };
-            page = await Groups.ReadAsync(query, RoutingScope.OfGroup(group), cancellationToken).ConfigureAwait(false);
+            page = await Groups.ReadAsync(query, GroupRoutingKey.OfGroup(group), cancellationToken).ConfigureAwait(false);
             foreach (LockInfo info in page.Locks)
             {
                 list.AfterName = info.Name;
@@ -229,7 +229,7 @@ public abstract class CoordinatorHoldings
         do
         {
             Query query = new() { FindHoldings = find.Clone() };
-            page = await Groups.ReadAsync(query, RoutingScope.OfGroup(group), cancellationToken, ErrorCode.InvalidRequest).ConfigureAwait(false);
+            page = await Groups.ReadAsync(query, GroupRoutingKey.OfGroup(group), cancellationToken, ErrorCode.InvalidRequest).ConfigureAwait(false);
             // The server runs an older version that cannot filter by waiters, so filter in the client.
             if (page.Error == ErrorCode.InvalidRequest)
             {
@@ -260,7 +260,7 @@ public abstract class CoordinatorHoldings
             {
                 ListForcedReleases = new ListForcedReleases { AfterNumber = after, Limit = Limits.PageItemsMax },
             };
-            page = await Groups.ReadAsync(query, RoutingScope.OfGroup(group), cancellationToken).ConfigureAwait(false);
+            page = await Groups.ReadAsync(query, GroupRoutingKey.OfGroup(group), cancellationToken).ConfigureAwait(false);
             foreach (ForcedRelease forced in page.ForcedReleases)
             {
                 after = forced.Number;
@@ -276,7 +276,7 @@ public abstract class CoordinatorHoldings
     private protected async Task<bool> InterveneAsync(string name, Command command, CancellationToken cancellationToken)
     {
         CommandResult result = await Groups
-            .ExecuteAsync(new WriteOperation(command), RoutingScope.Of(name), cancellationToken, ErrorCode.LockNotFound)
+            .ExecuteAsync(new WriteOperation(command), GroupRoutingKey.Of(name), cancellationToken, ErrorCode.LockNotFound)
             .ConfigureAwait(false);
         return result.Error == ErrorCode.Ok;
     }

@@ -163,7 +163,7 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// contains that failure.
     /// </exception>
     public virtual Task RunAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken = default) =>
-        GuardedWorkRunner.RunAsync(Name, work, () => IsHeld, LostToken, cancellationToken);
+        LockProtectedWorkRunner.RunAsync(Name, work, () => IsHeld, LostToken, cancellationToken);
 
     /// <summary>
     /// Releases the grant and waits until the release is durable. You can call this method more than once, and also

@@ -35,7 +35,7 @@ public partial class CoordinatorJobs
     internal async Task<long> FollowAsync(PutJob put, CancellationToken cancellationToken)
     {
         CallResult completion = await _groups
-            .RunAsync(new WriteOperation(new Command { PutJob = put }), RoutingScope.Of(put.Name), cancellationToken).ConfigureAwait(false);
+            .RunAsync(new WriteOperation(new Command { PutJob = put }), GroupRoutingKey.Of(put.Name), cancellationToken).ConfigureAwait(false);
         (CommandAnswer response, long session) = (CallResult.Responded)completion;
         return response.Result.Error switch
         {
@@ -77,7 +77,7 @@ public partial class CoordinatorJobs
     {
         put.Once = true;
         CommandResult result = await _groups.ExecuteAsync(
-            new WriteOperation(new Command { PutJob = put }), RoutingScope.Of(put.Name), cancellationToken, ErrorCode.InvalidRequest).ConfigureAwait(false);
+            new WriteOperation(new Command { PutJob = put }), GroupRoutingKey.Of(put.Name), cancellationToken, ErrorCode.InvalidRequest).ConfigureAwait(false);
         return result.Error == ErrorCode.Ok ? result.Token : throw ErrorMapper.Of(ErrorCode.MemberNotUpgraded, "");
     }
 
@@ -86,7 +86,7 @@ public partial class CoordinatorJobs
     internal async Task<JobInfo?> ReadAsync(string name, CancellationToken cancellationToken)
     {
         Query query = new() { ListJobs = new ListJobs { Name = name, Runs = MaxPastRuns } };
-        QueryAnswer response = await _groups.ReadAsync(query, RoutingScope.Of(name), cancellationToken, ErrorCode.JobNotFound).ConfigureAwait(false);
+        QueryAnswer response = await _groups.ReadAsync(query, GroupRoutingKey.Of(name), cancellationToken, ErrorCode.JobNotFound).ConfigureAwait(false);
         return response.Jobs.FirstOrDefault();
     }
 
@@ -127,7 +127,7 @@ public partial class CoordinatorJobs
         int group, long sessionId, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         await foreach (StreamItem item in
-            _groups.StreamAsync(new JobStream(sessionId), RoutingScope.OfGroup(group), cancellationToken).ConfigureAwait(false))
+            _groups.StreamAsync(new JobStream(sessionId), GroupRoutingKey.OfGroup(group), cancellationToken).ConfigureAwait(false))
         {
             yield return (StreamItem.Jobs)item;
         }

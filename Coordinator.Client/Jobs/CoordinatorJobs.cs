@@ -107,7 +107,7 @@ public partial class CoordinatorJobs
         AcquireExecutor.CheckName(name);
         ArgumentOutOfRangeException.ThrowIfLessThan(scheduledFor, DateTimeOffset.UnixEpoch.AddMilliseconds(1));
         Command command = new() { ChangeJob = new ChangeJob { Name = name, Change = JobChange.Rerun, DueUnixMs = scheduledFor.ToUnixTimeMilliseconds() } };
-        CallResult completion = await _groups.RunAsync(new WriteOperation(command), RoutingScope.Of(name), cancellationToken).ConfigureAwait(false);
+        CallResult completion = await _groups.RunAsync(new WriteOperation(command), GroupRoutingKey.Of(name), cancellationToken).ConfigureAwait(false);
         (CommandAnswer response, _) = (CallResult.Responded)completion;
         ErrorCode code = response.Result.Error;
         string failed = $"Cannot rerun job '{name}' for {scheduledFor:yyyy-MM-dd HH:mm:ss zzz}";
@@ -148,7 +148,7 @@ public partial class CoordinatorJobs
         AcquireExecutor.CheckName(name);
         Command command = new() { ChangeJob = new ChangeJob { Name = name, Change = change, KeepRetry = change == JobChange.RunNow } };
         CommandResult result = await _groups
-            .ExecuteAsync(new WriteOperation(command), RoutingScope.Of(name), cancellationToken, ErrorCode.JobNotFound).ConfigureAwait(false);
+            .ExecuteAsync(new WriteOperation(command), GroupRoutingKey.Of(name), cancellationToken, ErrorCode.JobNotFound).ConfigureAwait(false);
         return result.Error == ErrorCode.Ok;
     }
 
@@ -159,7 +159,7 @@ public partial class CoordinatorJobs
             throw new ArgumentException(problem, nameof(prefix));
         prefix ??= "";
         int groups = await _groups.CountAsync(cancellationToken).ConfigureAwait(false);
-        IEnumerable<int> those = RoutingScope.OfPrefix(prefix).In(groups) is { } one ? [one] : Enumerable.Range(0, groups);
+        IEnumerable<int> those = GroupRoutingKey.OfPrefix(prefix).In(groups) is { } one ? [one] : Enumerable.Range(0, groups);
         IAsyncEnumerable<JobDescription>[] listings = [.. those.Select(group => ListInAsync(group, prefix, abandoned, cancellationToken))];
         await foreach (JobDescription job in OrderedMerge.InOrderAsync(listings, listed => listed.Name, cancellationToken).ConfigureAwait(false))
             yield return job;
@@ -173,7 +173,7 @@ public partial class CoordinatorJobs
         do
         {
             Query query = new() { ListJobs = list.Clone() };
-            page = await _groups.ReadAsync(query, RoutingScope.OfGroup(group), cancellationToken).ConfigureAwait(false);
+            page = await _groups.ReadAsync(query, GroupRoutingKey.OfGroup(group), cancellationToken).ConfigureAwait(false);
             foreach (JobInfo info in page.Jobs)
             {
                 list.AfterName = info.Name;

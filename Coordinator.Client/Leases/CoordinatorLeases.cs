@@ -93,7 +93,7 @@ public class CoordinatorLeases : CoordinatorHoldings
     {
         CheckLease(name, leaseId);
         CommandResult result = await Groups.ExecuteAsync(
-            new RenewLeaseOperation(name, leaseId, null), RoutingScope.Of(name), cancellationToken).ConfigureAwait(false);
+            new RenewLeaseOperation(name, leaseId, null), GroupRoutingKey.Of(name), cancellationToken).ConfigureAwait(false);
         return TimeSpan.FromMicroseconds(result.TtlUs);
     }
 
@@ -109,7 +109,7 @@ public class CoordinatorLeases : CoordinatorHoldings
     {
         CheckLease(name, leaseId);
         CommandResult result = await Groups.ExecuteAsync(
-            new ReleaseLeaseOperation(name, leaseId, null), RoutingScope.Of(name), cancellationToken, ErrorCode.LeaseNotFound)
+            new ReleaseLeaseOperation(name, leaseId, null), GroupRoutingKey.Of(name), cancellationToken, ErrorCode.LeaseNotFound)
             .ConfigureAwait(false);
         return result.Error == ErrorCode.Ok;
     }
@@ -133,7 +133,7 @@ public class CoordinatorLeases : CoordinatorHoldings
             if (CommandRules.Check(new Command { AcquireLease = acquire }) is { } wrong)
                 throw new ArgumentException(wrong.Message, wrong.Code == ErrorCode.InvalidTtl ? nameof(ttl) : null);
             CallResult completion = await Groups
-                .RunAsync(new AcquireLeaseOperation(acquire, renews), RoutingScope.Of(name), cancellationToken).ConfigureAwait(false);
+                .RunAsync(new AcquireLeaseOperation(acquire, renews), GroupRoutingKey.Of(name), cancellationToken).ConfigureAwait(false);
             if (completion is not CallResult.Leased leased)
                 return null;
             // The process might have been paused since the lease was granted. Never return a lease that is already

@@ -74,7 +74,7 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
 
     /// <inheritdoc cref="HoldingHandle.RunAsync"/>
     public virtual Task RunAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken = default) =>
-        GuardedWorkRunner.RunAsync(Name, work, () => IsHeld, LostToken, cancellationToken);
+        LockProtectedWorkRunner.RunAsync(Name, work, () => IsHeld, LostToken, cancellationToken);
 
     /// <inheritdoc cref="GroupClient.Platform"/>
     internal IClientPlatform? Platform => _runtime?.Platform;

@@ -19,7 +19,7 @@ internal abstract record CallResult
     public sealed record Greeted(int Groups) : CallResult;
 
     /// <summary>The operation belongs to another group. It was not sent and must be submitted to that group.</summary>
-    public sealed record Elsewhere(RoutingScope Scope) : CallResult;
+    public sealed record Elsewhere(GroupRoutingKey Scope) : CallResult;
 
     public sealed record Leased(Lease Lease) : CallResult;
 

@@ -10,7 +10,7 @@ internal sealed partial class ClientMachine
         || _groupCountWaiters.IsAny || _sessions.IsAnyAlive;
 
     /// <summary>Reports that the WebSocket connection identified by <paramref name="number"/> is open.</summary>
-    public void Connected(int number, ClientInstant now)
+    public void Connected(int number, DualClockTimestamp now)
     {
         Advance(now);
         if (_move.IsOpening(number))
@@ -28,7 +28,7 @@ internal sealed partial class ClientMachine
     /// <summary>
     /// Reports that the connection identified by <paramref name="number"/> could not be opened or has closed.
     /// </summary>
-    public void Disconnected(int number, string reason, ClientInstant now, bool isPermanent = false)
+    public void Disconnected(int number, string reason, DualClockTimestamp now, bool isPermanent = false)
     {
         Advance(now);
         if (_move.IsOpening(number))

@@ -12,7 +12,7 @@ internal sealed partial class ClientMachine
     public bool HasOpenReleases => _open.All.Any(operation => operation is ReleaseOperation or ReleaseLeaseOperation);
 
     /// <summary>Requests the immediate commit of all open releases.</summary>
-    public void CommitReleases(ClientInstant now)
+    public void CommitReleases(DualClockTimestamp now)
     {
         Advance(now);
         foreach (ReleaseOperation release in _open.InOrder().OfType<ReleaseOperation>())

@@ -40,7 +40,7 @@ internal sealed partial class ClientMachine
             .OrderBy(operation => operation.Id),
     ];
 
-    private bool IsElsewhere(RoutingScope scope) => Groups > 0 && scope.In(Groups) != _options.Group;
+    private bool IsElsewhere(GroupRoutingKey scope) => Groups > 0 && scope.In(Groups) != _options.Group;
 
     private void ForgetFormer(string former)
     {

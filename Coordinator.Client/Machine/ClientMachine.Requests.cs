@@ -9,7 +9,7 @@ internal sealed partial class ClientMachine
     /// Starts <paramref name="operation"/>. When the operation completes, the resulting effect contains
     /// <paramref name="caller"/>, so that the loop can find the waiting call.
     /// </summary>
-    public void Submit(ClientOperation operation, object caller, ClientInstant now)
+    public void Submit(ClientOperation operation, object caller, DualClockTimestamp now)
     {
         Advance(now);
         operation.Id = _open.NewId();
@@ -27,7 +27,7 @@ internal sealed partial class ClientMachine
     /// Cancels a call. The caller's task completes immediately. If the request was already sent, the client withdraws
     /// it in the background.
     /// </summary>
-    public void Cancel(ClientOperation operation, ClientInstant now)
+    public void Cancel(ClientOperation operation, DualClockTimestamp now)
     {
         Advance(now);
         if (operation.Caller is not null)
@@ -42,7 +42,7 @@ internal sealed partial class ClientMachine
     /// Fails an unsent operation that the cluster would reject. Stream and release operations are exempt and continue
     /// to retry.
     /// </summary>
-    public void Reject(ClientOperation operation, ErrorCode code, string message, ClientInstant now)
+    public void Reject(ClientOperation operation, ErrorCode code, string message, DualClockTimestamp now)
     {
         Advance(now);
         if (operation is { Caller: not null, Sends: 0 } and not (StreamOperation or ReleaseOperation or ReleaseLeaseOperation))
@@ -57,7 +57,7 @@ internal sealed partial class ClientMachine
     /// Ends a caller's wait as if it had timed out. A request that was already sent is withdrawn, except for a release,
     /// which continues in the background.
     /// </summary>
-    public void Abandon(ClientOperation operation, string reason, ClientInstant now)
+    public void Abandon(ClientOperation operation, string reason, DualClockTimestamp now)
     {
         Advance(now);
         // The caller might now be waiting on another release operation for the same handle. That can be a release that

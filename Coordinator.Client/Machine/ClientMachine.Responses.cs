@@ -6,7 +6,7 @@ namespace Coordinator.Client.Machine;
 internal sealed partial class ClientMachine
 {
     /// <summary>Handles a frame that was received on the connection identified by <paramref name="number"/>.</summary>
-    public void Received(int number, ServerFrame frame, ClientInstant now)
+    public void Received(int number, ServerFrame frame, DualClockTimestamp now)
     {
         Advance(now);
         if (!IsForeign(frame) && _link.RecordFrame(number))
@@ -19,7 +19,7 @@ internal sealed partial class ClientMachine
     /// network, even a partial frame shows that the server is alive. This method does not advance the state machine's
     /// clock.
     /// </summary>
-    public void RecordIdleTime(int number, TimeSpan silence, ClientInstant now) => _link.RecordPartialFrame(number, now.Monotonic - silence);
+    public void RecordIdleTime(int number, TimeSpan silence, DualClockTimestamp now) => _link.RecordPartialFrame(number, now.Monotonic - silence);
 
     private void OnFrame(ServerFrame frame)
     {

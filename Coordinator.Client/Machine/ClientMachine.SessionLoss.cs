@@ -12,7 +12,7 @@ internal sealed partial class ClientMachine
     /// Marks a session, lock or lease as lost. It is called when a deadline thread has detected the expired deadline
     /// before the state machine did.
     /// </summary>
-    public void HostLost(object subject, ClientInstant now)
+    public void HostLost(object subject, DualClockTimestamp now)
     {
         const string Reason = "The deadline passed while the client was paused.";
         Advance(now);
@@ -35,7 +35,7 @@ internal sealed partial class ClientMachine
     /// Releases a lock or lease whose handle was garbage-collected without being disposed. The handle's
     /// <c>LostToken</c> is canceled first, in case running work still relies on the lock or lease.
     /// </summary>
-    public void Forget(object subject, ClientInstant now)
+    public void Forget(object subject, DualClockTimestamp now)
     {
         const string Reason =
             "The handle was garbage-collected without being disposed, so the client released it. Keep a reference to the handle and dispose it.";

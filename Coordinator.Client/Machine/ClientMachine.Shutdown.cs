@@ -18,7 +18,7 @@ internal sealed partial class ClientMachine
     /// Closes all sessions and then stops the state machine. The machine also stops if the cluster does not confirm in
     /// time.
     /// </summary>
-    public void Shutdown(ClientInstant now)
+    public void Shutdown(DualClockTimestamp now)
     {
         Advance(now);
         if (IsStopping)

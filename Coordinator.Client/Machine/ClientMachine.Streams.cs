@@ -17,7 +17,7 @@ internal sealed partial class ClientMachine
     /// <summary>
     /// Reports that the consumer of a stream has finished processing items that were delivered to it.
     /// </summary>
-    public void Taken(StreamOperation stream, int items, long bytes, ClientInstant now)
+    public void Taken(StreamOperation stream, int items, long bytes, DualClockTimestamp now)
     {
         Advance(now);
         _streams.OnTaken(stream, items, bytes);

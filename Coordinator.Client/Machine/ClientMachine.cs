@@ -17,7 +17,7 @@ internal sealed partial class ClientMachine
 {
     private readonly ClientMachineOptions _options;
     private readonly ReconnectBackoff _backoff;
-    private readonly EffectList _effects = new();
+    private readonly PendingClientEffects _effects = new();
     private readonly ClientMachineClock _clock;
     private readonly SessionList _sessions;
     private readonly ServerConnection _link;
@@ -32,7 +32,7 @@ internal sealed partial class ClientMachine
     private readonly GrantManager _holdings;
     private readonly LeaseManager _leases;
 
-    public ClientMachine(ClientMachineOptions options, ClientInstant now)
+    public ClientMachine(ClientMachineOptions options, DualClockTimestamp now)
     {
         _options = options;
         _backoff = new ReconnectBackoff(options.Seed, options.MaxBackoff);
@@ -51,10 +51,10 @@ internal sealed partial class ClientMachine
         _leases = new LeaseManager(options, _clock, _effects, _callers, _open);
     }
 
-    /// <inheritdoc cref="EffectList.Take"/>
+    /// <inheritdoc cref="PendingClientEffects.Take"/>
     public IReadOnlyList<ClientEffect> TakeEffects() => _effects.Take();
 
-    public void Tick(ClientInstant now)
+    public void Tick(DualClockTimestamp now)
     {
         Advance(now);
         Work();
@@ -64,7 +64,7 @@ internal sealed partial class ClientMachine
     /// Handles a notification that another state machine of this client has started or finished revoking an abandoned
     /// write. This state machine delays its later requests until the revocation finishes.
     /// </summary>
-    public void OnForeignRevocation(ClientEffect.RevocationChanged change, ClientInstant now)
+    public void OnForeignRevocation(ClientEffect.RevocationChanged change, DualClockTimestamp now)
     {
         Advance(now);
         if (change.IsOpen)
@@ -83,7 +83,7 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>Advances the clock and processes all expired deadlines before an input is handled.</summary>
-    private void Advance(ClientInstant now)
+    private void Advance(DualClockTimestamp now)
     {
         _clock.Advance(now);
         LoseOverdueSessions();

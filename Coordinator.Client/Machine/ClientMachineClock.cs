@@ -4,7 +4,7 @@ namespace Coordinator.Client.Machine;
 /// The current time of the client's state machine, taken from the timestamps of its inputs. Invariant: the monotonic
 /// time never decreases, even if readings arrive out of order.
 /// </summary>
-internal sealed class ClientMachineClock(ClientMachineOptions options, ClientInstant now)
+internal sealed class ClientMachineClock(ClientMachineOptions options, DualClockTimestamp now)
 {
     private TimeSpan _wallAhead;
 
@@ -13,7 +13,7 @@ internal sealed class ClientMachineClock(ClientMachineOptions options, ClientIns
     private TimeSpan _tickDue = TimeSpan.MaxValue;
     private TimeSpan _inTimeSince = TimeSpan.MinValue;
 
-    public ClientInstant Now { get; private set; } = now;
+    public DualClockTimestamp Now { get; private set; } = now;
 
     public TimeSpan Monotonic => Now.Monotonic;
 
@@ -30,7 +30,7 @@ internal sealed class ClientMachineClock(ClientMachineOptions options, ClientIns
     public TimeSpan ListeningEnd =>
         _inTimeSince == TimeSpan.MinValue ? TimeSpan.MinValue : _inTimeSince + options.ResponseTimeout;
 
-    public void Advance(ClientInstant now)
+    public void Advance(DualClockTimestamp now)
     {
         TimeSpan monotonic = Later(now.Monotonic, Monotonic);
         Now = now with { Monotonic = monotonic };

@@ -142,7 +142,7 @@ internal sealed record ClientMachineOptions
     /// <summary>
     /// Creates the lifetime of a session, lease or grant whose request was sent at <paramref name="sent"/>.
     /// </summary>
-    public SessionLifetime LifetimeFrom(ClientInstant sent, TimeSpan validity) => new(sent, validity, MaxResponse);
+    public SessionLifetime LifetimeFrom(DualClockTimestamp sent, TimeSpan validity) => new(sent, validity, MaxResponse);
 
     /// <summary>The time after which a waiting acquire request is checked for a possible deadlock.</summary>
     public TimeSpan LongWait { get; init; } = TimeSpan.FromSeconds(5);

@@ -23,7 +23,7 @@ internal abstract class ClientOperation : ITimerHeapItem
     /// unknown when the operation was submitted. If it is <see langword="null"/>, the operation is for this state
     /// machine's group.
     /// </summary>
-    public RoutingScope? Scope { get; set; }
+    public GroupRoutingKey? Scope { get; set; }
 
     /// <summary>
     /// The W3C <c>traceparent</c> value of the caller's span, or <see langword="null"/> if there is no span.
@@ -39,12 +39,12 @@ internal abstract class ClientOperation : ITimerHeapItem
     /// <summary>
     /// The time at which the frame was first sent. The cluster might have executed the request at any time since then.
     /// </summary>
-    public ClientInstant? FirstSent { get; set; }
+    public DualClockTimestamp? FirstSent { get; set; }
 
     /// <summary>
     /// The time at which the frame was last sent. A response on the current connection always belongs to that send.
     /// </summary>
-    public ClientInstant LastSent { get; set; }
+    public DualClockTimestamp LastSent { get; set; }
 
     /// <summary>
     /// The term of the <see cref="UnconfirmedReleases"/> that the last attempt had to follow, or 0 if there were none.
@@ -157,7 +157,7 @@ internal abstract class CommandOperation : ClientOperation
 {
     public Session? Session { get; set; }
 
-    public RequestSlot? Slot { get; set; }
+    public AssignedRequestId? Slot { get; set; }
 
     /// <summary>
     /// The <see cref="ReleaseOperation.Number"/> of the last unconfirmed release when this command was first sent, or 0

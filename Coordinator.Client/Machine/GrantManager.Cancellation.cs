@@ -51,7 +51,7 @@ internal sealed partial class GrantManager
         // token. No other session held the lock at that point, so this token is also the token floor (the lowest token
         // still held).
         if (result is { Outcome: Outcome.Cancelled, Token: not 0 } && acquire.Upgrades is { } shared)
-            shared.Grant = new GrantTokens(result.Token, [result.Token]);
+            shared.Grant = new FencingTokenAndFloors(result.Token, [result.Token]);
         bool hasOutcome = result.Error == ErrorCode.Ok && result.Outcome != Outcome.None;
         bool isGrant = hasOutcome && result.Outcome == Outcome.Granted && !cancel.ReleaseIfGranted;
         if (acquire.IsResolved)

@@ -134,7 +134,7 @@ internal sealed partial class GrantManager
         }
         holding.Take(result);
         holding.IsShared = false;
-        ClientInstant sent = acquire.FirstSent!.Value;
+        DualClockTimestamp sent = acquire.FirstSent!.Value;
         _deadlines.Replace(holding, sent);
         if (_deadlines.IsLate(sent, holding.Request.MaxHold))
             Measure(holding);
@@ -159,7 +159,7 @@ internal sealed partial class GrantManager
         if (joined is null && acquire.Joins is { Node: not null } gone)
             Lose(gone, "The cluster ended the grant.", isOverInLog: true);
         TimeSpan maxHold = acquire.Request.MaxHold;
-        ClientInstant sent = acquire.FirstSent!.Value;
+        DualClockTimestamp sent = acquire.FirstSent!.Value;
         if (isEntered && !result.OwnEnd)
         {
             // Below feature level 10, a reentry into a lock shares the maximum hold time of the original grant.

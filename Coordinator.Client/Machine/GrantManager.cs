@@ -8,7 +8,7 @@ namespace Coordinator.Client.Machine;
 /// its session ends (safety rule 16).
 /// </summary>
 internal sealed partial class GrantManager(
-    ClientMachineOptions options, ClientMachineClock clock, EffectList effects, ServerConnection link, SessionList sessions,
+    ClientMachineOptions options, ClientMachineClock clock, PendingClientEffects effects, ServerConnection link, SessionList sessions,
     WaitingCallers callers, PendingOperations open,
     StreamDelivery streams)
 {

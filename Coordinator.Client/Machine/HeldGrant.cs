@@ -7,7 +7,7 @@ namespace Coordinator.Client.Machine;
 /// different grants.
 /// </summary>
 /// <param name="Floors">For each resource, the lowest token that was still held at the time of the grant.</param>
-internal sealed record GrantTokens(long Token, IReadOnlyList<long> Floors);
+internal sealed record FencingTokenAndFloors(long Token, IReadOnlyList<long> Floors);
 
 /// <summary>
 /// The client's record of one granted acquire request, which can cover one or several resources. Invariant: the record
@@ -15,7 +15,7 @@ internal sealed record GrantTokens(long Token, IReadOnlyList<long> Floors);
 /// </summary>
 internal sealed class HeldGrant(Session session, AcquireRequest request, IReadOnlyList<LocalWaitQueue> queues) : ITimerHeapItem
 {
-    private volatile GrantTokens _grant = new(0, []);
+    private volatile FencingTokenAndFloors _grant = new(0, []);
     private volatile bool _isLeftToExpire;
     private volatile bool _isShared = request.IsShared;
 
@@ -53,7 +53,7 @@ internal sealed class HeldGrant(Session session, AcquireRequest request, IReadOn
     /// The current fencing token and token floors. Upgrading the lock replaces them. The lock's handle can read this
     /// property on any thread.
     /// </summary>
-    public GrantTokens Grant
+    public FencingTokenAndFloors Grant
     {
         get => _grant;
         set => _grant = value;
@@ -157,7 +157,7 @@ internal sealed class HeldGrant(Session session, AcquireRequest request, IReadOn
 
     public void Take(CommandResult result)
     {
-        Grant = new GrantTokens(result.Token, [result.Floor, .. result.AlsoFloors]);
+        Grant = new FencingTokenAndFloors(result.Token, [result.Floor, .. result.AlsoFloors]);
         IsCacheable = result.Kept;
     }
 

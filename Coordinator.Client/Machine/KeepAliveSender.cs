@@ -8,18 +8,18 @@ namespace Coordinator.Client.Machine;
 /// 13).
 /// </summary>
 internal sealed class KeepAliveSender(
-    ClientMachineOptions options, ClientMachineClock clock, EffectList effects, ServerConnection link, QuorumLossDetector quorum,
+    ClientMachineOptions options, ClientMachineClock clock, PendingClientEffects effects, ServerConnection link, QuorumLossDetector quorum,
     SessionList sessions, PendingOperations open)
 {
     // The keep-alives that were sent on the current connection and have no response yet.
-    private readonly Dictionary<long, (Session Session, ClientInstant Sent)> _pending = [];
+    private readonly Dictionary<long, (Session Session, DualClockTimestamp Sent)> _pending = [];
 
     /// <summary>
     /// Returns the time until a session's next keep-alive is due. The interval is a third of the session's lifetime,
     /// measured from the send time of the last confirmed keep-alive. Keep-alives are then repeated until the cluster
     /// confirms one of them.
     /// </summary>
-    public static TimeSpan DueIn(Session session, ClientInstant now)
+    public static TimeSpan DueIn(Session session, DualClockTimestamp now)
     {
         if (session.NeedsKeepAliveAfterJump)
             return TimeSpan.Zero;
@@ -62,9 +62,9 @@ internal sealed class KeepAliveSender(
     /// The session and the time at which the keep-alive was sent, or <see langword="null"/> if the ID is unknown or the
     /// session has ended.
     /// </returns>
-    public (Session Session, ClientInstant Sent)? TakePending(long correlationId)
+    public (Session Session, DualClockTimestamp Sent)? TakePending(long correlationId)
     {
-        if (!_pending.Remove(correlationId, out (Session Session, ClientInstant Sent) asked))
+        if (!_pending.Remove(correlationId, out (Session Session, DualClockTimestamp Sent) asked))
             return null;
         link.CancelExpectedResponse();
         return asked.Session.IsAlive ? asked : null;
@@ -72,7 +72,7 @@ internal sealed class KeepAliveSender(
 
     /// <summary>Extends a session's lifetime after a confirmed keep-alive.</summary>
     /// <param name="ttlMicroseconds">The TTL that the cluster reported, or 0 if it reported none.</param>
-    public void Extend(Session session, ClientInstant sent, long ttlMicroseconds)
+    public void Extend(Session session, DualClockTimestamp sent, long ttlMicroseconds)
     {
         if (sent.Monotonic <= session.Lifetime!.Start.Monotonic)
             return;

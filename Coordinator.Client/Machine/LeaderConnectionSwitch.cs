@@ -9,7 +9,7 @@ namespace Coordinator.Client.Machine;
 /// is lost if the leader's server fails during the switch.
 /// </summary>
 internal sealed class LeaderConnectionSwitch(
-    ClientMachineOptions options, ClientMachineClock clock, EffectList effects, ReconnectBackoff backoff, ServerConnection link)
+    ClientMachineOptions options, ClientMachineClock clock, PendingClientEffects effects, ReconnectBackoff backoff, ServerConnection link)
 {
     /// <summary>
     /// The threshold for switching to the leader's server. Within one <see cref="Window"/>, the number of forwarded

@@ -50,7 +50,7 @@ internal sealed class Lease(string name, long id, TimeSpan ttl, bool isRenewed) 
     /// Returns the time until the next renewal. After a wall clock jump, the client renews the lease once even if
     /// automatic renewal is off, because only a renewal shows whether the lease is still valid.
     /// </summary>
-    public TimeSpan RenewalDueIn(ClientInstant now) =>
+    public TimeSpan RenewalDueIn(DualClockTimestamp now) =>
         RenewalSentAt < Lifetime.JumpSeenAt ? TimeSpan.Zero
         : !IsRenewed || Renewal is not null ? TimeSpan.MaxValue
         : Lifetime.Validity / 3 - now.Since(Lifetime.Start);

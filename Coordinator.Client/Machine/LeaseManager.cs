@@ -7,7 +7,8 @@ namespace Coordinator.Client.Machine;
 /// Manages the client's leases. This class acquires leases without waiting, renews them automatically if requested, and
 /// marks a lease as lost when its deadline passes (safety rule 13).
 /// </summary>
-internal sealed class LeaseManager(ClientMachineOptions options, ClientMachineClock clock, EffectList effects, WaitingCallers callers, PendingOperations open)
+internal sealed class LeaseManager(
+    ClientMachineOptions options, ClientMachineClock clock, PendingClientEffects effects, WaitingCallers callers, PendingOperations open)
 {
     private readonly TimerHeap<Lease> _timers = new();
 

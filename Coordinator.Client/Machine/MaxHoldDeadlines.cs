@@ -27,7 +27,7 @@ internal sealed class MaxHoldDeadlines(ClientMachineOptions options, ClientMachi
     /// Returns whether the lock was granted so long after the request was sent that counting from the send time would
     /// waste too much of the maximum hold time.
     /// </summary>
-    public bool IsLate(ClientInstant sent, TimeSpan maxHold) =>
+    public bool IsLate(DualClockTimestamp sent, TimeSpan maxHold) =>
         maxHold > TimeSpan.Zero && clock.Now.Since(sent) > maxHold / PromptGrantParts;
 
     /// <summary>
@@ -35,13 +35,13 @@ internal sealed class MaxHoldDeadlines(ClientMachineOptions options, ClientMachi
     /// the caller need not wait two more round trips for the exact remaining time. Either the query for that time
     /// completes within the remaining half, or waiting for the query would leave the caller less than half anyway.
     /// </summary>
-    public bool IsHalfLeft(ClientInstant sent, TimeSpan maxHold) => clock.Now.Since(sent) <= options.HoldValidity(maxHold) / 2;
+    public bool IsHalfLeft(DualClockTimestamp sent, TimeSpan maxHold) => clock.Now.Since(sent) <= options.HoldValidity(maxHold) / 2;
 
     /// <summary>
     /// Updates a lock's deadline from the remaining hold time that the cluster reported. If the caller has already been
     /// given a later deadline, that deadline is kept, because it is still guaranteed.
     /// </summary>
-    public void SetMeasured(HeldGrant holding, ClientInstant from, TimeSpan remaining)
+    public void SetMeasured(HeldGrant holding, DualClockTimestamp from, TimeSpan remaining)
     {
         // After a wall clock jump, the previous deadline is unreliable, so use only the time that the cluster reported.
         SessionLifetime? known = holding is { Unmeasured: null, Lifetime: { } lifetime } && lifetime.JumpSeenAt == TimeSpan.MinValue ? lifetime : null;
@@ -50,7 +50,7 @@ internal sealed class MaxHoldDeadlines(ClientMachineOptions options, ClientMachi
             Set(holding, known);
     }
 
-    public void Set(HeldGrant holding, ClientInstant from, TimeSpan maxHold)
+    public void Set(HeldGrant holding, DualClockTimestamp from, TimeSpan maxHold)
     {
         if (maxHold <= TimeSpan.Zero)
             return;
@@ -71,7 +71,7 @@ internal sealed class MaxHoldDeadlines(ClientMachineOptions options, ClientMachi
     /// <summary>
     /// Replaces the deadline of a read lock with a new deadline after the lock has been upgraded to a write lock.
     /// </summary>
-    public void Replace(HeldGrant holding, ClientInstant sent)
+    public void Replace(HeldGrant holding, DualClockTimestamp sent)
     {
         holding.ReleaseAt = TimeSpan.MaxValue;
         if (holding.Request.MaxHold == TimeSpan.Zero)

@@ -8,8 +8,8 @@ namespace Coordinator.Client.Machine;
 /// frame is addressed to the Raft group of this state machine.
 /// </summary>
 internal sealed class PendingOperations(
-    ClientMachineOptions options, ClientMachineClock clock, EffectList effects, ReconnectBackoff backoff, ServerConnection link, QuorumLossDetector quorum,
-    ReportedClusterInfo cluster)
+    ClientMachineOptions options, ClientMachineClock clock, PendingClientEffects effects, ReconnectBackoff backoff, ServerConnection link,
+    QuorumLossDetector quorum, ReportedClusterInfo cluster)
 {
     /// <summary>
     /// The number of abandoned lease requests that are resent at a time. Every timeout adds such a request, and the

@@ -1,7 +1,7 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>A request ID that a session has assigned to an operation.</summary>
-internal sealed class RequestSlot(long requestId, CommandOperation operation)
+internal sealed class AssignedRequestId(long requestId, CommandOperation operation)
 {
     public long RequestId { get; } = requestId;
 
@@ -29,7 +29,7 @@ internal sealed class RequestIdWindow
     // 64 are reserved for requests that are sent even if the window is full, such as lock releases.
     private const int MaxSize = 960;
 
-    private readonly Queue<RequestSlot> _slots = new();
+    private readonly Queue<AssignedRequestId> _slots = new();
     private long _nextId = 1;
     private long _highestCompletedId;
 
@@ -43,26 +43,26 @@ internal sealed class RequestIdWindow
     {
         get
         {
-            while (_slots.TryPeek(out RequestSlot? first) && (first.IsClosed || CanDetach(first)))
+            while (_slots.TryPeek(out AssignedRequestId? first) && (first.IsClosed || CanDetach(first)))
                 _slots.Dequeue().IsClosed = true;
-            return _slots.TryPeek(out RequestSlot? open) ? open.RequestId : _nextId;
+            return _slots.TryPeek(out AssignedRequestId? open) ? open.RequestId : _nextId;
         }
     }
 
-    public RequestSlot Assign(CommandOperation operation)
+    public AssignedRequestId Assign(CommandOperation operation)
     {
-        RequestSlot slot = new(_nextId++, operation);
+        AssignedRequestId slot = new(_nextId++, operation);
         _slots.Enqueue(slot);
         return slot;
     }
 
     /// <summary>Records that the request has been written to the Raft log.</summary>
-    public void OnCompleted(RequestSlot slot) => _highestCompletedId = Math.Max(_highestCompletedId, slot.RequestId);
+    public void OnCompleted(AssignedRequestId slot) => _highestCompletedId = Math.Max(_highestCompletedId, slot.RequestId);
 
     // A waiting acquire request is removed from the request window when the cluster has responded to a later request.
     // The acquire request is also removed when the window is full. Otherwise, a window full of waiting requests would
     // block all later requests.
-    private bool CanDetach(RequestSlot slot) =>
+    private bool CanDetach(AssignedRequestId slot) =>
         slot.Operation is AcquireOperation { IsTry: false, IsOnWire: true, Cancel: null }
         && (slot.RequestId < _highestCompletedId || _nextId - slot.RequestId >= MaxSize);
 }

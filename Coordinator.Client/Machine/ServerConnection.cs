@@ -9,7 +9,7 @@ namespace Coordinator.Client.Machine;
 /// <see cref="LeaderConnectionSwitch"/> can be opening the next connection at the same time.
 /// </summary>
 internal sealed class ServerConnection(
-    ClientMachineOptions options, ClientMachineClock clock, EffectList effects, ReconnectBackoff backoff, SessionList sessions)
+    ClientMachineOptions options, ClientMachineClock clock, PendingClientEffects effects, ReconnectBackoff backoff, SessionList sessions)
 {
     // The number of consecutive rejections by one server after which the client tries another server. A leader election
     // has usually finished by then.

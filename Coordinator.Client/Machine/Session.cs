@@ -44,7 +44,7 @@ internal sealed class Session(byte[] nonce, long correlationId)
     /// been sent. The session's lifetime is measured from this time, because the first attempt might be the one that
     /// created the session.
     /// </summary>
-    public ClientInstant? FirstSent { get; set; }
+    public DualClockTimestamp? FirstSent { get; set; }
 
     public bool IsCreateOnWire { get; set; }
 

@@ -15,14 +15,14 @@ namespace Coordinator.Client.Machine;
 /// <param name="maxResponse">
 /// How long the client waits for that confirmation after first observing the clock jump.
 /// </param>
-internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, TimeSpan maxResponse)
+internal sealed class SessionLifetime(DualClockTimestamp start, TimeSpan validity, TimeSpan maxResponse)
 {
     // If the wall clock is ahead of the monotonic clock by less than 1/JumpParts of the validity period, the difference
     // counts as clock drift and not as a jump.
     private const int JumpParts = 100;
     private long _jumpSeenAt = TimeSpan.MinValue.Ticks;
 
-    public ClientInstant Start => start;
+    public DualClockTimestamp Start => start;
 
     public TimeSpan Validity => validity;
 
@@ -33,12 +33,12 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
     public TimeSpan JumpSeenAt => new(Interlocked.Read(ref _jumpSeenAt));
 
     /// <summary>Returns how much longer the session, lease or lock is guaranteed to be valid.</summary>
-    public TimeSpan Remaining(ClientInstant now) => validity - now.Since(start);
+    public TimeSpan Remaining(DualClockTimestamp now) => validity - now.Since(start);
 
     /// <summary>
     /// Returns the time until the session, lease or lock must be considered lost if no further response arrives.
     /// </summary>
-    public TimeSpan LossDueIn(ClientInstant now)
+    public TimeSpan LossDueIn(DualClockTimestamp now)
     {
         TimeSpan remaining = Remaining(now);
         if (!SeesJump(now))
@@ -49,19 +49,19 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
         return byMonotonic < longer ? byMonotonic : longer;
     }
 
-    public bool IsOver(ClientInstant now) => LossDueIn(now) <= TimeSpan.Zero;
+    public bool IsOver(DualClockTimestamp now) => LossDueIn(now) <= TimeSpan.Zero;
 
     /// <summary>
     /// Returns whether the deadline has passed on the wall clock but not on the monotonic clock. In that case, the
     /// cluster must confirm whether the session, lease or lock is still valid.
     /// </summary>
-    public bool IsInDoubt(ClientInstant now) => Remaining(now) <= TimeSpan.Zero && !IsOver(now);
+    public bool IsInDoubt(DualClockTimestamp now) => Remaining(now) <= TimeSpan.Zero && !IsOver(now);
 
     /// <summary>
     /// Returns a new lifetime that starts at <paramref name="sent"/>, the time at which a confirmed renewal was sent.
     /// If the renewal was sent before a wall clock jump, the new lifetime still records that jump.
     /// </summary>
-    public SessionLifetime RenewedAt(ClientInstant sent, TimeSpan newValidity) => new(sent, newValidity, maxResponse)
+    public SessionLifetime RenewedAt(DualClockTimestamp sent, TimeSpan newValidity) => new(sent, newValidity, maxResponse)
     {
         _jumpSeenAt = sent.Monotonic < JumpSeenAt ? JumpSeenAt.Ticks : TimeSpan.MinValue.Ticks,
     };
@@ -70,7 +70,7 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
     /// Returns a message that describes a forward jump of the wall clock. Returns <see langword="null"/> if there was
     /// no jump or the deadline has also passed on the monotonic clock.
     /// </summary>
-    public string? DescribeJump(ClientInstant now) => now.Monotonic - start.Monotonic >= validity || !SeesJump(now)
+    public string? DescribeJump(DualClockTimestamp now) => now.Monotonic - start.Monotonic >= validity || !SeesJump(now)
         ? null
         : $"The wall clock jumped forward by {DurationFormat.Of(Ahead(now))}, because it was set or the machine was paused.";
 
@@ -79,10 +79,10 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
     /// The default reason. A different reason is returned if the deadline has passed on the wall clock but not on the
     /// monotonic clock.
     /// </param>
-    public string GetEndReason(ClientInstant now, string usually) =>
+    public string GetEndReason(DualClockTimestamp now, string usually) =>
         DescribeJump(now) is { } jump ? $"{jump} The cluster did not respond within {DurationFormat.Of(maxResponse)}." : usually;
 
-    private bool SeesJump(ClientInstant now)
+    private bool SeesJump(DualClockTimestamp now)
     {
         if (Ahead(now) <= validity / JumpParts)
             return false;
@@ -90,5 +90,5 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
         return true;
     }
 
-    private TimeSpan Ahead(ClientInstant now) => now.Wall - start.Wall - (now.Monotonic - start.Monotonic);
+    private TimeSpan Ahead(DualClockTimestamp now) => now.Wall - start.Wall - (now.Monotonic - start.Monotonic);
 }

@@ -6,7 +6,7 @@ namespace Coordinator.Client.Machine;
 /// Delivers stream items to their consumers. If a consumer falls behind, the client suspends the watch until the
 /// consumer catches up. A suspended watch uses no extra client memory or server resources.
 /// </summary>
-internal sealed class StreamDelivery(ClientMachineOptions options, EffectList effects, WaitingCallers callers, PendingOperations open)
+internal sealed class StreamDelivery(ClientMachineOptions options, PendingClientEffects effects, WaitingCallers callers, PendingOperations open)
 {
     private readonly List<StreamOperation> _paused = [];
 

@@ -27,13 +27,13 @@ public class CoordinatorPartitions
         ClientGroupRouter groups = _client.Locks.Groups;
         int count = await groups.CountAsync(cancellationToken).ConfigureAwait(false);
         List<string> keys = [];
-        foreach (int group in RoutingScope.OfPrefix(prefix).In(count) is { } one ? [one] : Enumerable.Range(0, count))
+        foreach (int group in GroupRoutingKey.OfPrefix(prefix).In(count) is { } one ? [one] : Enumerable.Range(0, count))
         {
             FindKeys find = new() { Prefix = prefix, Text = PartitionKeys.PlanSuffix, Limit = Limits.PageItemsMax };
             QueryAnswer page;
             do
             {
-                page = await groups.ReadAsync(new Query { FindKeys = find.Clone() }, RoutingScope.OfGroup(group), cancellationToken).ConfigureAwait(false);
+                page = await groups.ReadAsync(new Query { FindKeys = find.Clone() }, GroupRoutingKey.OfGroup(group), cancellationToken).ConfigureAwait(false);
                 keys.AddRange(page.Entries.Select(entry => entry.Key).Where(key => key.EndsWith(PartitionKeys.PlanSuffix, StringComparison.Ordinal)));
                 find.AfterKey = page.LastName;
             }

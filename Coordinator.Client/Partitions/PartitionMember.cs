@@ -77,7 +77,7 @@ internal sealed class PartitionMember
         await stopping.CancelAsync().ConfigureAwait(false);
         await Task.WhenAll(watch, _stopped.Task).ConfigureAwait(false);
         if (_machine.HasLeftChanges)
-            await WriteAsync(new PartitionStep.WriteMember(_machine.ChangesKey, null)).ConfigureAwait(false);
+            await WriteAsync(new PartitionMemberAction.WriteMember(_machine.ChangesKey, null)).ConfigureAwait(false);
     }
 
     private static bool IsRequestFailure(Exception e) => e is CoordinatorException or TimeoutException or ObjectDisposedException;
@@ -121,7 +121,7 @@ internal sealed class PartitionMember
                 return;
             TimeSpan now = _groups.Clock.Now().Monotonic;
             input(now);
-            foreach (PartitionStep step in _machine.Advance(now))
+            foreach (PartitionMemberAction step in _machine.Advance(now))
                 Start(step);
             if (_machine.IsStopped)
             {
@@ -136,26 +136,26 @@ internal sealed class PartitionMember
     }
 
     /// <summary>Starts a step on the thread pool, so that application code never runs under the gate.</summary>
-    private void Start(PartitionStep step)
+    private void Start(PartitionMemberAction step)
     {
         switch (step)
         {
-            case PartitionStep.Acquire acquire:
+            case PartitionMemberAction.Acquire acquire:
                 Start(() => AcquireAsync(acquire.Partition));
                 break;
-            case PartitionStep.Run run when _owned[run.Partition] is var owned:
+            case PartitionMemberAction.Run run when _owned[run.Partition] is var owned:
                 Start(() => WorkAsync(owned, run.IsFirst));
                 break;
-            case PartitionStep.Cancel cancel when _owned[cancel.Partition] is var owned:
+            case PartitionMemberAction.Cancel cancel when _owned[cancel.Partition] is var owned:
                 Task canceled = owned.Stop.CancelAsync();
                 Start(() => canceled.ContinueWith(
                     failed => _observer(new PartitionEvent.Failed(cancel.Partition, failed.Exception!)),
                     CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default));
                 break;
-            case PartitionStep.Release release when _owned.Remove(release.Partition, out Owned? owned):
+            case PartitionMemberAction.Release release when _owned.Remove(release.Partition, out Owned? owned):
                 Start(() => ReleaseAsync(owned, release.Reason));
                 break;
-            case PartitionStep.ReportOverdue overdue:
+            case PartitionMemberAction.ReportOverdue overdue:
                 Start(() => Task.Run(() => _observer(new PartitionEvent.IgnoresCancellation(overdue.Partition))));
                 break;
             default:
@@ -183,17 +183,18 @@ internal sealed class PartitionMember
         }
     }
 
-    private async Task WriteAsync(PartitionStep step)
+    private async Task WriteAsync(PartitionMemberAction step)
     {
         bool hasSucceeded = false;
         try
         {
             Task write = step switch
             {
-                PartitionStep.WriteMember { Value: { } value } put => _client.Configuration.PutAsync(put.Key, value, new PutOptions { BindToSession = true }),
-                PartitionStep.WriteMember leave => _client.Configuration.DeleteAsync(leave.Key),
+                PartitionMemberAction.WriteMember { Value: { } value } put =>
+                    _client.Configuration.PutAsync(put.Key, value, new PutOptions { BindToSession = true }),
+                PartitionMemberAction.WriteMember leave => _client.Configuration.DeleteAsync(leave.Key),
                 // If a check fails, another member has written a plan first, and the watch delivers that plan.
-                PartitionStep.WritePlan plan => _client.Configuration.Transaction().If(plan.Checks).Then(Step.Put(plan.Key, plan.Value)).ExecuteAsync(),
+                PartitionMemberAction.WritePlan plan => _client.Configuration.Transaction().If(plan.Checks).Then(Step.Put(plan.Key, plan.Value)).ExecuteAsync(),
                 _ => throw new InvalidOperationException($"{step} is not a write."),
             };
             await write.ConfigureAwait(false);
@@ -203,7 +204,7 @@ internal sealed class PartitionMember
         catch (ObjectDisposedException)
         {
             // The session has ended, and its keys are deleted with it.
-            hasSucceeded = step is PartitionStep.WriteMember { Value: null };
+            hasSucceeded = step is PartitionMemberAction.WriteMember { Value: null };
         }
         catch (Exception e) when (IsRequestFailure(e))
         {

@@ -18,7 +18,7 @@ internal sealed class PartitionMemberMachine(string service, string id, string n
     private readonly Dictionary<string, (long Joined, PartitionMemberRecord Record)> _members = [];
     private readonly Dictionary<string, ConfigEntry> _entries = [];
     private readonly PartitionRemovalDelay _removed = new(settings.RemovalPeriod);
-    private StoredPlan _plan = new(service);
+    private StoredPartitionPlan _plan = new(service);
     private Dictionary<ulong, string>? _proposal;
     private PartitionSet? _known;
 
@@ -66,7 +66,7 @@ internal sealed class PartitionMemberMachine(string service, string id, string n
     {
         _members.Clear();
         _entries.Clear();
-        (_plan, _isLoaded, _isChanged) = (new StoredPlan(service), true, true);
+        (_plan, _isLoaded, _isChanged) = (new StoredPartitionPlan(service), true, true);
         RewriteRecord();
         foreach (ConfigEntry entry in entries)
             Apply(entry.Key, entry, now);
@@ -90,12 +90,12 @@ internal sealed class PartitionMemberMachine(string service, string id, string n
         ReadMember(key.EndsWith(PartitionKeys.ChangesSuffix, StringComparison.Ordinal) ? key[..^PartitionKeys.ChangesSuffix.Length] : key, now);
     }
 
-    public void Written(PartitionStep write, bool hasSucceeded)
+    public void Written(PartitionMemberAction write, bool hasSucceeded)
     {
         _isWriting = false;
-        if (write is PartitionStep.WriteMember && !hasSucceeded)
+        if (write is PartitionMemberAction.WriteMember && !hasSucceeded)
             RewriteRecord();
-        _mightBeListed &= !(hasSucceeded && write is PartitionStep.WriteMember { Value: null });
+        _mightBeListed &= !(hasSucceeded && write is PartitionMemberAction.WriteMember { Value: null });
     }
 
     /// <summary>Leaves the service, so that the other members wait for the locks while the work stops.</summary>
@@ -108,9 +108,9 @@ internal sealed class PartitionMemberMachine(string service, string id, string n
     /// <summary>Reports that the session is about to end, which deletes the member's key without a retry.</summary>
     public void Exit() => _isExiting = true;
 
-    public List<PartitionStep> Advance(TimeSpan now)
+    public List<PartitionMemberAction> Advance(TimeSpan now)
     {
-        List<PartitionStep> steps = [];
+        List<PartitionMemberAction> steps = [];
         NextDue = TimeSpan.MaxValue;
         if (!_isStopping && _isLoaded && _known is { } known)
         {
@@ -168,14 +168,14 @@ internal sealed class PartitionMemberMachine(string service, string id, string n
         _proposal = _rank < 0 || isStored ? null : next;
     }
 
-    private PartitionStep? NextWrite(TimeSpan now)
+    private PartitionMemberAction? NextWrite(TimeSpan now)
     {
         if (_isStopping)
         {
             if (!MustLeave || (_hasTriedToLeave && !IsDue(_memberWriteAt, now)))
                 return null;
             (_hasTriedToLeave, _memberWriteAt) = (true, now + WriteDelay);
-            return new PartitionStep.WriteMember(_key, null);
+            return new PartitionMemberAction.WriteMember(_key, null);
         }
         if (_isRecordStale && _isLoaded && _known is not null && IsDue(_memberWriteAt, now))
         {
@@ -188,13 +188,13 @@ internal sealed class PartitionMemberMachine(string service, string id, string n
         return _plan.WriteOf(_proposal, AllReadChanges);
     }
 
-    private PartitionStep.WriteMember WriteRecord(PartitionSet known)
+    private PartitionMemberAction.WriteMember WriteRecord(PartitionSet known)
     {
         // A service's name can be so long that only the member's own key is valid.
         if (_written is not null && AllReadChanges && ResourceName.Problem(ChangesKey) is null
             && PartitionRecordCodec.EncodeChanges(_written.Names, known.Names) is { } changes)
         {
-            return new PartitionStep.WriteMember(ChangesKey, changes);
+            return new PartitionMemberAction.WriteMember(ChangesKey, changes);
         }
         _written = known;
         PartitionMemberRecord record = new(id, name, settings.MaxPartitions, known, Owner.Failing.Union(Owner.Blocked).ToHashSet())
@@ -203,7 +203,7 @@ internal sealed class PartitionMemberMachine(string service, string id, string n
             Blocked = Owner.Blocked,
             ServiceIndex = settings.ServiceIndex,
         };
-        return new PartitionStep.WriteMember(_key, PartitionRecordCodec.Encode(record));
+        return new PartitionMemberAction.WriteMember(_key, PartitionRecordCodec.Encode(record));
     }
 
     private bool IsDue(TimeSpan at, TimeSpan now)

@@ -22,7 +22,7 @@ internal sealed class PartitionOwner(PartitionSettings settings)
     private readonly Dictionary<long, Slot> _timed = [];
     private readonly FailingPartitionPolicy _failing = new(settings.MaxRetryDelay);
     private readonly Queue<string> _left = new();
-    private readonly List<PartitionStep> _steps = [];
+    private readonly List<PartitionMemberAction> _steps = [];
     private readonly Queue<Slot> _toCancel = new();
     private readonly HashSet<ulong> _blocked = [];
     private bool _isBlockedChanged;
@@ -159,7 +159,7 @@ internal sealed class PartitionOwner(PartitionSettings settings)
         Enqueue(slot);
     }
 
-    public void Advance(TimeSpan now, List<PartitionStep> steps)
+    public void Advance(TimeSpan now, List<PartitionMemberAction> steps)
     {
         while (_left.TryDequeue(out string? partition))
             _failing.Left(partition, now);
@@ -181,7 +181,7 @@ internal sealed class PartitionOwner(PartitionSettings settings)
                 continue;
             slot.Phase = Phase.Acquiring;
             _acquires++;
-            _steps.Add(new PartitionStep.Acquire(slot.Name));
+            _steps.Add(new PartitionMemberAction.Acquire(slot.Name));
         }
         steps.AddRange(_steps);
         _steps.Clear();
@@ -206,7 +206,7 @@ internal sealed class PartitionOwner(PartitionSettings settings)
                 _moving.Remove(slot);
                 slot.IsOverdue = true;
                 Overdue++;
-                _steps.Add(new PartitionStep.ReportOverdue(slot.Name));
+                _steps.Add(new PartitionMemberAction.ReportOverdue(slot.Name));
                 break;
         }
     }
@@ -245,7 +245,7 @@ internal sealed class PartitionOwner(PartitionSettings settings)
         (slot.Phase, slot.StartedAt) = (Phase.Running, now);
         // Earlier failures are forgotten after a long run. A partition without failures needs no timer.
         SetTimer(slot, slot.Failures > 0 ? now + settings.MaxRetryDelay : null);
-        _steps.Add(new PartitionStep.Run(slot.Name, isFirst));
+        _steps.Add(new PartitionMemberAction.Run(slot.Name, isFirst));
     }
 
     private bool Cancel(Slot slot, PartitionStopReason reason, TimeSpan now)
@@ -259,7 +259,7 @@ internal sealed class PartitionOwner(PartitionSettings settings)
             return false;
         (slot.Phase, slot.Reason) = (Phase.Canceling, reason);
         SetTimer(slot, now + settings.StopTimeout);
-        _steps.Add(new PartitionStep.Cancel(slot.Name));
+        _steps.Add(new PartitionMemberAction.Cancel(slot.Name));
         return true;
     }
 
@@ -268,7 +268,7 @@ internal sealed class PartitionOwner(PartitionSettings settings)
         SetTimer(slot, null);
         Overdue -= slot.IsOverdue ? 1 : 0;
         (slot.Phase, slot.IsOverdue) = (Phase.Releasing, false);
-        _steps.Add(new PartitionStep.Release(slot.Name, reason));
+        _steps.Add(new PartitionMemberAction.Release(slot.Name, reason));
     }
 
     private void SetTimer(Slot slot, TimeSpan? at)

@@ -54,14 +54,14 @@ internal sealed class CanaryHealthTracker(ActiveRollout live, IReadOnlyCollectio
     public string? Observe(HostHealthSample sample, TimeSpan now)
     {
         _sampledAt = now;
-        if (sample.Phase == HostPhase.Stopping)
+        if (sample.Phase == HostLifetimePhase.Stopping)
             return null;
-        if (sample.Phase == HostPhase.Starting || (sample.Phase == HostPhase.Running && !_isRunning))
+        if (sample.Phase == HostLifetimePhase.Starting || (sample.Phase == HostLifetimePhase.Running && !_isRunning))
         {
             Restart(now);
             _warmAt = now + WarmUp;
         }
-        _isRunning = sample.Phase == HostPhase.Running;
+        _isRunning = sample.Phase == HostLifetimePhase.Running;
         if (FindNewFailure(sample.Failing) is { } failure)
         {
             (_healthySince, IsHealthy) = (now, false);
@@ -82,7 +82,7 @@ internal sealed class CanaryHealthTracker(ActiveRollout live, IReadOnlyCollectio
 }
 
 /// <summary>The lifetime stage of the application's .NET host.</summary>
-internal enum HostPhase
+internal enum HostLifetimePhase
 {
     /// <summary>No host uses the settings yet. Some applications never build one.</summary>
     None,
@@ -97,4 +97,4 @@ internal enum HostPhase
 
 /// <summary>The state of the application at one moment.</summary>
 /// <param name="Failing">The descriptions of the failing health checks and background services, by name.</param>
-internal sealed record HostHealthSample(HostPhase Phase, IReadOnlyDictionary<string, string> Failing);
+internal sealed record HostHealthSample(HostLifetimePhase Phase, IReadOnlyDictionary<string, string> Failing);

@@ -24,7 +24,7 @@ internal sealed class DraftValidation(IRolloutStore store, TimeProvider time, Fu
     /// <summary>Returns whether all affected instances can receive a draft of this size.</summary>
     public static bool CanSend(StoredRollout draft, InstanceReports known) => Fits(draft)
         || (draft.Changes.Count <= ClusterRules.MaxKeyUses && known.Summaries.Where(draft.Affects).All(same => same.JoinsDrafts)
-            && DraftPiece.Split(draft).All(Fits));
+            && DraftChunkPosition.Split(draft).All(Fits));
 
     public static bool Fits(StoredRollout draft) => draft.ToBytes().Length <= MaxStoredBytes;
 
@@ -48,7 +48,7 @@ internal sealed class DraftValidation(IRolloutStore store, TimeProvider time, Fu
         long began = time.GetTimestamp();
         while (true)
         {
-            DraftKeys posted = new(store, time, folder, draft);
+            RolloutDraftKeys posted = new(store, time, folder, draft);
             await posted.PostAsync(cancellationToken).ConfigureAwait(false);
             try
             {
@@ -68,7 +68,7 @@ internal sealed class DraftValidation(IRolloutStore store, TimeProvider time, Fu
     /// <see langword="false"/> if the leader changed. The new leader does not have the responses, so the draft must be
     /// sent again.
     /// </returns>
-    private async Task<bool> WaitForResponsesAsync(DraftKeys posted, DraftValidationResults responses, long began, CancellationToken cancellationToken)
+    private async Task<bool> WaitForResponsesAsync(RolloutDraftKeys posted, DraftValidationResults responses, long began, CancellationToken cancellationToken)
     {
         StoredRollout draft = posted.Draft;
         long asked = time.GetTimestamp();

@@ -221,7 +221,7 @@ internal sealed class InstanceRolloutMachine(string prefix, IReadOnlyList<string
     }
 
     /// <summary>Creates the instance's report, without the instance's ID and name.</summary>
-    public ReportInstance Describe(HostPhase phase, long revision) => new()
+    public ReportInstance Describe(HostLifetimePhase phase, long revision) => new()
     {
         Prefix = prefix,
         Labels = { labels.Take(ClusterRules.ReportedLabelsMax) },
@@ -231,7 +231,7 @@ internal sealed class InstanceRolloutMachine(string prefix, IReadOnlyList<string
         Releases =
         {
             // A tool that only builds the host can exit at any time, so a rollout is never on trial there.
-            _taken.Values.Where(taken => phase != HostPhase.Built || taken.IsHealthy || taken.Problem is not null)
+            _taken.Values.Where(taken => phase != HostLifetimePhase.Built || taken.IsHealthy || taken.Problem is not null)
                 .Take(ClusterRules.ReportedChecksMax).Select(taken => new InstanceRelease
                 {
                     Id = taken.Live.Id,

@@ -22,7 +22,8 @@ internal sealed class KnownRollouts(string prefix, IReadOnlyList<string> labels)
 
     /// <summary>The proposed rollouts (drafts) that this application instance must validate.</summary>
     public IEnumerable<StoredRollout> Drafts => _rollouts.Values.Select(one => one.Rollout).Where(rollout => rollout.State == RolloutState.Checking)
-        .GroupBy(rollout => (rollout.Id, rollout.Prefix)).Select(DraftPiece.Join).OfType<StoredRollout>().Where(rollout => rollout.Keys.Any(IsUnderPrefix))
+        .GroupBy(rollout => (rollout.Id, rollout.Prefix)).Select(DraftChunkPosition.Join).OfType<StoredRollout>()
+        .Where(rollout => rollout.Keys.Any(IsUnderPrefix))
         .DistinctBy(rollout => rollout.Id);
 
     /// <summary>

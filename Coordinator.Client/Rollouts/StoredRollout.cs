@@ -69,7 +69,7 @@ internal sealed record StoredRollout
     public IReadOnlyList<string>? Unhealthy { get; init; }
 
     /// <summary>The position in a draft that is too large for one value, or null if the draft is whole.</summary>
-    public DraftPiece? Piece { get; init; }
+    public DraftChunkPosition? Piece { get; init; }
 
     /// <summary>The result of the validation that this process has requested, if any. It is not stored.</summary>
     [JsonIgnore]
@@ -113,8 +113,8 @@ internal sealed record StoredRollout
     public string CheckKey(string folder) => folder + Prefix + CheckEnd + Id + Piece?.KeyEnd;
 
     /// <summary>
-    /// Returns the key that stores a part of a draft (see <see cref="DraftKeys"/>). Earlier versions ignore this key,
-    /// so they cannot mistake the part for the whole draft.
+    /// Returns the key that stores a part of a draft (see <see cref="RolloutDraftKeys"/>). Earlier versions ignore this
+    /// key, so they cannot mistake the part for the whole draft.
     /// </summary>
     public string PartKey(string folder) => folder + Prefix + PartEnd + Id + Piece?.KeyEnd;
 

@@ -47,7 +47,7 @@ public class CoordinatorSessions
     {
         if (inNamespace is not null && NamespaceProblem(inNamespace) is { } problem)
             throw new ArgumentException(problem, nameof(inNamespace));
-        RoutingScope scope = inNamespace is null ? RoutingScope.OnlyGroup : RoutingScope.Of(inNamespace);
+        GroupRoutingKey scope = inNamespace is null ? GroupRoutingKey.OnlyGroup : GroupRoutingKey.Of(inNamespace);
         ClientGroupRouter groups = new(_groups.Options.ForSession(ttl, metadata), _groups.Count);
         try
         {
@@ -86,7 +86,7 @@ public class CoordinatorSessions
         ConfigArguments.CheckGroup(group);
         Query query = new() { GetSession = new GetSession { SessionId = sessionId } };
         QueryAnswer response = await _groups
-            .ReadAsync(query, RoutingScope.OfGroup(group), cancellationToken, ErrorCode.SessionNotFound).ConfigureAwait(false);
+            .ReadAsync(query, GroupRoutingKey.OfGroup(group), cancellationToken, ErrorCode.SessionNotFound).ConfigureAwait(false);
         return response.Sessions.Count == 0 ? null : SessionDescription.Of(response.Sessions[0], group ?? 0);
     }
 
@@ -109,7 +109,7 @@ public class CoordinatorSessions
         do
         {
             Query query = new() { ListSessions = new ListSessions { AfterSessionId = after, Limit = Limits.PageItemsMax } };
-            page = await _groups.ReadAsync(query, RoutingScope.OfGroup(group), cancellationToken).ConfigureAwait(false);
+            page = await _groups.ReadAsync(query, GroupRoutingKey.OfGroup(group), cancellationToken).ConfigureAwait(false);
             foreach (SessionInfo info in page.Sessions)
             {
                 after = info.SessionId;

@@ -120,16 +120,16 @@ internal sealed class SettingReader(IConfigurationSection section)
         return ReadValue(key, defaultValue, Parse, allowed);
     }
 
-    /// <summary>Reads a duration in the format of <see cref="DurationText"/> and checks its range.</summary>
+    /// <summary>Reads a duration in the format of <see cref="DurationParser"/> and checks its range.</summary>
     public TimeSpan Duration(string key, TimeSpan defaultValue, TimeSpan min, TimeSpan max) => ReadValue(
         key,
         defaultValue,
-        text => DurationText.Parse(text) is { } value && value >= min && value <= max ? value : null,
-        $"a duration from {Describe(min)} to {Describe(max)}, in a format such as {DurationText.Examples}");
+        text => DurationParser.Parse(text) is { } value && value >= min && value <= max ? value : null,
+        $"a duration from {Describe(min)} to {Describe(max)}, in a format such as {DurationParser.Examples}");
 
     /// <summary>Reads a duration without checking its range.</summary>
     public TimeSpan Duration(string key, TimeSpan defaultValue) =>
-        ReadValue(key, defaultValue, text => DurationText.Parse(text), $"a duration such as {DurationText.Examples}");
+        ReadValue(key, defaultValue, text => DurationParser.Parse(text), $"a duration such as {DurationParser.Examples}");
 
     /// <summary>Returns the keys of an array's child sections, in order.</summary>
     public IReadOnlyList<string> ChildrenOf(string key) => [.. section.GetSection(key).GetChildren().Select(child => child.Key)];

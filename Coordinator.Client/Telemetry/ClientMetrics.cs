@@ -58,7 +58,7 @@ internal static class ClientMetrics
 
     /// <summary>Records the round-trip time of a keep-alive.</summary>
     /// <param name="sent">The time at which the confirmed keep-alive was sent.</param>
-    public static void KeptAlive(ClientInstant sent, ClientClock clock)
+    public static void KeptAlive(DualClockTimestamp sent, ClientClock clock)
     {
         if (KeepAlives.Enabled)
             KeepAlives.Record((clock.Now().Monotonic - sent.Monotonic).TotalSeconds);

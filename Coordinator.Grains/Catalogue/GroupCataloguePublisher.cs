@@ -43,7 +43,7 @@ internal sealed class GroupCataloguePublisher(
             {
                 return;
             }
-            await AlignedPolling.DelayAsync(Interval, time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await PollIntervalAligner.DelayAsync(Interval, time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

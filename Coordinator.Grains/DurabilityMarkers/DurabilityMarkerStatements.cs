@@ -188,13 +188,13 @@ internal static class DurabilityMarkerStatements
         [.. rows.Select(field)];
 
     private static int MarkChecksum(PeerKey key, StorageWitness marker) =>
-        Of(RowKind.WitnessMark, key, marker.Mark.StorageId)
+        Of(ChecksummedRowKind.WitnessMark, key, marker.Mark.StorageId)
             .Add(marker.Mark.Epoch).Add(marker.Mark.WriteSeq)
             .Add(marker.Moment.System).Add(marker.Moment.Timeline).Add(marker.Moment.Lsn).Value;
 
     private static int VerdictChecksum(PeerKey key, Guid storageId, string verdict) =>
-        Of(RowKind.WitnessVerdict, key, storageId).Add(Encoding.UTF8.GetBytes(verdict)).Value;
+        Of(ChecksummedRowKind.WitnessVerdict, key, storageId).Add(Encoding.UTF8.GetBytes(verdict)).Value;
 
-    private static RowChecksum Of(RowKind kind, PeerKey key, Guid storageId) =>
+    private static RowChecksum Of(ChecksummedRowKind kind, PeerKey key, Guid storageId) =>
         new RowChecksum(kind).Add(key.Group).Add(key.Peer.Value).Add(storageId);
 }

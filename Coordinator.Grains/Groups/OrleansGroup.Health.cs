@@ -53,14 +53,14 @@ internal sealed partial class OrleansGroup
         ?? (_locations.IsShared ? (int.MaxValue, null) : (0, "No peer can start or move without the database of the grain directory."));
 
     /// <summary>Lists a voter's dependencies. A peer that runs away from its database needs two machines.</summary>
-    private IEnumerable<PeerDependency> DependenciesOf(GroupView view, PeerId voter)
+    private IEnumerable<PeerFailureDomain> DependenciesOf(GroupView view, PeerId voter)
     {
         SiloAddress? host = FindSilo(voter);
         return _reports.Silos().Select(other => (other.Address, other.Facts.Machine)).Append((Address: _address, Machine: ProcessIdentity.MachineId))
             .Where(one => one.Address.Equals(host) || _abilities.IsNextToDatabase(one.Address, new(Group, voter)))
-            .Select(one => PeerDependency.Machine(one.Machine))
-            .Prepend(PeerDependency.Server(host?.ToString()))
-            .Prepend(_locations.IsShared ? PeerDependency.SharedDatabase : PeerDependency.PostgreSql(ServerOf(view, voter)));
+            .Select(one => PeerFailureDomain.Machine(one.Machine))
+            .Prepend(PeerFailureDomain.Server(host?.ToString()))
+            .Prepend(_locations.IsShared ? PeerFailureDomain.SharedDatabase : PeerFailureDomain.PostgreSql(ServerOf(view, voter)));
     }
 
     private static PeerId[] IdsOf(GroupView view, Func<MemberFact, bool> isWanted) =>

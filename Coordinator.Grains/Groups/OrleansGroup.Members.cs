@@ -124,14 +124,14 @@ internal sealed partial class OrleansGroup : IPeerHost
     }
 
     /// <summary>Describes a member that no silo reports, based on the last check of its database.</summary>
-    public AbsentPeer DescribeAbsent(MemberFact member)
+    public UnreportedPeerStatus DescribeAbsent(MemberFact member)
     {
         string database = TitleOf(member.Silo);
         return _gone.TryGetValue(new PeerId(member.PeerId), out (long At, bool IsGone) known) && known.IsGone
-            ? AbsentPeer.Lost(_locations.IsShared
+            ? UnreportedPeerStatus.Lost(_locations.IsShared
                 ? $"{database} no longer contains the peer. The peer is being replaced."
                 : $"{database} no longer contains the peer. Replace the peer.")
-            : AbsentPeer.Unknown(_storage.DatabaseAt(member.Silo) is null
+            : UnreportedPeerStatus.Unknown(_storage.DatabaseAt(member.Silo) is null
                 ? $"{database} is unreachable or corrupt."
                 : "No silo is currently running the peer.");
     }

@@ -25,7 +25,7 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
     private readonly ClusterIdentity _cluster;
     private readonly SiloAddress _address;
     private readonly SiloNameResolver _names;
-    private readonly SiloEligibility _abilities;
+    private readonly SiloEligibilityEvaluator _abilities;
     private readonly RemotePeerReports _reports;
     private readonly AdaptivePollInterval _pace;
     private readonly ForwardedRequestTracker _forwarded;
@@ -39,7 +39,7 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
 
     public OrleansGroup(
         int group, HostedGroups hosted, OrleansGroupList groups, OrleansGroupOptions options, ClusterIdentity cluster, ILocalSiloDetails silo,
-        SiloNameResolver names, SiloEligibility abilities, RemotePeerReports reports, AdaptivePollInterval pace, PeerGrainClient grains,
+        SiloNameResolver names, SiloEligibilityEvaluator abilities, RemotePeerReports reports, AdaptivePollInterval pace, PeerGrainClient grains,
         ForwardedRequestTracker forwarded,
         PeerActivationBackoff tombstones, PeerStorage storage, PeerStorageLocations locations, PeerDatabases databases, ILogger log)
     {

@@ -41,7 +41,7 @@ internal static class OrleansGroupExtensions
             AddStorage(builder);
         }
         builder.AddPlacementDirector<PeerPlacement, PeerPlacementDirector>();
-        builder.Services.AddSingleton(services => new OwnershipTable(
+        builder.Services.AddSingleton(services => new DatabaseOwnershipTable(
             OrleansTables.SourceOf(services), services.GetRequiredService<ILocalSiloDetails>().ClusterId,
             services.GetRequiredService<ILocalSiloDetails>().SiloAddress));
         builder.Services.AddSingleton(CreateWithLogger<DatabaseOwnership>);
@@ -58,7 +58,7 @@ internal static class OrleansGroupExtensions
         builder.Services.TryAddSingleton(_ => new MembershipHeartbeats(TimeProvider.System));
         builder.Services.AddSingleton<SiloProbeResults>();
         builder.Services.AddSingleton(CreateWithLogger<SiloPoller>);
-        builder.Services.TryAddSingleton<IHeartbeatStore, ApplicationMembership>();
+        builder.Services.TryAddSingleton<IHeartbeatStore, ApplicationSiloMembership>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(CreateWithLogger<FailureDetector>);
         builder.Services.AddSingleton(CreateWithLogger<PeerSupervisor>);
         builder.Services.AddSingleton(CreateWithLogger<PeerBalancer>);
@@ -90,7 +90,7 @@ internal static class OrleansGroupExtensions
         .AddSingleton<SiloNameResolver>()
         .AddSingleton<LocalPeerReports>()
         .AddSingleton(CreateWithGroupLogger<RemotePeerReports>)
-        .AddSingleton(services => Create<SiloEligibility>(
+        .AddSingleton(services => Create<SiloEligibilityEvaluator>(
             services, services.GetRequiredService<ILocalSiloDetails>().SiloAddress, (Delegate)services.GetRequiredService<LocalSiloCapabilities>().Read))
         .AddSingleton(CreateWithGroupLogger<OrleansGroupRunner>)
         .AddSingleton(services => new OrleansGroups(

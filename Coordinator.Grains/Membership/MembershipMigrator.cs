@@ -68,7 +68,7 @@ internal sealed class MembershipMigrator(MembershipStore store, GroupGateway fir
     }
 
     /// <returns>The wanted voters, or <see langword="null"/> if too few of them are available.</returns>
-    private Dictionary<string, Guid>? FindWanted(GroupMembership group, RegisterVoters voters)
+    private Dictionary<string, Guid>? FindWanted(GroupMembership group, PaxosRegisterVoters voters)
     {
         Dictionary<string, Guid> available = store.Register.AvailableCopies, wanted = [];
         foreach (string name in group.Peers.Where(peer => group.ConfState.Voters.Contains(peer.Id)).Select(peer => peer.Silo))
@@ -77,6 +77,6 @@ internal sealed class MembershipMigrator(MembershipStore store, GroupGateway fir
                 return null;
             wanted[name] = copy;
         }
-        return new RegisterVoters(wanted).IsQuorum(available.Values) ? wanted : null;
+        return new PaxosRegisterVoters(wanted).IsQuorum(available.Values) ? wanted : null;
     }
 }

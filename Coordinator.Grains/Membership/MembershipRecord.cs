@@ -43,5 +43,5 @@ internal sealed record MemberRecord(string Silo, string Name, string Host, Membe
 }
 
 [JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]
-[JsonSerializable(typeof(RegisterAcceptor<MembershipRecord>), TypeInfoPropertyName = "Copy")]
+[JsonSerializable(typeof(PaxosRegisterAcceptor<MembershipRecord>), TypeInfoPropertyName = "Copy")]
 internal sealed partial class MembershipJson : JsonSerializerContext;

@@ -2,13 +2,13 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Text.Json;
 using Coordinator.Replica.Registers;
-using Copy = Coordinator.Replica.Registers.RegisterAcceptor<Coordinator.Grains.MembershipRecord>;
+using Copy = Coordinator.Replica.Registers.PaxosRegisterAcceptor<Coordinator.Grains.MembershipRecord>;
 
 namespace Coordinator.Grains;
 
 /// <summary>
 /// Stores the Orleans membership in a majority of the peer databases. This type performs the I/O of
-/// <see cref="RegisterAttempt{T}"/>, and is thread-safe.
+/// <see cref="PaxosRegisterProposer{T}"/>, and is thread-safe.
 /// </summary>
 /// <remarks>
 /// A copy is a row of <c>grain_state</c>, because a new table would prevent <c>pg_restore --clean</c> of an earlier
@@ -23,10 +23,10 @@ internal sealed class MembershipRegister(IReadOnlyList<MembershipDatabase> datab
 
     private readonly ConcurrentDictionary<string, Guid> _copyIds = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, IReadOnlyDictionary<string, DateTime>> _heartbeats = new(StringComparer.Ordinal);
-    private volatile RegisterValue<MembershipRecord>? _recent;
+    private volatile PaxosRegisterValue<MembershipRecord>? _recent;
 
     /// <summary>A recently read or written membership, or <see langword="null"/> if there is none.</summary>
-    public RegisterValue<MembershipRecord>? Recent => _recent;
+    public PaxosRegisterValue<MembershipRecord>? Recent => _recent;
 
     /// <summary>The IDs of the copies in the databases that currently respond, by database name.</summary>
     public Dictionary<string, Guid> AvailableCopies =>
@@ -55,13 +55,13 @@ internal sealed class MembershipRegister(IReadOnlyList<MembershipDatabase> datab
         long startedAt = Stopwatch.GetTimestamp();
         while (true)
         {
-            RegisterAttempt<MembershipRecord> attempt = new(databases.Count, Guid.NewGuid(), change, voters);
+            PaxosRegisterProposer<MembershipRecord> attempt = new(databases.Count, Guid.NewGuid(), change, voters);
             while (attempt.IsRunning)
                 await RunPhaseAsync(attempt).WaitAsync(cancellationToken);
-            if (attempt is { Phase: RegisterPhase.Succeeded, Value: { } value })
+            if (attempt is { Phase: PaxosRegisterPhase.Succeeded, Value: { } value })
                 return value.Content.IsPlaceholder ? value.Content : (_recent = value).Content;
             TimeSpan elapsed = Stopwatch.GetElapsedTime(startedAt);
-            if (attempt.Phase != RegisterPhase.Preempted)
+            if (attempt.Phase != PaxosRegisterPhase.Preempted)
             {
                 throw new IOException("A majority of the databases that store the server membership is unavailable." + (Problems is { Length: > 0 } problems
                     ? problems
@@ -74,9 +74,9 @@ internal sealed class MembershipRegister(IReadOnlyList<MembershipDatabase> datab
         }
     }
 
-    private async Task RunPhaseAsync(RegisterAttempt<MembershipRecord> attempt)
+    private async Task RunPhaseAsync(PaxosRegisterProposer<MembershipRecord> attempt)
     {
-        (RegisterPhase phase, Func<Copy, Copy> request) = (attempt.Phase, attempt.Request);
+        (PaxosRegisterPhase phase, Func<Copy, Copy> request) = (attempt.Phase, attempt.Request);
         await foreach ((MembershipDatabase database, Copy? copy) in MembershipDatabase.EachAsync(databases, one => ApplyAsync(one, request)))
         {
             attempt.Receive(database.Name, copy);

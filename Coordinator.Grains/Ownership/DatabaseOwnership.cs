@@ -14,7 +14,7 @@ namespace Coordinator.Grains;
 /// An application's silos renew claims. Dedicated silos and earlier versions write none, and are found in the peer
 /// directory. A wrong decision costs only availability, because the epoch fences the peers (safety rule 2).
 /// </remarks>
-internal sealed class DatabaseOwnership(OwnershipTable table, OrleansGroupOptions options, ISiloStatusOracle silos, ILogger log)
+internal sealed class DatabaseOwnership(DatabaseOwnershipTable table, OrleansGroupOptions options, ISiloStatusOracle silos, ILogger log)
 {
     /// <summary>The time without a sign of life after which another cluster counts as stopped.</summary>
     public static readonly TimeSpan OwnerTimeout = TimeSpan.FromSeconds(15);
@@ -71,7 +71,7 @@ internal sealed class DatabaseOwnership(OwnershipTable table, OrleansGroupOption
                 if (failures >= FailureThreshold && !Owned.IsCompleted)
                     SetProblem($"This silo cannot determine which Orleans cluster uses the database: {e.Message}", notice);
             }
-            await AlignedPolling.DelayAsync(Interval, Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await PollIntervalAligner.DelayAsync(Interval, Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         if (!options.OwnsMembership)
             await TryReleaseAsync();

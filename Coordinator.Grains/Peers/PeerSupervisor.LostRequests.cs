@@ -11,7 +11,7 @@ internal sealed partial class PeerSupervisor
     {
         while (!stopping.IsCancellationRequested)
         {
-            await AlignedPolling.DelayAsync(ForwardedCheckInterval, TimeProvider.System, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await PollIntervalAligner.DelayAsync(ForwardedCheckInterval, TimeProvider.System, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await forwarded.CheckAsync(numbers => FindOpenAsync(numbers, stopping));
         }
     }

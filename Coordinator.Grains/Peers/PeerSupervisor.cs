@@ -16,7 +16,7 @@ namespace Coordinator.Grains;
 internal sealed partial class PeerSupervisor(
     OrleansGroupList groups, PeerDirectory whereabouts, SiloPeerReportClient others, SiloDisconnectMonitor connections, SiloPoller poller,
     AdaptivePollInterval pace,
-    RemotePeerReports reports, ForwardedRequestTracker forwarded, PeerGrainClient peers, SiloEligibility abilities,
+    RemotePeerReports reports, ForwardedRequestTracker forwarded, PeerGrainClient peers, SiloEligibilityEvaluator abilities,
     IClusterMembershipService membership, ILogger log)
 {
     /// <summary>
@@ -54,7 +54,7 @@ internal sealed partial class PeerSupervisor(
             }
             if (!groups.IsReady)
                 pace.ResumeFastPolling();
-            await Task.WhenAny(connectionEnded, disturbed, AlignedPolling.DelayAsync(pace.Interval, TimeProvider.System, stopping));
+            await Task.WhenAny(connectionEnded, disturbed, PollIntervalAligner.DelayAsync(pace.Interval, TimeProvider.System, stopping));
             mayBeDead = connectionEnded.IsCompleted;
             if (mayBeDead)
                 pace.ResumeFastPolling();

@@ -13,8 +13,8 @@ namespace Coordinator.Grains;
 /// the peer's database, or if the peer is in a backoff period (tombstone).
 /// </summary>
 internal sealed class PeerBalancer(
-    IReadOnlyList<OrleansGroup> groups, SiloEligibility abilities, RemotePeerReports reports, PeerStorageLocations locations, OrleansGroupOptions options,
-    PeerDirectory whereabouts, SiloPeerReportClient others, ILogger log)
+    IReadOnlyList<OrleansGroup> groups, SiloEligibilityEvaluator abilities, RemotePeerReports reports, PeerStorageLocations locations,
+    OrleansGroupOptions options, PeerDirectory whereabouts, SiloPeerReportClient others, ILogger log)
 {
     /// <summary>The maximum number of groups that move a peer concurrently.</summary>
     private const int MaxMoves = 16;
@@ -34,7 +34,7 @@ internal sealed class PeerBalancer(
     {
         while (true)
         {
-            await AlignedPolling.DelayAsync(PollInterval, TimeProvider.System, stopping);
+            await PollIntervalAligner.DelayAsync(PollInterval, TimeProvider.System, stopping);
             try
             {
                 abilities.CheckUnreachedDatabases();
@@ -56,7 +56,7 @@ internal sealed class PeerBalancer(
             return;
         // Exclude silos that reach fewer databases than this silo or that run too old a version. Balancing never moves
         // peers to them.
-        ZonedSilo<SiloAddress>[] hosts = [.. whereabouts.PeerSilos().Where(host => abilities.IsAtLeastAsCapable(host.Silo))];
+        SiloWithZone<SiloAddress>[] hosts = [.. whereabouts.PeerSilos().Where(host => abilities.IsAtLeastAsCapable(host.Silo))];
         SiloAddress[] available = [.. reports.AvailableSilos().Append(whereabouts.Own).Order()];
         Dictionary<PeerKey, SiloAddress> placed = ActivePeers();
         IReadOnlyList<PeerMove<SiloAddress>> moves = [.. PeerPlacementPolicy

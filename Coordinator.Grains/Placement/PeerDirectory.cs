@@ -25,7 +25,7 @@ internal sealed class PeerDirectory(
     public SiloAddress Own => silos.SiloAddress;
 
     /// <summary>Returns all live silos that support the peer grain, in the same order on every silo.</summary>
-    public IReadOnlyList<ZonedSilo<SiloAddress>> PeerSilos()
+    public IReadOnlyList<SiloWithZone<SiloAddress>> PeerSilos()
     {
         var type = GrainType.Create(PeerStorageLocations.GrainTypeName);
         var able = manifests.Current.Silos.Where(silo => silo.Value.Grains.ContainsKey(type)).Select(silo => silo.Key).ToHashSet();
@@ -43,8 +43,8 @@ internal sealed class PeerDirectory(
             && (!manifests.Current.Silos.TryGetValue(silo, out GrainManifest? manifest) || manifest.Grains.ContainsKey(type)))];
     }
 
-    public IReadOnlyList<ZonedSilo<SiloAddress>> WithZones(IReadOnlyList<SiloAddress> live) =>
-        [.. live.Order().Select(silo => new ZonedSilo<SiloAddress>(silo, ZoneOf(silo)))];
+    public IReadOnlyList<SiloWithZone<SiloAddress>> WithZones(IReadOnlyList<SiloAddress> live) =>
+        [.. live.Order().Select(silo => new SiloWithZone<SiloAddress>(silo, ZoneOf(silo)))];
 
     /// <summary>Returns the peers of the group that are registered on a live silo.</summary>
     public async Task<IReadOnlyDictionary<PeerId, SiloAddress>> ReadAsync(int group)

@@ -17,7 +17,8 @@ internal sealed class PeerPlacementAttribute() : PlacementAttribute(PeerPlacemen
 /// cache could still list a dead silo. Only the silos with the highest <see cref="PeerEligibility"/> for the peer are
 /// candidates, even if other silos have fewer peers. Among them, silos next to the peer's database take precedence.
 /// </remarks>
-internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, IReadOnlyList<OrleansGroup> groups, SiloEligibility abilities, SiloProbeResults probes)
+internal sealed class PeerPlacementDirector(
+    PeerDirectory whereabouts, IReadOnlyList<OrleansGroup> groups, SiloEligibilityEvaluator abilities, SiloProbeResults probes)
     : IPlacementDirector
 {
     /// <summary>Shorter than the response timeout of the call that causes the placement.</summary>
@@ -40,7 +41,7 @@ internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, IReadOnly
         SiloAddress? wanted = IPlacementDirector.GetPlacementHint(target.RequestContextData, able);
         if (wanted is not null && abilities.LostSharedDatabase is not null)
             return wanted;
-        IReadOnlyList<ZonedSilo<SiloAddress>> hosts = whereabouts.WithZones(able);
+        IReadOnlyList<SiloWithZone<SiloAddress>> hosts = whereabouts.WithZones(able);
         IReadOnlyDictionary<PeerId, SiloAddress> placed = await whereabouts.ReadAsync(key.Group);
         return wanted is not null && PeerPlacementPolicy.CanHost(wanted, key.Peer, hosts, placed)
             ? wanted

@@ -20,10 +20,10 @@ internal static class PeerPlacementPolicy
     /// <param name="placed">The peers of the group that are active on one of those silos.</param>
     /// <param name="peers">All peers of the group, in order.</param>
     public static T Choose<T>(
-        PeerKey peer, IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyDictionary<PeerId, T> placed, IReadOnlyList<PeerId> peers)
+        PeerKey peer, IReadOnlyList<SiloWithZone<T>> hosts, IReadOnlyDictionary<PeerId, T> placed, IReadOnlyList<PeerId> peers)
         where T : notnull
     {
-        IReadOnlyList<ZonedSilo<T>> turned = Turned(hosts, peer.Group);
+        IReadOnlyList<SiloWithZone<T>> turned = Turned(hosts, peer.Group);
         var taken = placed.Where(one => one.Key != peer.Peer).Select(one => one.Value).ToList();
         // Other silos may be placing the group's other inactive peers concurrently. Simulate placing all inactive peers
         // in the same order, so that all silos reach consistent decisions.
@@ -31,7 +31,7 @@ internal static class PeerPlacementPolicy
         {
             if (next != peer.Peer && placed.ContainsKey(next))
                 continue;
-            ZonedSilo<T> best = turned.MinBy(host => (On(host, taken), InZone(host, hosts, taken)))
+            SiloWithZone<T> best = turned.MinBy(host => (On(host, taken), InZone(host, hosts, taken)))
                 ?? throw new InvalidOperationException("No silo is available to host the peer.");
             if (next == peer.Peer)
                 return best.Silo;
@@ -45,7 +45,7 @@ internal static class PeerPlacementPolicy
     /// the same group. The given peer is not counted.
     /// </summary>
     public static bool CanHost<T>(
-        T silo, PeerId peer, IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyDictionary<PeerId, T> placed)
+        T silo, PeerId peer, IReadOnlyList<SiloWithZone<T>> hosts, IReadOnlyDictionary<PeerId, T> placed)
         where T : notnull
     {
         var taken = placed.Where(one => one.Key != peer).Select(one => one.Value).ToList();
@@ -72,7 +72,7 @@ internal static class PeerPlacementPolicy
     /// <param name="most">The maximum number of moves.</param>
     /// <param name="stays">Returns whether a peer of this silo must stay, because it runs next to its database.</param>
     public static IReadOnlyList<PeerMove<T>> Moves<T>(
-        T own, IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyDictionary<PeerKey, T> placed, Func<PeerKey, bool> leads, int most,
+        T own, IReadOnlyList<SiloWithZone<T>> hosts, IReadOnlyDictionary<PeerKey, T> placed, Func<PeerKey, bool> leads, int most,
         Func<PeerKey, bool>? stays = null)
         where T : notnull
     {
@@ -95,7 +95,7 @@ internal static class PeerPlacementPolicy
             return moves;
         while (moves.Count < most)
         {
-            ZonedSilo<T> least = hosts.MinBy(host => totals[host.Silo])!;
+            SiloWithZone<T> least = hosts.MinBy(host => totals[host.Silo])!;
             // Stop when this silo is down to the average number of peers, because other overloaded silos will also move
             // peers to the same targets.
             if (totals[own] <= totals.Values.Sum() / hosts.Count || totals[own] - totals[least.Silo] < MinDifference
@@ -110,21 +110,21 @@ internal static class PeerPlacementPolicy
 
         IEnumerable<PeerKey> Movable(PlacedGroup<T> group) => group.Of(own).Where(peer => stays?.Invoke(peer) != true);
 
-        void Move(PlacedGroup<T> group, IEnumerable<ZonedSilo<T>> targets)
+        void Move(PlacedGroup<T> group, IEnumerable<SiloWithZone<T>> targets)
         {
             PeerKey peer = Movable(group).OrderBy(leads).ThenByDescending(one => one.Peer).First();
             List<T> rest = [.. group.Taken];
             rest.Remove(own);
-            ZonedSilo<T> to = targets.MinBy(host => (InZone(host, hosts, rest), totals[host.Silo]))!;
+            SiloWithZone<T> to = targets.MinBy(host => (InZone(host, hosts, rest), totals[host.Silo]))!;
             totals[own]--;
             totals[to.Silo]++;
             moves.Add(new PeerMove<T>(peer, to.Silo));
             groups = [.. groups.Where(other => other != group)];
         }
 
-        bool IsAsGood(PlacedGroup<T> group, ZonedSilo<T> to)
+        bool IsAsGood(PlacedGroup<T> group, SiloWithZone<T> to)
         {
-            ZonedSilo<T> from = hosts.First(host => host.Silo.Equals(own));
+            SiloWithZone<T> from = hosts.First(host => host.Silo.Equals(own));
             List<T> rest = [.. group.Taken];
             return Movable(group).Any() && rest.Remove(own) && On(to, rest) <= On(from, rest) && InZone(to, hosts, rest) <= InZone(from, hosts, rest);
         }
@@ -134,19 +134,19 @@ internal static class PeerPlacementPolicy
     /// Returns the silo that must move one of the group's peers away, or <see langword="null"/> if the group is spread
     /// evenly enough. Among the silos with the most peers of the group, the first silo is chosen.
     /// </summary>
-    private static ZonedSilo<T>? FindOverloadedSilo<T>(IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyList<T> taken)
+    private static SiloWithZone<T>? FindOverloadedSilo<T>(IReadOnlyList<SiloWithZone<T>> hosts, IReadOnlyList<T> taken)
         where T : notnull => hosts.Any(host => On(host, taken) == 0)
             ? hosts.Where(host => On(host, taken) > 1).MaxBy(host => On(host, taken))
             : null;
 
     /// <summary>Rotates the silo list by the group number, so that the first silos do not get all peers.</summary>
-    private static IReadOnlyList<ZonedSilo<T>> Turned<T>(IReadOnlyList<ZonedSilo<T>> hosts, int group)
+    private static IReadOnlyList<SiloWithZone<T>> Turned<T>(IReadOnlyList<SiloWithZone<T>> hosts, int group)
         where T : notnull => hosts.Count == 0 ? hosts : [.. hosts.Skip(group % hosts.Count), .. hosts.Take(group % hosts.Count)];
 
-    private static int On<T>(ZonedSilo<T> host, IReadOnlyList<T> taken)
+    private static int On<T>(SiloWithZone<T> host, IReadOnlyList<T> taken)
         where T : notnull => taken.Count(silo => silo.Equals(host.Silo));
 
-    private static int InZone<T>(ZonedSilo<T> host, IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyList<T> taken)
+    private static int InZone<T>(SiloWithZone<T> host, IReadOnlyList<SiloWithZone<T>> hosts, IReadOnlyList<T> taken)
         where T : notnull => taken.Count(silo => hosts.Any(other => other.Silo.Equals(silo) && other.Zone == host.Zone));
 
     private sealed record PlacedGroup<T>(int Group, KeyValuePair<PeerKey, T>[] Peers)
@@ -160,6 +160,6 @@ internal static class PeerPlacementPolicy
 
 /// <summary>A silo and its zone.</summary>
 /// <param name="Zone">The zone name. All silos without a configured zone share the empty name.</param>
-internal sealed record ZonedSilo<T>(T Silo, string Zone);
+internal sealed record SiloWithZone<T>(T Silo, string Zone);
 
 internal sealed record PeerMove<T>(PeerKey Peer, T To);

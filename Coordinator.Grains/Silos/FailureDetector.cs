@@ -63,7 +63,7 @@ internal sealed class FailureDetector(
                 _policy.OnReadFailed();
                 OrleansLog.HeartbeatFailed(log, e.Message);
             }
-            if (await Task.WhenAny(exited, AlignedPolling.DelayAsync(delay, TimeProvider.System, stopping)) == exited)
+            if (await Task.WhenAny(exited, PollIntervalAligner.DelayAsync(delay, TimeProvider.System, stopping)) == exited)
                 _isStable = false;
         }
     }
@@ -95,7 +95,7 @@ internal sealed class FailureDetector(
         return decision.NextRead;
     }
 
-    private MemberEvidence<SiloAddress> WithProbes(MemberEvidence<SiloAddress> other) => other with
+    private MemberLivenessEvidence<SiloAddress> WithProbes(MemberLivenessEvidence<SiloAddress> other) => other with
     {
         Contact = probes.ContactOf(other.Member),
         // A standby whose port is closed is not merely paused.

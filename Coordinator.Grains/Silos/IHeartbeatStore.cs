@@ -24,7 +24,8 @@ internal interface IHeartbeatStore
 /// <param name="NeedsRefresh">Whether Orleans must read the membership table again.</param>
 /// <param name="TryMarkDeadAsync">Writes a verdict, or returns false if the membership has changed since.</param>
 internal sealed record HeartbeatReading(
-    IReadOnlyList<MemberEvidence<SiloAddress>> Others, bool NeedsRefresh, Func<FailoverVerdict<SiloAddress>, CancellationToken, Task<bool>> TryMarkDeadAsync)
+    IReadOnlyList<MemberLivenessEvidence<SiloAddress>> Others, bool NeedsRefresh,
+    Func<FailoverVerdict<SiloAddress>, CancellationToken, Task<bool>> TryMarkDeadAsync)
 {
     /// <summary>Whether this silo is the primary instance.</summary>
     public bool IsPrimary { get; init; }

@@ -44,7 +44,7 @@ internal sealed class OwnMembershipMonitor(
         Moved();
         while (true)
         {
-            await AlignedPolling.DelayAsync(isCompact ? CompactInterval : Interval, time, stopping);
+            await PollIntervalAligner.DelayAsync(isCompact ? CompactInterval : Interval, time, stopping);
             if (PausedFor <= MaxPause || await IsMemberAsync(stopping))
                 Moved();
         }

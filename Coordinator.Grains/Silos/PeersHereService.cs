@@ -66,7 +66,7 @@ internal sealed class PeersHereService(
         && await SiloPortProbe.ProbeAsync(asked.Endpoint, CancellationToken.None) == PortState.Closed);
 
     public Task<bool> IsUnresponsiveAsync(string silo) =>
-        Task.FromResult(probes.ContactOf(SiloAddress.FromParsableString(silo)) is not (MemberContact.Unknown or MemberContact.Responsive));
+        Task.FromResult(probes.ContactOf(SiloAddress.FromParsableString(silo)) is not (MemberProbeResult.Unknown or MemberProbeResult.Responsive));
 
     public Task<long[]> FindOpenAsync(long[] forwarded) => Task.Run(() => calls.FindOpen(forwarded));
 

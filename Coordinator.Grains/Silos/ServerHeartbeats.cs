@@ -49,10 +49,10 @@ internal sealed class ServerHeartbeats(IMembershipTable table, MembershipHeartbe
         }
     }
 
-    private MemberEvidence<SiloAddress> EvidenceOf(MembershipEntry reported)
+    private MemberLivenessEvidence<SiloAddress> EvidenceOf(MembershipEntry reported)
     {
         MembershipEntry stored = heartbeats.Restore(reported, own.SiloAddress);
-        return new MemberEvidence<SiloAddress>(stored.SiloAddress, stored.IAmAliveTime.Ticks, MembershipHeartbeats.ParseHost(stored.HostName).Timeout)
+        return new MemberLivenessEvidence<SiloAddress>(stored.SiloAddress, stored.IAmAliveTime.Ticks, MembershipHeartbeats.ParseHost(stored.HostName).Timeout)
         {
             Age = Now - stored.IAmAliveTime,
             Role = stored.Status < MemberStatus.Active ? FailoverRole.Joining : FailoverRole.Server,

@@ -32,7 +32,7 @@ internal sealed class SiloPoller(
         try
         {
             SiloFacts facts = SiloFacts.Parser.ParseFrom(await RequestAsync(other, stopping));
-            probes.Report(other, MemberContact.Responsive, PortState.Open);
+            probes.Report(other, MemberProbeResult.Responsive, PortState.Open);
             reports.Update(other, facts);
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
@@ -90,9 +90,9 @@ internal sealed class SiloPoller(
             if (port == PortState.Unreachable)
                 forwarded.Fail(other);
         }
-        MemberContact contact = port == PortState.Closed && await HasExitedAsync(other, stopping) ? MemberContact.Exited
-            : await IsIsolatedAsync(other, port, isLost, stopping) ? MemberContact.Isolated
-            : MemberContact.Unresponsive;
+        MemberProbeResult contact = port == PortState.Closed && await HasExitedAsync(other, stopping) ? MemberProbeResult.Exited
+            : await IsIsolatedAsync(other, port, isLost, stopping) ? MemberProbeResult.Isolated
+            : MemberProbeResult.Unresponsive;
         probes.Report(other, contact, port);
     }
 
@@ -115,7 +115,7 @@ internal sealed class SiloPoller(
         // An instance that cannot use a stream would lose its sessions while a starved primary instance is kept.
         if (options.IsCompact && port == PortState.Open)
         {
-            return (isLost || probes.ContactOf(other) == MemberContact.Isolated)
+            return (isLost || probes.ContactOf(other) == MemberProbeResult.Isolated)
                 && MightServeStreams(other, port) && reports.FactsOf(other)?.StreamGreeting != limits.StreamGreeting;
         }
         // A silo that responds to every poll, however late, is only slow.

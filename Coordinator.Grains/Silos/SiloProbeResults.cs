@@ -9,7 +9,7 @@ namespace Coordinator.Grains;
 /// </summary>
 internal sealed class SiloProbeResults(MembershipHeartbeats heartbeats)
 {
-    private readonly ConcurrentDictionary<SiloAddress, (MemberContact Contact, PortState Port)> _latest = [];
+    private readonly ConcurrentDictionary<SiloAddress, (MemberProbeResult Contact, PortState Port)> _latest = [];
     private volatile TaskCompletionSource _nextExit = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Occurs when <see cref="IsAnyUnreachable"/> might have changed.</summary>
@@ -19,27 +19,27 @@ internal sealed class SiloProbeResults(MembershipHeartbeats heartbeats)
     public Task NextExit => _nextExit.Task;
 
     /// <summary>Whether the last connection attempt to any silo has failed.</summary>
-    public bool IsAnyUnreachable => _latest.Any(one => one.Value is { Port: not PortState.Open, Contact: not MemberContact.Exited });
+    public bool IsAnyUnreachable => _latest.Any(one => one.Value is { Port: not PortState.Open, Contact: not MemberProbeResult.Exited });
 
     /// <summary>The silos that did not respond to their latest probe.</summary>
     public IEnumerable<SiloAddress> Unresponsive =>
-        _latest.Where(one => one.Value.Contact is not (MemberContact.Unknown or MemberContact.Responsive)).Select(one => one.Key);
+        _latest.Where(one => one.Value.Contact is not (MemberProbeResult.Unknown or MemberProbeResult.Responsive)).Select(one => one.Key);
 
-    public MemberContact ContactOf(SiloAddress silo)
+    public MemberProbeResult ContactOf(SiloAddress silo)
     {
-        MemberContact contact = _latest.GetValueOrDefault(silo).Contact;
-        return contact != MemberContact.Responsive && heartbeats.HasEnded(silo) == true ? MemberContact.Exited : contact;
+        MemberProbeResult contact = _latest.GetValueOrDefault(silo).Contact;
+        return contact != MemberProbeResult.Responsive && heartbeats.HasEnded(silo) == true ? MemberProbeResult.Exited : contact;
     }
 
     public PortState PortOf(SiloAddress silo) => _latest.GetValueOrDefault(silo).Port;
 
-    public void Report(SiloAddress silo, MemberContact contact, PortState port)
+    public void Report(SiloAddress silo, MemberProbeResult contact, PortState port)
     {
         if (_latest.GetValueOrDefault(silo) == (contact, port))
             return;
         _latest[silo] = (contact, port);
         Changed?.Invoke();
-        if (contact == MemberContact.Exited)
+        if (contact == MemberProbeResult.Exited)
             Interlocked.Exchange(ref _nextExit, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
     }
 

@@ -123,7 +123,7 @@ internal sealed class BackupSchedule : IAsyncDisposable
         // not postpone the next backup.
         if ((latest is { } madeAt && (now - madeAt).Duration() < _options.Every) || !_isBackupOwner())
             return;
-        TraversableFolder.Create(_options.Folder);
+        RestrictedFolderCreator.Create(_options.Folder);
         using PendingSnapshotFolder backup = PendingSnapshotFolder.Create(_folder.PathOf(now));
         long bytes = 0;
         for (int group = 0; group < _groups.Count; group++)

@@ -198,7 +198,7 @@ internal sealed class SiloLifetime : IDisposable
         _host = new HostSupervisor(connectionString, options, _restore, _web, _monitor!, _logger, _time);
         await _host.StartAsync(stopping);
         if (_web.IsLogHumanReadable)
-            await Console.Out.WriteLineAsync(ReadyMessage.For(_web.Address, _options, ContainerImageDefaults.IsImage ? Environment.MachineName : null));
+            await Console.Out.WriteLineAsync(ServerReadyBanner.For(_web.Address, _options, ContainerImageDefaults.IsImage ? Environment.MachineName : null));
         else
             _logger.Ready(ListenAddress.ReachableFromHere(_web.Address).GetLeftPart(UriPartial.Authority));
     }

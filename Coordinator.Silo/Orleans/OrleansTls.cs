@@ -44,7 +44,7 @@ internal static class OrleansTls
     {
         try
         {
-            return TrustedAuthority.Read(authority).All(CertificatesCommand.IsOwnAuthority);
+            return TrustedCertificateAuthority.Read(authority).All(CertificatesCommand.IsOwnAuthority);
         }
         catch (IOException)
         {
@@ -75,7 +75,7 @@ internal static class OrleansTls
             // issuer instead of matching the address. Require the serverAuth key usage, because the authority may also
             // sign certificates that are meant only for clients.
             RemoteCertificateValidation = (remote, chain, _) =>
-                TrustedAuthority.HasSigned(authority, remote, chain, TrustedAuthority.ForServers)
+                TrustedCertificateAuthority.HasSigned(authority, remote, chain, TrustedCertificateAuthority.ForServers)
                 && (names.Count == 0 || names.Any(name => remote.MatchesHostname(name))),
             SslProtocols = SslProtocols.None,
             OnAuthenticateAsServer = (_, server) => Show(certificate, (SslServerAuthenticationOptions)server.SslServerAuthenticationOptions),
@@ -95,7 +95,7 @@ internal static class OrleansTls
     {
         server.ServerCertificateSelectionCallback = null;
         server.ServerCertificateContext = certificate.Current;
-        server.CertificateChainPolicy = TrustedAuthority.CreateOfflinePolicy();
+        server.CertificateChainPolicy = TrustedCertificateAuthority.CreateOfflinePolicy();
     }
 
     /// <inheritdoc cref="Show(ServerCertificate, SslServerAuthenticationOptions)"/>
@@ -103,7 +103,7 @@ internal static class OrleansTls
     {
         client.TargetHost = "coordinator";
         client.ClientCertificateContext = certificate.Current;
-        client.CertificateChainPolicy = TrustedAuthority.CreateOfflinePolicy();
+        client.CertificateChainPolicy = TrustedCertificateAuthority.CreateOfflinePolicy();
     }
 
     private static void Accept(IConnectionBuilder inbound, TlsOptions tls, OrleansTlsMode mode) =>

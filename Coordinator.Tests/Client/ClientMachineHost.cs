@@ -59,7 +59,7 @@ internal sealed class ClientMachineHost
 
     public ClientMachine Machine { get; }
 
-    public ClientInstant Now { get; private set; } =
+    public DualClockTimestamp Now { get; private set; } =
         new(TimeSpan.FromSeconds(1000), TimeSpan.FromSeconds(1_700_000_000));
 
     public int Link { get; private set; }
@@ -118,7 +118,7 @@ internal sealed class ClientMachineHost
     /// </summary>
     public void Pass(TimeSpan monotonic, TimeSpan wall)
     {
-        Now = new ClientInstant(Now.Monotonic + monotonic, Now.Wall + wall);
+        Now = new DualClockTimestamp(Now.Monotonic + monotonic, Now.Wall + wall);
         Machine.Tick(Now);
         Drain();
     }

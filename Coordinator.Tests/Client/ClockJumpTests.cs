@@ -142,7 +142,7 @@ public sealed class ClockJumpTests
     {
         HeldGrant holding = HoldForTwoHours();
         TimeSpan look = _host.Options.WallCheckInterval;
-        Assert.False(holding.Lifetime!.IsOver(new ClientInstant(_host.Now.Monotonic + look + Instant, _host.Now.Wall + Hour)));
+        Assert.False(holding.Lifetime!.IsOver(new DualClockTimestamp(_host.Now.Monotonic + look + Instant, _host.Now.Wall + Hour)));
 
         _host.Pass(look);
         Assert.Empty(_host.Sent);

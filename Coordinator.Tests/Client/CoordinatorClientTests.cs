@@ -41,7 +41,7 @@ public sealed class CoordinatorClientTests
     {
         await using FakeSilo silo = await FakeSilo.StartAsync([new FakeCluster(0), new FakeCluster(1)]);
         string[] names =
-            [.. Enumerable.Range(0, 2).Select(group => Enumerable.Range(0, 100).Select(i => $"{i}/a").First(name => RoutingScope.Of(name).In(2) == group))];
+            [.. Enumerable.Range(0, 2).Select(group => Enumerable.Range(0, 100).Select(i => $"{i}/a").First(name => GroupRoutingKey.Of(name).In(2) == group))];
         int loops = 0;
         CoordinatorClientOptions options = new() { Endpoints = [silo.Address] };
         options.StartThread = thread =>

@@ -117,7 +117,7 @@ internal sealed class FaultyClient
 
     public Action<object, CallResult> OnCompleted { get; set; } = (_, _) => { };
 
-    private ClientInstant Clock => new(_world.Now, _world.Now + _wallAhead);
+    private DualClockTimestamp Clock => new(_world.Now, _world.Now + _wallAhead);
 
     public void Tick() => Do(() => _machine.Tick(Clock));
 

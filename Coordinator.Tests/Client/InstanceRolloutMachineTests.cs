@@ -13,7 +13,7 @@ public sealed class InstanceRolloutMachineTests
     private readonly InstanceRolloutMachine _machine = new("app/", ["canary"]);
     private TimeSpan _now;
 
-    private InstanceRelease Reported => Assert.Single(_machine.Describe(HostPhase.Running, Revision).Releases);
+    private InstanceRelease Reported => Assert.Single(_machine.Describe(HostLifetimePhase.Running, Revision).Releases);
 
     [Fact]
     public void A_rollout_is_validated_and_reported_before_the_application_sees_it()
@@ -86,12 +86,12 @@ public sealed class InstanceRolloutMachineTests
         StoredRollout draft = CreateRollout() with { State = RolloutState.Checking };
         _machine.Replace(Snapshot(draft.CheckKey("~releases/"), draft), Revision);
         PerformSteps(new ValidationResult(Skipped: "No host."));
-        Assert.Equal("No host.", Assert.Single(_machine.Describe(HostPhase.None, Revision).Checked).Skipped);
+        Assert.Equal("No host.", Assert.Single(_machine.Describe(HostLifetimePhase.None, Revision).Checked).Skipped);
 
         _machine.HostBuilt();
         PerformSteps(new ValidationResult("Too many."));
 
-        Assert.Equal(new CheckedDraft { Id = "r", Problem = "Too many." }, Assert.Single(_machine.Describe(HostPhase.Built, Revision).Checked));
+        Assert.Equal(new CheckedDraft { Id = "r", Problem = "Too many." }, Assert.Single(_machine.Describe(HostLifetimePhase.Built, Revision).Checked));
     }
 
     private static StoredRollout CreateRollout() => new()
@@ -129,7 +129,7 @@ public sealed class InstanceRolloutMachineTests
             _now += TimeSpan.FromSeconds(1);
             Dictionary<string, string> checks = failing(second) is { } name ? new() { [name] = "down" } : [];
             if (_machine.IsSampleDue(_now))
-                _machine.Observe(new HostHealthSample(HostPhase.Running, checks), Revision, _now);
+                _machine.Observe(new HostHealthSample(HostLifetimePhase.Running, checks), Revision, _now);
         }
     }
 }

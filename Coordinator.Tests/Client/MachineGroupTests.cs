@@ -101,13 +101,13 @@ public sealed class MachineGroupTests
     public void Operations_for_other_groups_are_rerouted_in_order_once_the_group_count_is_known()
     {
         ClientMachineHost host = new();
-        object lease = host.Submit(At(new ReleaseLeaseOperation(OfGroup2, 5, null), RoutingScope.Of(OfGroup2)));
-        AcquireOperation first = At(new AcquireOperation(OfGroup1, Wait), RoutingScope.Of(OfGroup1));
-        AcquireOperation second = At(new AcquireOperation(OfGroup1, Wait), RoutingScope.Of(OfGroup1));
+        object lease = host.Submit(At(new ReleaseLeaseOperation(OfGroup2, 5, null), GroupRoutingKey.Of(OfGroup2)));
+        AcquireOperation first = At(new AcquireOperation(OfGroup1, Wait), GroupRoutingKey.Of(OfGroup1));
+        AcquireOperation second = At(new AcquireOperation(OfGroup1, Wait), GroupRoutingKey.Of(OfGroup1));
         object[] elsewhere = [host.Submit(first), host.Submit(second)];
-        object watch = host.Submit(At(new ElectionStream(OfGroup2), RoutingScope.Of(OfGroup2)));
-        object spanning = host.Submit(At(new AcquireOperation(OfGroup0, Wait), RoutingScope.Of([OfGroup0, OfGroup1])));
-        host.Submit(At(new AcquireOperation(OfGroup0, Wait), RoutingScope.Of(OfGroup0)));
+        object watch = host.Submit(At(new ElectionStream(OfGroup2), GroupRoutingKey.Of(OfGroup2)));
+        object spanning = host.Submit(At(new AcquireOperation(OfGroup0, Wait), GroupRoutingKey.Of([OfGroup0, OfGroup1])));
+        host.Submit(At(new AcquireOperation(OfGroup0, Wait), GroupRoutingKey.Of(OfGroup0)));
         object greet = host.Submit(new GroupCountOperation());
 
         host.Greet(groups: 3);
@@ -119,7 +119,7 @@ public sealed class MachineGroupTests
             new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         Assert.Equal(OfGroup0, host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
         Assert.Empty(host.Sent);
-        Assert.IsType<CallResult.Elsewhere>(host.Completed[host.Submit(At(new ElectionStream(OfGroup1), RoutingScope.Of(OfGroup1)))]);
+        Assert.IsType<CallResult.Elsewhere>(host.Completed[host.Submit(At(new ElectionStream(OfGroup1), GroupRoutingKey.Of(OfGroup1)))]);
     }
 
     [Fact]
@@ -127,8 +127,8 @@ public sealed class MachineGroupTests
     {
         ClientMachineHost elsewhere = new();
         ClientMachineHost here = new(group: 1, groups: 3);
-        AcquireOperation acquire = At(new AcquireOperation(OfGroup1, Wait), RoutingScope.Of(OfGroup1));
-        QueryOperation read = At(new QueryOperation(new Query { GetConfig = new GetConfig { Key = OfGroup1 } }), RoutingScope.Of(OfGroup1));
+        AcquireOperation acquire = At(new AcquireOperation(OfGroup1, Wait), GroupRoutingKey.Of(OfGroup1));
+        QueryOperation read = At(new QueryOperation(new Query { GetConfig = new GetConfig { Key = OfGroup1 } }), GroupRoutingKey.Of(OfGroup1));
         elsewhere.Submit(acquire);
         elsewhere.Submit(read);
         elsewhere.Pass(TimeSpan.FromSeconds(3));
@@ -170,7 +170,7 @@ public sealed class MachineGroupTests
         Assert.True(host.IsStopped);
     }
 
-    private static T At<T>(T operation, RoutingScope scope) where T : ClientOperation
+    private static T At<T>(T operation, GroupRoutingKey scope) where T : ClientOperation
     {
         operation.Scope = scope;
         return operation;

@@ -82,7 +82,8 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
         ConfigEntry Publish(int count)
         {
             machine.SetPartitions(PartitionSet.OfCount(count));
-            PartitionStep.WriteMember write = Assert.Single(machine.Advance(TimeSpan.FromSeconds(revision)).OfType<PartitionStep.WriteMember>());
+            PartitionMemberAction.WriteMember write =
+                Assert.Single(machine.Advance(TimeSpan.FromSeconds(revision)).OfType<PartitionMemberAction.WriteMember>());
             machine.Written(write, hasSucceeded: true);
             return Store(write.Key, write.Value!);
         }
@@ -121,10 +122,10 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
     public async Task A_plan_from_a_stale_view_replaces_neither_newer_changes_nor_a_newer_whole_plan(bool isNewerPlanWhole)
     {
         CoordinatorConfiguration keys = _cluster.CreateClient().Configuration;
-        StoredPlan plan = new(Service);
+        StoredPartitionPlan plan = new(Service);
         Dictionary<ulong, string> first = PartitionSet.OfCount(100).Ids.ToDictionary(id => id, _ => "a"), newer = new(first) { [1] = "b" };
         Assert.True(await TryStoreAsync(plan.WriteOf(first, allowsChanges: true)));
-        PartitionStep.WritePlan stale = plan.WriteOf(new Dictionary<ulong, string>(first) { [1] = "c" }, allowsChanges: isNewerPlanWhole);
+        PartitionMemberAction.WritePlan stale = plan.WriteOf(new Dictionary<ulong, string>(first) { [1] = "c" }, allowsChanges: isNewerPlanWhole);
 
         Assert.True(await TryStoreAsync(plan.WriteOf(newer, allowsChanges: !isNewerPlanWhole)));
         Assert.False(await TryStoreAsync(stale));
@@ -134,7 +135,7 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
         Assert.True(await TryStoreAsync(plan.WriteOf(first, allowsChanges: false)));
         Assert.Equal(first, plan.Owners);
 
-        async Task<bool> TryStoreAsync(PartitionStep.WritePlan write)
+        async Task<bool> TryStoreAsync(PartitionMemberAction.WritePlan write)
         {
             TransactionResult result = await keys.Transaction().If(write.Checks).Then(Step.Put(write.Key, write.Value)).ExecuteAsync();
             plan.TryApply(write.Key, await keys.GetAsync(write.Key));
@@ -233,17 +234,17 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
     {
         PartitionOwner owner = new(new PartitionSettings { MaxPartitions = 1 });
         PartitionSet known = PartitionSet.OfCount(2);
-        List<PartitionStep> steps = [];
+        List<PartitionMemberAction> steps = [];
         owner.Assign(known, ["0"]);
         owner.Advance(TimeSpan.Zero, []);
         owner.Acquired("0", TimeSpan.Zero);
         owner.Assign(known, ["1"]);
         owner.Advance(TimeSpan.Zero, steps);
-        Assert.Empty(steps.OfType<PartitionStep.Acquire>());
+        Assert.Empty(steps.OfType<PartitionMemberAction.Acquire>());
         owner.Ended("0", hasFailed: false, TimeSpan.Zero);
         owner.Released("0");
         owner.Advance(TimeSpan.Zero, steps);
-        Assert.Equal(new PartitionStep.Acquire("1"), steps[^1]);
+        Assert.Equal(new PartitionMemberAction.Acquire("1"), steps[^1]);
         owner.Denied("1", TimeSpan.Zero);
         Assert.Equal(PartitionSet.IdOf("1"), Assert.Single(owner.Failing));
     }

@@ -121,7 +121,7 @@ public sealed class PartitionTests
         PartitionSettings settings = new() { MaxConcurrentMoves = 1 };
         PartitionOwner owner = new(settings);
         PartitionSet known = PartitionSet.OfCount(2);
-        List<PartitionStep> steps = [];
+        List<PartitionMemberAction> steps = [];
         owner.Assign(known, known.Names);
         owner.Advance(TimeSpan.Zero, []);
         owner.Acquired("0", TimeSpan.Zero);
@@ -130,9 +130,9 @@ public sealed class PartitionTests
         Assert.Equal(TimeSpan.MaxValue, owner.NextDue);
         owner.Assign(known, []);
         owner.Advance(TimeSpan.Zero, steps);
-        Assert.Equal([new PartitionStep.Cancel("0")], steps);
+        Assert.Equal([new PartitionMemberAction.Cancel("0")], steps);
         owner.Advance(settings.StopTimeout, steps);
-        Assert.Equal([new PartitionStep.ReportOverdue("0"), new PartitionStep.Cancel("1")], steps[1..]);
+        Assert.Equal([new PartitionMemberAction.ReportOverdue("0"), new PartitionMemberAction.Cancel("1")], steps[1..]);
     }
 
     private static PartitionMemberRecord Member(int number, PartitionSet known) => new($"m{number}", "", int.MaxValue, known, new HashSet<ulong>());

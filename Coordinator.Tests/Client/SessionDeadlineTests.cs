@@ -179,7 +179,7 @@ public sealed class SessionDeadlineTests
     public void A_grant_is_not_returned_after_a_system_sleep_that_stopped_the_monotonic_clock()
     {
         var (_, caller, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
-        ClientInstant woken = _host.Now with { Wall = _host.Now.Wall + TimeSpan.FromHours(1) };
+        DualClockTimestamp woken = _host.Now with { Wall = _host.Now.Wall + TimeSpan.FromHours(1) };
         _host.Machine.Received(_host.Link, new ServerFrame
         {
             CorrelationId = frame.CorrelationId,

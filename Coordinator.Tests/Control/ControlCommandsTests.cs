@@ -405,7 +405,7 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
         CoordctlResult got = await Program.RunAsync("config", "get", "times/a", "--at", at);
         Assert.Equal(("1", 0), (got.Output.Trim(), got.Code));
         Assert.Contains($"--at is {then:yyyy-MM-dd HH:mm:ss} +00:00", got.Error, StringComparison.Ordinal);
-        Assert.Contains(TimeText.Format(then), (await Program.RunAsync("config", "history", "times/a", "--at", at)).Output, StringComparison.Ordinal);
+        Assert.Contains(HumanTimeFormat.Format(then), (await Program.RunAsync("config", "history", "times/a", "--at", at)).Output, StringComparison.Ordinal);
         Assert.Equal(0, await Program.RunHereAsync("config", "rollback", "times/", "--at", at));
         Assert.Equal("1", (await configuration.GetAsync("times/a"))!.GetString());
         Assert.Equal(2, await Program.RunHereAsync("config", "rollback", "times/", "1", "--at", at));
@@ -416,7 +416,7 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
         DateTimeOffset before = DateTimeOffset.Now;
         await using LockHandle held = await group.Client.Locks.AcquireAsync("times/lock", new() { Label = "at night" });
         // Accept either date, because midnight may have passed while the lock was acquired.
-        string[] days = [.. new[] { before, DateTimeOffset.Now }.Select(time => TimeText.Format(time)[..10])];
+        string[] days = [.. new[] { before, DateTimeOffset.Now }.Select(time => HumanTimeFormat.Format(time)[..10])];
         CoordctlResult past = await Program.RunAsync("held", "times/lock", "--since", at);
         Assert.Contains("at night", past.Output, StringComparison.Ordinal);
         Assert.Contains("still held", past.Output, StringComparison.Ordinal);
@@ -567,7 +567,7 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
         Assert.Equal(1, await Program.RunHereAsync("job", "run-now", "reports/slow"));
         Assert.Equal(0, await Program.ExitCodeAsync("job", "run", "reports/slow", "--schedule", "@daily", "--now", "--", "true"));
         DateTimeOffset stopped = (await group.Client.Jobs.GetAsync("reports/slow"))!.Runs[^1].ScheduledFor;
-        Assert.Equal(0, await Program.RunHereAsync("job", "rerun", "reports/slow", Coordinator.Control.TimeText.Format(stopped)));
+        Assert.Equal(0, await Program.RunHereAsync("job", "rerun", "reports/slow", Coordinator.Control.HumanTimeFormat.Format(stopped)));
         Assert.Equal(0, await Program.ExitCodeAsync("job", "run", "reports/slow", "--schedule", "@daily", "--now", "--", "true"));
         JobRunDescription rerun = (await group.Client.Jobs.GetAsync("reports/slow"))!.Runs[0];
         Assert.Equal((stopped, 2, JobRunOutcome.Succeeded), (rerun.ScheduledFor, rerun.Attempt, rerun.Outcome));

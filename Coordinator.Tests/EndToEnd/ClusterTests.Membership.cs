@@ -11,7 +11,7 @@ namespace Coordinator.Tests.EndToEnd;
 /// </summary>
 public sealed partial class ClusterTests
 {
-    private readonly FencedLedger _ledger = new();
+    private readonly AcknowledgedWriteLedger _ledger = new();
     private readonly WriteGapMeter _gaps = new();
 
     [Fact]
@@ -92,7 +92,7 @@ public sealed partial class ClusterTests
         private readonly CancellationTokenSource _stopping = new();
         private readonly Task[] _writers;
 
-        public Writing(CoordinatorClient client, FencedLedger ledger, WriteGapMeter gaps) =>
+        public Writing(CoordinatorClient client, AcknowledgedWriteLedger ledger, WriteGapMeter gaps) =>
             _writers = [.. Enumerable.Range(0, 3).Select(writer =>
                 Task.Run(() => WriteAsync(client, $"members/{Guid.NewGuid():N}/{writer}", ledger, gaps)))];
 
@@ -109,7 +109,7 @@ public sealed partial class ClusterTests
             _stopping.Dispose();
         }
 
-        private async Task WriteAsync(CoordinatorClient client, string key, FencedLedger ledger, WriteGapMeter gaps)
+        private async Task WriteAsync(CoordinatorClient client, string key, AcknowledgedWriteLedger ledger, WriteGapMeter gaps)
         {
             for (long value = 1; !_stopping.IsCancellationRequested; value++)
             {

@@ -17,7 +17,7 @@ namespace Coordinator.Tests.Integrations;
 [Trait("Category", "Processes")]
 public sealed class InApplicationRepairTests(PostgresServer server) : InApplicationTest(server)
 {
-    private static readonly OfflineSecrets NoKeys = new([], CopiesCiphertext: false);
+    private static readonly OfflineSecretPolicy NoKeys = new([], CopiesCiphertext: false);
 
     [Fact]
     [Trait("Category", "Long")]
@@ -124,10 +124,10 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
     [Fact]
     public async Task A_fenced_offline_peer_is_started_again_only_for_a_change()
     {
-        await using ToolConnection first = await ToolConnection.OpenAsync(ConnectionString, NoKeys, _ => { }, CancellationToken.None);
+        await using CoordctlDatabaseConnection first = await CoordctlDatabaseConnection.OpenAsync(ConnectionString, NoKeys, _ => { }, CancellationToken.None);
         await using CoordinatorClient fenced = ClientOf(first);
         await fenced.Configuration.PutAsync("a", "1");
-        await using (ToolConnection second = await ToolConnection.OpenAsync(ConnectionString, NoKeys, _ => { }, CancellationToken.None))
+        await using (CoordctlDatabaseConnection second = await CoordctlDatabaseConnection.OpenAsync(ConnectionString, NoKeys, _ => { }, CancellationToken.None))
         {
             await using CoordinatorClient other = ClientOf(second);
             await other.Configuration.PutAsync("a", "2");
@@ -158,7 +158,8 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
     [Fact]
     public async Task A_missing_host_and_an_emptied_database_are_reported()
     {
-        StartupException noHost = await Assert.ThrowsAsync<StartupException>(() => ToolConnection.OpenAsync("", NoKeys, _ => { }, CancellationToken.None));
+        StartupException noHost =
+            await Assert.ThrowsAsync<StartupException>(() => CoordctlDatabaseConnection.OpenAsync("", NoKeys, _ => { }, CancellationToken.None));
         Assert.Contains("names no host", noHost.Message, StringComparison.Ordinal);
         await ExecuteAsync("CREATE SCHEMA coordinator; CREATE TABLE coordinator.schema_version (version int)");
         Assert.Contains("were emptied", (await ConfigAsync("get", "app/Currency")).Error, StringComparison.Ordinal);
@@ -177,7 +178,7 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
         Assert.Equal("SEK", (await ConfigAsync("get", "app/Currency")).Output.TrimEnd());
     }
 
-    private static CoordinatorClient ClientOf(ToolConnection connection)
+    private static CoordinatorClient ClientOf(CoordctlDatabaseConnection connection)
     {
         CoordinatorClientOptions options = new() { RequestTimeout = WaitTimeout };
         connection.Connect(options);

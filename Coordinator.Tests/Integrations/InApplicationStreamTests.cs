@@ -62,7 +62,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         await connections.WaitForAsync("the primary instance at ");
         InstanceSilo silo = other.Services.GetRequiredService<InstanceSilo>();
         OrleansHost first = (OrleansHost)silo.Running!;
-        PrimaryRoute route = first.Services.GetRequiredService<PrimaryRoute>();
+        PrimaryStreamConnector route = first.Services.GetRequiredService<PrimaryStreamConnector>();
         SiloAddress primary = route.Primary!;
         using IMessageSocket stream = route.Open(WaitTimeout, () => { }, CancellationToken.None);
         Assert.NotNull(Exchange(stream, new ClientFrame { Hello = new Hello { ProtocolVersion = Limits.ProtocolVersion, ClientName = "test" } }).Welcome);
@@ -74,7 +74,8 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
 
         ClientFrame read = new() { CorrelationId = 1, Query = new Query { GetConfig = new GetConfig { Key = "a" } } };
         Assert.NotNull(Exchange(stream, read).Query);
-        ((OrleansHost)silo.Running).Services.GetRequiredService<PrimaryRoute>().SiloStatusChangeNotification(primary, global::Orleans.Runtime.SiloStatus.Dead);
+        ((OrleansHost)silo.Running).Services.GetRequiredService<PrimaryStreamConnector>()
+            .SiloStatusChangeNotification(primary, global::Orleans.Runtime.SiloStatus.Dead);
         Assert.True(Record.Exception(() => Exchange(stream, read)) is IOException or ObjectDisposedException);
     }
 

@@ -153,7 +153,7 @@ public sealed class RolloutCheckTests(InProcessGroupFixture group) : IClassFixtu
 
         HostHealthSample sample = await new ApplicationHost(host, HostIntegrationServices.In(host, view)).SampleAsync(CancellationToken.None);
 
-        Assert.Equal(isStarting ? HostPhase.Starting : HostPhase.Built, sample.Phase);
+        Assert.Equal(isStarting ? HostLifetimePhase.Starting : HostLifetimePhase.Built, sample.Phase);
     }
 
     [Fact]

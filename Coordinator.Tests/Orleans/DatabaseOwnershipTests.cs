@@ -85,8 +85,9 @@ public sealed class DatabaseOwnershipTests(PostgresServer server) : SiloScenario
             new(new(tables, cluster, silos.SiloAddress), Options(), silos, NullLogger.Instance) { Time = new FrozenTimeProvider() };
         DatabaseOwnership blue = Create("blue"), green = Create("green");
         // Orleans regards an earlier silo at the address of a member as dead.
-        OwnershipTable dead = new(tables, "blue", SiloAddress.New(silos.SiloAddress.Endpoint, silos.SiloAddress.Generation - 1));
-        OwnershipTable joining = new(tables, "blue", SiloAddress.New(new IPEndPoint(IPAddress.Loopback, FreePort.Find()), silos.SiloAddress.Generation + 1));
+        DatabaseOwnershipTable dead = new(tables, "blue", SiloAddress.New(silos.SiloAddress.Endpoint, silos.SiloAddress.Generation - 1));
+        DatabaseOwnershipTable joining =
+            new(tables, "blue", SiloAddress.New(new IPEndPoint(IPAddress.Loopback, FreePort.Find()), silos.SiloAddress.Generation + 1));
         Assert.Null(await blue.CheckAsync());
         Assert.True(await dead.TryClaimAsync() && await joining.TryClaimAsync());
 

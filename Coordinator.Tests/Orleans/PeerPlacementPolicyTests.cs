@@ -37,7 +37,7 @@ public sealed class PeerPlacementPolicyTests
     [Fact]
     public void Independently_placed_peers_are_assigned_to_different_silos()
     {
-        ZonedSilo<char>[] spots = Spots("a b c");
+        SiloWithZone<char>[] spots = Spots("a b c");
         Assert.Equal("abc", string.Concat(Three.Select(peer => PeerPlacementPolicy.Choose(new(0, peer), spots, NoPlaces, Three))));
     }
 
@@ -56,7 +56,7 @@ public sealed class PeerPlacementPolicyTests
         for (int seed = 0; seed < 500; seed++)
         {
             var random = new Random(seed);
-            ZonedSilo<char>[] spots = Spots(string.Join(' ', "abcdef"[..random.Next(1, 7)].ToArray()));
+            SiloWithZone<char>[] spots = Spots(string.Join(' ', "abcdef"[..random.Next(1, 7)].ToArray()));
             PeerId[] peers = Ids(random.Next(1, 8));
             var places = new Dictionary<PeerId, char>();
             foreach (PeerId peer in peers)
@@ -69,7 +69,7 @@ public sealed class PeerPlacementPolicyTests
     [Fact]
     public void Peers_are_spread_across_zones_before_silos_within_a_zone()
     {
-        ZonedSilo<char>[] spots = Spots("a:x b:x c:x d:y e:z");
+        SiloWithZone<char>[] spots = Spots("a:x b:x c:x d:y e:z");
         var placed = new Dictionary<PeerId, char>();
         foreach (PeerId peer in Three)
             placed[peer] = PeerPlacementPolicy.Choose(new(0, peer), spots, placed, Three);
@@ -79,7 +79,7 @@ public sealed class PeerPlacementPolicyTests
     [Fact]
     public void Placement_starts_at_a_different_silo_for_each_group()
     {
-        ZonedSilo<char>[] spots = Spots("a b c d e");
+        SiloWithZone<char>[] spots = Spots("a b c d e");
         string[] placed = [.. Enumerable.Range(0, 10).Select(group =>
             string.Concat(Three.Select(peer => PeerPlacementPolicy.Choose(new(group, peer), spots, NoPlaces, Three))))];
         Assert.Equal(["abc", "bcd", "cde", "dea", "eab"], placed[..5]);
@@ -90,7 +90,7 @@ public sealed class PeerPlacementPolicyTests
     public void A_peer_may_move_only_to_a_silo_with_the_fewest_peers_of_its_group()
     {
         var placed = new Dictionary<PeerId, char> { [new(1)] = 'a', [new(2)] = 'b', [new(3)] = 'b' };
-        ZonedSilo<char>[] spots = Spots("a b c d");
+        SiloWithZone<char>[] spots = Spots("a b c d");
         Assert.Equal("acd", string.Concat("abcd".Where(silo => PeerPlacementPolicy.CanHost(silo, new(1), spots, placed))));
         Assert.Equal("cd", string.Concat("abcd".Where(silo => PeerPlacementPolicy.CanHost(silo, new(2), spots, placed))));
     }
@@ -140,7 +140,7 @@ public sealed class PeerPlacementPolicyTests
         for (int seed = 0; seed < 200; seed++)
         {
             var random = new Random(seed);
-            ZonedSilo<char>[] spots = Spots(string.Join(' ', "abcdef"[..random.Next(1, 7)].ToArray()));
+            SiloWithZone<char>[] spots = Spots(string.Join(' ', "abcdef"[..random.Next(1, 7)].ToArray()));
             int peers = 1 + (2 * random.Next(0, 3));
             var placed = new Dictionary<PeerKey, char>();
             for (int group = 0; group < 20; group++)
@@ -153,7 +153,7 @@ public sealed class PeerPlacementPolicyTests
             {
                 Assert.True(steps < 200, $"seed {seed}: the peers never stop moving");
                 any = false;
-                foreach (ZonedSilo<char> own in spots)
+                foreach (SiloWithZone<char> own in spots)
                 {
                     foreach (PeerMove<char> move in PeerPlacementPolicy.Moves(own.Silo, spots, placed, _ => false, most: 4))
                     {
@@ -190,6 +190,6 @@ public sealed class PeerPlacementPolicyTests
     private static PeerId[] Ids(int count) => [.. Enumerable.Range(1, count).Select(id => new PeerId(id))];
 
     /// <summary>Parses a list of silos, in which "a:x" means silo a in zone x.</summary>
-    private static ZonedSilo<char>[] Spots(string text) =>
-        [.. text.Split(' ').Select(spot => new ZonedSilo<char>(spot[0], spot.Length > 2 ? spot[2..] : ""))];
+    private static SiloWithZone<char>[] Spots(string text) =>
+        [.. text.Split(' ').Select(spot => new SiloWithZone<char>(spot[0], spot.Length > 2 ? spot[2..] : ""))];
 }

@@ -33,7 +33,7 @@ public sealed class SharedDatabaseCutTests(PostgresServer server) : SiloScenario
         await Server.StopAsync();
         await Server.StartAsync();
         await UntilAsync(
-            () => Task.FromResult(cut.Get<SiloEligibility>().LostSharedDatabase is { } lost
+            () => Task.FromResult(cut.Get<SiloEligibilityEvaluator>().LostSharedDatabase is { } lost
                 && healthy.Get<PeerDatabases>().Find("")!.Health.ServerStart > lost.Health.ServerStart),
             "only the second silo has reconnected");
 

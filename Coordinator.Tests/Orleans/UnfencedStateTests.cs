@@ -72,11 +72,11 @@ public sealed class UnfencedStateTests
 
         foreach (long current in (long[])[Token - 1, Token + OneDay])
         {
-            Exception failure = Assert.Throws<InvalidOperationException>(() => StoredStateCheck.Check(state, current, "grain/a", log));
+            Exception failure = Assert.Throws<InvalidOperationException>(() => FencedStateReadabilityCheck.Check(state, current, "grain/a", log));
             Assert.Matches("1790000000000007 .* To migrate", failure.Message);
         }
-        StoredStateCheck.Check(Read(new Pair<string> { Token = Token, Other = "owner" }), Token + OneDay, "grain/a", log);
-        StoredStateCheck.Check(state, Token + 1000, "grain/a", log);
+        FencedStateReadabilityCheck.Check(Read(new Pair<string> { Token = Token, Other = "owner" }), Token + OneDay, "grain/a", log);
+        FencedStateReadabilityCheck.Check(state, Token + 1000, "grain/a", log);
 
         Assert.Contains("1790000000000007", Assert.Single(log.Messages), StringComparison.Ordinal);
 
@@ -103,7 +103,7 @@ public sealed class UnfencedStateTests
         {
             BinaryData stored = serializer.Serialize(new FencedState<T> { Token = Token });
             FencedState<T> read = serializer.Deserialize<FencedState<T>>(stored)!;
-            StoredStateCheck.Check(read, Token + OneDay, "grain/a", log);
+            FencedStateReadabilityCheck.Check(read, Token + OneDay, "grain/a", log);
             Assert.Equal((Token, default(T)), (read.Token, read.Value));
             // Earlier versions read JSON without a converter.
             if (format is not ("binary" or "Newtonsoft"))

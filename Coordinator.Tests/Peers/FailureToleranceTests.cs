@@ -16,20 +16,20 @@ public sealed class FailureToleranceTests
     [InlineData(5, "a a b c", 0, "Peers 1, 2")]
     public void Voters_that_share_a_machine_fail_together(int voters, string machines, int failures, string? limitedBy)
     {
-        FailureTolerance tolerance = Of(voters, machines, letter => PeerDependency.Machine(letter));
+        FailureTolerance tolerance = Of(voters, machines, letter => PeerFailureDomain.Machine(letter));
         Assert.Equal((failures, limitedBy), (tolerance.Failures, tolerance.LimitedBy?.Split(" depend")[0]));
     }
 
     [Fact]
-    public void Unknown_machines_are_not_treated_as_one() => Assert.Equal(1, Of(3, "a b c", _ => PeerDependency.Machine(0)).Failures);
+    public void Unknown_machines_are_not_treated_as_one() => Assert.Equal(1, Of(3, "a b c", _ => PeerFailureDomain.Machine(0)).Failures);
 
     [Fact]
     public void Cloned_PostgreSQL_servers_are_explained() =>
-        Assert.Contains("cloned", Of(3, "a b c", _ => PeerDependency.PostgreSql("7")).LimitedBy, StringComparison.Ordinal);
+        Assert.Contains("cloned", Of(3, "a b c", _ => PeerFailureDomain.PostgreSql("7")).LimitedBy, StringComparison.Ordinal);
 
     [Fact]
     public void Membership_caps_the_tolerance() => Assert.Equal(new(0, "One copy."), new FailureTolerance(1, null).CappedBy((0, "One copy.")));
 
-    private static FailureTolerance Of(int voters, string words, Func<char, PeerDependency> dependencyOf) =>
+    private static FailureTolerance Of(int voters, string words, Func<char, PeerFailureDomain> dependencyOf) =>
         FailureTolerance.Of(voters, words.Split(' ').Index().ToDictionary(word => word.Index + 1L, word => word.Item.Select(dependencyOf)));
 }

@@ -59,8 +59,8 @@ public sealed class OriginCheckTests(PostgresServer server) : IClassFixture<Post
 
         async Task WriteAsync()
         {
-            await using ToolConnection tool =
-                await ToolConnection.OpenAsync(connectionString, new([], CopiesCiphertext: false), _ => { }, CancellationToken.None);
+            await using CoordctlDatabaseConnection tool =
+                await CoordctlDatabaseConnection.OpenAsync(connectionString, new([], CopiesCiphertext: false), _ => { }, CancellationToken.None);
             Coordinator.Client.CoordinatorClientOptions options = new() { RequestTimeout = WaitTimeout };
             tool.Connect(options);
             await using Coordinator.Client.CoordinatorClient client = new(options);

@@ -14,5 +14,5 @@ public sealed class PollingTests
     [InlineData(0, 7_003, 0)]
     [InlineData(-1, 7_003, -1)]
     public void Only_multiples_of_half_a_second_are_shortened_to_a_common_instant(int intervalMs, long nowMs, int expectedMs) =>
-        Assert.Equal(TimeSpan.FromMilliseconds(expectedMs), AlignedPolling.Align(TimeSpan.FromMilliseconds(intervalMs), nowMs));
+        Assert.Equal(TimeSpan.FromMilliseconds(expectedMs), PollIntervalAligner.Align(TimeSpan.FromMilliseconds(intervalMs), nowMs));
 }

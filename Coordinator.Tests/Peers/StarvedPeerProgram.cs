@@ -47,7 +47,7 @@ internal static class StarvedPeerProgram
             && Get(peer, key).Error == ErrorCode.Ok);
         Console.WriteLine($"wrote and read {served}");
 
-        var keepAlive = new KeepAliveFuture(new SessionKeepAlive { SessionId = CreateSession(peer, ttlUs: 600_000_000) });
+        var keepAlive = new AwaitableKeepAlive(new SessionKeepAlive { SessionId = CreateSession(peer, ttlUs: 600_000_000) });
         peer.TryPost(keepAlive);
         Console.WriteLine($"kept alive: {keepAlive.Response.Result.Error}");
 
@@ -83,14 +83,14 @@ internal static class StarvedPeerProgram
 
     private static CommandResult Execute(PeerLoop peer, Command command)
     {
-        var future = new CommandFuture(command);
+        var future = new AwaitableCommand(command);
         peer.TryPost(future);
         return future.Response.Result.Result;
     }
 
     private static QueryAnswer Get(PeerLoop peer, string key)
     {
-        var future = new QueryFuture(new Query { GetConfig = new GetConfig { Key = key } });
+        var future = new AwaitableQuery(new Query { GetConfig = new GetConfig { Key = key } });
         peer.TryPost(future);
         return future.Response.Result;
     }

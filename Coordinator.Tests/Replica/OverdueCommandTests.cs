@@ -110,7 +110,7 @@ public sealed class OverdueCommandTests
                 return Task.FromResult(new CommandAnswer { Result = new CommandResult { Outcome = Outcome.Cancelled } });
             },
             _ => { }, decisionTimeout: TimeSpan.FromMilliseconds(1), TimeProvider.System, CancellationToken.None);
-        var acquire = new CommandFuture(Acquire("a"));
+        var acquire = new AwaitableCommand(Acquire("a"));
         _peer.Turn(machine => machine.Submit(acquire));
         Wait(Options.CommandTimeoutUs);
         Report(acquire);
@@ -129,7 +129,7 @@ public sealed class OverdueCommandTests
     /// <summary>
     /// Completes the future if the replica has produced a response for it, as the production peer loop does.
     /// </summary>
-    private void Report(CommandFuture future)
+    private void Report(AwaitableCommand future)
     {
         if (_peer.Completed.SingleOrDefault(done => done.Ticket == future).Response is { } response)
             future.SetResponse(response);

@@ -5,9 +5,9 @@ namespace Coordinator.Tests.Replica;
 public sealed class ReadEpochGateTests
 {
     private readonly ReadEpochGate _gate = new();
-    private readonly List<GatedRead> _released = [];
+    private readonly List<ReadAwaitingEpochCheck> _released = [];
 
-    private static GatedRead Item() => new(null, new ReadRound(1, 0, []));
+    private static ReadAwaitingEpochCheck Item() => new(null, new ReadIndexRound(1, 0, []));
 
     [Fact]
     public void An_epoch_read_does_not_release_items_that_were_queued_after_the_read_began()

@@ -20,7 +20,7 @@ public sealed class RegisterSimulationTests
     public void A_copy_that_was_cloned_to_a_second_database_counts_once()
     {
         (Guid cloned, Guid other) = (Guid.NewGuid(), Guid.NewGuid());
-        RegisterVoters voters = new(new Dictionary<string, Guid> { ["a"] = cloned, ["b"] = other, ["c"] = cloned });
+        PaxosRegisterVoters voters = new(new Dictionary<string, Guid> { ["a"] = cloned, ["b"] = other, ["c"] = cloned });
 
         Assert.False(voters.IsQuorum([cloned]));
         Assert.True(voters.IsQuorum([cloned, other]));

@@ -85,7 +85,7 @@ public sealed class ShrinkerTests
         using var whole = new StringWriter();
         using var reduced = new StringWriter();
         SimulationRun.Run(Seed, PlantedBug.None, whole);
-        SimulationRun.Run(Seed, PlantedBug.None, reduced, reduction: new RunReduction { Faults = kept });
+        SimulationRun.Run(Seed, PlantedBug.None, reduced, reduction: new ShrinkSelection { Faults = kept });
 
         string[] before = whole.ToString().Split('\n')
             .TakeWhile(line => !line.EndsWith($"fault {left.Number}: {left.Kind}", StringComparison.Ordinal)).ToArray();

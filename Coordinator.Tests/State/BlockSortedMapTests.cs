@@ -11,7 +11,7 @@ public sealed class BlockSortedMapTests
     public void The_map_behaves_like_a_sorted_dictionary(int seed)
     {
         var random = new Random(seed);
-        var map = new BlockSortedMap<long, string, Int64Order>();
+        var map = new BlockSortedMap<long, string, Int64Comparer>();
         var model = new SortedDictionary<long, string>();
         for (int step = 0; step < 40_000; step++)
         {
@@ -36,7 +36,7 @@ public sealed class BlockSortedMapTests
     [Fact]
     public void The_remaining_keys_are_found_after_ascending_inserts_and_removals_from_the_front()
     {
-        var map = new BlockSortedMap<long, string, Int64Order>();
+        var map = new BlockSortedMap<long, string, Int64Comparer>();
         for (long key = 0; key < 10_000; key++)
             map.Add(key, "v");
         for (long key = 0; key < 9_990; key++)
@@ -48,7 +48,7 @@ public sealed class BlockSortedMapTests
     [Fact]
     public void Adding_a_duplicate_key_throws()
     {
-        var map = new BlockSortedMap<long, string, Int64Order>();
+        var map = new BlockSortedMap<long, string, Int64Comparer>();
         map.Add(1, "v");
 
         Assert.Throws<InvalidOperationException>(() => map.Add(1, "w"));
@@ -60,10 +60,10 @@ public sealed class BlockSortedMapTests
     public void A_copy_and_its_original_change_independently(int seed)
     {
         var random = new Random(seed);
-        List<(BlockSortedMap<long, string, Int64Order> Map, SortedDictionary<long, string> Model)> pairs = [(new(), [])];
+        List<(BlockSortedMap<long, string, Int64Comparer> Map, SortedDictionary<long, string> Model)> pairs = [(new(), [])];
         for (int step = 0; step < 60_000; step++)
         {
-            (BlockSortedMap<long, string, Int64Order> map, SortedDictionary<long, string> model) = pairs[random.Next(pairs.Count)];
+            (BlockSortedMap<long, string, Int64Comparer> map, SortedDictionary<long, string> model) = pairs[random.Next(pairs.Count)];
             long key = random.Next(3000);
             if (!model.ContainsKey(key))
                 map.Add(key, $"{step}");
@@ -79,7 +79,7 @@ public sealed class BlockSortedMapTests
                 pairs.Add((map.Copy(), new SortedDictionary<long, string>(model)));
         }
         Assert.Equal(6, pairs.Count);
-        foreach ((BlockSortedMap<long, string, Int64Order> map, SortedDictionary<long, string> model) in pairs)
+        foreach ((BlockSortedMap<long, string, Int64Comparer> map, SortedDictionary<long, string> model) in pairs)
         {
             Check(map, model, random.Next(3000));
             Assert.All(model, pair => Assert.True(map.TryGet(pair.Key, out string? value) && value == pair.Value));
@@ -87,7 +87,7 @@ public sealed class BlockSortedMapTests
     }
 
     private static void Check(
-        BlockSortedMap<long, string, Int64Order> map, SortedDictionary<long, string> model, long key)
+        BlockSortedMap<long, string, Int64Comparer> map, SortedDictionary<long, string> model, long key)
     {
         Assert.Equal(model.Count, map.Count);
         Assert.Equal(model.Keys, Keys(map.All()));
@@ -95,7 +95,7 @@ public sealed class BlockSortedMapTests
         Assert.Equal(model.Keys.Where(k => k > key), Keys(map.After(key)));
     }
 
-    private static List<long> Keys(BlockSortedMap<long, string, Int64Order>.Cursor cursor)
+    private static List<long> Keys(BlockSortedMap<long, string, Int64Comparer>.Cursor cursor)
     {
         var keys = new List<long>();
         while (cursor.MoveNext())

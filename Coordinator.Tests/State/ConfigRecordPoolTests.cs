@@ -75,7 +75,7 @@ public sealed class ConfigRecordPoolTests
     [Fact]
     public async Task A_map_can_be_peeked_at_while_it_grows_and_shrinks()
     {
-        BlockSortedMap<string, string, OrdinalOrder> map = new();
+        BlockSortedMap<string, string, OrdinalKeyComparer> map = new();
         string[] keys = [.. Enumerable.Range(0, 2_000).Select(i => $"{i}")];
         Task changing = Task.Run(() =>
         {

@@ -57,7 +57,7 @@ internal sealed class GuaranteeObserver
             SeeChange(command, result);
     }
 
-    private void See(ObservedClaim claim)
+    private void See(LockClaimModel claim)
     {
         Count(claim.IsUpgradeable ? "grant Upgradeable"
             : claim.View.Kind == HoldingKind.Lock && claim.IsShared ? "grant Shared"

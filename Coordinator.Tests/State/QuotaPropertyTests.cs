@@ -132,7 +132,7 @@ public sealed class QuotaPropertyTests
                     Add(owner, part.Resource.Name, QuotaKind.Holdings, 1);
                 }
             }
-            BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = state.Config.Records.All();
+            BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer>.Cursor records = state.Config.Records.All();
             while (records.MoveNext())
             {
                 Add(writers[records.Key], records.Key, QuotaKind.Keys, 1);

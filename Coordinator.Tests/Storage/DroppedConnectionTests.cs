@@ -36,7 +36,7 @@ public sealed class DroppedConnectionTests(PostgresServer server) : StorageTest(
     {
         PostgresProxy proxy = StartProxy();
         await using NpgsqlDataSource source = ConnectionSettings.Source(
-            ConnectionSettings.Build(Options(proxy.Port)), application: null, DatabaseSession.InitializeAsync);
+            ConnectionSettings.Build(Options(proxy.Port)), application: null, PostgresSessionSettings.InitializeAsync);
         await using NpgsqlConnection connection = await source.OpenConnectionAsync();
         await using NpgsqlCommand command = new("SELECT 1", connection) { CommandTimeout = 1 };
         proxy.HoldRequests();

@@ -113,7 +113,7 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
         await using NpgsqlConnection connection = await connections.OpenAsync(CancellationToken.None);
         await using NpgsqlTransaction transaction = await connection.BeginAsync();
         await using (var prepare =
-            new NpgsqlCommand($"DO $do$ BEGIN EXECUTE $sql$PREPARE write AS {GeneralWriteStatement.SqlOf(hasBatches: true)}$sql$; END $do$", connection))
+            new NpgsqlCommand($"DO $do$ BEGIN EXECUTE $sql$PREPARE write AS {MultiPeerWriteStatement.SqlOf(hasBatches: true)}$sql$; END $do$", connection))
         {
             await prepare.ExecuteNonQueryAsync();
         }

@@ -24,7 +24,7 @@ public sealed class PoolerTests(PostgresServer server) : StorageTest(server)
     {
         await OpenBootstrappedAsync(DirectOptions());
         await using var connections = new DatabaseConnections(DirectOptions(), TimeProvider.System);
-        using GeneralWriteStatement statement = await GeneralWriteStatement.PrepareAsync(connections);
+        using MultiPeerWriteStatement statement = await MultiPeerWriteStatement.PrepareAsync(connections);
 
         await using NpgsqlBatch write = statement.Connection.CreateWrite("SELECT 1");
         await using var prepared = new NpgsqlCommand("SELECT count(*) FROM pg_prepared_statements", statement.Connection);

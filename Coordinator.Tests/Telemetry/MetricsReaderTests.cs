@@ -90,7 +90,7 @@ public sealed class MetricsReaderTests : IDisposable
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
         HttpReply first = await silo.SendAsync("GET", "/metrics");
-        Assert.Equal((HttpStatusCode.OK, PrometheusText.ContentType), (first.Status, first.Headers["Content-Type"]));
+        Assert.Equal((HttpStatusCode.OK, PrometheusTextWriter.ContentType), (first.Status, first.Headers["Content-Type"]));
         await silo.SendAsync("GET", "/v1/config/a");
 
         string text = (await silo.SendAsync("GET", "/metrics")).Text;

@@ -48,7 +48,7 @@ internal static class FirstVersionData
     /// </summary>
     public static async Task CreateFolderAsync(TestSiloFolder home, string name)
     {
-        TraversableFolder.Create(home.DataFolder);
+        RestrictedFolderCreator.Create(home.DataFolder);
         using PrivatePostgres postgres = PrivateServer.Of(home);
         try
         {

@@ -70,7 +70,7 @@ public sealed class ReplicaMachine
         _replica = new ReplicaContext(options, loaded.Key, CoordinationState.ReadShared(loaded.Snapshot.Data, options.RecordPool), nowUs);
         _tickedUs = nowUs;
         var checks = new StateHashSchedule(options);
-        var rounds = new ReadRounds(options.TickUs * options.HeartbeatTicks * 2);
+        var rounds = new ReadIndexBatcher(options.TickUs * options.HeartbeatTicks * 2);
         _peers = new PeerContactTracker(_replica, checks);
         _time = new LogTime(_replica, _peers);
         _holdBack = new GracePeriodEnd(_replica, _time);

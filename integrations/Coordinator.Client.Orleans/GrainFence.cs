@@ -135,7 +135,7 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
                 await storage.ReadStateAsync(cancellationToken).ConfigureAwait(true);
             Type? typed = storage.GetType().GetInterface(typeof(IStorage<>).Name);
             if (typed?.GetProperty(nameof(IStorage<>.State))!.GetValue(storage) is IFencedState state && storage.RecordExists)
-                StoredStateCheck.Check(state, Token, _name(), _grain.GrainContext.ActivationServices.GetRequiredService<ILogger<FencedGrain>>());
+                FencedStateReadabilityCheck.Check(state, Token, _name(), _grain.GrainContext.ActivationServices.GetRequiredService<ILogger<FencedGrain>>());
         }
     }
 

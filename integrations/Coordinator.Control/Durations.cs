@@ -28,9 +28,9 @@ internal static class Durations
     private static TimeSpan? Parse(ArgumentResult argument)
     {
         string text = argument.Tokens[0].Value;
-        TimeSpan? parsed = DurationText.Parse(text);
+        TimeSpan? parsed = DurationParser.Parse(text);
         if (parsed is null)
-            argument.AddError($"\"{text}\" is not a valid duration. Use a value such as {DurationText.Examples}.");
+            argument.AddError($"\"{text}\" is not a valid duration. Use a value such as {DurationParser.Examples}.");
         return parsed;
     }
 }

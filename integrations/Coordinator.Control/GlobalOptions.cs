@@ -46,7 +46,7 @@ internal static class GlobalOptions
     /// <summary>Without a running instance, the first change waits until this process has started a peer.</summary>
     private static readonly TimeSpan OfflineTimeout = TimeSpan.FromMinutes(5);
 
-    private static readonly ConditionalWeakTable<ParseResult, ToolConnection> Databases = [];
+    private static readonly ConditionalWeakTable<ParseResult, CoordctlDatabaseConnection> Databases = [];
 
     /// <summary>The option of the "config" commands that replaces the endpoints.</summary>
     public static Option<string?> Database { get; } = new("--database")
@@ -76,18 +76,18 @@ internal static class GlobalOptions
         if (parsed.GetValue(Endpoints) is { Length: > 0 })
             throw new ArgumentException("--database and --endpoint cannot be combined.");
         string command = parsed.CommandResult.Command.Name;
-        OfflineSecrets secrets = new(ReadKeys(parsed), CopiesCiphertext: command is "ls" or "history" or "diff" or "rollback" or "retention" or "drop")
+        OfflineSecretPolicy secrets = new(ReadKeys(parsed), CopiesCiphertext: command is "ls" or "history" or "diff" or "rollback" or "retention" or "drop")
         {
             ReadsRollouts = command == "drop",
         };
-        ToolConnection database = await ToolConnection.OpenAsync(
+        CoordctlDatabaseConnection database = await CoordctlDatabaseConnection.OpenAsync(
             connectionString, secrets, warning => Console.Error.WriteLine($"coordctl: {warning}"), cancelled);
         Databases.Add(parsed, database);
         return database;
     }
 
     /// <summary>Returns whether the command uses --database while no application instance runs.</summary>
-    public static bool IsOffline(ParseResult parsed) => Databases.TryGetValue(parsed, out ToolConnection? database) && database.IsOffline;
+    public static bool IsOffline(ParseResult parsed) => Databases.TryGetValue(parsed, out CoordctlDatabaseConnection? database) && database.IsOffline;
 
     public static void AddOptions(RootCommand root)
     {
@@ -105,7 +105,7 @@ internal static class GlobalOptions
         options.SessionTtl = ttl ?? options.SessionTtl;
         // The command that runs under a lock can outlive coordctl.
         options.ExpiresSessionsOnExit = false;
-        if (Databases.TryGetValue(parsed, out ToolConnection? database))
+        if (Databases.TryGetValue(parsed, out CoordctlDatabaseConnection? database))
             database.Connect(options);
         return new CoordinatorClient(options);
     }

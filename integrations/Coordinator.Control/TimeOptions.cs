@@ -11,7 +11,7 @@ internal static class TimeOptions
 {
     public static Option<ParsedTime?> Create(string name, string description) => new(name)
     {
-        Description = $"{description} Examples: {TimeText.Examples}. The default time zone is this machine's.",
+        Description = $"{description} Examples: {HumanTimeFormat.Examples}. The default time zone is this machine's.",
         HelpName = "time",
         CustomParser = Parse,
     };
@@ -41,7 +41,7 @@ internal static class TimeOptions
         try
         {
             DateTimeOffset now = DateTimeOffset.Now;
-            ParsedTime time = TimeText.Parse(argument.Tokens[0].Value, now, TimeZoneInfo.Local);
+            ParsedTime time = HumanTimeFormat.Parse(argument.Tokens[0].Value, now, TimeZoneInfo.Local);
             if (time.At <= now)
                 return time;
             argument.AddError($"{time} is in the future.");

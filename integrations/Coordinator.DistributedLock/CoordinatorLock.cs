@@ -9,7 +9,7 @@ namespace Coordinator.DistributedLock;
 /// </summary>
 internal sealed class CoordinatorLock(CoordinatorClient client, string[] names) : IDistributedLock
 {
-    private readonly AcquireOverloads<LockHandle, IDistributedSynchronizationHandle> _forms = new(
+    private readonly AcquireMethodAdapter<LockHandle, IDistributedSynchronizationHandle> _forms = new(
         (options, cancellationToken) => client.Locks.AcquireAllAsync(names, options, cancellationToken),
         (options, cancellationToken) => client.Locks.TryAcquireAllAsync(names, options, cancellationToken),
         holding => new SynchronizationHandle(holding));

@@ -5,17 +5,17 @@ namespace Coordinator.DistributedLock;
 
 internal sealed class CoordinatorReaderWriterLock(CoordinatorClient client, string name) : IDistributedUpgradeableReaderWriterLock
 {
-    private readonly AcquireOverloads<ReaderWriterLockHandle, IDistributedSynchronizationHandle> _read = new(
+    private readonly AcquireMethodAdapter<ReaderWriterLockHandle, IDistributedSynchronizationHandle> _read = new(
         (options, cancellationToken) => client.ReaderWriterLocks.AcquireReadLockAsync(name, options, cancellationToken),
         (options, cancellationToken) => client.ReaderWriterLocks.TryAcquireReadLockAsync(name, options, cancellationToken),
         holding => new SynchronizationHandle(holding));
 
-    private readonly AcquireOverloads<ReaderWriterLockHandle, IDistributedLockUpgradeableHandle> _upgradeable = new(
+    private readonly AcquireMethodAdapter<ReaderWriterLockHandle, IDistributedLockUpgradeableHandle> _upgradeable = new(
         (options, cancellationToken) => client.ReaderWriterLocks.AcquireUpgradeableReadLockAsync(name, options, cancellationToken),
         (options, cancellationToken) => client.ReaderWriterLocks.TryAcquireUpgradeableReadLockAsync(name, options, cancellationToken),
         holding => new UpgradeableHandle(holding));
 
-    private readonly AcquireOverloads<ReaderWriterLockHandle, IDistributedSynchronizationHandle> _write = new(
+    private readonly AcquireMethodAdapter<ReaderWriterLockHandle, IDistributedSynchronizationHandle> _write = new(
         (options, cancellationToken) => client.ReaderWriterLocks.AcquireWriteLockAsync(name, options, cancellationToken),
         (options, cancellationToken) => client.ReaderWriterLocks.TryAcquireWriteLockAsync(name, options, cancellationToken),
         holding => new SynchronizationHandle(holding));

@@ -7,7 +7,7 @@ internal sealed class CoordinatorSemaphore(CoordinatorClient client, string name
 {
     private const int MaxPermits = 1_000_000;
 
-    private readonly AcquireOverloads<SemaphoreHandle, IDistributedSynchronizationHandle> _forms = new(
+    private readonly AcquireMethodAdapter<SemaphoreHandle, IDistributedSynchronizationHandle> _forms = new(
         (options, cancellationToken) =>
             client.Semaphores.AcquireAsync(name, Math.Min(maxCount, MaxPermits), 1, options, cancellationToken),
         (options, cancellationToken) =>

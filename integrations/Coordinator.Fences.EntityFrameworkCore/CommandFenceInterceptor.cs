@@ -24,7 +24,7 @@ internal sealed class CommandFenceInterceptor : DbCommandInterceptor
     // The scopes in which each command was created. If a method returns a task without awaiting it, those scopes can
     // end while the connection opens.
     private readonly ConditionalWeakTable<DbCommand, HoldingHandle[]> _createdUnder = [];
-    private readonly ConditionalWeakTable<DbCommand, CommandTransaction> _transactions = [];
+    private readonly ConditionalWeakTable<DbCommand, FencedCommandTransaction> _transactions = [];
 
     public override DbCommand CommandCreated(CommandEndEventData eventData, DbCommand result)
     {
@@ -66,7 +66,7 @@ internal sealed class CommandFenceInterceptor : DbCommandInterceptor
         Completed(CommitAsync(command, eventData, result));
 
     public override DbDataReader ReaderExecuted(DbCommand command, CommandExecutedEventData eventData, DbDataReader result) =>
-        Take(command) is { } transaction ? new CommittingReader(result, transaction) : result;
+        Take(command) is { } transaction ? new CommitOnCloseDataReader(result, transaction) : result;
 
     public override ValueTask<int> NonQueryExecutedAsync(
         DbCommand command, CommandExecutedEventData eventData, int result, CancellationToken cancellationToken = default) =>
@@ -147,7 +147,7 @@ internal sealed class CommandFenceInterceptor : DbCommandInterceptor
             return result;
 
         FenceAssertion[] assertions = Array.ConvertAll(handles, FenceAssertion.Of);
-        CommandTransaction? own = FenceInterceptor.TransactionOf(context) is null ? CommandTransaction.TryBegin(commands) : null;
+        FencedCommandTransaction? own = FenceInterceptor.TransactionOf(context) is null ? FencedCommandTransaction.TryBegin(commands) : null;
         // From here on, CommandFailed or CommandCanceled rolls back after any exception.
         if (own is not null)
             _transactions.AddOrUpdate(command, own);
@@ -172,6 +172,6 @@ internal sealed class CommandFenceInterceptor : DbCommandInterceptor
 
     private Task RollBackAsync(DbCommand command, bool isAsync) => Take(command)?.EndAsync(commits: false, isAsync) ?? Task.CompletedTask;
 
-    private CommandTransaction? Take(DbCommand command) =>
-        _transactions.TryGetValue(command, out CommandTransaction? transaction) && _transactions.Remove(command) ? transaction : null;
+    private FencedCommandTransaction? Take(DbCommand command) =>
+        _transactions.TryGetValue(command, out FencedCommandTransaction? transaction) && _transactions.Remove(command) ? transaction : null;
 }

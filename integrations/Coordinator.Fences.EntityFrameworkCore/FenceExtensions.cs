@@ -158,11 +158,11 @@ public static class FenceExtensions
         where TContext : DbContext
     {
         ArgumentNullException.ThrowIfNull(work);
-        WorkFence fence = new(typeof(TContext));
+        BackgroundWorkFence fence = new(typeof(TContext));
         if (work is IFencedWorkOptions fenced)
-            fenced.FenceEachWith(fence.Begin, WorkFence.Check<TContext>);
+            fenced.FenceEachWith(fence.Begin, BackgroundWorkFence.Check<TContext>);
         else
-            work.BeginEachWith(fence.Begin, WorkFence.Check<TContext>);
+            work.BeginEachWith(fence.Begin, BackgroundWorkFence.Check<TContext>);
     }
 
     internal static string? FindProblem(DbContext context) => InterceptorsOf(context).Contains(FenceInterceptor.Instance)

@@ -26,7 +26,7 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
     public static readonly FenceInterceptor Instance = new();
 
     // The innermost SaveChanges call that is in progress for each context.
-    private readonly ConditionalWeakTable<DbContext, FencedSave> _saves = [];
+    private readonly ConditionalWeakTable<DbContext, FencedSaveChangesState> _saves = [];
 
     public override InterceptionResult<int> SavingChanges(DbContextEventData eventData, InterceptionResult<int> result)
     {
@@ -164,13 +164,13 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
 
     /// <summary>Records the start of a <c>SaveChanges</c> call.</summary>
     /// <returns>The state of the call, or <see langword="null"/> if there are no fencing tokens to verify.</returns>
-    private FencedSave? Begin(DbContext context)
+    private FencedSaveChangesState? Begin(DbContext context)
     {
         HoldingHandle[] handles = FenceScope.HandlesFor(context);
-        FencedSave? around = Find(context);
+        FencedSaveChangesState? around = Find(context);
         if (handles.Length == 0 && around is null)
             return null;
-        FencedSave save = new(handles, context.ContextId, context.Database.AutoTransactionBehavior, around);
+        FencedSaveChangesState save = new(handles, context.ContextId, context.Database.AutoTransactionBehavior, around);
         _saves.AddOrUpdate(context, save);
         context.SaveChangesFailed -= EndConflict;
         context.SaveChangesFailed += EndConflict;
@@ -188,7 +188,7 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
     /// the transaction does belong to the call, a released lock still makes the call's first command fail.
     /// </summary>
     /// <returns>The locks whose fencing tokens must be verified in the transaction.</returns>
-    private static HoldingHandle[] Begin(DbContext context, FencedSave save, DbTransaction transaction)
+    private static HoldingHandle[] Begin(DbContext context, FencedSaveChangesState save, DbTransaction transaction)
     {
         save.Begin(transaction);
         HoldingHandle[] present = FenceScope.HandlesFor(context);
@@ -224,12 +224,12 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
         context.SaveChangesFailed -= EndConflict;
     }
 
-    private FencedSave? Find(DbContext context) =>
-        _saves.TryGetValue(context, out FencedSave? save) && save.Use == context.ContextId ? save : null;
+    private FencedSaveChangesState? Find(DbContext context) =>
+        _saves.TryGetValue(context, out FencedSaveChangesState? save) && save.Use == context.ContextId ? save : null;
 
     private HoldingHandle[] Missing(DbContext context)
     {
-        FencedSave? save = Find(context);
+        FencedSaveChangesState? save = Find(context);
         HoldingHandle[] handles = [.. (save?.Handles ?? []).Union(FenceScope.HandlesFor(context))];
         return handles.Length > 0 && save is not null && TransactionOf(context) is { } transaction
             ? Array.FindAll(handles, handle => !save.HasAsserted(transaction, handle))
@@ -252,7 +252,7 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
         "Nothing was saved because there is no transaction in which to assert the lock. The fence scope began after SaveChanges, or an interceptor "
             + "changed AutoTransactionBehavior. Begin the scope before SaveChanges, or begin a transaction.");
 
-    private static void Assert(DbContext context, FencedSave? save, HoldingHandle[] handles, object transaction)
+    private static void Assert(DbContext context, FencedSaveChangesState? save, HoldingHandle[] handles, object transaction)
     {
         foreach (HoldingHandle handle in handles)
         {
@@ -265,7 +265,7 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
     }
 
     private static async Task AssertAsync(
-        DbContext context, FencedSave? save, HoldingHandle[] handles, object transaction, CancellationToken cancellationToken)
+        DbContext context, FencedSaveChangesState? save, HoldingHandle[] handles, object transaction, CancellationToken cancellationToken)
     {
         foreach (HoldingHandle handle in handles)
         {

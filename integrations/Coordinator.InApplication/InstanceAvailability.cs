@@ -32,7 +32,7 @@ internal sealed class InstanceAvailability(OutageSignal outage, bool isResettabl
     private readonly TaskCompletionSource _settled = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private (long Since, TimeSpan For) _start;
     private volatile RunningHost? _running;
-    private PrimaryRoute? _lastRoute;
+    private PrimaryStreamConnector? _lastRoute;
     private volatile bool _needsOperator;
     private volatile bool _awaitsDatabase;
     private int? _level;
@@ -65,7 +65,7 @@ internal sealed class InstanceAvailability(OutageSignal outage, bool isResettabl
     public bool IsForwardingStalled => _running?.Route is { IsOverridden: true };
 
     /// <inheritdoc cref="Client.CoordinatorClientOptions.OpenRoute"/>
-    public IMessageSocket? OpenRoute(Uri uri, TimeSpan maxStall, Action stalled, CancellationToken aborted) => uri.Host != PrimaryRoute.Host ? null
+    public IMessageSocket? OpenRoute(Uri uri, TimeSpan maxStall, Action stalled, CancellationToken aborted) => uri.Host != PrimaryStreamConnector.Host ? null
         : (_running?.Route ?? throw new IOException("This instance has no direct connections to other instances.")).Open(maxStall, stalled, aborted);
 
     /// <summary>Makes requests wait for a silo that is about to start.</summary>
@@ -123,7 +123,7 @@ internal sealed class InstanceAvailability(OutageSignal outage, bool isResettabl
                         Report(DatabaseReturned, logsChange: false);
                 }
                 TimeSpan interval = hasJoined ? CheckInterval : IsStarting ? StartCheckInterval : 10 * StartCheckInterval;
-                await AlignedPolling.DelayAsync(interval, TimeProvider.System, running.Ending);
+                await PollIntervalAligner.DelayAsync(interval, TimeProvider.System, running.Ending);
             }
         }
         catch (OperationCanceledException) when (running.Ending.IsCancellationRequested)

@@ -103,7 +103,7 @@ public sealed partial class TestCluster
     /// <param name="client">The client to reconnect.</param>
     public void Reconnect(CoordinatorClient client)
     {
-        TestPlatform platform = PlatformOf(client);
+        SimulatedClientPlatform platform = PlatformOf(client);
         platform.SetDisconnected(false);
         platform.WaitUntilIdle();
     }
@@ -171,10 +171,10 @@ public sealed partial class TestCluster
     private void Do(Action fault)
     {
         _group.Do(fault);
-        TestPlatform[] platforms;
+        SimulatedClientPlatform[] platforms;
         lock (_gate)
             platforms = [.. _platforms];
-        foreach (TestPlatform platform in platforms)
+        foreach (SimulatedClientPlatform platform in platforms)
             platform.WaitUntilIdle();
     }
 
@@ -191,31 +191,31 @@ public sealed partial class TestCluster
         return number;
     }
 
-    private Task ResumeAsync(TestPlatform platform)
+    private Task ResumeAsync(SimulatedClientPlatform platform)
     {
         _activity.Enter();
         return _driver.DoAsync(platform.ResumeApplication, platform.CatchUp);
     }
 
-    private TestPlatform PlatformOf(HoldingHandle held)
+    private SimulatedClientPlatform PlatformOf(HoldingHandle held)
     {
         ArgumentNullException.ThrowIfNull(held);
         return PlatformOf(held.Runtime?.Platform);
     }
 
-    private TestPlatform PlatformOf(LeaseHandle held)
+    private SimulatedClientPlatform PlatformOf(LeaseHandle held)
     {
         ArgumentNullException.ThrowIfNull(held);
         return PlatformOf(held.Platform);
     }
 
-    private TestPlatform PlatformOf(CoordinatorClient client)
+    private SimulatedClientPlatform PlatformOf(CoordinatorClient client)
     {
         ArgumentNullException.ThrowIfNull(client);
         return PlatformOf(client.Platform);
     }
 
-    private TestPlatform PlatformOf(IClientPlatform? platform) => platform is TestPlatform known && known.Group == _group
+    private SimulatedClientPlatform PlatformOf(IClientPlatform? platform) => platform is SimulatedClientPlatform known && known.Group == _group
         ? known
         : throw new ArgumentException(
             $"The client or handle does not belong to this cluster. Create the client with {nameof(CreateClient)}, or pass its options to {nameof(Connect)}.");

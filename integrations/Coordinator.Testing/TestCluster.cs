@@ -35,7 +35,7 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     private readonly StallDetector _watch;
     private readonly string _id = Guid.NewGuid().ToString("N");
     private readonly Lock _gate = new();
-    private readonly List<TestPlatform> _platforms = [];
+    private readonly List<SimulatedClientPlatform> _platforms = [];
     private readonly List<CoordinatorClient> _clients = [];
     private bool _isDisposed;
 
@@ -143,7 +143,7 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
         ArgumentNullException.ThrowIfNull(options);
         ObjectDisposedException.ThrowIf(_isDisposed, this);
         _activity.Enter();
-        TestPlatform platform = new(_time, _activity, _group);
+        SimulatedClientPlatform platform = new(_time, _activity, _group);
         lock (_gate)
             _platforms.Add(platform);
         options.Endpoints.Clear();
@@ -217,10 +217,10 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
         // Also print the message, because only pending client calls receive the exception. Code that waits on one of
         // the test's own timers does not.
         Console.Error.WriteLine(message);
-        TestPlatform[] platforms;
+        SimulatedClientPlatform[] platforms;
         lock (_gate)
             platforms = [.. _platforms];
-        foreach (TestPlatform platform in platforms)
+        foreach (SimulatedClientPlatform platform in platforms)
             platform.TimeOut(message);
     }
 }

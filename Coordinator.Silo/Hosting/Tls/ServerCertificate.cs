@@ -141,7 +141,7 @@ internal sealed class ServerCertificate
 
     private void Report()
     {
-        if (!TrustedAuthority.IsFor(_current.TargetCertificate, TrustedAuthority.ForServers))
+        if (!TrustedCertificateAuthority.IsFor(_current.TargetCertificate, TrustedCertificateAuthority.ForServers))
             _logger.CertificateNotForServers(_options.File);
         DateTimeOffset begins = _current.TargetCertificate.NotBefore;
         if (begins > _time.GetUtcNow())

@@ -29,7 +29,7 @@ internal static class TlsListener
                 ApplicationProtocols = [SslApplicationProtocol.Http11],
                 // The client certificate is optional. A client without one sends a token or is anonymous.
                 ClientCertificateRequired = clientAuthority is not null,
-                CertificateChainPolicy = clientAuthority is null ? null : TrustedAuthority.CreateOfflinePolicy(),
+                CertificateChainPolicy = clientAuthority is null ? null : TrustedCertificateAuthority.CreateOfflinePolicy(),
                 RemoteCertificateValidationCallback = clientAuthority is null
                     ? null
                     : (_, client, chain, _) => client is null || ClientCertificates.IsSignedBy(clientAuthority, client, chain),

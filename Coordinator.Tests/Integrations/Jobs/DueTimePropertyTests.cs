@@ -247,7 +247,7 @@ public sealed class DueTimePropertyTests
                     return;
                 JobInfo info = Assert.Single(_group.Reported(_session, seenIndex: 0)!.Jobs);
                 _instance.Report(info, Clock);
-                JobStep step = _instance.Next(Clock);
+                NextJobAction step = _instance.Next(Clock);
                 if (step.Due is not null)
                 {
                     Start(step, info);
@@ -260,7 +260,7 @@ public sealed class DueTimePropertyTests
             }
         }
 
-        private void Start(JobStep step, JobInfo info)
+        private void Start(NextJobAction step, JobInfo info)
         {
             long due = step.Due!.Value.ToUnixTimeMilliseconds();
             CommandResult result = _group.Start(_session, due, again: _options.OnLostRun == LostRun.StartAgain).Result;

@@ -49,9 +49,9 @@ public sealed class JobPlanTests
     public void No_run_is_planned_for_a_running_job_or_a_paused_job_or_a_replaced_schedule()
     {
         ClusterJobState job = new() { DueAfter = At("01:00") };
-        Assert.Equal(JobStep.None, Next("04:30", job with { IsRunning = true }));
-        Assert.Equal(JobStep.None, Next("04:30", job with { IsInForce = false }));
-        Assert.Equal(JobStep.None, Next("04:30", job with { IsPaused = true }));
+        Assert.Equal(NextJobAction.None, Next("04:30", job with { IsRunning = true }));
+        Assert.Equal(NextJobAction.None, Next("04:30", job with { IsInForce = false }));
+        Assert.Equal(NextJobAction.None, Next("04:30", job with { IsPaused = true }));
     }
 
     [Theory]
@@ -64,8 +64,8 @@ public sealed class JobPlanTests
     [InlineData("02:00", MissedRuns.RunAll, "01:00", "02:00", 2)]
     public void A_retry_starts_at_its_retry_time_and_before_the_next_run(string now, MissedRuns missed, string? due, string at, int attempt)
     {
-        ClusterJobState job = new() { DueAfter = At("01:00"), FreeSince = At("01:10"), Waiting = [new WaitingAttempt(At("01:00"), 2, At("01:40"), false)] };
-        JobStep step = Next(now, job, missed);
+        ClusterJobState job = new() { DueAfter = At("01:00"), FreeSince = At("01:10"), Waiting = [new PendingJobAttempt(At("01:00"), 2, At("01:40"), false)] };
+        NextJobAction step = Next(now, job, missed);
         Check(step, due, at);
         Assert.Equal(attempt, step.Attempt);
     }
@@ -73,7 +73,7 @@ public sealed class JobPlanTests
     [Fact]
     public void With_RunAll_the_next_run_waits_for_a_pending_retry()
     {
-        ClusterJobState job = new() { DueAfter = At("01:00"), Waiting = [new WaitingAttempt(At("01:00"), 2, At("02:10"), false)] };
+        ClusterJobState job = new() { DueAfter = At("01:00"), Waiting = [new PendingJobAttempt(At("01:00"), 2, At("02:10"), false)] };
         Check(Next("02:00", job, MissedRuns.RunAll), null, "02:10");
         Check(Next("02:00", job), "02:00", "02:00");
     }
@@ -81,7 +81,7 @@ public sealed class JobPlanTests
     [Fact]
     public void A_manually_requested_run_starts_immediately_even_if_the_job_is_paused()
     {
-        ClusterJobState job = new() { DueAfter = At("01:00"), Waiting = [new WaitingAttempt(At("03:10"), 1, At("03:10"), true)] };
+        ClusterJobState job = new() { DueAfter = At("01:00"), Waiting = [new PendingJobAttempt(At("03:10"), 1, At("03:10"), true)] };
         Check(Next("03:10", job), "03:10", "03:10");
         Check(Next("03:10", job with { IsPaused = true }), "03:10", "03:10");
         Check(Next("03:10", job with { Waiting = [job.Waiting[0] with { IsManual = false }], IsPaused = true }), null, null);
@@ -90,7 +90,7 @@ public sealed class JobPlanTests
     [Fact]
     public void With_RunAll_a_manually_requested_run_comes_after_all_missed_runs()
     {
-        ClusterJobState job = new() { DueAfter = At("01:00"), Waiting = [new WaitingAttempt(At("03:10"), 1, At("03:10"), true)] };
+        ClusterJobState job = new() { DueAfter = At("01:00"), Waiting = [new PendingJobAttempt(At("03:10"), 1, At("03:10"), true)] };
         Check(Next("03:10", job, MissedRuns.RunAll), "02:00", "03:10");
         Check(Next("03:10", job with { DueAfter = At("02:00") }, MissedRuns.RunAll), "03:00", "03:10");
         Check(Next("03:10", job with { DueAfter = At("03:00") }, MissedRuns.RunAll), "03:10", "03:10");
@@ -126,7 +126,7 @@ public sealed class JobPlanTests
     [InlineData(MissedRuns.RunAll)]
     public void A_rerun_that_waits_for_its_retry_does_not_delay_the_schedule(MissedRuns missed)
     {
-        ClusterJobState job = new() { DueAfter = At("03:00"), Waiting = [new WaitingAttempt(At("01:00"), 3, At("04:20"), IsManual: true, IsRerun: true)] };
+        ClusterJobState job = new() { DueAfter = At("03:00"), Waiting = [new PendingJobAttempt(At("01:00"), 3, At("04:20"), IsManual: true, IsRerun: true)] };
         Check(Next("03:30", job, missed), null, "04:00");
         Check(Next("04:00", job, missed), "04:00", "04:00");
         Check(Next("04:20", job with { DueAfter = At("04:00") }, missed), "01:00", "04:20");
@@ -140,8 +140,8 @@ public sealed class JobPlanTests
     public void A_schedule_that_is_read_from_the_cluster_has_the_original_due_times(string schedule, string zone)
     {
         JobSchedule original = JobSchedule.Parse(schedule, zone, "x");
-        Assert.Equal(original.After(Day), StoredSchedule.Read(original.Text, "x")!.After(Day));
-        Assert.Null(StoredSchedule.Read($"{original.Text} or later", "x"));
+        Assert.Equal(original.After(Day), StoredScheduleParser.Read(original.Text, "x")!.After(Day));
+        Assert.Null(StoredScheduleParser.Read($"{original.Text} or later", "x"));
     }
 
     [Fact]
@@ -151,12 +151,12 @@ public sealed class JobPlanTests
         Assert.Equal(At("05:00"), Next("04:30", new ClusterJobState { DueAfter = At("01:00") }, MissedRuns.RunAll).NextDue);
     }
 
-    private static JobStep Next(string now, ClusterJobState job, MissedRuns missed = default, Overlap overlap = default) =>
+    private static NextJobAction Next(string now, ClusterJobState job, MissedRuns missed = default, Overlap overlap = default) =>
         JobPlan.Next(JobSchedule.Parse("0 * * * *", "UTC", "x"), new JobPlanRules(missed, overlap), job, At(now));
 
     private static SchedulePeriod Period(string schedule, string since, string until) => new(JobSchedule.Parse(schedule, "UTC", "x"), At(since), At(until));
 
-    private static void Check(JobStep step, string? due, string? at) =>
+    private static void Check(NextJobAction step, string? due, string? at) =>
         Assert.Equal((due is null ? null : At(due), at is null ? DateTimeOffset.MaxValue : At(at)), (step.Due, step.At));
 
     private static DateTimeOffset At(string time) => Day + TimeSpan.Parse(time, CultureInfo.InvariantCulture);

@@ -44,7 +44,7 @@ public sealed class JobStateTests
     {
         JobState state = New();
         state.Report(Reported("01:00"), At("01:00"));
-        state.Started(new JobStep(At("1.01:00"), At("1.01:00"), 1, null), token: 7, At("1.01:00"));
+        state.Started(new NextJobAction(At("1.01:00"), At("1.01:00"), 1, null), token: 7, At("1.01:00"));
         state.Ended();
         state.Report(Reported("01:05"), At("01:05"));
         Assert.Equal(At("02:00"), state.Next(At("02:00")).Due);

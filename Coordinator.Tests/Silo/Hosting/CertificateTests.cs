@@ -290,13 +290,13 @@ public sealed class CertificateTests : IDisposable
     {
         await CreateAsync();
         CoordinatorOptions options = OptionsReader.Read(Configuration(("Certificate:File", Silo)));
-        Assert.Contains($"curl -s --cacert {Authority} ", ReadyMessage.For(new Uri("https://127.0.0.1:7400"), options), StringComparison.Ordinal);
-        Assert.Contains("curl -sk ", ReadyMessage.For(new Uri("https://10.1.2.3:7400"), options), StringComparison.Ordinal);
+        Assert.Contains($"curl -s --cacert {Authority} ", ServerReadyBanner.For(new Uri("https://127.0.0.1:7400"), options), StringComparison.Ordinal);
+        Assert.Contains("curl -sk ", ServerReadyBanner.For(new Uri("https://10.1.2.3:7400"), options), StringComparison.Ordinal);
 
         string other = Path.Combine(_folder, "other");
         await CertificatesCommand.RunAsync(other, [], TextWriter.Null);
         File.Copy(Path.Combine(other, CertificatesCommand.Authority), Authority, overwrite: true);
-        Assert.Contains("curl -sk ", ReadyMessage.For(new Uri("https://127.0.0.1:7400"), options), StringComparison.Ordinal);
+        Assert.Contains("curl -sk ", ServerReadyBanner.For(new Uri("https://127.0.0.1:7400"), options), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -160,7 +160,7 @@ public sealed class ContainerTests : IDisposable
     [Fact]
     public void The_ready_message_explains_how_to_call_the_silo_from_outside_the_container()
     {
-        string message = ReadyMessage.For(new Uri("https://0.0.0.0:8080"), Start(), "3f2a");
+        string message = ServerReadyBanner.For(new Uri("https://0.0.0.0:8080"), Start(), "3f2a");
 
         Assert.Contains($"docker cp 3f2a:{Volume}/certificates/ca.pem . && docker cp 3f2a:{Volume}/operator.token .", message, StringComparison.Ordinal);
         Assert.Contains(

@@ -53,7 +53,7 @@ public sealed class OpenApiTests
         Assert.All(all.Where(one => one.Name == "$ref"), one => Resolve(JsonElement.Parse($"{{{one}}}")));
         Assert.All(
             all.Where(one => one.Name == "properties").SelectMany(one => one.Value.EnumerateObject()).Concat(all.Where(one => one.Name == "items")),
-            one => Assert.True(IsTyped(one.Value), $"{one} has no type. Describe it in {nameof(ResponseShapes)}."));
+            one => Assert.True(IsTyped(one.Value), $"{one} has no type. Describe it in {nameof(CustomResponseSchemas)}."));
 
         static bool IsTyped(JsonElement schema) => schema.ValueKind == JsonValueKind.Object
             && (schema.TryGetProperty("$ref", out _) || schema.TryGetProperty("oneOf", out _) || schema.TryGetProperty("x-any-of", out _)

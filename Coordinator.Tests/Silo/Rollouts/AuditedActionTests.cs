@@ -19,7 +19,8 @@ public sealed class AuditedActionTests
         await using RolloutServer server = await RolloutServer.StartAsync(options => options.SecretKeys = [new byte[32]]);
         await server.Operator.PutAsync("app/Items", "5");
         long revision = (await server.Operator.SnapshotAsync("app/")).Revision;
-        DraftKeys draft = new(new ClientRolloutStore(server.Operator), TimeProvider.System, "~releases/", new StoredRollout { Id = "1", Prefix = "app/" });
+        RolloutDraftKeys draft =
+            new(new ClientRolloutStore(server.Operator), TimeProvider.System, "~releases/", new StoredRollout { Id = "1", Prefix = "app/" });
         await draft.PostAsync(CancellationToken.None);
         await draft.RemoveAsync();
 

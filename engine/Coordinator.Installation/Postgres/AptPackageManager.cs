@@ -39,7 +39,7 @@ internal sealed partial class AptPackageManager : IPackageManager
     {
         string work = Path.Combine(folder, "apt"), root = Path.Combine(folder, "root"), bin = Path.Combine(folder, "bin");
         Directory.CreateDirectory(Path.Combine(work, "lists", "partial"));
-        TraversableFolder.Create(bin);
+        RestrictedFolderCreator.Create(bin);
         await File.WriteAllTextAsync(Path.Combine(work, "apt.conf"), Configuration, cancellationToken);
         await File.WriteAllTextAsync(Path.Combine(bin, "launcher"), Launcher, cancellationToken);
         await RunAsync("chmod", "755", Path.Combine(bin, "launcher"));

@@ -26,7 +26,7 @@ internal sealed class PostgresDownloadCache(string folder)
 
     public async Task<IDisposable> LockAsync(ILogger logger, CancellationToken cancellationToken)
     {
-        TraversableFolder.Create(folder);
+        RestrictedFolderCreator.Create(folder);
         string path = Path.Combine(folder, "lock");
         if (FileLock.TryTake(path) is { } held)
             return held;
@@ -40,7 +40,7 @@ internal sealed class PostgresDownloadCache(string folder)
     public string CreateEntry()
     {
         string entry = Path.Combine(folder, EntryPrefix + Random.Shared.GetHexString(8, lowercase: true));
-        TraversableFolder.Create(entry);
+        RestrictedFolderCreator.Create(entry);
         return entry;
     }
 

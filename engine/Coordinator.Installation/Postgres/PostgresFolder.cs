@@ -202,13 +202,13 @@ internal sealed class PostgresFolder
         string dataFolder, string note, PostgresOsAccount user, ILogger logger, CancellationToken cancellationToken)
     {
         string parent = Elsewhere(dataFolder);
-        TraversableFolder.Create(ElsewhereParent);
+        RestrictedFolderCreator.Create(ElsewhereParent);
         if (Directory.Exists(parent))
         {
             SetAside(parent, logger);
         }
 
-        TraversableFolder.Create(parent);
+        RestrictedFolderCreator.Create(parent);
         PostgresFolder home = new(parent);
         await user.CreateFolderAsync(home.Folder, cancellationToken);
         DurableFile.Write(Path.Combine(parent, OwnerName), dataFolder + "\n");

@@ -31,7 +31,7 @@ internal sealed class PrivatePostgresServers(string folder, PostgresOptions opti
         Task<string>[] starts = [.. names.Select(name =>
         {
             string place = Path.Combine(folder, "databases", name);
-            TraversableFolder.Create(place);
+            RestrictedFolderCreator.Create(place);
             return Add(name, place).StartAsync(cancellationToken);
         })];
         await Task.WhenAll(starts);

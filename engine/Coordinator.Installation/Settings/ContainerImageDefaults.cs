@@ -86,7 +86,7 @@ internal sealed class ContainerImageDefaults
             return;
         try
         {
-            TraversableFolder.Create(_folder);
+            RestrictedFolderCreator.Create(_folder);
             DurableFile.Write(Note, _toNote + "\n");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -30,7 +30,7 @@ internal sealed class GrantWaiter(
     /// </param>
     /// <param name="startedAt">The timestamp at which the request arrived. The wait time is measured from it.</param>
     public async Task<CommandAnswer> WaitAsync(
-        Command acquire, CommandFuture future, PeerLoop? leader, long startedAt, CancellationToken abandoned)
+        Command acquire, AwaitableCommand future, PeerLoop? leader, long startedAt, CancellationToken abandoned)
     {
         CommandAnswer response = await AwaitGrantAsync(acquire, future, leader, startedAt, abandoned);
         // The replica stopped or installed a snapshot while the request was queued for the lock. Without a request ID,
@@ -41,7 +41,7 @@ internal sealed class GrantWaiter(
     }
 
     private async Task<CommandAnswer> AwaitGrantAsync(
-        Command acquire, CommandFuture future, PeerLoop? leader, long startedAt, CancellationToken abandoned)
+        Command acquire, AwaitableCommand future, PeerLoop? leader, long startedAt, CancellationToken abandoned)
     {
         try
         {
@@ -78,7 +78,7 @@ internal sealed class GrantWaiter(
 
     /// <summary>Waits until the acquire request has a final outcome or has joined the lock's wait queue.</summary>
     /// <returns><see langword="false"/> if neither happens within the decision timeout.</returns>
-    private async Task<bool> IsKnownInTimeAsync(CommandFuture future, CancellationToken abandoned)
+    private async Task<bool> IsKnownInTimeAsync(AwaitableCommand future, CancellationToken abandoned)
     {
         try
         {
@@ -95,7 +95,7 @@ internal sealed class GrantWaiter(
     /// Cancels an acquire request that its caller abandoned and cannot retry. Releases the lock if the request was
     /// already granted.
     /// </summary>
-    private async Task AbandonAsync(Command acquire, CommandFuture future)
+    private async Task AbandonAsync(Command acquire, AwaitableCommand future)
     {
         try
         {
@@ -114,7 +114,7 @@ internal sealed class GrantWaiter(
     /// granted first.
     /// </summary>
     private async Task<CommandAnswer> EndWaitAsync(
-        Command acquire, CommandFuture future, bool releaseIfGranted, CancellationToken abandoned)
+        Command acquire, AwaitableCommand future, bool releaseIfGranted, CancellationToken abandoned)
     {
         // The cancel command may have to identify the acquire request by its log index. That index is known only after
         // the request has been decided or queued.
@@ -145,14 +145,14 @@ internal sealed class GrantWaiter(
     /// Returns whether the acquire request was queued and its replica then reported an unknown outcome, so that the
     /// request may still be waiting.
     /// </summary>
-    private static bool IsLostWait(CommandAnswer response, CommandFuture future) =>
+    private static bool IsLostWait(CommandAnswer response, AwaitableCommand future) =>
         response.Result.Error == ErrorCode.OutcomeUnknown && future.Response.IsCompleted && future.Queued.IsCompleted;
 
     /// <summary>
     /// Calls <see cref="EndWaitAsync"/>, and reports an unknown outcome if no quorum decides within the decision
     /// timeout.
     /// </summary>
-    private async Task<CommandAnswer> EndWaitInTimeAsync(Command acquire, CommandFuture future, CancellationToken abandoned)
+    private async Task<CommandAnswer> EndWaitInTimeAsync(Command acquire, AwaitableCommand future, CancellationToken abandoned)
     {
         using var timeout = new CancellationTokenSource(decisionTimeout, time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, abandoned);
@@ -176,7 +176,7 @@ internal sealed class GrantWaiter(
     };
 
     private static async Task<CommandAnswer> DecidedAsync(
-        Command acquire, CommandFuture future, CommandAnswer cancelled, CancellationToken abandoned)
+        Command acquire, AwaitableCommand future, CommandAnswer cancelled, CancellationToken abandoned)
     {
         switch (cancelled.Result.Outcome)
         {
@@ -198,7 +198,7 @@ internal sealed class GrantWaiter(
         Message = HoldingText.Of(ErrorCode.LockNotAcquired, acquire),
     };
 
-    private async Task ReleaseGrantAsync(Command acquire, CommandFuture future, CommandResult granted)
+    private async Task ReleaseGrantAsync(Command acquire, AwaitableCommand future, CommandResult granted)
     {
         var back = new Command { SessionId = acquire.SessionId, Caller = acquire.Caller, Identity = acquire.Identity };
         if (granted.Holds > 0)

@@ -49,7 +49,7 @@ public partial class GroupGateway
 
     private async Task<CommandAnswer> ProposeAsync(Command command, PeerLoop leader, RequestOrigin origin, CancellationToken abandoned)
     {
-        var future = new CommandFuture(command);
+        var future = new AwaitableCommand(command);
         if (!leader.TryPost(future))
             return Rejected(FullCode, OverloadedText);
         CommandAnswer response = command.OperationCase == Command.OperationOneofCase.AcquireLock

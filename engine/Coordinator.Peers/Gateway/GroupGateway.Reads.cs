@@ -42,7 +42,7 @@ public partial class GroupGateway
 
     private async Task<QueryAnswer> QueryLocallyAsync(Query query, PeerLoop peer, CancellationToken abandoned)
     {
-        var future = new QueryFuture(query);
+        var future = new AwaitableQuery(query);
         return peer.TryPost(future)
             ? await future.Response.WaitAsync(abandoned)
             : new QueryAnswer { Position = EmptyPosition(), Error = FullCode, Message = OverloadedText };
@@ -70,7 +70,7 @@ public partial class GroupGateway
 
     private async Task<KeepAliveAnswer> KeepAliveLocallyAsync(SessionKeepAlive request, PeerLoop leader, CancellationToken abandoned)
     {
-        var future = new KeepAliveFuture(request);
+        var future = new AwaitableKeepAlive(request);
         return leader.TryPost(future)
             ? await future.Response.WaitAsync(abandoned)
             : new KeepAliveAnswer { SessionId = request.SessionId, Error = FullCode };

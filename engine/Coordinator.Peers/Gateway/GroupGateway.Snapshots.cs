@@ -29,7 +29,7 @@ public partial class GroupGateway
         if (!SnapshotRequestLimiter.TryTake())
             return Unsaved(ErrorCode.SnapshotInProgress, ErrorText.Of(ErrorCode.SnapshotInProgress));
         SavedGroup? saved = null;
-        SaveFuture? asked = null;
+        AwaitableSnapshotRequest? asked = null;
         try
         {
             RequestOrigin origin = NewOrigin();
@@ -37,7 +37,7 @@ public partial class GroupGateway
             {
                 if (await FindAsync(LocateSnapshotSource, origin, abandoned) is not ServingPeer.Local target)
                     return GetNotLocalReason(origin);
-                var future = new SaveFuture();
+                var future = new AwaitableSnapshotRequest();
                 if (!target.Peer.TryPost(future))
                     return Unsaved(FullCode, OverloadedText);
                 asked = future;
@@ -72,7 +72,7 @@ public partial class GroupGateway
             ? Unsaved(ErrorCode.NotLeader, $"This server's peer of group {_group} is still catching up. Use another server.")
         : Unsaved(NoLeaderCodeFor(origin), NoLeaderText);
 
-    private async Task ReleaseAfterAsync(SaveFuture asked)
+    private async Task ReleaseAfterAsync(AwaitableSnapshotRequest asked)
     {
         await asked.Outcome;
         ReleaseSnapshotSlot();

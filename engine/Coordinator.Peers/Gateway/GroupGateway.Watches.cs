@@ -100,7 +100,7 @@ public partial class GroupGateway
     /// </summary>
     private static async Task<WatchPage?> NextPageAsync(PeerLoop peer, Watch watch, CancellationToken abandoned)
     {
-        var future = new WatchFuture(watch);
+        var future = new AwaitableWatchRequest(watch);
         if (!peer.TryPost(future))
             return null;
         try

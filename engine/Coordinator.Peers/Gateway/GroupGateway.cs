@@ -34,7 +34,7 @@ public partial class GroupGateway : IAsyncDisposable
     internal Func<Durability?>? Durability { get; set; }
 
     /// <inheritdoc cref="IPeerHost.GetTolerance"/>
-    internal Func<GroupView, FailureTolerance> Tolerance { get; set; } = view => FailureTolerance.Of(view, _ => [PeerDependency.SharedDatabase]);
+    internal Func<GroupView, FailureTolerance> Tolerance { get; set; } = view => FailureTolerance.Of(view, _ => [PeerFailureDomain.SharedDatabase]);
 
     /// <inheritdoc cref="IPeerHost.GetSupportedLevels"/>
     internal Func<IReadOnlyList<SiloFeatureLevel>> SupportedLevels { get; set; } = () => [];
@@ -53,7 +53,7 @@ public partial class GroupGateway : IAsyncDisposable
     internal Func<LongWaits?> LongWaits { get; set; } = () => null;
 
     /// <inheritdoc cref="IPeerHost.DescribeAbsent"/>
-    internal Func<MemberFact, AbsentPeer> DescribeAbsent { get; set; } = _ => AbsentPeer.Unknown("");
+    internal Func<MemberFact, UnreportedPeerStatus> DescribeAbsent { get; set; } = _ => UnreportedPeerStatus.Unknown("");
 
     /// <summary>
     /// A callback that adds each peer's current silo to the group status. The callback is set if the membership records

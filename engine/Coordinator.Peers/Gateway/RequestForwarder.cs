@@ -22,11 +22,11 @@ internal sealed class RequestForwarder(RemoteSiloReports others, Func<string, bo
     /// <summary>The delay before a responsive silo is probed again.</summary>
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(1);
 
-    private readonly ConcurrentDictionary<string, SentTo> _sent = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, PendingSiloRequests> _sent = new(StringComparer.Ordinal);
 
     public async Task<ForwardedAnswer> RequestAsync(string silo, ForwardedRequest request, CancellationToken abandoned)
     {
-        SentTo sent = _sent.GetOrAdd(silo, _ => new SentTo());
+        PendingSiloRequests sent = _sent.GetOrAdd(silo, _ => new PendingSiloRequests());
         Interlocked.Increment(ref sent.Open);
         try
         {
@@ -53,11 +53,11 @@ internal sealed class RequestForwarder(RemoteSiloReports others, Func<string, bo
     /// </summary>
     public void LeadershipChanged()
     {
-        foreach ((string silo, SentTo sent) in _sent)
+        foreach ((string silo, PendingSiloRequests sent) in _sent)
             Check(silo, sent);
     }
 
-    private void Check(string silo, SentTo sent)
+    private void Check(string silo, PendingSiloRequests sent)
     {
         if (Volatile.Read(ref sent.Open) > 0 && !Volatile.Read(ref sent.IsChecked) && isSuperseded(silo)
             && !Interlocked.Exchange(ref sent.IsChecked, true))
@@ -66,7 +66,7 @@ internal sealed class RequestForwarder(RemoteSiloReports others, Func<string, bo
         }
     }
 
-    private async Task CheckAsync(string silo, SentTo sent)
+    private async Task CheckAsync(string silo, PendingSiloRequests sent)
     {
         // Probe the silo with an empty request. Every server version rejects an empty request immediately, and the
         // rejection shows that the silo is responsive.
@@ -74,7 +74,7 @@ internal sealed class RequestForwarder(RemoteSiloReports others, Func<string, bo
         await Task.WhenAny(response, Task.Delay(MaxResponse, time));
         if (!response.IsCompleted)
         {
-            _sent.TryRemove(new KeyValuePair<string, SentTo>(silo, sent));
+            _sent.TryRemove(new KeyValuePair<string, PendingSiloRequests>(silo, sent));
             await sent.Unresponsive.CancelAsync();
             return;
         }
@@ -83,7 +83,7 @@ internal sealed class RequestForwarder(RemoteSiloReports others, Func<string, bo
     }
 
     [SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is never used.")]
-    private sealed class SentTo
+    private sealed class PendingSiloRequests
     {
         public int Open;
         public bool IsChecked;

@@ -186,7 +186,7 @@ internal sealed class HostedGroup : IAsyncDisposable
     /// </summary>
     public async Task RecordTimeAsync(TimeSpan limit)
     {
-        var future = new CommandFuture(new Command { AdvanceTime = new AdvanceTime() });
+        var future = new AwaitableCommand(new Command { AdvanceTime = new AdvanceTime() });
         if (Gateway.Leader() is { Status.IsReady: true } leader && leader.TryPost(future))
             await SingleThreadTasks.WhenAny(future.Response, Task.Delay(limit, SingleThreadTimeProvider.For(_time)));
     }

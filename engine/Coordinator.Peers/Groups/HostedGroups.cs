@@ -88,7 +88,7 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
         {
             while (true)
             {
-                await AlignedPolling.DelayAsync(ReconcileInterval, SingleThreadTimeProvider.For(time), _stopping.Token);
+                await PollIntervalAligner.DelayAsync(ReconcileInterval, SingleThreadTimeProvider.For(time), _stopping.Token);
                 if (busy.Count == 0)
                     await _changed.WaitAsync(_stopping.Token);
                 while (_changed.TryTake(out int group))

@@ -90,7 +90,7 @@ internal interface IPeerHost
     /// <summary>
     /// Describes a member for operators when no silo reports a status for that member. This method does not block.
     /// </summary>
-    AbsentPeer DescribeAbsent(MemberFact member);
+    UnreportedPeerStatus DescribeAbsent(MemberFact member);
 
     /// <summary>Stops a local peer that has left the group and whose rows have been deleted.</summary>
     Task ReleasePeerAsync(PeerLoop peer, CancellationToken cancellationToken);

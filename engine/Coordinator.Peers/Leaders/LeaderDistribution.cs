@@ -17,7 +17,7 @@ internal sealed record LeaderDistribution(LeaderBalancePlan Plan, IReadOnlyDicti
         long changes = ChangesOf(groups);
         var led = silo.AvailableSilos().ToDictionary(one => one, _ => 0, StringComparer.Ordinal);
         int unknown = 0;
-        var movable = new List<MovableGroup>();
+        var movable = new List<LeaderTransferCandidate>();
         // Start at a random group. Otherwise, a group whose transfer is never confirmed would block all later groups.
         int first = Random.Shared.Next(groups.Count);
         foreach (HostedGroup group in groups.Skip(first).Concat(groups.Take(first)))
@@ -34,7 +34,7 @@ internal sealed record LeaderDistribution(LeaderBalancePlan Plan, IReadOnlyDicti
                 led[leader] = count + 1;
             if (view.Members.All(member => member.Voter && !member.Outgoing))
             {
-                movable.Add(new MovableGroup(
+                movable.Add(new LeaderTransferCandidate(
                     view.Group, leader, [.. view.Members.Select(member => silo.SiloOf(group, member)).OfType<string>()]));
             }
         }

@@ -164,15 +164,15 @@ public sealed class PeerLoop : IAsyncDisposable
     /// <summary>
     /// Queues a command. Returns <see langword="false"/> and has no effect if the inbox is full or closed.
     /// </summary>
-    internal bool TryPost(CommandFuture future) => TryPostRequest(future, static (replica, ticket) => ticket.SubmitTo(replica));
+    internal bool TryPost(AwaitableCommand future) => TryPostRequest(future, static (replica, ticket) => ticket.SubmitTo(replica));
 
-    internal bool TryPost(QueryFuture future) => TryPostRequest(future, static (replica, ticket) => replica.Submit(ticket));
+    internal bool TryPost(AwaitableQuery future) => TryPostRequest(future, static (replica, ticket) => replica.Submit(ticket));
 
-    internal bool TryPost(KeepAliveFuture future) => TryPostRequest(future, static (replica, ticket) => replica.Submit(ticket));
+    internal bool TryPost(AwaitableKeepAlive future) => TryPostRequest(future, static (replica, ticket) => replica.Submit(ticket));
 
-    internal bool TryPost(SaveFuture future) => TryPostRequest(future, static (replica, ticket) => replica.Submit(ticket));
+    internal bool TryPost(AwaitableSnapshotRequest future) => TryPostRequest(future, static (replica, ticket) => replica.Submit(ticket));
 
-    internal bool TryPost(WatchFuture future) => TryPostRequest(future, static (replica, ticket) => replica.Submit(ticket));
+    internal bool TryPost(AwaitableWatchRequest future) => TryPostRequest(future, static (replica, ticket) => replica.Submit(ticket));
 
     internal void Post(PeerInput input) => _inbox.TryAdd(input);
 
@@ -311,17 +311,17 @@ public sealed class PeerLoop : IAsyncDisposable
             ? status with { Detail = problem }
             : status;
         foreach ((CommandTicket ticket, long waitIndex) in effects.Queued)
-            (ticket as CommandFuture)?.SetQueued(waitIndex);
+            (ticket as AwaitableCommand)?.SetQueued(waitIndex);
         foreach ((CommandTicket ticket, CommandAnswer response) in effects.Completed)
-            (ticket as CommandFuture)?.SetResponse(response);
+            (ticket as AwaitableCommand)?.SetResponse(response);
         foreach ((QueryTicket ticket, QueryAnswer response) in effects.Answered)
-            ((QueryFuture)ticket).SetResponse(response);
+            ((AwaitableQuery)ticket).SetResponse(response);
         foreach ((WatchTicket ticket, WatchPage page) in effects.WatchesAnswered)
-            ((WatchFuture)ticket).SetPage(page);
+            ((AwaitableWatchRequest)ticket).SetPage(page);
         foreach ((SaveTicket ticket, SaveOutcome outcome) in effects.Saved)
-            ((SaveFuture)ticket).SetOutcome(outcome);
+            ((AwaitableSnapshotRequest)ticket).SetOutcome(outcome);
         foreach ((KeepAliveTicket ticket, KeepAliveAnswer response) in effects.KeptAlive)
-            ((KeepAliveFuture)ticket).SetResponse(response);
+            ((AwaitableKeepAlive)ticket).SetResponse(response);
         foreach (EndedSession session in effects.SessionsEnded)
             _sessionEnded(session);
         foreach (ReplicaWarning warning in effects.Warnings)

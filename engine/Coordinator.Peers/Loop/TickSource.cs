@@ -53,7 +53,7 @@ public sealed class TickSource
             _reported = null;
             // Do not capture the execution context of the request that happened to wake a group.
             using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
-            _timer ??= _time.CreateTimer(_ => Tick(), null, AlignedPolling.Align(_period, _time), _period);
+            _timer ??= _time.CreateTimer(_ => Tick(), null, PollIntervalAligner.Align(_period, _time), _period);
         }
     }
 

@@ -48,9 +48,9 @@ public sealed partial class SiloGroup
     }
 
     FailureTolerance IPeerHost.GetTolerance(GroupView view) => FailureTolerance.Of(view, member =>
-        Others is not { } others ? [PeerDependency.SharedDatabase]
-        : member.Silo == Options.SiloId ? [PeerDependency.PostgreSql(OwnServer()), PeerDependency.Machine(ProcessIdentity.MachineId)]
-        : [PeerDependency.PostgreSql(others.ServerOf(new PeerId(member.PeerId))), PeerDependency.Machine(others.MachineOf(member.Silo))]);
+        Others is not { } others ? [PeerFailureDomain.SharedDatabase]
+        : member.Silo == Options.SiloId ? [PeerFailureDomain.PostgreSql(OwnServer()), PeerFailureDomain.Machine(ProcessIdentity.MachineId)]
+        : [PeerFailureDomain.PostgreSql(others.ServerOf(new PeerId(member.PeerId))), PeerFailureDomain.Machine(others.MachineOf(member.Silo))]);
 
     DatabaseHealth IPeerHost.GetDatabaseHealth() => Storage.Health;
 
@@ -121,17 +121,17 @@ public sealed partial class SiloGroup
     ValueTask<bool?> IPeerHost.IsMissingAsync(PeerRecord peer, CancellationToken cancellationToken) =>
         ValueTask.FromResult<bool?>(peer.Silo == Options.SiloId || Others is null || Others.RunsAll(peer.Silo));
 
-    AbsentPeer IPeerHost.DescribeAbsent(MemberFact member)
+    UnreportedPeerStatus IPeerHost.DescribeAbsent(MemberFact member)
     {
         string silo = member.Silo;
         // Only a voter is reported as lost. A learner without a status report has probably just been created.
         if (member.Voter && (silo == Options.SiloId || Others is null ? AllRun : Others.RunsAll(silo)))
         {
-            return AbsentPeer.Lost(Others is null
+            return UnreportedPeerStatus.Lost(Others is null
                 ? "The peer is missing from the database and is being replaced."
                 : $"The peer is missing from the database of server {silo}. Replace the peer.");
         }
-        return AbsentPeer.Unknown(
+        return UnreportedPeerStatus.Unknown(
             silo == Options.SiloId || Others is null || Others.IsUp(silo) ? $"Server {silo} is starting or stopping."
             : Others.IsListed(silo) ? $"Server {silo} is unreachable from server {Options.SiloId}."
             : $"Server {silo} is not listed in Coordinator:Cluster:Silos on server {Options.SiloId}.");

@@ -25,7 +25,7 @@ internal sealed class DataFolder : IDisposable
         string full = System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(path));
         try
         {
-            TraversableFolder.Create(full);
+            RestrictedFolderCreator.Create(full);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -8,11 +8,11 @@ namespace Coordinator.Peers;
 /// <summary>Describes a member for which no silo reports a status.</summary>
 /// <param name="State">"lost" if the member's storage is permanently gone, or "unknown" otherwise.</param>
 /// <param name="Detail">The reason why there is no status, and what to do about it.</param>
-internal readonly record struct AbsentPeer(string State, string Detail)
+internal readonly record struct UnreportedPeerStatus(string State, string Detail)
 {
-    public static AbsentPeer Unknown(string detail) => new("unknown", detail);
+    public static UnreportedPeerStatus Unknown(string detail) => new("unknown", detail);
 
-    public static AbsentPeer Lost(string detail) => new("lost", detail);
+    public static UnreportedPeerStatus Lost(string detail) => new("lost", detail);
 }
 
 /// <summary>Builds the descriptions of a group for operators and the status page from this silo's view.</summary>
@@ -21,7 +21,7 @@ internal static class GroupDescriptions
     /// <summary>Builds the description of a group.</summary>
     /// <param name="silos">The feature levels of the other silos, whether or not they have a peer.</param>
     /// <param name="absent">Describes a member for which no silo reports a status.</param>
-    public static GroupDescription Of(GroupView view, IReadOnlyList<SiloFeatureLevel> silos, Func<MemberFact, AbsentPeer> absent)
+    public static GroupDescription Of(GroupView view, IReadOnlyList<SiloFeatureLevel> silos, Func<MemberFact, UnreportedPeerStatus> absent)
     {
         (int voters, int caughtUp) = view.Voters();
         var description = new GroupDescription
@@ -47,9 +47,9 @@ internal static class GroupDescriptions
 
     /// <summary>Builds the status of a group.</summary>
     /// <param name="others">The other silos, or <see langword="null"/> in the embedded host.</param>
-    /// <inheritdoc cref="Of(GroupView,IReadOnlyList{SiloFeatureLevel},Func{MemberFact,AbsentPeer})"/>
+    /// <inheritdoc cref="Of(GroupView,IReadOnlyList{SiloFeatureLevel},Func{MemberFact,UnreportedPeerStatus})"/>
     public static GroupStatus StatusOf(
-        GroupView view, RemoteSiloReports? others, IReadOnlyList<SiloFeatureLevel> silos, Func<MemberFact, AbsentPeer> absent, string? notice)
+        GroupView view, RemoteSiloReports? others, IReadOnlyList<SiloFeatureLevel> silos, Func<MemberFact, UnreportedPeerStatus> absent, string? notice)
     {
         (int voters, int caughtUp) = view.Voters();
         IEnumerable<PeerStatus> members = view.Members.Select(member => Of(member, view, others, absent));
@@ -86,9 +86,9 @@ internal static class GroupDescriptions
         _ => "follower",
     };
 
-    private static PeerDescription Of(MemberFact member, GroupFact? fact, Func<MemberFact, AbsentPeer> absent)
+    private static PeerDescription Of(MemberFact member, GroupFact? fact, Func<MemberFact, UnreportedPeerStatus> absent)
     {
-        (string state, string detail) = fact is null ? absent(member) : new AbsentPeer(fact.State, fact.Detail);
+        (string state, string detail) = fact is null ? absent(member) : new UnreportedPeerStatus(fact.State, fact.Detail);
         return new PeerDescription
         {
             PeerId = member.PeerId,
@@ -102,7 +102,7 @@ internal static class GroupDescriptions
         };
     }
 
-    private static PeerStatus Of(MemberFact member, GroupView view, RemoteSiloReports? others, Func<MemberFact, AbsentPeer> absent)
+    private static PeerStatus Of(MemberFact member, GroupView view, RemoteSiloReports? others, Func<MemberFact, UnreportedPeerStatus> absent)
     {
         PeerStatus status;
         if (view.FactOf(member) is { } fact)

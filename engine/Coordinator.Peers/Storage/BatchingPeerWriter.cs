@@ -32,7 +32,7 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
     private readonly Dictionary<PeerKey, (long Epoch, int Generation)> _activations = [];
     private readonly ReadOnlyCheck _readOnlyCheck;
     private readonly Lock _turn = new();
-    private GeneralWriteStatement? _statement;
+    private MultiPeerWriteStatement? _statement;
     private bool _isDisposed;
     private int _generation;
 
@@ -206,7 +206,7 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
             if (_statement is { } prepared && (generation != _generation || prepared.IsOutdated(writes, _connections)))
                 DropStatement();
             _generation = generation;
-            _statement ??= BlockingConnection.Open(() => GeneralWriteStatement.PrepareAsync(_connections));
+            _statement ??= BlockingConnection.Open(() => MultiPeerWriteStatement.PrepareAsync(_connections));
             _readOnlyCheck.RunIfDue(_statement.Connection, _connections.WriteTimeout);
         }
         catch

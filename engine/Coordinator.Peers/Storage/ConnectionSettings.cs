@@ -7,8 +7,8 @@ namespace Coordinator.Peers.Storage;
 /// Builds the effective connection string from the configured connection string, and creates data sources.
 /// </summary>
 /// <remarks>
-/// Invariants: no startup parameter is added that a connection pooler would reject (see <see cref="DatabaseSession"/>).
-/// No statement is ever canceled at the protocol level (safety rule 7).
+/// Invariants: no startup parameter is added that a connection pooler would reject (see
+/// <see cref="PostgresSessionSettings"/>). No statement is ever canceled at the protocol level (safety rule 7).
 /// </remarks>
 internal static class ConnectionSettings
 {

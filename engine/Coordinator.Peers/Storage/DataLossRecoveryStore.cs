@@ -50,7 +50,7 @@ internal static class DataLossRecoveryStore
             if (await replace.ExecuteNonQueryAsync() == 0)
                 return false;
         }
-        foreach (string table in await LogTables.ReadNamesAsync(connection))
+        foreach (string table in await LogTableSelector.ReadNamesAsync(connection))
         {
             await using NpgsqlCommand clear = new($"DELETE FROM coordinator.{table} WHERE group_id = $1 AND peer_id = $2", connection);
             clear.Parameters.With(key.Group).With(key.Peer.Value);

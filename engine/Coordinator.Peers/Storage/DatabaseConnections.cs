@@ -296,7 +296,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     private async Task VerifyAsync(NpgsqlConnection connection)
     {
         IsLocal = ConnectionSocket.IsLocal(connection);
-        await DatabaseSession.InitializeAsync(connection);
+        await PostgresSessionSettings.InitializeAsync(connection);
         if (_showsPresence)
             await ServerPresenceLock.AcquireAsync(connection);
         PostgresDurabilityRequirements settings = await PostgresDurabilityRequirements.ReadAsync(connection);

@@ -7,8 +7,8 @@ namespace Coordinator.Peers.Storage;
 /// <summary>
 /// The fast path for the most common write. It uses one small statement per peer, which stores the Raft hard state and
 /// appends entries to the log. Under load, the statement also records the storage progress of the other peers. The
-/// statement costs PostgreSQL a third as much as the general <see cref="GeneralWriteStatement"/> and performs the same
-/// ownership check (safety rule 3).
+/// statement costs PostgreSQL a third as much as the general <see cref="MultiPeerWriteStatement"/> and performs the
+/// same ownership check (safety rule 3).
 /// </summary>
 /// <remarks>
 /// Invariant: a peer's row and log change atomically, and only if the row matches the expected values.
@@ -20,7 +20,7 @@ internal sealed class FastAppendCommands(NpgsqlConnection connection, bool hasBa
 {
     /// <summary>
     /// The maximum number of peers whose writes are sent together on the fast path. With more peers, a single
-    /// <see cref="GeneralWriteStatement"/> is just as cheap.
+    /// <see cref="MultiPeerWriteStatement"/> is just as cheap.
     /// </summary>
     public const int MaxPeers = 3;
 
@@ -129,7 +129,7 @@ internal sealed class FastAppendCommands(NpgsqlConnection connection, bool hasBa
                 BindEntries(parameters, writes[i].Key, writes[i].Entries);
         }
         string[] responses = new string[writes.Count];
-        // The commit is confirmed only after the data reader has consumed all results. See GeneralWriteStatement.
+        // The commit is confirmed only after the data reader has consumed all results. See MultiPeerWriteStatement.
         using NpgsqlDataReader reader = batch.ExecuteBlocking();
         for (int i = 0; i < responses.Length; i++, reader.NextResult())
             responses[i] = reader.Read() ? reader.GetString(0) : "";

@@ -36,7 +36,7 @@ internal static class LogReader
     /// <inheritdoc cref="ReadSingleAsync"/>
     public static async Task ReadBatchedAsync(NpgsqlConnection connection, PeerKey key, long after, List<Entry> entries)
     {
-        if (!await LogTables.HasBatchesAsync(connection))
+        if (!await LogTableSelector.HasBatchesAsync(connection))
             return;
         await using var command = new NpgsqlCommand(
             """

@@ -105,7 +105,7 @@ internal sealed class PeerActivationStore(DatabaseConnections connections, PostU
 
     private async Task<ActivationResult> LoadAsync(PeerKey key, Takeover taken, CancellationToken cancellationToken)
     {
-        long logBytes = await connections.UseAsync(LogTables.ReadBytesMaxAsync, cancellationToken);
+        long logBytes = await connections.UseAsync(LogTableSelector.ReadBytesMaxAsync, cancellationToken);
         return await connections.UseAsync(
             connection => PeerLoader.LoadAsync(connection, key, taken.Epoch), cancellationToken, taken.SnapshotBytes + logBytes);
     }

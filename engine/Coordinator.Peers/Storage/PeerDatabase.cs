@@ -55,9 +55,9 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// <summary>The threads that run this database's writes and epoch reads, and the loops of its peers.</summary>
     internal PeerThreads Threads { get; } = new();
 
-    /// <inheritdoc cref="DatabaseSession.ReadServerStartAsync"/>
+    /// <inheritdoc cref="PostgresSessionSettings.ReadServerStartAsync"/>
     internal Task<long> ReadServerStartAsync(CancellationToken cancellationToken) =>
-        _connections.UseAsync(DatabaseSession.ReadServerStartAsync, cancellationToken);
+        _connections.UseAsync(PostgresSessionSettings.ReadServerStartAsync, cancellationToken);
 
     /// <summary>Creates the tables again if the database was emptied while it was open.</summary>
     internal Task EnsureSchemaAsync(CancellationToken cancellationToken) =>

@@ -63,7 +63,7 @@ internal static class PeerRowStore
         await using var command = new NpgsqlCommand(
             "SELECT coalesce(sum(octet_length(data)), 0)::bigint FROM coordinator.snapshot_chunk WHERE group_id = $1 AND peer_id = $2", connection);
         command.Add(key.Group).Add(key.Peer.Value);
-        return (long)(await command.ExecuteScalarAsync())! + await LogTables.ReadBytesMaxAsync(connection);
+        return (long)(await command.ExecuteScalarAsync())! + await LogTableSelector.ReadBytesMaxAsync(connection);
     }
 
     /// <summary>
@@ -80,7 +80,7 @@ internal static class PeerRowStore
         await using NpgsqlTransaction transaction = await connection.BeginAsync();
         await DeleteRowAsync(connection, key, storageId);
 
-        foreach (string table in (await LogTables.ReadNamesAsync(connection)).Append("snapshot_chunk"))
+        foreach (string table in (await LogTableSelector.ReadNamesAsync(connection)).Append("snapshot_chunk"))
         {
             await using var command = new NpgsqlCommand(
                 $"""

@@ -18,7 +18,7 @@ internal struct RowChecksum
     /// <param name="kind">
     /// The kind of data covered, so that equal fields of different kinds produce different checksums.
     /// </param>
-    public RowChecksum(RowKind kind) => _crc = BitOperations.Crc32C(uint.MaxValue, (byte)kind);
+    public RowChecksum(ChecksummedRowKind kind) => _crc = BitOperations.Crc32C(uint.MaxValue, (byte)kind);
 
     public readonly int Value => unchecked((int)~_crc);
 
@@ -64,7 +64,7 @@ internal struct RowChecksum
 /// <summary>
 /// The kind of data that a checksum covers. The values are part of the stored format and must never be reassigned.
 /// </summary>
-internal enum RowKind : byte
+internal enum ChecksummedRowKind : byte
 {
     Cluster = 1,
     PeerIdentity = 2,

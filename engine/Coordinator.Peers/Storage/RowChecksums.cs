@@ -10,30 +10,30 @@ namespace Coordinator.Peers.Storage;
 internal static class RowChecksums
 {
     public static int Cluster(Guid clusterId, int groups) =>
-        new RowChecksum(RowKind.Cluster).Add(clusterId).Add(groups).Value;
+        new RowChecksum(ChecksummedRowKind.Cluster).Add(clusterId).Add(groups).Value;
 
-    public static int Identity(PeerKey key, Guid storageId) => Of(RowKind.PeerIdentity, key).Add(storageId).Value;
+    public static int Identity(PeerKey key, Guid storageId) => Of(ChecksummedRowKind.PeerIdentity, key).Add(storageId).Value;
 
     public static int State(PeerKey key, long writeSeq, HardState state) =>
-        Of(RowKind.PeerState, key)
+        Of(ChecksummedRowKind.PeerState, key)
             .Add(writeSeq).Add(state.Term.Value).Add(state.Vote.Value).Add(state.Commit).Value;
 
     public static int Snapshot(PeerKey key, SnapshotPointer pointer) =>
-        Of(RowKind.PeerSnapshot, key)
+        Of(ChecksummedRowKind.PeerSnapshot, key)
             .Add(pointer.Epoch).Add(pointer.Id).Add(pointer.Index).Add(pointer.Term.Value)
             .Add(pointer.Chunks).Add(pointer.Bytes).Value;
 
-    public static int Log(PeerKey key, long lastIndex) => Of(RowKind.PeerLog, key).Add(lastIndex).Value;
+    public static int Log(PeerKey key, long lastIndex) => Of(ChecksummedRowKind.PeerLog, key).Add(lastIndex).Value;
 
     public static int Entry(PeerKey key, in Entry entry) =>
-        Of(RowKind.Log, key)
+        Of(ChecksummedRowKind.Log, key)
             .Add(entry.Index).Add(entry.Term.Value).Add((long)entry.Type).Add(entry.Stamp).Add(entry.Data.Span).Value;
 
     public static int Chunk(PeerKey key, long epoch, long snapshotId, int chunk, ReadOnlySpan<byte> data) =>
-        Of(RowKind.SnapshotChunk, key).Add(epoch).Add(snapshotId).Add(chunk).Add(data).Value;
+        Of(ChecksummedRowKind.SnapshotChunk, key).Add(epoch).Add(snapshotId).Add(chunk).Add(data).Value;
 
     public static int Sightings(PeerKey key, ReadOnlySpan<byte> sightings) =>
-        Of(RowKind.Sightings, key).Add(sightings).Value;
+        Of(ChecksummedRowKind.Sightings, key).Add(sightings).Value;
 
     /// <summary>
     /// Computes the checksum of a row of the <c>peer_addition</c> table. <c>Replaces</c> is included only if it is set,
@@ -41,11 +41,11 @@ internal static class RowChecksums
     /// </summary>
     public static int Addition(PeerAddition addition)
     {
-        RowChecksum checksum = Of(RowKind.PeerAddition, addition.Key)
+        RowChecksum checksum = Of(ChecksummedRowKind.PeerAddition, addition.Key)
             .Add(addition.StorageId).Add(addition.Nonce).Add(addition.StaysLearner ? 1 : 0);
         return addition.Replaces.IsNone ? checksum.Value : checksum.Add(addition.Replaces.Value).Value;
     }
 
-    private static RowChecksum Of(RowKind kind, PeerKey key) =>
+    private static RowChecksum Of(ChecksummedRowKind kind, PeerKey key) =>
         new RowChecksum(kind).Add(key.Group).Add(key.Peer.Value);
 }

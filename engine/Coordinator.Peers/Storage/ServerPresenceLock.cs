@@ -18,7 +18,7 @@ internal static class ServerPresenceLock
         if (!connection.IsDirect())
             return;
         await using NpgsqlCommand acquire = new($"SELECT pg_try_advisory_lock_shared({Key})", connection);
-        acquire.CommandTimeout = DatabaseSession.InitializeTimeoutSeconds;
+        acquire.CommandTimeout = PostgresSessionSettings.InitializeTimeoutSeconds;
         await acquire.ExecuteNonQueryAsync();
     }
 

@@ -21,7 +21,7 @@ internal sealed class LeaderStatisticCache<T>(Func<ReplicaStatus, bool> isAny, F
     /// </summary>
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(50);
 
-    private volatile Counted? _last;
+    private volatile CachedStatistic? _last;
 
     /// <summary>
     /// Returns the cached count, or <see langword="null"/> if the current leader has not counted yet.
@@ -35,11 +35,11 @@ internal sealed class LeaderStatisticCache<T>(Func<ReplicaStatus, bool> isAny, F
             _last = null;
             return default(T);
         }
-        Counted? last = _last?.Term == status.Term ? _last : null;
+        CachedStatistic? last = _last?.Term == status.Term ? _last : null;
         if (last is null || time.GetElapsedTime(last.At) >= Interval)
-            leader.Post(replica => _last = new Counted(status.Term, time.GetTimestamp(), count(replica)));
+            leader.Post(replica => _last = new CachedStatistic(status.Term, time.GetTimestamp(), count(replica)));
         return last?.Value;
     }
 
-    private sealed record Counted(Term Term, long At, T Value);
+    private sealed record CachedStatistic(Term Term, long At, T Value);
 }

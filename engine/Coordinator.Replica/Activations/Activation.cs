@@ -15,7 +15,7 @@ internal sealed class Activation
     /// <param name="number">The sequence number of this activation within the replica.</param>
     /// <param name="snapshotToSend">Provides a snapshot when Raft needs to send one.</param>
     public Activation(
-        ReplicaOptions options, LoadedPeer loaded, CoordinationState state, AppliedTerms appliedTerms, ObservedPeerPositions sightings, ulong number,
+        ReplicaOptions options, LoadedPeer loaded, CoordinationState state, AppliedEntryTerms appliedTerms, ObservedPeerPositions sightings, ulong number,
         Func<Snapshot> snapshotToSend)
     {
         long applied = AppliedInLog(loaded, state.AppliedIndex, appliedTerms);
@@ -73,7 +73,7 @@ internal sealed class Activation
     /// local write completes. In that case, the stored log can still end with conflicting entries that the write would
     /// have replaced. Those entries must not be treated as committed.
     /// </remarks>
-    private static long AppliedInLog(LoadedPeer loaded, long appliedIndex, AppliedTerms appliedTerms)
+    private static long AppliedInLog(LoadedPeer loaded, long appliedIndex, AppliedEntryTerms appliedTerms)
     {
         long pointer = loaded.Snapshot.Pointer.Index;
         if (loaded.Entries.Count == 0)
@@ -87,5 +87,5 @@ internal sealed class Activation
         return Math.Max(index, pointer);
     }
 
-    private static bool IsToBeReplaced(in Entry entry, AppliedTerms appliedTerms) => entry.Term != appliedTerms.At(entry.Index);
+    private static bool IsToBeReplaced(in Entry entry, AppliedEntryTerms appliedTerms) => entry.Term != appliedTerms.At(entry.Index);
 }

@@ -8,10 +8,10 @@ namespace Coordinator.Replica;
 /// The check runs for linearizable reads, periodically, and when a message is addressed to a later activation of this
 /// peer. At most one check is in flight.
 /// </remarks>
-internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
+internal sealed class EpochChecks(ReplicaContext replica, ReadIndexBatcher rounds)
 {
     private readonly ReadEpochGate _gate = new();
-    private readonly List<GatedRead> _confirmed = [];
+    private readonly List<ReadAwaitingEpochCheck> _confirmed = [];
     private bool _isDue;
 
     /// <summary>
@@ -62,13 +62,13 @@ internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
     /// <summary>
     /// Delays a heartbeat response until the database confirms that this activation still owns the peer.
     /// </summary>
-    public void HoldBack(Envelope response) => _gate.Add(new GatedRead(response, null));
+    public void HoldBack(Envelope response) => _gate.Add(new ReadAwaitingEpochCheck(response, null));
 
     /// <summary>
     /// Delays the leader's own confirmation of a ReadIndex round until the database confirms that this activation still
     /// owns the peer.
     /// </summary>
-    public void HoldBack(ReadRound round) => _gate.Add(new GatedRead(null, round));
+    public void HoldBack(ReadIndexRound round) => _gate.Add(new ReadAwaitingEpochCheck(null, round));
 
     /// <summary>
     /// Records that another peer sent a message addressed to a later activation of this peer, and schedules an epoch
@@ -116,7 +116,7 @@ internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
 
     private void Release()
     {
-        foreach (GatedRead item in _confirmed)
+        foreach (ReadAwaitingEpochCheck item in _confirmed)
         {
             if (item.Response is { } envelope)
                 replica.Effects.Send.Add(envelope);

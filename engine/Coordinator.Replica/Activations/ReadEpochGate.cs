@@ -13,7 +13,7 @@ internal sealed class ReadEpochGate
 {
     private const int MaxItems = 4096;
 
-    private readonly Queue<GatedRead> _items = new();
+    private readonly Queue<ReadAwaitingEpochCheck> _items = new();
     private long _added;
     private long _released;
     private long _coveredByRead;
@@ -45,7 +45,7 @@ internal sealed class ReadEpochGate
     /// </summary>
     public void Resume(long nowUs) => ConfirmedUs = nowUs;
 
-    public void Add(GatedRead item)
+    public void Add(ReadAwaitingEpochCheck item)
     {
         // If the queue is full, drop the oldest confirmation. This is safe, because it has the same effect as a lost
         // message and the ReadIndex round is retried.
@@ -73,15 +73,15 @@ internal sealed class ReadEpochGate
 
     public void ReadFailed() => ReadInFlight = false;
 
-    public void ReadConfirmed(List<GatedRead> released)
+    public void ReadConfirmed(List<ReadAwaitingEpochCheck> released)
     {
         ReadInFlight = false;
         Release(_coveredByRead, _readBegunUs, released);
     }
 
-    public void WriteConfirmed(List<GatedRead> released) => Release(_coveredByWrite, _writeBegunUs, released);
+    public void WriteConfirmed(List<ReadAwaitingEpochCheck> released) => Release(_coveredByWrite, _writeBegunUs, released);
 
-    private void Release(long covered, long begunUs, List<GatedRead> released)
+    private void Release(long covered, long begunUs, List<ReadAwaitingEpochCheck> released)
     {
         ConfirmedUs = Math.Max(ConfirmedUs, begunUs);
         while (_released < covered)
@@ -96,4 +96,4 @@ internal sealed class ReadEpochGate
 /// A ReadIndex confirmation that is delayed until an epoch check completes. The confirmation is either a follower's
 /// heartbeat response or the leader's own confirmation.
 /// </summary>
-internal readonly record struct GatedRead(Envelope? Response, ReadRound? Round);
+internal readonly record struct ReadAwaitingEpochCheck(Envelope? Response, ReadIndexRound? Round);

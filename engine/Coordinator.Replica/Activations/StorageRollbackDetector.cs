@@ -140,13 +140,13 @@ internal sealed class StorageRollbackDetector(ReplicaContext replica, PeerContac
     /// <returns>
     /// <see langword="true"/> if the message was handled or buffered and must not be passed to Raft now.
     /// </returns>
-    public bool Takes(Envelope envelope, MessageAdmission admission, out string? verdict)
+    public bool Takes(Envelope envelope, MessageAdmissionResult admission, out string? verdict)
     {
         verdict = null;
         MessageType type = envelope.Message.Type;
         bool isOfStorage = type is MessageType.StorageQuestion or MessageType.StorageAnswer;
         // Ignore senders that are not members of the group or whose storage ID does not match.
-        if (!IsLinearization || admission == MessageAdmission.Foreign)
+        if (!IsLinearization || admission == MessageAdmissionResult.Foreign)
             return isOfStorage;
         if (type == MessageType.StorageQuestion)
             Respond(envelope);

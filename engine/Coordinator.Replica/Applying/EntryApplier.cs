@@ -15,7 +15,7 @@ internal sealed class EntryApplier(
 {
     private readonly ApplyEffects _applied = new();
 
-    public AppliedTerms Terms { get; } = new();
+    public AppliedEntryTerms Terms { get; } = new();
 
     /// <summary>The index of the last locally applied entry that changed the membership.</summary>
     public long MembershipIndex { get; private set; }

@@ -10,7 +10,7 @@ namespace Coordinator.Replica.Failover;
 internal sealed record FailoverDecision<TMember>(IReadOnlyList<FailoverVerdict<TMember>> Verdicts, TimeSpan NextRead, bool IsAnyLate);
 
 /// <summary>The decision that a member has failed.</summary>
-internal sealed record FailoverVerdict<TMember>(MemberEvidence<TMember> Evidence, FailureCause Cause);
+internal sealed record FailoverVerdict<TMember>(MemberLivenessEvidence<TMember> Evidence, FailureCause Cause);
 
 internal enum FailureCause
 {

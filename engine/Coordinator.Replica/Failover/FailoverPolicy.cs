@@ -20,7 +20,7 @@ internal sealed class FailoverPolicy<TMember>(TimeSpan interval, TimeSpan? conne
     private static readonly TimeSpan MinDelay = TimeSpan.FromMilliseconds(20);
 
     private Dictionary<TMember, Observation> _members = [];
-    private MemberEvidence<TMember>? _primary;
+    private MemberLivenessEvidence<TMember>? _primary;
     private TimeSpan _takeoverEndsAt = TimeSpan.MinValue;
     private TimeSpan? _readAt;
     private bool _hadOutage;
@@ -31,7 +31,7 @@ internal sealed class FailoverPolicy<TMember>(TimeSpan interval, TimeSpan? conne
     /// <summary>Processes a successful read. Both times come from the observer's monotonic clock.</summary>
     /// <param name="others">All other members that are not dead.</param>
     /// <param name="isPrimary">Whether the observer is the primary.</param>
-    public FailoverDecision<TMember> OnRead(TimeSpan startedAt, TimeSpan endedAt, IReadOnlyList<MemberEvidence<TMember>> others, bool isPrimary)
+    public FailoverDecision<TMember> OnRead(TimeSpan startedAt, TimeSpan endedAt, IReadOnlyList<MemberLivenessEvidence<TMember>> others, bool isPrimary)
     {
         bool followsOutage = _hadOutage || endedAt - startedAt > FailoverTimeouts.Read;
         TimeSpan counted = Min(startedAt - (_readAt ?? startedAt), interval);
@@ -40,7 +40,7 @@ internal sealed class FailoverPolicy<TMember>(TimeSpan interval, TimeSpan? conne
         _members = others.ToDictionary(other => other.Member, other => Observe(other, counted, headStart, followsOutage));
         (_readAt, _hadOutage) = (endedAt, false);
 
-        MemberEvidence<TMember>? primary = others.FirstOrDefault(other => other.Role == FailoverRole.Primary);
+        MemberLivenessEvidence<TMember>? primary = others.FirstOrDefault(other => other.Role == FailoverRole.Primary);
         if (primary is not null && _primary is not null && !primary.Member.Equals(_primary.Member))
             _takeoverEndsAt = endedAt + FailoverTimeouts.Takeover;
         _primary = primary ?? _primary;
@@ -48,7 +48,7 @@ internal sealed class FailoverPolicy<TMember>(TimeSpan interval, TimeSpan? conne
 
         List<FailoverVerdict<TMember>> verdicts = [];
         TimeSpan nextRead = interval;
-        foreach (MemberEvidence<TMember> other in others.OrderBy(other => other.Role == FailoverRole.Primary))
+        foreach (MemberLivenessEvidence<TMember> other in others.OrderBy(other => other.Role == FailoverRole.Primary))
         {
             if (CauseOf(other, needsPrimary) is { } cause)
                 verdicts.Add(new FailoverVerdict<TMember>(other, cause));
@@ -58,7 +58,7 @@ internal sealed class FailoverPolicy<TMember>(TimeSpan interval, TimeSpan? conne
         return new FailoverDecision<TMember>(verdicts, Max(nextRead, MinDelay), isAnyLate);
     }
 
-    private Observation Observe(MemberEvidence<TMember> other, TimeSpan counted, TimeSpan headStart, bool followsOutage)
+    private Observation Observe(MemberLivenessEvidence<TMember> other, TimeSpan counted, TimeSpan headStart, bool followsOutage)
     {
         if (followsOutage)
             return new Observation(other.Heartbeat, -FailoverTimeouts.Reconnect);
@@ -67,39 +67,39 @@ internal sealed class FailoverPolicy<TMember>(TimeSpan interval, TimeSpan? conne
         return new Observation(
             other.Heartbeat,
             before.Heartbeat == other.Heartbeat ? before.Unchanged + counted : Min(Max(other.Age, TimeSpan.Zero), counted),
-            other.Contact is MemberContact.Unresponsive or MemberContact.Isolated ? (before.Unresponsive + counted) ?? TimeSpan.Zero : null,
-            other.Contact is MemberContact.Isolated ? (before.Isolated + counted) ?? TimeSpan.Zero : null);
+            other.Contact is MemberProbeResult.Unresponsive or MemberProbeResult.Isolated ? (before.Unresponsive + counted) ?? TimeSpan.Zero : null,
+            other.Contact is MemberProbeResult.Isolated ? (before.Isolated + counted) ?? TimeSpan.Zero : null);
     }
 
-    private FailureCause? CauseOf(MemberEvidence<TMember> other, bool needsPrimary)
+    private FailureCause? CauseOf(MemberLivenessEvidence<TMember> other, bool needsPrimary)
     {
         Observation seen = _members[other.Member];
-        if (other.Contact == MemberContact.Exited)
+        if (other.Contact == MemberProbeResult.Exited)
             return FailureCause.Exited;
         if (seen.Unchanged >= TimeoutOf(other, needsPrimary))
             return FailureCause.MissedHeartbeats;
-        TimeSpan maxIsolation = other is { Role: FailoverRole.Primary, Database: DatabaseChange.None }
+        TimeSpan maxIsolation = other is { Role: FailoverRole.Primary, Database: DatabaseServerChange.None }
             ? FailoverTimeouts.IsolatedPrimary
             : FailoverTimeouts.Probes;
         return seen.Isolated >= maxIsolation && IsNeeded(other, needsPrimary) ? FailureCause.Isolated : null;
     }
 
-    private TimeSpan TimeoutOf(MemberEvidence<TMember> other, bool needsPrimary)
+    private TimeSpan TimeoutOf(MemberLivenessEvidence<TMember> other, bool needsPrimary)
     {
         bool missesProbes = _members[other.Member].Unresponsive >= FailoverTimeouts.Probes;
         TimeSpan announced = other.Timeout ?? (missesProbes ? FailoverTimeouts.UnresponsiveEarlierVersion : FailoverTimeouts.EarlierVersion);
         return Max(announced, other switch
         {
             _ when !IsNeeded(other, needsPrimary) => FailoverTimeouts.Unneeded,
-            { Role: FailoverRole.Server, Contact: MemberContact.Responsive } => FailoverTimeouts.ResponsiveServer,
+            { Role: FailoverRole.Server, Contact: MemberProbeResult.Responsive } => FailoverTimeouts.ResponsiveServer,
             { Role: not FailoverRole.Primary } => announced,
-            { Database: DatabaseChange.Restart, Contact: not MemberContact.Responsive } => FailoverTimeouts.DatabaseRestart,
-            { Database: not DatabaseChange.None } => FailoverTimeouts.DatabaseFailover,
+            { Database: DatabaseServerChange.Restart, Contact: not MemberProbeResult.Responsive } => FailoverTimeouts.DatabaseRestart,
+            { Database: not DatabaseServerChange.None } => FailoverTimeouts.DatabaseFailover,
             _ => _readAt < _takeoverEndsAt ? 2 * announced : announced,
         });
     }
 
-    private static bool IsNeeded(MemberEvidence<TMember> other, bool needsPrimary) =>
+    private static bool IsNeeded(MemberLivenessEvidence<TMember> other, bool needsPrimary) =>
         other.Role is FailoverRole.Server or FailoverRole.Primary || (other.Role == FailoverRole.Standby && needsPrimary);
 
     private static TimeSpan Min(TimeSpan first, TimeSpan second) => first < second ? first : second;

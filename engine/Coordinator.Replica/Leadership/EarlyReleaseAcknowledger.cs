@@ -13,7 +13,7 @@ namespace Coordinator.Replica;
 /// Invariant: within the leader's term, no later command is appended before an ordered release, and no later read is
 /// confirmed before that release is committed.
 /// </remarks>
-internal sealed class EarlyReleaseAcknowledger(ReplicaContext replica, CommandResponder responses, ReadRounds rounds)
+internal sealed class EarlyReleaseAcknowledger(ReplicaContext replica, CommandResponder responses, ReadIndexBatcher rounds)
 {
     /// <summary>
     /// The maximum number of unproposed commands among which a release is acknowledged early. The limit applies when

@@ -9,7 +9,7 @@ namespace Coordinator.Replica;
 /// </remarks>
 internal sealed class UnresponsiveFollowerDetector(long baseUs)
 {
-    private readonly Dictionary<PeerId, Watched> _followers = [];
+    private readonly Dictionary<PeerId, WatchedFollower> _followers = [];
 
     /// <summary>
     /// Discards the recorded response times of all followers. Called when this replica becomes the leader.
@@ -25,8 +25,8 @@ internal sealed class UnresponsiveFollowerDetector(long baseUs)
     /// <returns>The warning to report now, if any.</returns>
     public ReplicaWarning? Check(PeerId follower, long? heardUs, long nowUs)
     {
-        if (!_followers.TryGetValue(follower, out Watched? watched))
-            _followers[follower] = watched = new Watched { SinceUs = nowUs, ReportAfterUs = baseUs };
+        if (!_followers.TryGetValue(follower, out WatchedFollower? watched))
+            _followers[follower] = watched = new WatchedFollower { SinceUs = nowUs, ReportAfterUs = baseUs };
         if (heardUs > watched.SinceUs)
         {
             bool wasReported = watched.ReportAfterUs > baseUs;
@@ -45,7 +45,7 @@ internal sealed class UnresponsiveFollowerDetector(long baseUs)
         return new ReplicaWarning.FollowerSilent(follower, unresponsiveUs);
     }
 
-    private sealed class Watched
+    private sealed class WatchedFollower
     {
         public required long SinceUs { get; set; }
 

@@ -9,14 +9,14 @@ namespace Coordinator.Replica;
 /// </summary>
 internal sealed class PeerContactTracker(ReplicaContext replica, StateHashSchedule checks)
 {
-    private readonly KnownActivations _activations = new();
+    private readonly KnownPeerEpochs _activations = new();
     private readonly Dictionary<PeerId, long> _lastContactUs = [];
     private readonly Dictionary<PeerId, PeerReport> _reports = [];
     private readonly HashSet<PeerId> _unheardSinceElection = [];
 
     public long LeadersCommitIndex { get; private set; }
 
-    public MessageAdmission Evaluate(Envelope envelope) => _activations.Evaluate(envelope, replica.State.Membership);
+    public MessageAdmissionResult Evaluate(Envelope envelope) => _activations.Evaluate(envelope, replica.State.Membership);
 
     /// <summary>Returns the latest known epoch of a peer, or 0 if none is known.</summary>
     public long EpochOf(PeerId peer) => _activations.EpochOf(peer);

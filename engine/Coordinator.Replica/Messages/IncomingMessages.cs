@@ -17,25 +17,25 @@ internal sealed class IncomingMessages(
         Message message = envelope.Message;
         if (envelope.To != replica.Key.Peer || envelope.Group != replica.Key.Group || message.Type.IsLocal())
             return;
-        MessageAdmission admission = peers.Evaluate(envelope);
-        if (admission != MessageAdmission.Foreign)
+        MessageAdmissionResult admission = peers.Evaluate(envelope);
+        if (admission != MessageAdmissionResult.Foreign)
             quiescence.WakeFor(envelope);
         // The sender has a new activation and is asking which of the sender's writes this peer has seen. Record the new
         // epoch before responding. From then on, this peer ignores late votes and acknowledgments from the sender's
         // earlier activations.
-        if (admission == MessageAdmission.Newer && message.Type == MessageType.StorageQuestion && history.IsLinearization)
+        if (admission == MessageAdmissionResult.Newer && message.Type == MessageType.StorageQuestion && history.IsLinearization)
             RecordNewActivation(envelope);
         bool isTaken = history.Takes(envelope, admission, out string? verdict);
         if (verdict is not null)
             service.OnRolledBack(verdict);
-        if (isTaken || admission is MessageAdmission.Stale or MessageAdmission.Foreign)
+        if (isTaken || admission is MessageAdmissionResult.Stale or MessageAdmissionResult.Foreign)
             return;
         if (replica.Service != ServiceState.Running)
         {
             commands.RecordCommitIndex(envelope.CommitIndex);
             return;
         }
-        if (admission == MessageAdmission.Newer)
+        if (admission == MessageAdmissionResult.Newer)
             RecordNewActivation(envelope);
         if (envelope.ReceiverEpoch > replica.Stored.Epoch)
         {

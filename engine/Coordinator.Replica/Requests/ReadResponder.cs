@@ -9,7 +9,7 @@ namespace Coordinator.Replica;
 /// seen (safety rule 23).
 /// </summary>
 internal sealed class ReadResponder(
-    ReplicaContext replica, ReadRounds rounds, EpochChecks epochs, LogTime time, ReplicaSnapshots snapshots, WatchResponder watches)
+    ReplicaContext replica, ReadIndexBatcher rounds, EpochChecks epochs, LogTime time, ReplicaSnapshots snapshots, WatchResponder watches)
 {
     private const int MaxBehind = 4_096;
 
@@ -64,8 +64,8 @@ internal sealed class ReadResponder(
     public void QuorumConfirmed(ReadState read)
     {
         // Ignore the response if an earlier activation of this peer started the ReadIndex round.
-        if (ReadRound.EpochOf(read.Context.Span) == replica.Stored.Epoch)
-            rounds.QuorumConfirmed(ReadRound.IdOf(read.Context.Span), read.Index);
+        if (ReadIndexRound.EpochOf(read.Context.Span) == replica.Stored.Epoch)
+            rounds.QuorumConfirmed(ReadIndexRound.IdOf(read.Context.Span), read.Index);
     }
 
     /// <summary>
@@ -107,7 +107,7 @@ internal sealed class ReadResponder(
     {
         rounds.TakeOverdue(replica.NowUs, _taken);
         RejectTaken(ErrorCode.NoQuorum);
-        ReadRounds.TakeOverdue(_behind, replica.NowUs, _taken);
+        ReadIndexBatcher.TakeOverdue(_behind, replica.NowUs, _taken);
         RejectTaken(ErrorCode.ReplicaBehind);
     }
 

@@ -39,7 +39,7 @@ public sealed class ApplyEffects
     /// The jobs whose schedule state was corrected because their due time was far in the future according to the
     /// leader's clock. This list is used only for logging.
     /// </summary>
-    internal List<JobAhead> JobsAhead { get; } = [];
+    internal List<JobDueTimeCorrection> JobsAhead { get; } = [];
 
     /// <summary>
     /// The IDs of the sessions whose job subscriptions changed. A subscription changes when the session registers a job
@@ -122,7 +122,7 @@ public enum HoldingEndReason
 [EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct ReleaseRequested(HoldingKind Kind, string Name, long SessionId, long Token, string Reason);
 
-internal readonly record struct JobAhead(string Name, long AheadMs);
+internal readonly record struct JobDueTimeCorrection(string Name, long AheadMs);
 
 /// <summary>The new state of an election.</summary>
 /// <param name="LeaderSessionId">The leader's session, or 0 if there is no leader.</param>

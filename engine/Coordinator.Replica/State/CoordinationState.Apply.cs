@@ -60,7 +60,7 @@ public sealed partial class CoordinationState
         long reportedMs = FeatureLevel >= FeatureLevels.TimesOfDay ? unixMs ?? command?.UnixMs ?? 0 : 0;
         NoteTimeOfDay(reportedMs);
         var context = new ApplyContext(index, LogTimeUs, effects) { Level = FeatureLevel, UnixMs = UnixMs, Caller = CallerOf(command) };
-        EffectCounts before = EffectCounts.Of(effects);
+        ApplyEffectCounts before = ApplyEffectCounts.Of(effects);
 
         if (stampUs != 0)
             ExpireDueItems(context);

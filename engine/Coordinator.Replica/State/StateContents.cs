@@ -43,7 +43,7 @@ public sealed record StateContents
     {
         ArgumentNullException.ThrowIfNull(state);
         int bound = 0;
-        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = state.Config.Records.All();
+        BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer>.Cursor records = state.Config.Records.All();
         while (records.MoveNext())
             bound += records.Current.SessionId == 0 ? 0 : 1;
         List<LockClaim> claims = state.Holdings.Claims();
@@ -69,7 +69,7 @@ public sealed record StateContents
     public static string? KeyOfOtherGroup(CoordinationState state, int groups)
     {
         ArgumentNullException.ThrowIfNull(state);
-        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = state.Config.Records.All();
+        BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer>.Cursor records = state.Config.Records.All();
         while (records.MoveNext())
         {
             if (GroupOfName.Of(records.Key, groups) != state.Membership.Group)

@@ -66,7 +66,7 @@ internal static class StateQueries
     private static QueryAnswer ListLocks(CoordinationState state, ListLocks list, long nowUs, QueryAnswer response)
     {
         var page = new Page(list.Limit);
-        BlockSortedMap<string, LockResource, OrdinalOrder>.Cursor resources =
+        BlockSortedMap<string, LockResource, OrdinalKeyComparer>.Cursor resources =
             Start(state.Holdings.Of(list.Kind), list.Prefix, list.AfterName);
         while (resources.MoveNext() && resources.Key.StartsWith(list.Prefix, StringComparison.Ordinal))
         {
@@ -137,8 +137,8 @@ internal static class StateQueries
         return response;
     }
 
-    internal static BlockSortedMap<string, T, OrdinalOrder>.Cursor Start<T>(
-        BlockSortedMap<string, T, OrdinalOrder> map, string prefix, string after)
+    internal static BlockSortedMap<string, T, OrdinalKeyComparer>.Cursor Start<T>(
+        BlockSortedMap<string, T, OrdinalKeyComparer> map, string prefix, string after)
         where T : class =>
         after.Length > 0 && string.CompareOrdinal(after, prefix) >= 0 ? map.After(after) : map.From(prefix);
 

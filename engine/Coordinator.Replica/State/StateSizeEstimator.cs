@@ -47,7 +47,7 @@ internal sealed class StateSizeEstimator
             + (job.Run is { } run ? RunBytes + Of(run.Instance) : 0) + (RequestedRunBytes * job.Requested.Count);
         foreach (ReplacedSchedule earlier in job.Earlier)
             bytes += ReplacedScheduleBytes + Of(earlier.Text);
-        foreach (PastRun past in job.Past)
+        foreach (CompletedJobRun past in job.Past)
             bytes += PastRunBytes + Of(past.Run.Instance) + Of(past.Message);
         Count(job, bytes);
     }

@@ -46,11 +46,11 @@ internal sealed class SummaryQuery(CoordinationState state, Principal who, long 
     /// </summary>
     private int CountHeld(HoldingKind kind)
     {
-        BlockSortedMap<string, LockResource, OrdinalOrder> all = state.Holdings.Of(kind);
+        BlockSortedMap<string, LockResource, OrdinalKeyComparer> all = state.Holdings.Of(kind);
         int held = 0, looks = LockSearch.MaxExamined;
         foreach (string prefix in state.Access.ObservedPrefixes(who, kind))
         {
-            BlockSortedMap<string, LockResource, OrdinalOrder>.Cursor resources = all.From(prefix);
+            BlockSortedMap<string, LockResource, OrdinalKeyComparer>.Cursor resources = all.From(prefix);
             while (resources.MoveNext() && resources.Key.StartsWith(prefix, StringComparison.Ordinal))
             {
                 if (looks-- <= 0)
@@ -93,7 +93,7 @@ internal sealed class SummaryQuery(CoordinationState state, Principal who, long 
         foreach (string prefix in state.Access.ObservedPrefixes(who, HoldingKind.Lock))
         {
             _summary.UnregisteredJobs += UnregisteredJobCounter.Count(state, prefix);
-            BlockSortedMap<string, Job, OrdinalOrder>.Cursor jobs = state.Jobs.ByName.From(prefix);
+            BlockSortedMap<string, Job, OrdinalKeyComparer>.Cursor jobs = state.Jobs.ByName.From(prefix);
             while (jobs.MoveNext() && jobs.Key.StartsWith(prefix, StringComparison.Ordinal))
             {
                 if (!jobs.Current.IsAbandoned)
@@ -105,7 +105,7 @@ internal sealed class SummaryQuery(CoordinationState state, Principal who, long 
     private void Count(Job job)
     {
         _summary.Jobs++;
-        PastRun? failure = OverdueJobFinder.FindFailure(job);
+        CompletedJobRun? failure = OverdueJobFinder.FindFailure(job);
         if (failure is not null)
             _summary.FailedJobs++;
         else if (OverdueJobFinder.IsLate(job, unixMs))
@@ -120,7 +120,7 @@ internal sealed class SummaryQuery(CoordinationState state, Principal who, long 
     private void AddRolloutRecords(QueryAnswer response)
     {
         var page = new StateQueries.Page(limit: 0);
-        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = state.Config.Records.From(RolloutRoot);
+        BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer>.Cursor records = state.Config.Records.From(RolloutRoot);
         while (records.MoveNext() && records.Key.StartsWith(RolloutRoot, StringComparison.Ordinal))
         {
             if (!ReleaseNames.IsRelease(records.Key) || !state.Access.Allows(who, Permission.Read, AccessKind.Config, records.Key))

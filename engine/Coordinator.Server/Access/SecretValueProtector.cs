@@ -27,7 +27,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
 {
     private IReadOnlyList<SecretKey> Keys => keys();
 
-    private OfflineSecrets? Offline { get; init; }
+    private OfflineSecretPolicy? Offline { get; init; }
 
     public static SecretValueProtector Of(HttpInterfaceOptions options, IReadOnlyList<GroupGateway> gateways)
     {

@@ -133,7 +133,7 @@ public static class CoordinatorHttp
     /// Adds terminal middleware that reports that the silo is starting. It is used until the groups are available.
     /// </summary>
     internal static void MapStarting(this IApplicationBuilder app) => app.Run(
-        context => ConsolePage.Serves(context) ? ConsolePage.ServeAsync(context) : StartingResponse.WriteAsync(context));
+        context => ConsolePage.Serves(context) ? ConsolePage.ServeAsync(context) : ServerStartingResponse.WriteAsync(context));
 
     /// <summary>
     /// Adds the HTTP interface as the terminal middleware of the pipeline or of a branch. The web console is served at

@@ -132,7 +132,7 @@ internal sealed class ClusterLossGuard(InstanceDatabase database, WitnessOptions
         long checkedAt = Stopwatch.GetTimestamp();
         while (true)
         {
-            await AlignedPolling.DelayAsync(isResettable ? ResetCheckInterval : CheckInterval, TimeProvider.System, cancellationToken);
+            await PollIntervalAligner.DelayAsync(isResettable ? ResetCheckInterval : CheckInterval, TimeProvider.System, cancellationToken);
             if (isReady() && !(isResettable && Stopwatch.GetElapsedTime(checkedAt) >= IdleCheckInterval))
                 continue;
             if (await IsLostAsync(cancellationToken))

@@ -25,7 +25,7 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     public MessageTableConnection? Messages { get; set; }
 
     /// <summary>Receives the hints that an invitation from <c>coordctl</c> is waiting.</summary>
-    public ToolRequestSignal Invitations { get; } = new();
+    public CoordctlWaitingSignal Invitations { get; } = new();
 
     /// <summary>
     /// Creates an <see cref="InstanceDatabase"/> from the connection string or data source in the options.
@@ -179,6 +179,6 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         PeerDatabaseOptions database = new() { ConnectionString = ConnectionString, DataSource = DataSource };
         NpgsqlConnectionStringBuilder messages = ConnectionSettings.Parse(ConnectionSettings.Build(database));
         messages.Pooling = false;
-        return ConnectionSettings.Source(messages.ConnectionString, DataSource, DatabaseSession.InitializeAsync);
+        return ConnectionSettings.Source(messages.ConnectionString, DataSource, PostgresSessionSettings.InitializeAsync);
     }
 }

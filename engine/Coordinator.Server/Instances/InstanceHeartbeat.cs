@@ -20,7 +20,7 @@ namespace Coordinator.Server.Instances;
 /// </summary>
 /// <param name="modeChanged">Called when the instances have switched to communication through the database.</param>
 internal sealed class InstanceHeartbeat(
-    TimeSpan interval, NpgsqlDataSource tables, Action modeChanged, ToolRequestSignal invitations, WriterHeartbeat writer, ILocalSiloDetails own,
+    TimeSpan interval, NpgsqlDataSource tables, Action modeChanged, CoordctlWaitingSignal invitations, WriterHeartbeat writer, ILocalSiloDetails own,
     IClusterMembershipService membership, OrleansGroupList groups, PeerDatabases databases, ILogger log)
     : IHeartbeatStore
 {
@@ -35,7 +35,7 @@ internal sealed class InstanceHeartbeat(
             WHERE deployment = $1 AND (address, port, generation) = ($2, $3, $4) RETURNING status),
         deadline AS ({InstanceKeyTable.WriteDeadlineSql})
         SELECT (SELECT version FROM coordinator_orleans.membership WHERE deployment = $1), (SELECT status FROM alive),
-            EXISTS (SELECT FROM coordinator_orleans.instance_keeper), {ToolConnectionAcceptor.IsWaitingSql}, {InstanceKeyTable.IsOtherServerSql},
+            EXISTS (SELECT FROM coordinator_orleans.instance_keeper), {CoordctlConnectionAcceptor.IsWaitingSql}, {InstanceKeyTable.IsOtherServerSql},
             (SELECT string_agg(silo, ' ') FROM coordinator_orleans.activation WHERE cluster = $1 AND grain LIKE '{PeerStorageLocations.GrainTypeName}/%'),
             m.address, m.port, m.generation, m.status, m.host, {HeartbeatSql}, now() - greatest(m.alive_at, {InstanceKeyTable.WriterHeartbeatSql})
         FROM (SELECT) AS one
@@ -84,7 +84,7 @@ internal sealed class InstanceHeartbeat(
 
     /// <summary>Replaces the silo's own heartbeats and periodic reads of the membership table.</summary>
     public static void AddTo(
-        ISiloBuilder silo, TimeSpan timeout, TimeSpan connectedAt, NpgsqlDataSource tables, Action modeChanged, ToolRequestSignal invitations, ILogger log)
+        ISiloBuilder silo, TimeSpan timeout, TimeSpan connectedAt, NpgsqlDataSource tables, Action modeChanged, CoordctlWaitingSignal invitations, ILogger log)
     {
         TimeSpan interval = FailoverTimeouts.IntervalOf(timeout);
         silo.Configure<ClusterMembershipOptions>(options => options.TableRefreshTimeout = FallbackRefreshInterval);
@@ -113,7 +113,7 @@ internal sealed class InstanceHeartbeat(
         if (row.GetBoolean(3))
             invitations.Raise();
         string[] hosts = (row[5] as string ?? "").Split(' ');
-        List<MemberEvidence<SiloAddress>> others = [];
+        List<MemberLivenessEvidence<SiloAddress>> others = [];
         do
         {
             if (row[6] is string)
@@ -139,20 +139,20 @@ internal sealed class InstanceHeartbeat(
     }
 
     /// <param name="hosts">The silos on which the grain directory lists a peer.</param>
-    private static MemberEvidence<SiloAddress> EvidenceOf(NpgsqlDataReader row, string[] hosts)
+    private static MemberLivenessEvidence<SiloAddress> EvidenceOf(NpgsqlDataReader row, string[] hosts)
     {
         SiloAddress silo = SiloAddress.New(IPAddress.Parse(row.GetString(6)), row.GetInt32(7), row.GetInt32(8));
-        return new MemberEvidence<SiloAddress>(silo, row.GetInt64(11), MembershipHeartbeats.ParseHost(row.GetString(10)).Timeout)
+        return new MemberLivenessEvidence<SiloAddress>(silo, row.GetInt64(11), MembershipHeartbeats.ParseHost(row.GetString(10)).Timeout)
         {
             Age = row.GetTimeSpan(12),
             Role = hosts.Contains(silo.ToParsableString()) ? FailoverRole.Primary
                 : (SiloStatus)row.GetInt32(9) < SiloStatus.Active ? FailoverRole.Joining
                 : FailoverRole.Standby,
-            Database = row.GetBoolean(4) ? DatabaseChange.Restart : DatabaseChange.None,
+            Database = row.GetBoolean(4) ? DatabaseServerChange.Restart : DatabaseServerChange.None,
         };
     }
 
-    private async Task<bool> TryMarkDeadAsync(MemberEvidence<SiloAddress> seen, int version, CancellationToken cancellationToken)
+    private async Task<bool> TryMarkDeadAsync(MemberLivenessEvidence<SiloAddress> seen, int version, CancellationToken cancellationToken)
     {
         await using NpgsqlCommand mark = CreateCommand(MarkDeadSql, seen.Member, version, seen.Heartbeat);
         return await mark.ExecuteNonQueryAsync(cancellationToken) > 0;

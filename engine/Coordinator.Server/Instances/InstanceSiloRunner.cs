@@ -22,7 +22,7 @@ namespace Coordinator.Server.Instances;
 internal sealed record RunningHost(SiloHost Host, Task<Guid> Bootstrapped, IPAddress? Address, CancellationToken Ending)
 {
     /// <summary>The route to the primary instance, or null if the instances communicate through the database.</summary>
-    public PrimaryRoute? Route { get; } = (Host as OrleansHost)?.Services.GetService<PrimaryRoute>();
+    public PrimaryStreamConnector? Route { get; } = (Host as OrleansHost)?.Services.GetService<PrimaryStreamConnector>();
 
     public bool IsReady => Bootstrapped.IsCompletedSuccessfully && (Host.IsReady || Route is { IsOverridden: true });
 
@@ -177,7 +177,7 @@ internal sealed class InstanceSiloRunner(
     private async Task ServeAsync(SiloHost host, Task<Guid> bootstrapped, IPAddress? address, CancellationTokenSource ending)
     {
         RunningHost running = _running = new RunningHost(host, _guard!.AcceptAsync(bootstrapped, ending.Token), address, ending.Token);
-        Task tools = ToolConnectionAcceptor.AcceptAsync(database, running, interfaces, _log);
+        Task tools = CoordctlConnectionAcceptor.AcceptAsync(database, running, interfaces, _log);
         await using SecretPrefixRecorder secrets = new(() => running.IsReady ? host.Groups : null, interfaces, _log);
         try
         {
@@ -201,7 +201,7 @@ internal sealed class InstanceSiloRunner(
     private async Task<Task> RunDirectlyAsync(SiloTlsKeys keys, NpgsqlDataSource tables, ServerOptions silo, ILoggerFactory quiet, CancellationToken lost)
     {
         IPAddress address = options.Address ?? await InstanceAddress.TowardsAsync(database.ConnectionString, stopping);
-        DirectModeMonitor monitor = new(tables, keys, address, () => _running is { IsReady: true }, report, _log);
+        DirectConnectionModeMonitor monitor = new(tables, keys, address, () => _running is { IsReady: true }, report, _log);
         OrleansHostOptions orleans = new()
         {
             Address = address,

@@ -31,7 +31,7 @@ internal sealed class QuietLoggerFactory(ILoggerFactory application, bool isRese
     /// </summary>
     private static readonly FrozenSet<int> OutageEventIds = FrozenSet.Create(2005, 2008, 2009, 2011, 3003, 3118);
 
-    public ILogger CreateLogger(string categoryName) => new Quiet(
+    public ILogger CreateLogger(string categoryName) => new QuietLogger(
         new ExceptionSafeLogger(application.CreateLogger(categoryName)), isResettable,
         // Treat Polly's messages as Orleans messages, because only Orleans uses Polly within the silo. The silo's own
         // host would report a canceled start as if the application had failed to start.
@@ -44,7 +44,7 @@ internal sealed class QuietLoggerFactory(ILoggerFactory application, bool isRese
     {
     }
 
-    private sealed class Quiet(ILogger log, bool isResettable, bool isOfOrleans) : ILogger
+    private sealed class QuietLogger(ILogger log, bool isResettable, bool isOfOrleans) : ILogger
     {
         public IDisposable? BeginScope<TState>(TState state) where TState : notnull => log.BeginScope(state);
 

@@ -11,7 +11,7 @@ namespace Coordinator.Server.Instances;
 /// <param name="Generation">A number that changes each time the instance starts.</param>
 /// <param name="AliveAt">The time of the instance's last heartbeat, which it writes at least every 5 s.</param>
 /// <param name="HasServed">Whether the instance has written a heartbeat as the primary.</param>
-internal sealed record ListedInstance(IPEndPoint Place, int Generation, DateTime AliveAt, bool IsPrimary = false, bool HasServed = false);
+internal sealed record InstanceMembershipEntry(IPEndPoint Place, int Generation, DateTime AliveAt, bool IsPrimary = false, bool HasServed = false);
 
 /// <summary>
 /// Detects another application instance that is running but unreachable, for example because of a firewall. Orleans
@@ -38,7 +38,7 @@ internal sealed class UnreachableInstanceDetector(Func<IPEndPoint, CancellationT
     private readonly HashSet<(IPEndPoint, int)> _reached = [];
     private Dictionary<(IPEndPoint, int), (long Since, DateTime AliveAt)> _missed = [];
 
-    public static async Task<List<ListedInstance>> ReadAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
+    public static async Task<List<InstanceMembershipEntry>> ReadAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
         await using NpgsqlCommand read = new(
             $"""
@@ -52,26 +52,26 @@ internal sealed class UnreachableInstanceDetector(Func<IPEndPoint, CancellationT
             connection);
         read.Parameters.Add(new NpgsqlParameter { Value = Active });
         await using NpgsqlDataReader rows = await read.ExecuteReaderAsync(cancellationToken);
-        List<ListedInstance> listed = [];
+        List<InstanceMembershipEntry> listed = [];
         while (await rows.ReadAsync(cancellationToken))
         {
             IPEndPoint endpoint = new(IPAddress.Parse(rows.GetString(0)), rows.GetInt32(1));
-            listed.Add(new ListedInstance(endpoint, rows.GetInt32(2), rows.GetDateTime(3), rows.GetBoolean(4), rows.GetBoolean(5)));
+            listed.Add(new InstanceMembershipEntry(endpoint, rows.GetInt32(2), rows.GetDateTime(3), rows.GetBoolean(4), rows.GetBoolean(5)));
         }
         return listed;
     }
 
     /// <summary>Probes the instances that have not been reached yet. Call this method repeatedly.</summary>
     /// <returns>An instance that is running but has stayed unreachable, or null if there is none.</returns>
-    public async Task<IPEndPoint?> CallAsync(IEnumerable<ListedInstance> listed, CancellationToken stopping)
+    public async Task<IPEndPoint?> CallAsync(IEnumerable<InstanceMembershipEntry> listed, CancellationToken stopping)
     {
         Dictionary<(IPEndPoint, int), (long Since, DateTime AliveAt)> before = _missed;
         _missed = [];
         long startedAt = time.GetTimestamp();
-        ListedInstance[] called = [.. listed.Where(one => !_reached.Contains((one.Place, one.Generation)))];
+        InstanceMembershipEntry[] called = [.. listed.Where(one => !_reached.Contains((one.Place, one.Generation)))];
         bool[] are = await Task.WhenAll(called.Select(one => isReached(one.Place, stopping)));
         IPEndPoint? unreached = null;
-        foreach ((ListedInstance one, bool isOne) in called.Zip(are))
+        foreach ((InstanceMembershipEntry one, bool isOne) in called.Zip(are))
         {
             (IPEndPoint, int) key = (one.Place, one.Generation);
             if (isOne)

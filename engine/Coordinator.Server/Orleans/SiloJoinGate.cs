@@ -46,7 +46,7 @@ internal sealed class SiloJoinGate(
             .Select(member => member.SiloAddress)];
         SiloAddress[] exited = [.. active.Where(silo => silo.Equals(before) || signs.HasEnded(silo) == true)];
         foreach (SiloAddress silo in exited)
-            probes.Report(silo, MemberContact.Exited, PortState.Closed);
+            probes.Report(silo, MemberProbeResult.Exited, PortState.Closed);
         if (exited.Length > 0)
             return false;
 
@@ -74,7 +74,7 @@ internal sealed class SiloJoinGate(
     {
         // A probe of this silo's own endpoint would reach this silo instead of the listed one.
         PortState port = silo.Endpoint.Equals(own.SiloAddress.Endpoint) ? PortState.Closed : await SiloPortProbe.ProbeAsync(silo.Endpoint, cancellationToken);
-        probes.Report(silo, port == PortState.Open ? MemberContact.Unknown : MemberContact.Unresponsive, port);
+        probes.Report(silo, port == PortState.Open ? MemberProbeResult.Unknown : MemberProbeResult.Unresponsive, port);
         return port;
     }
 

@@ -31,7 +31,7 @@ internal sealed class MetricSeriesMap<TSeries>(Func<TSeries> create)
             if (_all.Length >= MaxSeries)
                 return null;
             TSeries series = create();
-            _all = [.. _all, (tags.ToArray(), PrometheusText.LabelsOf(tags), series)];
+            _all = [.. _all, (tags.ToArray(), PrometheusTextWriter.LabelsOf(tags), series)];
             return series;
         }
     }

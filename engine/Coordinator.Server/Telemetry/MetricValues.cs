@@ -22,8 +22,8 @@ internal abstract class MetricValues(Instrument instrument)
     /// </returns>
     public static MetricValues? For(Instrument instrument) =>
         PrometheusNames.IsOf(instrument, typeof(Histogram<>)) ? new HistogramValues(instrument)
-        : PrometheusNames.IsOf(instrument, typeof(Counter<>)) ? new CountedValues(instrument)
-        : instrument.IsObservable ? new ObservedValues(instrument)
+        : PrometheusNames.IsOf(instrument, typeof(Counter<>)) ? new CounterMetricValues(instrument)
+        : instrument.IsObservable ? new ObservableMetricValues(instrument)
         : null;
 
     public abstract void Record(double value, ReadOnlySpan<KeyValuePair<string, object?>> tags);
@@ -33,33 +33,33 @@ internal abstract class MetricValues(Instrument instrument)
     {
     }
 
-    public abstract void Write(PrometheusText text);
+    public abstract void Write(PrometheusTextWriter text);
 }
 
 /// <summary>
 /// The current values of an observable instrument. They are polled on each read, so series that no longer exist
 /// disappear.
 /// </summary>
-internal sealed class ObservedValues(Instrument instrument) : MetricValues(instrument)
+internal sealed class ObservableMetricValues(Instrument instrument) : MetricValues(instrument)
 {
     private readonly Dictionary<string, double> _byLabels = new(StringComparer.Ordinal);
 
     public override void Record(double value, ReadOnlySpan<KeyValuePair<string, object?>> tags)
     {
         if (_byLabels.Count < MaxSeries)
-            _byLabels[PrometheusText.LabelsOf(tags)] = value;
+            _byLabels[PrometheusTextWriter.LabelsOf(tags)] = value;
     }
 
     public override void BeginReading() => _byLabels.Clear();
 
-    public override void Write(PrometheusText text)
+    public override void Write(PrometheusTextWriter text)
     {
         foreach ((string labels, double value) in _byLabels)
             text.Sample("", labels, value);
     }
 }
 
-internal sealed class CountedValues(Instrument instrument) : MetricValues(instrument)
+internal sealed class CounterMetricValues(Instrument instrument) : MetricValues(instrument)
 {
     private readonly MetricSeriesMap<Sum> _series = new(() => new Sum());
 
@@ -71,7 +71,7 @@ internal sealed class CountedValues(Instrument instrument) : MetricValues(instru
             sum.Value += value;
     }
 
-    public override void Write(PrometheusText text)
+    public override void Write(PrometheusTextWriter text)
     {
         foreach ((string labels, Sum sum) in _series.All())
         {
@@ -114,7 +114,7 @@ internal sealed class HistogramValues : MetricValues
         }
     }
 
-    public override void Write(PrometheusText text)
+    public override void Write(PrometheusTextWriter text)
     {
         foreach ((string labels, Buckets buckets) in _series.All())
         {

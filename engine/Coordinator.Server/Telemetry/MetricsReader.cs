@@ -46,7 +46,7 @@ internal sealed class MetricsReader : IDisposable
 
     public string Read()
     {
-        PrometheusText text = new();
+        PrometheusTextWriter text = new();
         lock (_reading)
         {
             // Export each metric name only once. If several meters use the same name, use the most recently created

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using System.Text.RegularExpressions;
 using Coordinator.Configuration.Provider;
-using static Coordinator.Configuration.ToolExportReader;
+using static Coordinator.Configuration.ThirdPartyExportReader;
 
 namespace Coordinator.Configuration;
 

@@ -25,7 +25,7 @@ internal static class JsonSettingsFormat
         using JsonDocument document = JsonDocument.Parse(text, AsInAppSettings);
         try
         {
-            if (ToolExportReader.Read(document.RootElement) is { } exported)
+            if (ThirdPartyExportReader.Read(document.RootElement) is { } exported)
                 return Unique(exported);
             AzureExportReader.RejectReferences(document.RootElement);
             return SettingsOf(document.RootElement);

@@ -60,7 +60,7 @@ internal static class AuditCommand
                 await Console.Error.WriteLineAsync($"coordctl: changes of partition records are hidden ({hidden}). Use --partitions to show them.");
             Write(parsed, changes, ["group", "number", "time", "who", "from", "action", "name", "version"], change =>
             [
-                Text(change, "group"), Text(change, "number"), TimeText.OfJson(change["at"]),
+                Text(change, "group"), Text(change, "number"), HumanTimeFormat.OfJson(change["at"]),
                 string.Join(", ", new[] { Text(change, "caller"), Text(change, "sessionMetadata") }.Where(who => who.Length > 0)),
                 Text(change, "address"), Text(change, "action"), Text(change, "name"), VersionsOf(change),
             ]);

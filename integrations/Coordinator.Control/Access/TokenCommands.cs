@@ -26,8 +26,8 @@ internal static class TokenCommands
             CommandOutput.WriteTable(["id", "identity", "groups", "made", "by", "ends", "note"], tokens.Select(token => (IReadOnlyList<string>)
             [
                 token["tokenId"]!.ToString(), token["identity"]!.ToString(),
-                CommandOutput.ListOf(token["groups"]), TimeText.OfJson(token["createdAt"]), token["createdBy"]!.ToString(),
-                TimeText.OfJson(token["expiresAt"]), token["note"]!.ToString(),
+                CommandOutput.ListOf(token["groups"]), HumanTimeFormat.OfJson(token["createdAt"]), token["createdBy"]!.ToString(),
+                HumanTimeFormat.OfJson(token["expiresAt"]), token["note"]!.ToString(),
             ]));
             return ExitCode.Done;
         });
@@ -64,7 +64,7 @@ internal static class TokenCommands
             }
             await Console.Error.WriteLineAsync(
                 $"Token {made["tokenId"]} for "
-                + $"{parsed.GetValue(identity)}{(TimeText.OfJson(made["expiresAt"]) is { Length: > 0 } end ? $", valid until {end}" : "")}:");
+                + $"{parsed.GetValue(identity)}{(HumanTimeFormat.OfJson(made["expiresAt"]) is { Length: > 0 } end ? $", valid until {end}" : "")}:");
             Console.WriteLine(made["token"]);
             return ExitCode.Done;
         });

@@ -16,7 +16,7 @@ internal static class EndGracePeriodCommand
 
     /// <summary>Returns the message that explains why a restored cluster grants no locks yet.</summary>
     public static string Describe(DateTimeOffset until) =>
-        $"The cluster was restored and grants no locks until {TimeText.Format(until)}, because clients that held locks before "
+        $"The cluster was restored and grants no locks until {HumanTimeFormat.Format(until)}, because clients that held locks before "
         + $"the restore may still be running. If all of those clients have stopped, run \"coordctl end-hold-back\" to end this grace period.";
 
     /// <summary>Reports a grace period that delays an acquire request. Returns no later than that request.</summary>

@@ -143,7 +143,7 @@ internal static class JobCommands
         Console.WriteLine(CommandOutput.Printable($"{job.Name} ({job.Schedule})"));
         Console.WriteLine(CommandOutput.Printable($"  next run: {NextOf(job)}"));
         foreach (PendingRunDescription pending in job.Pending is { } first ? job.AlsoPending.Prepend(first) : [])
-            Console.WriteLine($"  waiting: attempt {pending.Attempt} for {TimeText.Format(pending.ScheduledFor)}");
+            Console.WriteLine($"  waiting: attempt {pending.Attempt} for {HumanTimeFormat.Format(pending.ScheduledFor)}");
         if (job.Run is { } run)
             Console.WriteLine(CommandOutput.Printable($"  running on {run.Instance} for {Durations.Format(run.Duration)}, token {run.FencingToken}"));
         Console.WriteLine(job.LastSuccessAgo is { } ago ? $"  last success: {Durations.Format(ago)} ago" : "  last success: never");
@@ -153,7 +153,7 @@ internal static class JobCommands
         {
             CommandOutput.WriteTable(["due", "attempt", "outcome", "took", "where", "message"], job.Runs.Select(past => (IReadOnlyList<string>)
             [
-                TimeText.Format(past.ScheduledFor), $"{past.Attempt}{(past.IsAskedFor ? ", requested" : "")}",
+                HumanTimeFormat.Format(past.ScheduledFor), $"{past.Attempt}{(past.IsAskedFor ? ", requested" : "")}",
                 OutcomeOf(past), Durations.Format(past.Duration), past.Instance, past.Message,
             ]));
         }
@@ -163,7 +163,7 @@ internal static class JobCommands
     [
         job.Name, job.Schedule, NextOf(job),
         job.Run is { } run ? $"running for {Durations.Format(run.Duration)}"
-            : job.Runs is [var last, ..] ? $"{OutcomeOf(last)}, {TimeText.Format(last.StartedAt)}, took {Durations.Format(last.Duration)}"
+            : job.Runs is [var last, ..] ? $"{OutcomeOf(last)}, {HumanTimeFormat.Format(last.StartedAt)}, took {Durations.Format(last.Duration)}"
             : "never",
         job.Run?.Instance ?? (job.Runs is [var latest, ..] ? latest.Instance : ""),
     ];
@@ -173,7 +173,7 @@ internal static class JobCommands
             ? $"{(pending.IsAskedFor ? "requested" : $"attempt {pending.Attempt}")}"
                 + $"{(pending.Wait > TimeSpan.Zero ? $" in {Durations.Format(pending.Wait)}" : "")}"
         : job.IsPaused ? "paused"
-        : job.NextDue is { } next ? TimeText.Format(next)
+        : job.NextDue is { } next ? HumanTimeFormat.Format(next)
         : "unknown";
 
     private static string OutcomeOf(JobRunDescription run) => run.Outcome switch

@@ -17,7 +17,7 @@ internal sealed class JobProcess(
 
     /// <summary>Runs the command.</summary>
     /// <param name="failures">The number of failed earlier attempts.</param>
-    public async Task<CrontabResult> RunAsync(JobRun run, int failures)
+    public async Task<CronAttemptResult> RunAsync(JobRun run, int failures)
     {
         Dictionary<string, string> variables = LockAndElectCommands.VariablesOf(run);
         variables[JobRunCommand.ScheduledForVariable] = run.ScheduledFor.ToString("yyyy-MM-ddTHH:mm:sszzz", CultureInfo.InvariantCulture);
@@ -35,11 +35,11 @@ internal sealed class JobProcess(
             await LockAndElectCommands.ReportLossAsync(whyLost);
         return code switch
         {
-            null => new CrontabResult(ExitCode.NotFound, null),
-            _ when run.LostToken.IsCancellationRequested => new CrontabResult(ExitCode.Killed, new RunResult { Outcome = RunOutcome.Lost }),
-            0 when !over.IsCancellationRequested => new CrontabResult(ExitCode.Done, new RunResult { Outcome = RunOutcome.Succeeded }),
+            null => new CronAttemptResult(ExitCode.NotFound, null),
+            _ when run.LostToken.IsCancellationRequested => new CronAttemptResult(ExitCode.Killed, new RunResult { Outcome = RunOutcome.Lost }),
+            0 when !over.IsCancellationRequested => new CronAttemptResult(ExitCode.Done, new RunResult { Outcome = RunOutcome.Succeeded }),
             // After an external signal, do not retry on this machine, even if the time limit was also reached.
-            _ when signals.HasExternalSignal => new CrontabResult(FailureOf(code.Value), isAgainIfLost && !signals.IsTyped
+            _ when signals.HasExternalSignal => new CronAttemptResult(FailureOf(code.Value), isAgainIfLost && !signals.IsTyped
                 ? new RunResult { Outcome = RunOutcome.HandedOver }
                 : new RunResult { Outcome = RunOutcome.Stopped, Message = "stopped by a signal" }),
             _ when over.IsCancellationRequested =>
@@ -48,12 +48,12 @@ internal sealed class JobProcess(
         };
     }
 
-    private CrontabResult Fail(int code, RunOutcome outcome, string message, int failures)
+    private CronAttemptResult Fail(int code, RunOutcome outcome, string message, int failures)
     {
         RunResult result = new() { Outcome = outcome, Message = message };
         if (failures < retries)
             result.RetryAfterUs = (long)ExponentialBackoff.GetDelay(retryDelay, MaxRetryDelay, failures).TotalMicroseconds;
-        return new CrontabResult(FailureOf(code), result);
+        return new CronAttemptResult(FailureOf(code), result);
     }
 
     /// <summary>

@@ -20,7 +20,7 @@ internal static class JobRerunCommand
                 return await JobCommands.ReportMissingAsync(client, parsed, cancelled);
             if (FindDueTime(job, time.At, out DateTimeOffset? earlier) is not { } scheduledFor)
             {
-                string hint = earlier is { } before ? $" The previous due time is \"{TimeText.Format(before)}\"." : "";
+                string hint = earlier is { } before ? $" The previous due time is \"{HumanTimeFormat.Format(before)}\"." : "";
                 await Console.Error.WriteLineAsync(CommandOutput.Printable($"coordctl: job {jobName} ({job.Schedule}) was not due at {time}.{hint}"));
                 return ExitCode.No;
             }
@@ -48,7 +48,7 @@ internal static class JobRerunCommand
             return listed.ScheduledFor;
         }
         // The schedule of a crontab job does not show how its day fields are combined.
-        if (job.InstanceCount == 0 || StoredSchedule.Read(job.Schedule, job.Name) is not { } schedule)
+        if (job.InstanceCount == 0 || StoredScheduleParser.Read(job.Schedule, job.Name) is not { } schedule)
             return time;
         earlier = schedule.UpTo(time);
         return earlier == time ? time : null;

@@ -73,7 +73,7 @@ internal static class JobRunCommand
                 parsed.GetRequiredValue(commandLine), signals, whyLost, options.IsAgainIfLost, parsed.GetValue(limit), KillDelay, parsed.GetValue(retries),
                 parsed.GetValue(retryDelay) ?? TimeSpan.FromMinutes(1));
             await using CoordinatorClient client = GlobalOptions.Open(parsed, parsed.GetValue(ttl), whyLost);
-            return await new CrontabRun(
+            return await new CronInvocation(
                 client, job, due, options, TimeProvider.System, process.RunAsync, line => Console.Error.WriteLine($"coordctl: {line}")).RunAsync(cancelled);
         });
         return command;

@@ -75,7 +75,7 @@ internal static class LockHistoryCommand
         string session = Text("sessionId") is { Length: > 0 } id ? $"session {id}" : "";
         string who = string.Join(", ", new[] { Text("sessionMetadata"), Text("label"), Text("owner"), session }.Where(part => part.Length > 0));
         string end = Text("end") == "forced" ? $"force-released by {(Text("endedBy") is { Length: > 0 } by ? by : "an anonymous caller")}" : Ends[Text("end")];
-        return [Text("name"), Text("kind"), who, TimeText.OfJson(holding["from"]), TimeText.OfJson(holding["to"]), end, Text("token")];
+        return [Text("name"), Text("kind"), who, HumanTimeFormat.OfJson(holding["from"]), HumanTimeFormat.OfJson(holding["to"]), end, Text("token")];
 
         string Text(string member) => holding[member]?.ToString() ?? "";
     }

@@ -56,7 +56,7 @@ internal static class LockInspectionCommands
         holders.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
-            List<HoldingDescription> all = await VisibleLockReader.ReadAsync(
+            List<HoldingDescription> all = await PermittedLockReader.ReadAsync(
                 client, parsed.GetValue(Kind), async holdings => await holdings.ListAsync(parsed.GetRequiredValue(prefix), cancelled).ToListAsync(cancelled));
             if (CommandOutput.IsJson(parsed))
             {
@@ -124,7 +124,7 @@ internal static class LockInspectionCommands
         }
         else
         {
-            held = await VisibleLockReader.ReadAsync<HoldingKind>(client, null, ReadAsync);
+            held = await PermittedLockReader.ReadAsync<HoldingKind>(client, null, ReadAsync);
         }
         return held.Count > 1 ? throw new ArgumentException("Several kinds of resource have this name. Choose one with --kind.")
             : held.Count == 1 ? held[0]
@@ -143,7 +143,7 @@ internal static class LockInspectionCommands
     private static async Task<(List<HoldingDescription> Chain, List<string> Semaphores)> ChainAsync(
         ParseResult parsed, CoordinatorClient client, string name, CancellationToken cancelled)
     {
-        List<HoldingDescription> chain = await VisibleLockReader.ReadAsync<HoldingDescription>(
+        List<HoldingDescription> chain = await PermittedLockReader.ReadAsync<HoldingDescription>(
             client, null, async holdings => await holdings.DescribeAsync(name, cancelled) is { } description ? [description] : []);
         int group = await client.Cluster.GroupOfAsync(name, cancelled);
         SessionWaits? sessionWaits = null;

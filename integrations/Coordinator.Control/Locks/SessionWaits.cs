@@ -48,7 +48,7 @@ internal sealed class SessionWaits
                     }
                     read.Add(prefix);
                 }
-                catch (CoordinatorException e) when (VisibleLockReader.IsHidden(e))
+                catch (CoordinatorException e) when (PermittedLockReader.IsHidden(e))
                 {
                     // Skip this prefix, because the caller's permission may cover only configuration keys or other
                     // kinds of resource. IsAll then reports that the result is incomplete.

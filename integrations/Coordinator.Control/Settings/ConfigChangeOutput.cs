@@ -19,7 +19,7 @@ internal sealed record ConfigChangeOutput(
             CommandOutput.WriteJson(this);
             return;
         }
-        string at = (At is { } time ? $"{TimeText.Format(time)}  " : "") + (Revision is { } revision ? $"{revision}  " : "");
+        string at = (At is { } time ? $"{HumanTimeFormat.Format(time)}  " : "") + (Revision is { } revision ? $"{revision}  " : "");
         if (Before is not null)
             WriteLine('-', $"{at}{Key}", Before.Listed);
         if (Kind == ConfigChangeKind.Put && Now is not null)

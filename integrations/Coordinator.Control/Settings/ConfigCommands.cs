@@ -227,7 +227,7 @@ internal static class ConfigCommands
             CommandOutput.WriteTable(["key", "value", "version", "revision", "changed"], entries.Select(entry => (IReadOnlyList<string>)
             [
                 entry.Key, entry.Listed, entry.Version.ToString(CultureInfo.InvariantCulture), entry.ModifyRevision.ToString(CultureInfo.InvariantCulture),
-                entry.ModifiedAt is { } at ? TimeText.Format(at) : "",
+                entry.ModifiedAt is { } at ? HumanTimeFormat.Format(at) : "",
             ]));
             return ExitCode.Done;
         });

@@ -70,8 +70,8 @@ internal static class HistoryCommands
             {
                 CommandOutput.WriteTable(["time", "revision", "version", "value"], changes.Select(change => (IReadOnlyList<string>)
                 [
-                    change.At is { } time ? TimeText.Format(time) : "", Number(change.Revision), Number(change.Now?.Version), change.Now?.Short ?? "(deleted)",
-                ]));
+                    change.At is { } time ? HumanTimeFormat.Format(time) : "", Number(change.Revision), Number(change.Now?.Version),
+                    change.Now?.Short ?? "(deleted)", ]));
             }
             else
             {
@@ -193,7 +193,7 @@ internal static class HistoryCommands
         do
         {
             Contracts.Query query = new() { GetConfig = new() { Key = key, ArchivedAfter = changes.LastOrDefault()?.Revision ?? 0 } };
-            page = await configuration.QueryAsync(query, RoutingScope.Of(key), cancelled);
+            page = await configuration.QueryAsync(query, GroupRoutingKey.Of(key), cancelled);
             changes.AddRange(page.Entries.Select(entry => ConfigEntry.Of(entry, page.Position)).Select(entry => entry.Version == 0
                 ? new ConfigChangeOutput(ConfigChangeKind.Deleted, key, null, null, entry.ModifyRevision, entry.ModifiedAt)
                 : new ConfigChangeOutput(ConfigChangeKind.Put, key, null, ConfigEntryOutput.Of(entry), entry.ModifyRevision, entry.ModifiedAt)));

@@ -25,9 +25,9 @@ internal static class RetentionCommand
             for (int group = 0; group < groups; group++)
             {
                 if (change is not null)
-                    await client.Configuration.WriteAsync(change.Clone(), RoutingScope.OfGroup(group), cancelled);
+                    await client.Configuration.WriteAsync(change.Clone(), GroupRoutingKey.OfGroup(group), cancelled);
                 QueryAnswer summary = await client.Configuration.QueryAsync(
-                    new Query { GetSummary = new GetSummary() }, RoutingScope.OfGroup(group), cancelled);
+                    new Query { GetSummary = new GetSummary() }, GroupRoutingKey.OfGroup(group), cancelled);
                 string days = ((double)summary.HistoryRetentionUs / TimeSpan.MicrosecondsPerDay).ToString("0.##", CultureInfo.InvariantCulture);
                 string shown = days == "0" ? "Not set. The history lasts at most one day. To extend it, run coordctl config retention 90d" : $"{days}d";
                 Console.WriteLine(
@@ -40,7 +40,7 @@ internal static class RetentionCommand
 
     private static Contracts.Command Parse(string text)
     {
-        long retentionUs = Math.Max(1, (DurationText.Parse(text)?.Ticks ?? 0) / TimeSpan.TicksPerMicrosecond);
+        long retentionUs = Math.Max(1, (DurationParser.Parse(text)?.Ticks ?? 0) / TimeSpan.TicksPerMicrosecond);
         Contracts.Command command = new() { CompactConfig = new CompactConfig { RetentionUs = retentionUs } };
         return CommandRules.Check(command) is { } problem ? throw new ArgumentException($"\"{text}\" is not a valid retention. {problem.Message}") : command;
     }

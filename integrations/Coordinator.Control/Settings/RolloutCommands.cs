@@ -172,7 +172,7 @@ internal static class RolloutCommands
                 rollout.Prefix, rollout.Id, $"{rollout.Keys.Count}", rollout.IsDropped
                     ? $"dropped: {rollout.Reason}"
                     : rollout.IsPublished ? "everywhere" : $"for {rollout.First}",
-                rollout.By, TimeText.Format(rollout.At),
+                rollout.By, HumanTimeFormat.Format(rollout.At),
             ]));
             return ExitCode.Done;
         });

@@ -42,10 +42,10 @@ public static class BackgroundWorkServiceCollectionExtensions
             options => options.MaxConcurrentRuns is >= 1 and <= MaxConcurrentRuns,
             $"{nameof(BackgroundWorkOptions)}.{nameof(BackgroundWorkOptions.MaxConcurrentRuns)} must be from 1 to {MaxConcurrentRuns}.");
         services.TryAddSingleton(_ => new TenantContextRegistry());
-        services.TryAddScoped(_ => new WorkContextUsage());
+        services.TryAddScoped(_ => new WorkContextResolutionTracker());
         services.TryAddScoped(scope =>
         {
-            scope.GetRequiredService<WorkContextUsage>().IsResolved = true;
+            scope.GetRequiredService<WorkContextResolutionTracker>().IsResolved = true;
             return new WorkContext(null, null, null);
         });
         services.TryAddSingleton<LeaderServiceStopSignal>();

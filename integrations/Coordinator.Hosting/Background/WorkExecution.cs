@@ -34,7 +34,8 @@ internal sealed class WorkExecution : IDisposable
 
     /// <summary>Constructs the work in a new service scope and runs it. A failure is recorded and rethrown.</summary>
     public async Task RunAsync<TWork>(
-        IServiceScopeFactory scopes, GuardedWorkScopes guards, Func<IServiceProvider, TWork> create, Func<TWork, Task> run, CancellationToken stopping)
+        IServiceScopeFactory scopes, BackgroundWorkScopeCallbacks guards, Func<IServiceProvider, TWork> create, Func<TWork, Task> run,
+        CancellationToken stopping)
     {
         try
         {

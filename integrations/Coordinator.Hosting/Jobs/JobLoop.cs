@@ -95,7 +95,7 @@ internal sealed class JobLoop(
     {
         // Read the cluster's state before the step, so that a step is never combined with a newer schedule version.
         JobInfo? info = state.Info;
-        JobStep step = state.Next(time.GetUtcNow());
+        NextJobAction step = state.Next(time.GetUtcNow());
         if (info is null || step.Due is not { } due)
         {
             state.Failure = null;
@@ -175,7 +175,7 @@ internal sealed class JobLoop(
 
     /// <summary>Requests a run from the cluster.</summary>
     /// <returns>The granted run, or <see langword="null"/> if this instance does not execute it.</returns>
-    private async Task<GrantedJobRun?> TryStartAsync(JobStep step, JobInfo info, CancellationToken stopping)
+    private async Task<GrantedJobRun?> TryStartAsync(NextJobAction step, JobInfo info, CancellationToken stopping)
     {
         stopping.ThrowIfCancellationRequested();
         DateTimeOffset due = step.Due!.Value;

@@ -231,23 +231,23 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
 
     /// <summary>Returns the next action for the job, which is to start a run or to wait.</summary>
     /// <param name="own">
-    /// The current time on this instance's clock. <see cref="JobStep.At"/> in the result uses the same clock.
+    /// The current time on this instance's clock. <see cref="NextJobAction.At"/> in the result uses the same clock.
     /// </param>
-    public JobStep Next(DateTimeOffset own)
+    public NextJobAction Next(DateTimeOffset own)
     {
         lock (_gate)
         {
             if (_info is null || _runsLocally)
-                return JobStep.None;
+                return NextJobAction.None;
             if (own < _notBefore)
-                return new JobStep(null, _notBefore, 0, null);
-            JobStep step = Plan(_info, own);
+                return new NextJobAction(null, _notBefore, 0, null);
+            NextJobAction step = Plan(_info, own);
             DateTimeOffset at = _clock.OwnAt(step.At, own);
             return step with { At = IsAhead(_info, own) ? Earlier(at, own + CorrectionPause) : at };
         }
     }
 
-    public void Started(JobStep step, long token, DateTimeOffset own)
+    public void Started(NextJobAction step, long token, DateTimeOffset own)
     {
         lock (_gate)
         {
@@ -295,7 +295,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
     }
 
     /// <summary>Handles the cluster's rejection of an attempt to start a run.</summary>
-    public void Rejected(JobStep step, ErrorCode code, DateTimeOffset own)
+    public void Rejected(NextJobAction step, ErrorCode code, DateTimeOffset own)
     {
         lock (_gate)
         {
@@ -378,7 +378,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
     private bool IsAhead(JobInfo info, DateTimeOffset own) =>
         info.Schedule == Schedule.Text && TimeOf(info.DueAfterUnixMs) - _clock.Of(own) > MaxClockSkew;
 
-    private JobStep Plan(JobInfo info, DateTimeOffset own) =>
+    private NextJobAction Plan(JobInfo info, DateTimeOffset own) =>
         JobPlan.Next(Schedule, new JobPlanRules(Options.OnMissedRuns, Options.OnOverlap), View(info, own), _clock.Of(own));
 
     private ClusterJobState View(JobInfo info, DateTimeOffset own)
@@ -401,11 +401,11 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
         };
     }
 
-    private SchedulePeriod? PeriodOf(EarlierSchedule earlier) => StoredSchedule.Read(earlier.Schedule, Name) is { } known
+    private SchedulePeriod? PeriodOf(EarlierSchedule earlier) => StoredScheduleParser.Read(earlier.Schedule, Name) is { } known
         ? new SchedulePeriod(known, TimeOf(earlier.SinceUnixMs), Earlier(TimeOf(earlier.UntilUnixMs), _scheduleSince.At))
         : null;
 
-    private static WaitingAttempt AttemptOf(PendingRun pending, DateTimeOffset reportedAt) => new(
+    private static PendingJobAttempt AttemptOf(PendingRun pending, DateTimeOffset reportedAt) => new(
         TimeOf(pending.DueUnixMs), pending.Attempt, reportedAt + TimeSpan.FromMicroseconds(pending.WaitUs), pending.AskedFor, pending.Failures, pending.Rerun);
 
     private static DateTimeOffset EndOf(JobRunInfo run) => run.EndedUnixMs > 0

@@ -57,7 +57,7 @@ public sealed class LeaderServiceOptions : IGuardedWorkOptions, IFencedWorkOptio
     /// <remarks>The delay lets a failed instance's last writes finish. It does not apply to an orderly stop.</remarks>
     public TimeSpan LockDelay { get; set; }
 
-    internal GuardedWorkScopes Scopes { get; } = new();
+    internal BackgroundWorkScopeCallbacks Scopes { get; } = new();
 
     /// <inheritdoc/>
     public void BeginEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider>? check = null) =>

@@ -61,7 +61,7 @@ public sealed class PartitionedServiceOptions : IGuardedWorkOptions, IFencedWork
     /// <remarks>The delay lets a failed instance's last writes finish. It does not apply to an orderly stop.</remarks>
     public TimeSpan LockDelay { get; set; }
 
-    internal GuardedWorkScopes Scopes { get; } = new();
+    internal BackgroundWorkScopeCallbacks Scopes { get; } = new();
 
     internal PartitionSourceType? PartitionSource { get; private set; }
 

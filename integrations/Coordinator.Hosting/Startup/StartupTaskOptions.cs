@@ -11,7 +11,7 @@ public sealed class StartupTaskOptions : IGuardedWorkOptions, IFencedWorkOptions
     /// </summary>
     public string? ClientKey { get; set; }
 
-    internal GuardedWorkScopes Scopes { get; } = new();
+    internal BackgroundWorkScopeCallbacks Scopes { get; } = new();
 
     /// <inheritdoc/>
     public void BeginEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider>? check = null) =>

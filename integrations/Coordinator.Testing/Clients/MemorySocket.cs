@@ -7,7 +7,7 @@ namespace Coordinator.Testing.Clients;
 /// The client side of an in-memory connection. Invariant: messages stay in order, including delayed ones. This class is
 /// thread-safe.
 /// </summary>
-internal sealed class MemorySocket(TestPlatform platform) : IMessageSocket
+internal sealed class MemorySocket(SimulatedClientPlatform platform) : IMessageSocket
 {
     private readonly object _gate = new();
     private readonly Queue<byte[]> _incoming = new();

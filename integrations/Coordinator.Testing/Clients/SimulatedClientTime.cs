@@ -2,7 +2,7 @@ namespace Coordinator.Testing.Clients;
 
 /// <summary>The <see cref="TimeProvider"/> that application code uses on a simulated client machine.</summary>
 /// <param name="ahead">The offset of the machine's wall clock from the test's time.</param>
-internal sealed class SimulatedClientTime(TestPlatform platform, TimeSpan ahead) : TimeProvider
+internal sealed class SimulatedClientTime(SimulatedClientPlatform platform, TimeSpan ahead) : TimeProvider
 {
     public override TimeZoneInfo LocalTimeZone => platform.LocalTimeZone;
 

@@ -5,7 +5,7 @@ namespace Coordinator.Testing.Clients;
 /// ends.
 /// </summary>
 /// <param name="isClients">Whether the timer belongs to the Coordinator client instead of application code.</param>
-internal sealed class SimulatedClientTimer(TestPlatform platform, bool isClients, Action callback) : ITimer
+internal sealed class SimulatedClientTimer(SimulatedClientPlatform platform, bool isClients, Action callback) : ITimer
 {
     private ITimer _inner = null!;
 

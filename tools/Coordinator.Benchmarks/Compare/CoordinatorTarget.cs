@@ -27,7 +27,7 @@ internal sealed class CoordinatorTarget(SiloCluster cluster, string host) : IBen
     public async Task<Workload> PrepareAsync(BenchmarkCase row, CancellationToken cancellationToken)
     {
         if (row.Name == "keepalive")
-            return await SiloKeepAlives.PrepareAsync((await cluster.AddressesAsync(cancellationToken))[0], row, cancellationToken);
+            return await RawKeepAliveSender.PrepareAsync((await cluster.AddressesAsync(cancellationToken))[0], row, cancellationToken);
         if (SharedClients is not null)
             return await PrepareAsync(row, SharedClients[..row.Connections], owned: [], cancellationToken);
         CoordinatorClientOptions options = await cluster.ClientOptionsAsync("benchmark", cancellationToken);

@@ -18,19 +18,19 @@ internal abstract class LockImplementation : IAsyncDisposable
     /// <param name="address">A connection string, or a comma-separated list of silo addresses.</param>
     public static async Task<LockImplementation> StartAsync(string kind, string address) => kind switch
     {
-        DistributedLock => new OfDistributedLock(address),
+        DistributedLock => new DistributedLockAdapter(address),
         InApplication => await Application.StartAsync(address),
         _ => OfCluster(new CoordinatorClient(new CoordinatorClientOptions { Endpoints = address.Split(',') })),
     };
 
-    private static OfClient OfCluster(CoordinatorClient client) => new(client, client);
+    private static CoordinatorClientAdapter OfCluster(CoordinatorClient client) => new(client, client);
 
     /// <summary>Acquires the lock, waiting as long as necessary.</summary>
     public abstract Task<HeldLock> AcquireAsync(string name);
 
     public abstract ValueTask DisposeAsync();
 
-    private sealed class OfDistributedLock(string connectionString) : LockImplementation
+    private sealed class DistributedLockAdapter(string connectionString) : LockImplementation
     {
         // Size the pool for 100 workers, because each held lock uses a connection.
         private readonly string _connectionString = connectionString + ";Maximum Pool Size=200";
@@ -47,7 +47,7 @@ internal abstract class LockImplementation : IAsyncDisposable
 
     /// <summary>Acquires locks through a Coordinator client.</summary>
     /// <param name="owner">The object whose disposal stops the client, which can be the client itself.</param>
-    private sealed class OfClient(CoordinatorClient client, IAsyncDisposable owner) : LockImplementation
+    private sealed class CoordinatorClientAdapter(CoordinatorClient client, IAsyncDisposable owner) : LockImplementation
     {
         private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(10);
 
@@ -71,7 +71,7 @@ internal abstract class LockImplementation : IAsyncDisposable
             builder.AddCoordinator("shop", options => options.DataFolder = Directory.CreateTempSubdirectory("coordinator-benchmark-instance-").FullName);
             IHost host = builder.Build();
             await host.StartAsync();
-            return new OfClient(host.Services.GetRequiredService<CoordinatorClient>(), new Application(host));
+            return new CoordinatorClientAdapter(host.Services.GetRequiredService<CoordinatorClient>(), new Application(host));
         }
 
         public async ValueTask DisposeAsync()

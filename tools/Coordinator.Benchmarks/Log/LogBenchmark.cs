@@ -61,7 +61,7 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
         await using BenchmarkServers servers = await BenchmarkServers.StartAsync(Peers, stopped);
         double floor = await MeasureFloorAsync(servers);
         string[] databases = await servers.CreateDatabasesAsync("peers", stopped);
-        await using GroupInMemory group = await GroupInMemory.StartAsync(databases, stopped);
+        await using InProcessRaftGroup group = await InProcessRaftGroup.StartAsync(databases, stopped);
         await MeasureGroupAsync(group, databases, floor);
     }
 
@@ -91,7 +91,7 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
         return last;
     }
 
-    private async Task MeasureGroupAsync(GroupInMemory group, string[] databases, double floor)
+    private async Task MeasureGroupAsync(InProcessRaftGroup group, string[] databases, double floor)
     {
         Console.WriteLine($"\na group of {Peers} peers on the same servers\n{"workers",9} {"entries/s",10} {"of baseline",13}");
         GroupGateway leader = await group.LeaderAsync(stopped);

@@ -4,7 +4,7 @@ using static Coordinator.Benchmarks.Matrix.FailureInjector;
 
 namespace Coordinator.Benchmarks.Matrix;
 
-/// <summary>A named failure. It lasts until <see cref="MachineCluster.RepairAsync"/>.</summary>
+/// <summary>A named failure. It lasts until <see cref="TestMachineCluster.RepairAsync"/>.</summary>
 /// <param name="Cause">
 /// A pattern for the status line that names the cause, or null if no lasting cause exists. VICTIM stands for the name
 /// or address of the victim or its database.

@@ -9,7 +9,7 @@ namespace Coordinator.Benchmarks.Matrix;
 /// <summary>
 /// Runs one scenario on a healthy cluster: injects the failure, measures, repairs, and checks safety.
 /// </summary>
-internal sealed class FailureTrial(MachineCluster cluster, FailureScenario scenario, string victim)
+internal sealed class FailureTrial(TestMachineCluster cluster, FailureScenario scenario, string victim)
 {
     private const string AllClients = "abc";
 

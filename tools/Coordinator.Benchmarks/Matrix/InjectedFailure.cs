@@ -5,9 +5,9 @@ using Coordinator.Benchmarks.Matrix.Machines;
 namespace Coordinator.Benchmarks.Matrix;
 
 /// <summary>The machines that one run of a scenario affects, and the terms on which the run is measured.</summary>
-internal sealed class InjectedFailure(MachineCluster cluster, TestMachine victim, TestMachine leader, ChaosLoad? load)
+internal sealed class InjectedFailure(TestMachineCluster cluster, TestMachine victim, TestMachine leader, ChaosLoad? load)
 {
-    public MachineCluster Cluster => cluster;
+    public TestMachineCluster Cluster => cluster;
 
     public CoordinatorMachineCluster Coordinator => (CoordinatorMachineCluster)cluster;
 

@@ -4,8 +4,8 @@ using System.Text.RegularExpressions;
 namespace Coordinator.Benchmarks.Matrix;
 
 /// <summary>
-/// Starts <see cref="MatrixRun"/> in new network, mount and pid namespaces. Concurrent runs therefore cannot affect
-/// each other or the host's network, and the kernel removes a run's processes, links and data when the run ends.
+/// Starts <see cref="FailureMatrixRunner"/> in new network, mount and pid namespaces. Concurrent runs therefore cannot
+/// affect each other or the host's network, and the kernel removes a run's processes, links and data when the run ends.
 /// </summary>
 internal static partial class MatrixCommand
 {
@@ -29,7 +29,8 @@ internal static partial class MatrixCommand
         string[] arguments =
         [
             .. Environment.IsPrivilegedProcess ? [] : (string[])["--map-root-user"],
-            "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "dotnet", typeof(MatrixRun).Assembly.Location, MatrixRun.Command, .. args,
+            "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
+            "dotnet", typeof(FailureMatrixRunner).Assembly.Location, FailureMatrixRunner.Command, .. args,
         ];
         ProcessStartInfo start = new("unshare", arguments) { RedirectStandardInput = true };
         start.Environment["PATH"] += ":/usr/sbin:/sbin";

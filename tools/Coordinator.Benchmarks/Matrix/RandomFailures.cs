@@ -13,7 +13,7 @@ internal static class RandomFailures
 
     public static async Task InjectAsync(InjectedFailure sequence)
     {
-        MachineCluster cluster = sequence.Cluster;
+        TestMachineCluster cluster = sequence.Cluster;
         Random random = new(cluster.Options.Seed);
         FailureScenario[] scenarios = [.. Weights.SelectMany(kind => Enumerable.Repeat(FailureScenario.Named(kind.Scenario), kind.Weight))
             .Where(scenario => scenario.AppliesTo(cluster.Deployment))];

@@ -28,7 +28,7 @@ internal static class SoakBenchmark
     {
         Console.WriteLine(MachineDescription.Description);
         await using SoakDeployment deployment = await SoakDeployment.StartAsync(kind, stopped);
-        await DatabaseCost.PrintIdleAsync(deployment, stopped);
+        await DatabaseWriteEstimate.PrintIdleAsync(deployment, stopped);
 
         (int opensAfter, int endsAfter) = (minutes * 3 / 8, (minutes * 3 / 8) + (minutes / 4));
         Console.WriteLine($"A transaction is open in minutes {opensAfter + 1} to {endsAfter}.");
@@ -41,7 +41,7 @@ internal static class SoakBenchmark
         string chart = Path.GetFullPath($"soak-{kind}.svg");
         await File.WriteAllTextAsync(chart, SoakChart.Draw(samples, opensAfter, endsAfter), stopped);
         Console.WriteLine($"The chart is in {chart}.");
-        await DatabaseCost.PrintLocksAsync(deployment, stopped);
+        await DatabaseWriteEstimate.PrintLocksAsync(deployment, stopped);
 
         async Task SampleUntilAsync(int lastMinute)
         {

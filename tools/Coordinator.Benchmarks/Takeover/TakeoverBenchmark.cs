@@ -17,9 +17,9 @@ internal static class TakeoverBenchmark
         string[] names = [.. args.TakeWhile(word => !word.StartsWith('-'))];
         if (Rounds.Parse("takeover", args[names.Length..]) is not { } rounds)
             return 2;
-        if (names.FirstOrDefault(name => !TakeoverRow.All.Any(row => row.Matches(name))) is { } unknown)
+        if (names.FirstOrDefault(name => !TakeoverScenario.All.Any(row => row.Matches(name))) is { } unknown)
         {
-            Console.Error.WriteLine($"takeover has no row '{unknown}'. The rows are {string.Join(", ", TakeoverRow.All.Select(row => row.Name))}.");
+            Console.Error.WriteLine($"takeover has no row '{unknown}'. The rows are {string.Join(", ", TakeoverScenario.All.Select(row => row.Name))}.");
             return 2;
         }
         if (!OperatingSystem.IsLinux())
@@ -27,16 +27,16 @@ internal static class TakeoverBenchmark
             Console.Error.WriteLine("takeover requires Linux, because it uses signals, namespaces and cgroups.");
             return 2;
         }
-        TakeoverRow[] rows = [.. TakeoverRow.All.Where(row => names.Length == 0 || names.Any(row.Matches))];
+        TakeoverScenario[] rows = [.. TakeoverScenario.All.Where(row => names.Length == 0 || names.Any(row.Matches))];
         return await StopSignals.RunAsync(stopped => RunAsync(rows, rounds, stopped));
     }
 
-    private static async Task RunAsync(TakeoverRow[] rows, int rounds, CancellationToken stopped)
+    private static async Task RunAsync(TakeoverScenario[] rows, int rounds, CancellationToken stopped)
     {
         Console.WriteLine(MachineDescription.Description);
         Console.WriteLine($"Two instances. Each time is the median of {rounds} rounds, followed by the time of each round.");
         await using ApplicationDatabase database = await ApplicationDatabase.StartAsync(stopped);
-        foreach (TakeoverRow row in rows)
+        foreach (TakeoverScenario row in rows)
         {
             Console.Write($"{row.Name,-14}{row.Description,-62}");
             try

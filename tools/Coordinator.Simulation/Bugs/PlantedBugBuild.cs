@@ -11,12 +11,12 @@ namespace Coordinator.Simulation.Bugs;
 internal sealed class PlantedBugBuild
 {
     private readonly PlantedBug _bug;
-    private readonly PlantedAssemblies? _assemblies;
+    private readonly PlantedBugLoadContext? _assemblies;
 
     private PlantedBugBuild(PlantedBug bug)
     {
         _bug = bug;
-        _assemblies = Is(bug) ? null : new PlantedAssemblies(bug);
+        _assemblies = Is(bug) ? null : new PlantedBugLoadContext(bug);
     }
 
     /// <summary>Creates the simulator with a bug.</summary>
@@ -26,7 +26,7 @@ internal sealed class PlantedBugBuild
     public static PlantedBugBuild With(PlantedBug bug) => new(bug);
 
     /// <summary>Returns whether the running code already contains the bug, or the bug needs no source change.</summary>
-    public static bool Is(PlantedBug bug) => bug.Changes.Count == 0 || PlantedAssemblies.CurrentContextName() == bug.Name;
+    public static bool Is(PlantedBug bug) => bug.Changes.Count == 0 || PlantedBugLoadContext.CurrentContextName() == bug.Name;
 
     public int Run(string[] arguments, TextWriter output, TextWriter errors) => Its(CommandLine.Run)(arguments, output, errors);
 

@@ -5,7 +5,7 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>A command at a replica, with the callback for its response.</summary>
-internal sealed class ClientCommandTicket(
+internal sealed class CommandWithCallback(
     Command command, ReadOnlyMemory<byte> payload, Action<PeerProcess, CommandAnswer> onResponse)
     : CommandTicket(command, payload)
 {
@@ -13,13 +13,13 @@ internal sealed class ClientCommandTicket(
 }
 
 /// <summary>A read at a replica, with the callback for its response.</summary>
-internal sealed class ClientQueryTicket(Query query, Action<PeerProcess, QueryAnswer> onResponse) : QueryTicket(query)
+internal sealed class QueryWithCallback(Query query, Action<PeerProcess, QueryAnswer> onResponse) : QueryTicket(query)
 {
     public void Respond(PeerProcess process, QueryAnswer response) => onResponse(process, response);
 }
 
 /// <summary>A pending watch request at a replica, with the callback that receives its batch of events.</summary>
-internal sealed class ClientWatchTicket(Watch watch, Action<PeerProcess, WatchPage> onResponse) : WatchTicket(watch)
+internal sealed class WatchWithCallback(Watch watch, Action<PeerProcess, WatchPage> onResponse) : WatchTicket(watch)
 {
     /// <summary>The highest log index that any client had seen when the request arrived.</summary>
     public required long KnownIndex { get; init; }
@@ -28,7 +28,7 @@ internal sealed class ClientWatchTicket(Watch watch, Action<PeerProcess, WatchPa
 }
 
 /// <summary>A keep-alive at a replica, with the callback for its response.</summary>
-internal sealed class ClientKeepAliveTicket(long sessionId, Identity? identity, Action<PeerProcess, KeepAliveAnswer> onResponse)
+internal sealed class KeepAliveWithCallback(long sessionId, Identity? identity, Action<PeerProcess, KeepAliveAnswer> onResponse)
     : KeepAliveTicket(sessionId, identity)
 {
     public void Respond(PeerProcess process, KeepAliveAnswer response) => onResponse(process, response);

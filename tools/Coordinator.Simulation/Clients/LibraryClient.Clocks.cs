@@ -27,7 +27,7 @@ internal sealed partial class LibraryClient
     /// </summary>
     public bool Sleeps => Number % 2 == 0;
 
-    private ClientInstant Now => new(TimeSpan.FromMicroseconds(Clock.NowUs), TimeSpan.FromMicroseconds(WallUs));
+    private DualClockTimestamp Now => new(TimeSpan.FromMicroseconds(Clock.NowUs), TimeSpan.FromMicroseconds(WallUs));
 
     private long WallUs => world.Events.NowUs + _wallOffsetUs;
 

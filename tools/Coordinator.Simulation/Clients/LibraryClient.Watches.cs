@@ -10,10 +10,10 @@ namespace Coordinator.Simulation.Clients;
 internal sealed partial class LibraryClient
 {
     private readonly Prng _watching = random.Fork();
-    private readonly List<LibraryWatch> _watches = [];
+    private readonly List<ClientLibraryWatch> _watches = [];
     private bool _isResting;
 
-    public IReadOnlyList<LibraryWatch> Watches => _watches;
+    public IReadOnlyList<ClientLibraryWatch> Watches => _watches;
 
     /// <summary>The grants in the sessions that the client considers alive.</summary>
     public IEnumerable<HeldGrant> Holdings => _held.Keys.Where(session => session.IsAlive).SelectMany(session => session.Holdings);
@@ -28,7 +28,7 @@ internal sealed partial class LibraryClient
     public override void StopNewWork()
     {
         _isResting = true;
-        foreach (LibraryWatch watch in _watches)
+        foreach (ClientLibraryWatch watch in _watches)
             watch.IsQuick = true;
     }
 
@@ -61,14 +61,14 @@ internal sealed partial class LibraryClient
     private ElectionWatch MakeElectionWatch() => new(
         this, $"el/{_watching.Below(1 + (world.Scenario.Names / 2))}", Invariants.KnownIndex, _watching.Fork());
 
-    private void Begin(LibraryWatch watch)
+    private void Begin(ClientLibraryWatch watch)
     {
         watch.IsQuick = _isResting;
         _watches.Add(watch);
         Run(machine => machine.Submit(watch.Stream, watch, Now));
     }
 
-    private void Arrived(LibraryWatch watch, StreamItem item)
+    private void Arrived(ClientLibraryWatch watch, StreamItem item)
     {
         if (watch.Arrived(item))
             TakeLater(watch);
@@ -76,7 +76,7 @@ internal sealed partial class LibraryClient
             world.Coverage.Count(CoverageEvent.StreamPutOff);
     }
 
-    private void TakeLater(LibraryWatch watch)
+    private void TakeLater(ClientLibraryWatch watch)
     {
         ClientMachine machine = _machine!;
         world.Events.After(watch.PauseUs, () => WhenAwake(() =>
@@ -86,7 +86,7 @@ internal sealed partial class LibraryClient
         }));
     }
 
-    private void Take(LibraryWatch watch)
+    private void Take(ClientLibraryWatch watch)
     {
         StreamItem item = watch.First;
         if (!watch.IsOver)
@@ -96,7 +96,7 @@ internal sealed partial class LibraryClient
         Run(machine => machine.Taken(watch.Stream, 1, item.Bytes, Now));
     }
 
-    private void Report(LibraryWatch watch, StreamItem item)
+    private void Report(ClientLibraryWatch watch, StreamItem item)
     {
         if (watch is ConfigWatch config)
             Invariants.ConfigReported(config, (StreamItem.Revision)item);
@@ -109,7 +109,7 @@ internal sealed partial class LibraryClient
     /// <summary>
     /// Cancels a watch and starts another, which either resumes at the same position or starts at the current state.
     /// </summary>
-    private void BeginAnother(LibraryWatch watch)
+    private void BeginAnother(ClientLibraryWatch watch)
     {
         Run(machine => machine.Cancel(watch.Stream, Now));
         if (watch is ConfigWatch config)
@@ -118,7 +118,7 @@ internal sealed partial class LibraryClient
             Begin(MakeElectionWatch());
     }
 
-    private void Ended(LibraryWatch watch, CallResult completion)
+    private void Ended(ClientLibraryWatch watch, CallResult completion)
     {
         watch.IsOver = true;
         _watches.Remove(watch);

@@ -132,9 +132,9 @@ internal sealed partial class LibraryClient(SimulatedWorld world, int number, No
                 HearRequest(asked.Holding);
                 break;
             case ClientEffect.Arrived arrived:
-                Arrived((LibraryWatch)arrived.Caller, arrived.Item);
+                Arrived((ClientLibraryWatch)arrived.Caller, arrived.Item);
                 break;
-            case ClientEffect.Completed { Caller: LibraryWatch watch } ended:
+            case ClientEffect.Completed { Caller: ClientLibraryWatch watch } ended:
                 Ended(watch, ended.Completion);
                 break;
             case ClientEffect.Completed completed:

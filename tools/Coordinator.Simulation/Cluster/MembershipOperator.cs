@@ -19,7 +19,7 @@ internal sealed class MembershipOperator(SimulatedWorld world, Prng random)
     private const long TimeoutUs = 15_000_000;
 
     private readonly List<SimulatedPeer> _leaving = [];
-    private PeerPlan? _plan;
+    private PlannedMembershipChange? _plan;
     private bool _mayHaveHappened;
     private bool _isSettling;
     private int _tries;
@@ -51,7 +51,7 @@ internal sealed class MembershipOperator(SimulatedWorld world, Prng random)
         // one that has seen the lost writes.
         if (!IsIdle || Membership.ConfState.VotersOutgoing.Count > 0 || world.Peers.Exists(peer => peer is { IsOld: true, IsFound: false }))
             return;
-        _plan = PeerPlan.Draw(world, random);
+        _plan = PlannedMembershipChange.Draw(world, random);
         if (_plan is null)
             return;
         world.Trace.Add($"operator: {_plan.Change}");

@@ -33,7 +33,7 @@ internal sealed partial class PeerProcess
             asked = command.Clone();
             (asked.Identity, asked.Caller) = (Operator, Operator.Name);
         }
-        var ticket = new ClientCommandTicket(asked, asked.ToByteArray(), responded);
+        var ticket = new CommandWithCallback(asked, asked.ToByteArray(), responded);
         Ask(machine => machine.Submit(ticket), () => responded(this, new CommandAnswer
         {
             Result = new CommandResult { Error = ErrorCode.NotLeader },
@@ -51,7 +51,7 @@ internal sealed partial class PeerProcess
             asked.Identity = Operator;
         }
         Ask(
-            machine => machine.Submit(new ClientQueryTicket(asked, responded)),
+            machine => machine.Submit(new QueryWithCallback(asked, responded)),
             () => responded(this, new QueryAnswer { Error = ErrorCode.NotLeader, Position = new Position() }));
     }
 
@@ -63,14 +63,14 @@ internal sealed partial class PeerProcess
             asked = watch.Clone();
             asked.Identity = Operator;
         }
-        var ticket = new ClientWatchTicket(asked, responded) { KnownIndex = _world.Invariants.KnownIndex };
+        var ticket = new WatchWithCallback(asked, responded) { KnownIndex = _world.Invariants.KnownIndex };
         Ask(machine => machine.Submit(ticket), () => responded(this, new WatchPage { Error = ErrorCode.NotLeader }));
         return ticket;
     }
 
     public void KeepAlive(long sessionId, Action<PeerProcess, KeepAliveAnswer> responded, Identity? guest = null)
     {
-        var ticket = new ClientKeepAliveTicket(sessionId, IsOperator(guest) ? Operator : guest, responded);
+        var ticket = new KeepAliveWithCallback(sessionId, IsOperator(guest) ? Operator : guest, responded);
         Ask(machine => machine.Submit(ticket), () => responded(this, new KeepAliveAnswer { SessionId = sessionId, Error = ErrorCode.NotLeader }));
     }
 
@@ -115,7 +115,7 @@ internal sealed partial class PeerProcess
     {
         foreach ((CommandTicket ticket, CommandAnswer response) in effects.Completed)
         {
-            if (ticket is ClientCommandTicket mine)
+            if (ticket is CommandWithCallback mine)
                 _effects.Add(() => mine.Respond(this, response));
         }
         foreach ((QueryTicket ticket, QueryAnswer response) in effects.Answered)
@@ -125,15 +125,15 @@ internal sealed partial class PeerProcess
             QueryAnswer heard = _peer.IsAltered
                 ? new QueryAnswer { Error = ErrorCode.NotLeader, Position = response.Position }
                 : response;
-            _effects.Add(() => ((ClientQueryTicket)ticket).Respond(this, heard));
+            _effects.Add(() => ((QueryWithCallback)ticket).Respond(this, heard));
         }
         foreach ((WatchTicket ticket, WatchPage page) in effects.WatchesAnswered)
         {
             WatchPage heard = _peer.IsAltered ? new WatchPage { Error = ErrorCode.NotLeader } : page;
-            _effects.Add(() => ((ClientWatchTicket)ticket).Respond(this, heard));
+            _effects.Add(() => ((WatchWithCallback)ticket).Respond(this, heard));
         }
         foreach ((KeepAliveTicket ticket, KeepAliveAnswer response) in effects.KeptAlive)
-            _effects.Add(() => ((ClientKeepAliveTicket)ticket).Respond(this, response));
+            _effects.Add(() => ((KeepAliveWithCallback)ticket).Respond(this, response));
         foreach (EndedSession ended in effects.SessionsEnded)
         {
             foreach (SiloConnection connection in _connections)

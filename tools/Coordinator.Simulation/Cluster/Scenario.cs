@@ -89,7 +89,8 @@ internal sealed record Scenario
     public required bool KeepsLocks { get; init; }
 
     /// <summary>
-    /// The number of slots in a session's request table that a <c>DirectClient</c> keeps free for release requests.
+    /// The number of slots in a session's request table that a <c>DirectReplicaClient</c> keeps free for release
+    /// requests.
     /// </summary>
     public required int WindowReserve { get; init; }
 

@@ -56,7 +56,7 @@ internal static class WorldBuilder
             SimulatedClient? special = scenario.HasPartitions ? PartitionWorkload.CreateClient(world, i, clock, random)
                 : scenario.HasReleases ? RolloutWorkload.CreateClient(world, i, clock, random) : null;
             world.Clients.Add(special ?? (random.Chance(0.5)
-                ? new DirectClient(world, i, clock, random.Fork())
+                ? new DirectReplicaClient(world, i, clock, random.Fork())
                 : new LibraryClient(world, i, clock, random.Fork())));
         }
         return world;

@@ -4,7 +4,7 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Failover;
 
 /// <summary>A server or instance that writes heartbeats and runs the production failover policy.</summary>
-internal sealed class FailoverMember(int number, TimeSpan interval, FailoverRun run, EventQueue events, Prng random)
+internal sealed class FailoverMember(int number, TimeSpan interval, FailoverSimulation run, EventQueue events, Prng random)
 {
     private const long MaxLatencyUs = 20_000;
 

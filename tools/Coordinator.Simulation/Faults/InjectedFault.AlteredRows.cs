@@ -62,7 +62,7 @@ internal sealed partial class InjectedFault
         (long Epoch, long Id) pointed = (row.Pointer.Epoch, row.Pointer.Id);
         var state = CoordinationState.ReadSnapshot(row.Chunks[pointed]);
         var records = new List<(string Key, ConfigRecord Record)>();
-        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor all = state.Config.Records.All();
+        BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer>.Cursor all = state.Config.Records.All();
         while (all.MoveNext())
             records.Add((all.Key, all.Current));
         records.RemoveAll(one => one.Record.Value.IsEmpty || !MayAlter(one.Key));

@@ -13,7 +13,7 @@ internal sealed class LockHistory(EventQueue events)
 {
     private readonly RequestRecorder<LockInput, LockOutput> _requests = new(events);
     private readonly Dictionary<(long Session, long Request), AskedLock> _asked = [];
-    private readonly Dictionary<long, LockSession> _sessions = [];
+    private readonly Dictionary<long, SessionEndRecorder> _sessions = [];
 
     public IReadOnlyList<HistoryEvent<LockInput, LockOutput>> Events => _requests.History;
 
@@ -125,10 +125,10 @@ internal sealed class LockHistory(EventQueue events)
     private AskedLock? FindAsked(Command cancel) =>
         _asked.GetValueOrDefault((cancel.SessionId, cancel.CancelWait.RequestId));
 
-    private LockSession SessionOf(long session)
+    private SessionEndRecorder SessionOf(long session)
     {
-        if (!_sessions.TryGetValue(session, out LockSession? found))
-            _sessions.Add(session, found = new LockSession(session));
+        if (!_sessions.TryGetValue(session, out SessionEndRecorder? found))
+            _sessions.Add(session, found = new SessionEndRecorder(session));
         return found;
     }
 

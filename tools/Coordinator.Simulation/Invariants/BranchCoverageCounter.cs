@@ -65,7 +65,7 @@ internal sealed class BranchCoverageCounter(CoverageCounter happenings)
         _leader = process.Peer;
     }
 
-    public void Granting(ObservedClaim claim)
+    public void Granting(LockClaimModel claim)
     {
         if (claim.View.BlockedUntilUs > 0)
             happenings.Count(CoverageEvent.LockDelayed);

@@ -11,21 +11,21 @@ internal sealed class FifoGrants(LockReferenceModel ledger) : Invariant
 {
     protected override string Name => "first in, first out";
 
-    public override void Granting(long index, ObservedClaim claim)
+    public override void Granting(long index, LockClaimModel claim)
     {
         if (claim.IsUpgrade || claim.View.SuccessorSessionId == claim.SessionId)
             return;
-        ObservedClaim? passed = claim.View.Waiting
+        LockClaimModel? passed = claim.View.Waiting
             .TakeWhile(ahead => ahead.WaitIndex != claim.WaitIndex && !IsBlockedBy(ahead, claim.SessionId))
             .FirstOrDefault(ahead => !Yields(ahead));
         Require(passed is null, () => $"entry {index} grants {claim} ahead of the earlier waiter {passed}");
     }
 
-    private bool Yields(ObservedClaim waiter) => ledger.CanBePassed(waiter)
+    private bool Yields(LockClaimModel waiter) => ledger.CanBePassed(waiter)
         && (ledger.LogTimeUs - waiter.SinceUs < ReservationRules.DelayUs
             || ReservationRules.NextYieldUs(waiter.SinceUs, ledger.PreviousLogTimeUs) <= ledger.LogTimeUs);
 
-    private bool IsBlockedBy(ObservedClaim waiter, long session) => ledger.CanBePassed(waiter) && ledger.Waiting
+    private bool IsBlockedBy(LockClaimModel waiter, long session) => ledger.CanBePassed(waiter) && ledger.Waiting
         .Where(part => part.WaitIndex == waiter.WaitIndex)
         .SelectMany(part => part.View.Holders.Concat(part.View.Waiting))
         .Any(other => other.SessionId == session && (other.WaitIndex < waiter.WaitIndex || other is { IsUpgrade: true, IsHeld: true }));

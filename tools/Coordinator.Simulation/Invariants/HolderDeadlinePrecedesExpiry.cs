@@ -20,7 +20,7 @@ internal sealed class HolderDeadlinePrecedesExpiry(Func<SimulatedWorld> world) :
 
     protected override string Name => "the holder's deadline comes first";
 
-    public override void RanOut(long index, ObservedClaim claim)
+    public override void RanOut(long index, LockClaimModel claim)
     {
         _over.Add((claim.View.Kind, claim.View.Name, claim.SessionId, claim.Token, PermitOf(claim.View.Kind, claim.RequestId)));
         foreach (LibraryClient client in world().Clients.OfType<LibraryClient>())

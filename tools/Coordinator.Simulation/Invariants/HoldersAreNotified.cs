@@ -58,7 +58,7 @@ internal sealed class HoldersAreNotified(LockReferenceModel ledger) : Invariant
     /// Below <see cref="FeatureLevels.HoldsApart"/>, semaphore grants are matched by fencing token only, because a
     /// release can end a different grant with the same token.
     /// </remarks>
-    private IEnumerable<ObservedClaim?> PartsOf(HeldGrant holding) => holding.Request.Names.Select(name =>
+    private IEnumerable<LockClaimModel?> PartsOf(HeldGrant holding) => holding.Request.Names.Select(name =>
         ledger.View(holding.Request.Kind, name).Holders.Find(held => held.SessionId == holding.Session.Id && held.Token == holding.Token
             && (!holding.Request.IsCounted || held.RequestId == holding.RequestId || ledger.Level < FeatureLevels.HoldsApart)));
 

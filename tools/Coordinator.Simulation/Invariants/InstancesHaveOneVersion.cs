@@ -60,7 +60,7 @@ internal sealed class InstancesHaveOneVersion(RolloutModel rollouts, ConfigRefer
     {
         if (world.Clients.OfType<RolloutClient>().FirstOrDefault(rolloutClient => rolloutClient.IsBusy) is { } busy)
             return $"releaser {busy.Number} has not finished";
-        InstanceProcess? behind = world.Clients.OfType<SettingsInstance>().Select(instance => instance.Process).FirstOrDefault(instance =>
+        InstanceProcess? behind = world.Clients.OfType<SimulatedSettingsConsumer>().Select(instance => instance.Process).FirstOrDefault(instance =>
             instance.Settings is null
                 || !Has(instance, config.Revision, [.. LiveFor(instance, config.Revision).Where(rollout => !instance.Rejected.Contains(rollout.Id))]));
         return behind is null ? null : $"{Describe(behind)}, which is not the latest version that was rolled out to it";

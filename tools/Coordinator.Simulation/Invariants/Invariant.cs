@@ -54,7 +54,7 @@ internal abstract class Invariant
     }
 
     /// <summary>Called when a log entry grants a resource, before the reference model records the grant.</summary>
-    public virtual void Granting(long index, ObservedClaim claim)
+    public virtual void Granting(long index, LockClaimModel claim)
     {
     }
 
@@ -62,12 +62,12 @@ internal abstract class Invariant
     /// Called when an acquire request joins a wait queue. A request that was rejected as a deadlock is treated as
     /// queued for the duration of this call.
     /// </summary>
-    public virtual void Waits(long index, ObservedClaim claim, bool rejectedAsDeadlock)
+    public virtual void Waits(long index, LockClaimModel claim, bool rejectedAsDeadlock)
     {
     }
 
     /// <summary>Called when a wait has ended without a grant, or a grant has ended.</summary>
-    public virtual void ClaimEnded(ObservedClaim claim)
+    public virtual void ClaimEnded(LockClaimModel claim)
     {
     }
 
@@ -75,7 +75,7 @@ internal abstract class Invariant
     /// Called when the log ends a grant because it has expired. This includes a lock whose remaining reentrant
     /// acquisitions have all expired.
     /// </summary>
-    public virtual void RanOut(long index, ObservedClaim claim)
+    public virtual void RanOut(long index, LockClaimModel claim)
     {
     }
 
@@ -186,7 +186,7 @@ internal abstract class Invariant
     }
 
     /// <summary>Called when the cluster ends a library watch.</summary>
-    public virtual void StreamEnded(LibraryWatch watch, CallResult.StreamEnded ended)
+    public virtual void StreamEnded(ClientLibraryWatch watch, CallResult.StreamEnded ended)
     {
     }
 

@@ -22,7 +22,7 @@ internal sealed partial class InvariantSet
         Report(invariant => invariant.LeaderReported(watch, state));
     }
 
-    public void StreamEnded(LibraryWatch watch, CallResult.StreamEnded ended)
+    public void StreamEnded(ClientLibraryWatch watch, CallResult.StreamEnded ended)
     {
         _trace.Add($"client {watch.Client.Number}: a watch has ended: {ended}");
         Report(invariant => invariant.StreamEnded(watch, ended));

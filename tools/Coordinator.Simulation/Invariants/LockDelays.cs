@@ -8,7 +8,7 @@ internal sealed class LockDelays(LockReferenceModel ledger) : Invariant
 {
     protected override string Name => "lock delays";
 
-    public override void Granting(long index, ObservedClaim claim) => Require(
+    public override void Granting(long index, LockClaimModel claim) => Require(
         claim.View.BlockedUntilUs <= ledger.LogTimeUs
             && !claim.View.Holders.Exists(held => held.AtLeastUs > 0 && held.SinceUs + held.AtLeastUs > ledger.LogTimeUs),
         () => $"entry {index} grants {claim} at {ledger.LogTimeUs}, but the resource is blocked until {claim.View.BlockedUntilUs}");

@@ -27,7 +27,7 @@ internal sealed class ObservedLeadersAreMonotonic(LockReferenceModel holdings, C
         {
             if (ticket.Watch.Election is not { } observed || page.Error != ErrorCode.Ok)
                 continue;
-            long known = ((ClientWatchTicket)ticket).KnownIndex;
+            long known = ((WatchWithCallback)ticket).KnownIndex;
             Require(observed.Seen is not null || page.Position.Index >= known,
                 () => $"peer {process.Peer} read the first state of {observed.Name} at index {page.Position.Index}, but index {known} was already known");
             if (page.Election is not null)

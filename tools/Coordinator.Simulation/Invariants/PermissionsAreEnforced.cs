@@ -42,7 +42,7 @@ internal sealed class PermissionsAreEnforced(AccessPolicyHistory rights, LockRef
     /// Checks a grant against the access policy that applies after this log entry, because the entry itself may change
     /// the policy.
     /// </summary>
-    public override void Granting(long index, ObservedClaim claim) => Require(
+    public override void Granting(long index, LockClaimModel claim) => Require(
         CanHold(index, claim), () => $"entry {index} grants {claim}, whose owner has no permission for it");
 
     public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
@@ -89,7 +89,7 @@ internal sealed class PermissionsAreEnforced(AccessPolicyHistory rights, LockRef
     {
         happenings.Count(CoverageEvent.AccessPolicyPut);
         AccessPolicyModel now = rights.PolicyAt(entry.Index);
-        foreach (ObservedClaim claim in holdings.Held.Concat(holdings.Waiting))
+        foreach (LockClaimModel claim in holdings.Held.Concat(holdings.Waiting))
             Require(CanHold(entry.Index, claim), () => $"{claim} outlives its permission, which entry {entry.Index} revoked");
         foreach (long session in rights.Owned.Where(holdings.IsAlive))
         {
@@ -123,7 +123,7 @@ internal sealed class PermissionsAreEnforced(AccessPolicyHistory rights, LockRef
         Require(!isAllowed || !LockReferenceModel.IsForbidden(error), () => $"peer {process.Peer} responds with {error} to a request that is allowed: {asked}");
     }
 
-    private bool CanHold(long index, ObservedClaim claim) =>
+    private bool CanHold(long index, LockClaimModel claim) =>
         rights.OwnerOf(claim.SessionId != 0 ? claim.SessionId : claim.WaitIndex) is not { } owner
         || rights.PolicyAt(index).Allows(owner, Permission.Hold, claim.View.Kind, claim.View.Name);
 

@@ -97,7 +97,7 @@ internal sealed class QuotasAreEnforced(AccessPolicyHistory rights, LockReferenc
         var counts = new Dictionary<(string, string?, QuotaKind), long>();
         foreach (long session in rights.Owned.Where(holdings.IsAlive))
             Add(rights.OwnerOf(session), "", QuotaKind.Sessions, 1);
-        foreach (ObservedClaim claim in holdings.Held.Concat(holdings.Waiting))
+        foreach (LockClaimModel claim in holdings.Held.Concat(holdings.Waiting))
         {
             if (!claim.IsHeld && claim.IsUpgrade)
                 continue;

@@ -19,7 +19,7 @@ internal sealed class ReleasesSucceedWhenTableIsFull(LockReferenceModel ledger) 
         {
             return;
         }
-        ObservedClaim? held = ledger.View(release.Kind, release.Name).Holders.Find(
+        LockClaimModel? held = ledger.View(release.Kind, release.Name).Holders.Find(
             holder => holder.SessionId == command.SessionId && (release.Token == 0 || release.Token == holder.Token));
         Require(held is null, () => $"entry {entry.Index} rejects the release of {held}");
     }

@@ -37,7 +37,7 @@ internal sealed class StreamsReportEachRevisionOnce(ConfigReferenceModel ledger,
         happenings.Count(CoverageEvent.StreamTold);
     }
 
-    public override void StreamEnded(LibraryWatch watch, CallResult.StreamEnded ended) => Require(
+    public override void StreamEnded(ClientLibraryWatch watch, CallResult.StreamEnded ended) => Require(
         watch is ConfigWatch config && ended.Code == ErrorCode.Compacted && ended.CompactedRevision >= config.NextRevision,
         () => $"client {watch.Client.Number}: a watch ended unexpectedly with {ended}");
 

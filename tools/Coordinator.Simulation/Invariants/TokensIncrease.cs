@@ -9,7 +9,7 @@ internal sealed class TokensIncrease : Invariant
 {
     protected override string Name => "tokens and floors";
 
-    public override void Granting(long index, ObservedClaim claim)
+    public override void Granting(long index, LockClaimModel claim)
     {
         long last = claim.View.LastToken;
         bool isExclusive = !claim.IsShared && claim.Permits == 0;

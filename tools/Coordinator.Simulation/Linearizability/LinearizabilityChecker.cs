@@ -30,7 +30,7 @@ internal static class LinearizabilityChecker
         IEnumerable<string> keys = operations.Select(o => model.KeyOf(o.Input)).OfType<string>().Distinct();
         ILookup<string?, HistoryOperation<TInput, TOutput>> byKey = operations.ToLookup(o => model.KeyOf(o.Input));
         List<HistoryOperation<TInput, TOutput>> everywhere = byKey[null].ToList();
-        return new CheckResult(keys.Select(key => new KeyOrderSearch<TInput, TOutput, TState>(
+        return new CheckResult(keys.Select(key => new LinearizationSearch<TInput, TOutput, TState>(
             model, model.Resolve(byKey[key].Concat(everywhere).OrderBy(o => o.Invocation).ToList()), maxSteps)
             .Run(key)).ToList());
     }

@@ -10,13 +10,13 @@ internal sealed class PartitionInstance(SimulatedWorld world, int number, NodeCl
     private int _starts;
     private bool _isResting;
 
-    public MemberProcess Process { get; private set; } = null!;
+    public SimulatedPartitionMember Process { get; private set; } = null!;
 
     public override bool IsIdle => Process.IsKilled;
 
     public override void Start()
     {
-        MemberProcess process = Process = new MemberProcess(world, Number, $"i{Number}-{++_starts}", random.Fork(), Start);
+        SimulatedPartitionMember process = Process = new SimulatedPartitionMember(world, Number, $"i{Number}-{++_starts}", random.Fork(), Start);
         if (_isResting)
         {
             process.StopNewWork();

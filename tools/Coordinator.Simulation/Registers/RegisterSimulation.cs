@@ -20,7 +20,7 @@ internal sealed class RegisterSimulation
 
     private readonly EventQueue _events;
     private readonly Prng _random;
-    private readonly RegisterAcceptor<string>[] _copies;
+    private readonly PaxosRegisterAcceptor<string>[] _copies;
     private string _longest = "";
     private int _words;
     private int _down = -1;
@@ -30,7 +30,7 @@ internal sealed class RegisterSimulation
     {
         _events = events;
         _random = new Prng(seed);
-        _copies = [.. Enumerable.Range(0, _random.Chance(0.5) ? 3 : 5).Select(_ => new RegisterAcceptor<string>(NewId()))];
+        _copies = [.. Enumerable.Range(0, _random.Chance(0.5) ? 3 : 5).Select(_ => new PaxosRegisterAcceptor<string>(NewId()))];
     }
 
     /// <returns>The number of writes that took effect.</returns>
@@ -57,42 +57,42 @@ internal sealed class RegisterSimulation
     {
         for (int tries = 0; tries < 50; tries++)
         {
-            RegisterAttempt<string> attempt = Begin(writes: true, voters);
+            PaxosRegisterProposer<string> attempt = Begin(writes: true, voters);
             _events.RunUntil(_events.NowUs + DurationUs);
-            if (attempt.Phase == RegisterPhase.Succeeded)
+            if (attempt.Phase == PaxosRegisterPhase.Succeeded)
                 return;
         }
         throw new InvariantViolation("the register makes progress", "No write succeeded, although a majority of the copies is available.");
     }
 
-    private RegisterAttempt<string> Begin(bool writes, Dictionary<string, Guid>? voters)
+    private PaxosRegisterProposer<string> Begin(bool writes, Dictionary<string, Guid>? voters)
     {
         string word = $"{++_words} ";
-        RegisterAttempt<string> attempt = new(_copies.Length, NewId(), text => writes ? text + word : text, voters);
+        PaxosRegisterProposer<string> attempt = new(_copies.Length, NewId(), text => writes ? text + word : text, voters);
         Send(attempt, _longest);
         return attempt;
     }
 
-    private void Send(RegisterAttempt<string> attempt, string returnedBefore)
+    private void Send(PaxosRegisterProposer<string> attempt, string returnedBefore)
     {
-        (RegisterPhase phase, Func<RegisterAcceptor<string>, RegisterAcceptor<string>> request) = (attempt.Phase, attempt.Request);
+        (PaxosRegisterPhase phase, Func<PaxosRegisterAcceptor<string>, PaxosRegisterAcceptor<string>> request) = (attempt.Phase, attempt.Request);
         foreach (int database in Enumerable.Range(0, _copies.Length))
         {
             if (Fails(0.05))
                 Later(() => _copies[database] = request(_copies[database]));
             Later(() =>
             {
-                RegisterAcceptor<string>? response = database == _down || Fails(0.1) ? null : _copies[database] = request(_copies[database]);
+                PaxosRegisterAcceptor<string>? response = database == _down || Fails(0.1) ? null : _copies[database] = request(_copies[database]);
                 Later(() => Receive(database, Fails(0.05) ? null : response));
             });
         }
 
-        void Receive(int database, RegisterAcceptor<string>? response)
+        void Receive(int database, PaxosRegisterAcceptor<string>? response)
         {
             if (attempt.Phase != phase)
                 return;
             attempt.Receive($"{database}", response);
-            if (attempt.Phase == RegisterPhase.Succeeded)
+            if (attempt.Phase == PaxosRegisterPhase.Succeeded)
                 Check(attempt.Value?.Content ?? "", returnedBefore);
             else if (attempt.Phase != phase && attempt.IsRunning && !Fails(0.05))
                 Send(attempt, returnedBefore);

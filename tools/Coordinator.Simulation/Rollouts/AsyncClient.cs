@@ -27,7 +27,7 @@ internal sealed class AsyncClient
     public AsyncClient(SimulatedWorld world, int number, Prng random)
     {
         (_world, _number, _random) = (world, number, random);
-        Process = new AsyncProcess(world);
+        Process = new VirtualTimeAsyncRunner(world);
         string[] endpoints = [.. Enumerable.Range(1, world.Scenario.MaxPeers).Select(id => SiloAddress.Of(new PeerId(id)))];
         // Shuffle only the addresses of the peers that already exist, so that they stay at the front of the list.
         random.Shuffle(new ArraySegment<string>(endpoints, 0, world.Peers.Count));
@@ -44,12 +44,12 @@ internal sealed class AsyncClient
             Now);
     }
 
-    public AsyncProcess Process { get; }
+    public VirtualTimeAsyncRunner Process { get; }
 
     /// <summary>Called immediately after a loss, with a predicate that selects the lost grants.</summary>
     public Action<Func<HeldGrant, bool>>? Lost { get; init; }
 
-    private ClientInstant Now => new(TimeSpan.FromMicroseconds(_world.Events.NowUs), TimeSpan.FromMicroseconds(_world.Events.NowUs));
+    private DualClockTimestamp Now => new(TimeSpan.FromMicroseconds(_world.Events.NowUs), TimeSpan.FromMicroseconds(_world.Events.NowUs));
 
     public void Kill()
     {

@@ -56,7 +56,7 @@ internal sealed class InstanceProcess
 
     private TimeSpan Now => _client.Process.GetElapsedTime(0);
 
-    public ReportInstance Report() => _machine.Describe(HostPhase.Running, Revision);
+    public ReportInstance Report() => _machine.Describe(HostLifetimePhase.Running, Revision);
 
     public async Task RunAsync()
     {
@@ -151,7 +151,7 @@ internal sealed class InstanceProcess
             await _client.Process.DelayAsync(1_000_000);
             if (!_machine.IsSampleDue(Now))
                 continue;
-            _machine.Observe(new HostHealthSample(HostPhase.Running, FindFailing()), Revision, Now);
+            _machine.Observe(new HostHealthSample(HostLifetimePhase.Running, FindFailing()), Revision, Now);
             RecordRejections();
             if (_machine.TakeRenewal())
                 await RenewAsync(() => { });

@@ -54,6 +54,6 @@ internal static class RolloutWorkload
     {
         < UsualClients => null,
         < UsualClients + RolloutClients => new RolloutClient(world, number, clock, random.Fork()),
-        _ => new SettingsInstance(world, number, clock, random.Fork()),
+        _ => new SimulatedSettingsConsumer(world, number, clock, random.Fork()),
     };
 }

@@ -36,6 +36,6 @@ internal sealed class SimulatedRolloutStore(SimulatedWorld world, AsyncClient cl
     public Task<InstanceReports> FindInstancesAsync(FindInstances find, CancellationToken cancellationToken) => Task.FromResult(new InstanceReports
     {
         GatheredMs = world.UnixMs,
-        Summaries = { world.Clients.OfType<SettingsInstance>().Select(instance => instance.Report(find.Check)).OfType<InstanceSummary>() },
+        Summaries = { world.Clients.OfType<SimulatedSettingsConsumer>().Select(instance => instance.Report(find.Check)).OfType<InstanceSummary>() },
     });
 }

@@ -44,7 +44,7 @@ internal static class PlantedBugSearch
     {
         var others = new SortedSet<string>(StringComparer.Ordinal);
         ulong first = bug.Seed >= RegisterSimulation.FirstSeed ? RegisterSimulation.FirstSeed
-            : bug.Seed >= FailoverRun.FirstSeed ? FailoverRun.FirstSeed
+            : bug.Seed >= FailoverSimulation.FirstSeed ? FailoverSimulation.FirstSeed
             : bug.Seed >= PartitionWorkload.FirstSeed ? PartitionWorkload.FirstSeed
             : bug.Seed >= RolloutWorkload.FirstSeed ? RolloutWorkload.FirstSeed
             : bug.Seed >= Scenario.OrderedReleasesFrom ? Scenario.OrderedReleasesFrom

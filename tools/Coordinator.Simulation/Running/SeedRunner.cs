@@ -16,7 +16,7 @@ internal static class SeedRunner
     /// </summary>
     public const long SeedsForFullCoverage = 300;
 
-    public static int RunOne(ulong seed, PlantedBug bug, RunReduction reduction, bool traces, TextWriter output)
+    public static int RunOne(ulong seed, PlantedBug bug, ShrinkSelection reduction, bool traces, TextWriter output)
     {
         try
         {
@@ -63,7 +63,7 @@ internal static class SeedRunner
             }
             catch (InvariantViolation violation)
             {
-                FailureReport.Print(seed, PlantedBug.None, RunReduction.None, violation, output);
+                FailureReport.Print(seed, PlantedBug.None, ShrinkSelection.None, violation, output);
                 return 1;
             }
         }

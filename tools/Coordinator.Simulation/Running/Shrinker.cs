@@ -15,7 +15,7 @@ internal sealed class Shrinker(ulong seed, PlantedBug bug, long maxRuns)
     /// <summary>The smallest reduction in duration that is worth another run.</summary>
     private const long UntilStepMs = 100;
 
-    private RunReduction _best = RunReduction.None;
+    private ShrinkSelection _best = ShrinkSelection.None;
     private InvariantViolation? _violation;
 
     public long Runs { get; private set; }
@@ -28,7 +28,7 @@ internal sealed class Shrinker(ulong seed, PlantedBug bug, long maxRuns)
             return null;
         _violation = whole;
         (Scenario scenario, IReadOnlyList<PlannedFault> plan) = SimulationRun.Plan(seed);
-        RunReduction before;
+        ShrinkSelection before;
         TryEndAtViolation(scenario, plan);
         DropKinds(plan);
         do
@@ -43,7 +43,7 @@ internal sealed class Shrinker(ulong seed, PlantedBug bug, long maxRuns)
         return new ShrunkRun(scenario, plan, whole, _best, _violation, Runs);
     }
 
-    private InvariantViolation? Violation(RunReduction reduction)
+    private InvariantViolation? Violation(ShrinkSelection reduction)
     {
         Runs++;
         try
@@ -57,7 +57,7 @@ internal sealed class Shrinker(ulong seed, PlantedBug bug, long maxRuns)
         }
     }
 
-    private bool Try(RunReduction smaller)
+    private bool Try(ShrinkSelection smaller)
     {
         if (smaller == _best || Runs >= maxRuns || Violation(smaller) is not { } violation
             || violation.Invariant != _violation!.Invariant)
@@ -88,7 +88,7 @@ internal sealed class Shrinker(ulong seed, PlantedBug bug, long maxRuns)
 
     private void DropKinds(IReadOnlyList<PlannedFault> plan)
     {
-        PlannedFault[] kept = [.. RunReduction.None.Of(plan).Where(fault => _best.Faults!.Contains(fault.Number))];
+        PlannedFault[] kept = [.. ShrinkSelection.None.Of(plan).Where(fault => _best.Faults!.Contains(fault.Number))];
         FaultKind[] kinds = [.. kept.Select(fault => fault.Kind).Distinct()];
         DeltaDebugging.Minimize(kinds, some => Try(_best with
         {

@@ -13,7 +13,7 @@ internal sealed record ShrunkRun(
     Scenario Scenario,
     IReadOnlyList<PlannedFault> Plan,
     InvariantViolation Whole,
-    RunReduction Smallest,
+    ShrinkSelection Smallest,
     InvariantViolation Violation,
     long Runs)
 {

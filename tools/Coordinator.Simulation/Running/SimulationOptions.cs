@@ -20,7 +20,7 @@ internal sealed record SimulationOptions
 
     public string? Model { get; init; }
 
-    public RunReduction Reduction { get; init; } = RunReduction.None;
+    public ShrinkSelection Reduction { get; init; } = ShrinkSelection.None;
 
     public bool Trace { get; init; }
 

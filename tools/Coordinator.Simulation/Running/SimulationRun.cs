@@ -26,7 +26,7 @@ internal static class SimulationRun
     /// <summary>Runs the simulation for one seed.</summary>
     /// <exception cref="InvariantViolation">The run detected a bug.</exception>
     public static RunResult Run(
-        ulong seed, PlantedBug bug, TextWriter? traceOutput = null, bool hashesTrace = false, RunReduction? reduction = null)
+        ulong seed, PlantedBug bug, TextWriter? traceOutput = null, bool hashesTrace = false, ShrinkSelection? reduction = null)
     {
         if (!PlantedBugBuild.Is(bug))
             throw new ArgumentException($"This build does not contain the planted bug \"{bug.Name}\".", nameof(bug));
@@ -34,15 +34,15 @@ internal static class SimulationRun
         var trace = new Trace(events, traceOutput, hashesTrace);
         try
         {
-            if (seed >= FailoverRun.FirstSeed)
+            if (seed >= FailoverSimulation.FirstSeed)
             {
                 if (seed >= RegisterSimulation.FirstSeed)
                     new RegisterSimulation(seed, events).Run();
                 else
-                    new FailoverRun(seed, events, trace).Run();
+                    new FailoverSimulation(seed, events, trace).Run();
                 return new RunResult(new CoverageCounter(), events.NowUs, Peers: 0, events.Executed, trace.Hash, trace.Lines);
             }
-            SimulatedWorld world = Run(seed, bug, reduction ?? RunReduction.None, events, trace);
+            SimulatedWorld world = Run(seed, bug, reduction ?? ShrinkSelection.None, events, trace);
             return new RunResult(world.Coverage, events.NowUs, world.Scenario.Peers, events.Executed, trace.Hash, trace.Lines);
         }
         catch (InvariantViolation violation)
@@ -65,7 +65,7 @@ internal static class SimulationRun
         return (scenario, FaultPlan.Draw(scenario, random.Fork()));
     }
 
-    private static SimulatedWorld Run(ulong seed, PlantedBug bug, RunReduction reduction, EventQueue events, Trace trace)
+    private static SimulatedWorld Run(ulong seed, PlantedBug bug, ShrinkSelection reduction, EventQueue events, Trace trace)
     {
         var random = new Prng(seed);
         (Scenario drawn, IReadOnlyList<PlannedFault> plan) = Plan(seed, random);

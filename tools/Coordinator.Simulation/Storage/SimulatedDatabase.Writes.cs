@@ -5,7 +5,7 @@ namespace Coordinator.Simulation.Storage;
 
 internal sealed partial class SimulatedDatabase
 {
-    private enum WriteFate
+    private enum PlannedWriteOutcome
     {
         Normal,
         Failed,
@@ -21,28 +21,28 @@ internal sealed partial class SimulatedDatabase
         if (Plants.AcknowledgesEarly)
             Respond(response, WriteOutcome.Committed, 0);
         bool losesTailReplacement = ReplacesTail(write) && random.Chance(Faults.TailReplacementLostChance);
-        WriteFate fate = !IsUp ? WriteFate.Failed : losesTailReplacement ? WriteFate.UnknownNotExecuted : DrawFate();
+        PlannedWriteOutcome fate = !IsUp ? PlannedWriteOutcome.Failed : losesTailReplacement ? PlannedWriteOutcome.UnknownNotExecuted : DrawFate();
         long sentDelay = losesTailReplacement ? random.Between(50_000, 2_000_000) : Delay();
         if (losesTailReplacement)
             happenings.Count(CoverageEvent.TailReplacementLost);
         long generation = _generation;
         switch (fate)
         {
-            case WriteFate.Failed:
+            case PlannedWriteOutcome.Failed:
                 happenings.Count(CoverageEvent.WriteFailed);
                 Respond(response, WriteOutcome.Failed, sentDelay);
                 break;
-            case WriteFate.UnknownNotExecuted:
+            case PlannedWriteOutcome.UnknownNotExecuted:
                 happenings.Count(CoverageEvent.WriteUnknownNotExecuted);
                 Respond(response, WriteOutcome.Unknown, sentDelay);
                 break;
-            case WriteFate.UnknownLate:
+            case PlannedWriteOutcome.UnknownLate:
                 happenings.Count(CoverageEvent.WriteUnknownLate);
                 Respond(response, WriteOutcome.Unknown, sentDelay);
                 // The write stays in a server buffer and executes after its client has given up.
                 Later(sentDelay + random.Skewed(Faults.LateMinUs, Faults.LateMaxUs), () => Begin(write, generation, LateOutcome));
                 break;
-            case WriteFate.UnknownExecuted:
+            case PlannedWriteOutcome.UnknownExecuted:
                 happenings.Count(CoverageEvent.WriteUnknownExecuted);
                 Later(sentDelay, () => Begin(write, generation, _ => Respond(response, WriteOutcome.Unknown, Delay())));
                 break;
@@ -55,14 +55,14 @@ internal sealed partial class SimulatedDatabase
     private bool ReplacesTail(PeerWrite write) =>
         Find(write.Key) is { } row && write.Entries.Count > 0 && write.Entries[0].Index <= row.LastIndex;
 
-    private WriteFate DrawFate()
+    private PlannedWriteOutcome DrawFate()
     {
         double x = random.Fraction();
-        return (x -= Faults.FailedChance) < 0 ? WriteFate.Failed
-            : (x -= Faults.UnknownNotExecutedChance) < 0 ? WriteFate.UnknownNotExecuted
-            : (x -= Faults.UnknownExecutedChance) < 0 ? WriteFate.UnknownExecuted
-            : x - Faults.UnknownLateChance < 0 ? WriteFate.UnknownLate
-            : WriteFate.Normal;
+        return (x -= Faults.FailedChance) < 0 ? PlannedWriteOutcome.Failed
+            : (x -= Faults.UnknownNotExecutedChance) < 0 ? PlannedWriteOutcome.UnknownNotExecuted
+            : (x -= Faults.UnknownExecutedChance) < 0 ? PlannedWriteOutcome.UnknownExecuted
+            : x - Faults.UnknownLateChance < 0 ? PlannedWriteOutcome.UnknownLate
+            : PlannedWriteOutcome.Normal;
     }
 
     private void LateOutcome(WriteOutcome outcome)

@@ -23,13 +23,13 @@ internal sealed class AccessTokenTable
     /// <summary>How long a token is retained after it has expired.</summary>
     private const long RetentionMs = 30L * 24 * 3600 * 1000;
 
-    private readonly BlockSortedMap<long, AccessToken, Int64Order> _byId = new();
+    private readonly BlockSortedMap<long, AccessToken, Int64Comparer> _byId = new();
 
     // An index of the tokens by hash. It is used only for lookups and never enumerated, so its nondeterministic order
     // cannot affect the replicated state.
     private readonly Dictionary<ByteString, AccessToken> _byHash = [];
 
-    public BlockSortedMap<long, AccessToken, Int64Order> ById => _byId;
+    public BlockSortedMap<long, AccessToken, Int64Comparer> ById => _byId;
 
     public AccessToken? Find(ByteString hash) => _byHash.GetValueOrDefault(hash);
 

@@ -34,7 +34,7 @@ internal static class QuotaQueries
         foreach (Session session in state.Sessions.ById.All())
             owners[session.Owner.Name] = session.Owner;
         var page = new StateQueries.Page(list.Limit);
-        BlockSortedMap<string, QuotaCount, OrdinalOrder>.Cursor identities =
+        BlockSortedMap<string, QuotaCount, OrdinalKeyComparer>.Cursor identities =
             list.HasAfterIdentity ? state.Quotas.Identities.After(list.AfterIdentity) : state.Quotas.Identities.All();
         while (identities.MoveNext())
         {

@@ -14,7 +14,7 @@ internal sealed class QuotaUsageTracker
     private readonly Dictionary<string, QuotaCount> _prefixes = new(StringComparer.Ordinal);
     private readonly Dictionary<string, QuotaCount>.AlternateLookup<ReadOnlySpan<char>> _prefixesBySpan;
     private readonly List<(QuotaCount Use, QuotaKind Kind, long Amount)> _steps = [];
-    private BlockSortedMap<string, QuotaCount, OrdinalOrder> _identities = new();
+    private BlockSortedMap<string, QuotaCount, OrdinalKeyComparer> _identities = new();
     private AccessPolicy _policy = new();
     private PolicyIndex _index = new(new AccessPolicy());
 
@@ -29,7 +29,7 @@ internal sealed class QuotaUsageTracker
     public QuotaUsageTracker() => _prefixesBySpan = _prefixes.GetAlternateLookup<ReadOnlySpan<char>>();
 
     /// <summary>The identities with nonzero usage.</summary>
-    public BlockSortedMap<string, QuotaCount, OrdinalOrder> Identities => _identities;
+    public BlockSortedMap<string, QuotaCount, OrdinalKeyComparer> Identities => _identities;
 
     /// <summary>The usage of each prefix, in policy order.</summary>
     public IEnumerable<QuotaCount> Prefixes => _policy.Quotas.Where(quota => quota.HasPrefix).Select(quota => _prefixes[quota.Prefix]);
@@ -45,7 +45,7 @@ internal sealed class QuotaUsageTracker
     {
         (_policy, _index) = (state.Access.Policy, state.Access.Index);
         _countsRollouts = state.FeatureLevel >= FeatureLevels.GuardedReleases;
-        _identities = new BlockSortedMap<string, QuotaCount, OrdinalOrder>();
+        _identities = new BlockSortedMap<string, QuotaCount, OrdinalKeyComparer>();
         _prefixes.Clear();
         foreach (AccessQuota quota in _policy.Quotas.Where(quota => quota.HasPrefix))
             _prefixes.Add(quota.Prefix, new QuotaCount("", quota.Prefix, QuotaLimits.OfPrefix(quota)));
@@ -56,7 +56,7 @@ internal sealed class QuotaUsageTracker
             CountSession(session.Owner, 1);
         foreach (LockClaim claim in state.Holdings.Claims())
             Count(claim, 1);
-        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = state.Config.Records.All();
+        BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer>.Cursor records = state.Config.Records.All();
         while (records.MoveNext())
             Count(records.Key, records.Current, 1);
         foreach (Job job in state.Jobs.ByName.All())

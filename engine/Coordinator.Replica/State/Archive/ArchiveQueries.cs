@@ -22,7 +22,7 @@ internal static class ArchiveQueries
 
     public static string Describe(List<ArchivedVersion> lost, long revision) =>
         $"The history no longer has the values of these keys at revision {revision}: "
-        + string.Join(", ", lost.Take(MaxNamedKeys).Select(one => one.Kind == ArchivedKind.LostKey ? one.Key : $"keys that start with \"{one.Key}\""))
+        + string.Join(", ", lost.Take(MaxNamedKeys).Select(one => one.Kind == ArchivedVersionKind.LostKey ? one.Key : $"keys that start with \"{one.Key}\""))
         + (lost.Count > MaxNamedKeys ? $" and {lost.Count - MaxNamedKeys} more" : "")
         + ". Old secret values are kept for one day, and a full history discards the values of its largest keys. Use a later revision or a narrower prefix.";
 
@@ -40,7 +40,7 @@ internal static class ArchiveQueries
                 return;
             }
             response.Entries.Add(ConfigQueries.Describe(key, version.Record!, keysOnly: false));
-            if (version.Kind == ArchivedKind.Deleted)
+            if (version.Kind == ArchivedVersionKind.Deleted)
                 response.Entries.Add(new ConfigEntry { Key = key, ModifyRevision = version.End.Revision, ModifyUnixMs = version.End.UnixMs });
         }
     }
@@ -50,17 +50,17 @@ internal static class ArchiveQueries
     /// versions, because an index of all revisions would grow without limit.
     /// </summary>
     /// <param name="other">The other possible revision if the clock was set back, and otherwise 0.</param>
-    public static TimedRevision? FindAt(ConfigStore store, long unixMs, out long other)
+    public static TimestampedRevision? FindAt(ConfigStore store, long unixMs, out long other)
     {
         other = 0;
         ConfigArchive archive = store.Archive;
         if (archive.Oldest.UnixMs == 0 || unixMs < archive.Oldest.UnixMs)
             return null;
-        TimedRevision last = archive.Oldest;
+        TimestampedRevision last = archive.Oldest;
         long firstLater = long.MaxValue;
         var records = new ConfigCursor(store, "", "", store.History.CompactedRevision);
         while (records.MoveNext())
-            Note(new TimedRevision(records.Current.ModifyRevision, records.Current.ModifyUnixMs));
+            Note(new TimestampedRevision(records.Current.ModifyRevision, records.Current.ModifyUnixMs));
         foreach (ArchivedVersion version in archive.Versions.Copy())
         {
             Note(version.Start);
@@ -72,7 +72,7 @@ internal static class ArchiveQueries
             other = archive.LastSavedAt(firstLater - 1);
         return last;
 
-        void Note(TimedRevision change)
+        void Note(TimestampedRevision change)
         {
             if (change.UnixMs > unixMs)
                 firstLater = Math.Min(firstLater, change.Revision);
@@ -89,10 +89,10 @@ internal static class ArchiveQueries
             .Where(marker => marker.Key.StartsWith(prefix, StringComparison.Ordinal) || prefix.StartsWith(marker.Key, StringComparison.Ordinal));
     }
 
-    private static IEnumerable<T> Under<T>(BlockSortedMap<string, T, OrdinalOrder> map, string prefix)
+    private static IEnumerable<T> Under<T>(BlockSortedMap<string, T, OrdinalKeyComparer> map, string prefix)
         where T : class
     {
-        BlockSortedMap<string, T, OrdinalOrder>.Cursor items = map.From(prefix);
+        BlockSortedMap<string, T, OrdinalKeyComparer>.Cursor items = map.From(prefix);
         while (items.MoveNext() && items.Key.StartsWith(prefix, StringComparison.Ordinal))
             yield return items.Current;
     }

@@ -1,7 +1,7 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>Describes what is known about a range of revisions. Snapshots store the numeric values.</summary>
-internal enum ArchivedKind : byte
+internal enum ArchivedVersionKind : byte
 {
     /// <summary>The key had a value, which a put replaced.</summary>
     Replaced,
@@ -25,7 +25,8 @@ internal sealed class ArchivedVersion
     /// <summary>Creates a version.</summary>
     /// <param name="recordHash">The result of <see cref="ConfigRecord.HashWith"/>, if the caller has it.</param>
     public ArchivedVersion(
-        ArchivedKind kind, string key, ConfigRecord? record, TimedRevision start, TimedRevision end, long endLogTimeUs, ulong? recordHash = null)
+        ArchivedVersionKind kind, string key, ConfigRecord? record, TimestampedRevision start, TimestampedRevision end, long endLogTimeUs,
+        ulong? recordHash = null)
     {
         (Kind, Key, Record, Start, End, EndLogTimeUs) = (kind, key, record, start, end, endLogTimeUs);
         Bytes = FixedBytes + key.Length + (record is null ? 0 : record.ValueSpan.Length + record.ContentType.Length);
@@ -35,16 +36,16 @@ internal sealed class ArchivedVersion
         Hash = hash.Value;
     }
 
-    public ArchivedKind Kind { get; }
+    public ArchivedVersionKind Kind { get; }
 
     public string Key { get; }
 
     /// <summary>The key's record, or <see langword="null"/> if it was discarded.</summary>
     public ConfigRecord? Record { get; }
 
-    public TimedRevision Start { get; }
+    public TimestampedRevision Start { get; }
 
-    public TimedRevision End { get; }
+    public TimestampedRevision End { get; }
 
     public long EndLogTimeUs { get; }
 

@@ -16,9 +16,9 @@ internal sealed class ArchivedVersions
     // changes nothing.
     private Node? _unexamined;
 
-    public BlockSortedMap<string, ArchivedKey, OrdinalOrder> Keys { get; } = new();
+    public BlockSortedMap<string, ArchivedKey, OrdinalKeyComparer> Keys { get; } = new();
 
-    public BlockSortedMap<string, ArchivedNamespace, OrdinalOrder> Namespaces { get; } = new();
+    public BlockSortedMap<string, ArchivedNamespace, OrdinalKeyComparer> Namespaces { get; } = new();
 
     public long Bytes { get; private set; }
 
@@ -69,7 +69,7 @@ internal sealed class ArchivedVersions
         }
         ArchivedNamespace space = key.Namespace;
         string prefix = space.Lost is { } known ? CommonPrefix(known.Value.Key, key.Name) : key.Name;
-        Charge(space, MarkLost(space, key.Lost!, ArchivedKind.LostPrefix, prefix));
+        Charge(space, MarkLost(space, key.Lost!, ArchivedVersionKind.LostPrefix, prefix));
         Charge(key, -key.Bytes);
         return true;
     }
@@ -98,14 +98,14 @@ internal sealed class ArchivedVersions
         if (key.Versions.Count < key.Versions.Capacity / 8)
             key.Versions.TrimExcess();
         int freed = node.Value.Bytes;
-        Charge(key, MarkLost(key, node, ArchivedKind.LostKey, key.Name) - freed);
+        Charge(key, MarkLost(key, node, ArchivedVersionKind.LostKey, key.Name) - freed);
     }
 
     /// <summary>Merges a version into the owner's marker, which takes the position of the later of the two.</summary>
     /// <returns>The number of bytes by which the marker grew.</returns>
-    private int MarkLost(ArchiveUsage owner, Node node, ArchivedKind kind, string name)
+    private int MarkLost(ArchiveUsage owner, Node node, ArchivedVersionKind kind, string name)
     {
-        TimedRevision start = node.Value.Start;
+        TimestampedRevision start = node.Value.Start;
         int bytesBefore = owner.Lost?.Value.Bytes ?? 0;
         Hash -= node.Value.Hash;
         if (owner.Lost is { } other)
@@ -132,12 +132,12 @@ internal sealed class ArchivedVersions
 
     private ArchiveUsage OwnerOf(ArchivedVersion version)
     {
-        if (version.Kind != ArchivedKind.LostPrefix && Keys.TryGet(version.Key, out ArchivedKey? known))
+        if (version.Kind != ArchivedVersionKind.LostPrefix && Keys.TryGet(version.Key, out ArchivedKey? known))
             return known;
         string name = ArchivedNamespace.NameOf(version.Key);
         if (!Namespaces.TryGet(name, out ArchivedNamespace? space))
             Namespaces.Add(name, space = new ArchivedNamespace(name));
-        if (version.Kind == ArchivedKind.LostPrefix)
+        if (version.Kind == ArchivedVersionKind.LostPrefix)
             return space;
         var key = new ArchivedKey(version.Key, space);
         Keys.Add(key.Name, key);

@@ -22,7 +22,7 @@ internal sealed class ConfigArchive
     public bool IsEnabled => RetentionUs > 0;
 
     /// <summary>The oldest readable revision, and the earliest time that can be looked up (0 if none can).</summary>
-    public TimedRevision Oldest { get; set; }
+    public TimestampedRevision Oldest { get; set; }
 
     public ArchivedVersions Versions { get; } = new();
 
@@ -53,8 +53,8 @@ internal sealed class ConfigArchive
         if (change.Before is not { SessionId: 0 } before || !IsSetting(change.Key))
             return;
         Versions.Add(new ArchivedVersion(
-            change.After is null ? ArchivedKind.Deleted : ArchivedKind.Replaced, change.Key, before,
-            new TimedRevision(before.ModifyRevision, before.ModifyUnixMs), new TimedRevision(change.Revision, change.UnixMs), change.LogTimeUs,
+            change.After is null ? ArchivedVersionKind.Deleted : ArchivedVersionKind.Replaced, change.Key, before,
+            new TimestampedRevision(before.ModifyRevision, before.ModifyUnixMs), new TimestampedRevision(change.Revision, change.UnixMs), change.LogTimeUs,
             change.BeforeHash));
     }
 
@@ -82,7 +82,7 @@ internal sealed class ConfigArchive
     }
 
     /// <summary>Erases the values that were replaced up to a revision, which becomes the oldest readable one.</summary>
-    public void Compact(TimedRevision through)
+    public void Compact(TimestampedRevision through)
     {
         long unixMs = Math.Max(Oldest.UnixMs, through.UnixMs);
         while (Versions.Oldest is { } oldest && oldest.End.Revision <= through.Revision)
@@ -90,7 +90,7 @@ internal sealed class ConfigArchive
             unixMs = Math.Max(unixMs, oldest.End.UnixMs);
             Versions.RemoveOldest();
         }
-        Oldest = new TimedRevision(through.Revision, unixMs);
+        Oldest = new TimestampedRevision(through.Revision, unixMs);
         Restores.RemoveAll(restore => restore.Resumed <= Oldest.Revision);
     }
 

@@ -331,17 +331,17 @@ internal sealed class BlockSortedMap<TKey, TValue, TOrder>
 }
 
 /// <summary>Compares strings by UTF-16 code unit, which is independent of the machine and culture.</summary>
-internal readonly struct OrdinalOrder : IComparer<string>
+internal readonly struct OrdinalKeyComparer : IComparer<string>
 {
     public int Compare(string? x, string? y) => string.CompareOrdinal(x, y);
 }
 
-internal readonly struct Int64Order : IComparer<long>
+internal readonly struct Int64Comparer : IComparer<long>
 {
     public int Compare(long x, long y) => x.CompareTo(y);
 }
 
-internal readonly struct UInt128Order : IComparer<UInt128>
+internal readonly struct UInt128Comparer : IComparer<UInt128>
 {
     public int Compare(UInt128 x, UInt128 y) => x.CompareTo(y);
 }

@@ -36,7 +36,7 @@ internal sealed class ConfigCommands(ConfigStore store)
     /// <summary>Deletes all keys that are bound to a session, in one revision.</summary>
     public void EndSession(Session session, in ApplyContext context)
     {
-        var draft = new ConfigDraft(store, context.UnixMs);
+        var draft = new PendingConfigRevision(store, context.UnixMs);
         draft.DeleteKeysOf(session.Id);
         store.Commit(draft, context.LogTimeUs);
     }
@@ -57,7 +57,7 @@ internal sealed class ConfigCommands(ConfigStore store)
             return StoredResult.Rejected(ErrorCode.ConditionFailed);
         }
 
-        var draft = new ConfigDraft(store, context.UnixMs, context.Caller);
+        var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller);
         if (draft.Put(put, session) is not ErrorCode.Ok and var error)
             return StoredResult.Rejected(error);
         StoredResult result = Commit(draft, context);
@@ -77,7 +77,7 @@ internal sealed class ConfigCommands(ConfigStore store)
 
         if (before is null)
             return StoredResult.Rejected(ErrorCode.KeyNotFound);
-        var draft = new ConfigDraft(store, context.UnixMs, context.Caller);
+        var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller);
         draft.Delete(delete.Key, session, out _);
         return Commit(draft, context);
     }
@@ -104,8 +104,8 @@ internal sealed class ConfigCommands(ConfigStore store)
             return StoredResult.Rejected(unreadable);
         if (store.IsBeforeBuffer(rollBack.Revision))
             return RollBackFromArchive(rollBack, context);
-        var draft = new ConfigDraft(store, context.UnixMs, context.Caller);
-        BlockSortedMap<string, ChangeQueue, OrdinalOrder>.Cursor keys = store.History.ByKey.From(rollBack.Prefix);
+        var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller);
+        BlockSortedMap<string, ConfigChangeQueue, OrdinalKeyComparer>.Cursor keys = store.History.ByKey.From(rollBack.Prefix);
         while (keys.MoveNext() && keys.Key.StartsWith(rollBack.Prefix, StringComparison.Ordinal))
         {
             if (context.Level >= FeatureLevels.SettingsArchive && ConfigArchive.IsPartitionRecord(keys.Key))
@@ -123,7 +123,7 @@ internal sealed class ConfigCommands(ConfigStore store)
     {
         if (ArchiveQueries.FindLost(store, rollBack.Prefix, rollBack.Revision).Count > 0)
             return StoredResult.Rejected(ErrorCode.Compacted);
-        var draft = new ConfigDraft(store, context.UnixMs, context.Caller);
+        var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller);
         // The archive does not list the keys that were created since, so visit both the former and the current keys.
         foreach (long revision in (ReadOnlySpan<long>)[rollBack.Revision, 0])
         {
@@ -140,7 +140,7 @@ internal sealed class ConfigCommands(ConfigStore store)
         return Commit(draft, context);
     }
 
-    private static ErrorCode RollBack(ConfigDraft draft, string key, ConfigRecord? then)
+    private static ErrorCode RollBack(PendingConfigRevision draft, string key, ConfigRecord? then)
     {
         ConfigRecord? now = draft.Find(key);
         if (now is not null && now.SessionId != 0)
@@ -151,7 +151,7 @@ internal sealed class ConfigCommands(ConfigStore store)
         return isSame ? ErrorCode.Ok : draft.PutAgain(key, then);
     }
 
-    private StoredResult Commit(ConfigDraft draft, in ApplyContext context)
+    private StoredResult Commit(PendingConfigRevision draft, in ApplyContext context)
     {
         if (store.FindExceeded(draft, context.Caller) is { } exceeded)
             return StoredResult.Exceeds(exceeded);

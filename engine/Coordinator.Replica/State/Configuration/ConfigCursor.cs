@@ -9,9 +9,9 @@ internal ref struct ConfigCursor
     private readonly string _prefix;
     private readonly long _revision;
     private readonly long _bufferedRevision;
-    private BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor _present;
-    private BlockSortedMap<string, ChangeQueue, OrdinalOrder>.Cursor _changed;
-    private BlockSortedMap<string, ArchivedKey, OrdinalOrder>.Cursor _archived;
+    private BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer>.Cursor _present;
+    private BlockSortedMap<string, ConfigChangeQueue, OrdinalKeyComparer>.Cursor _changed;
+    private BlockSortedMap<string, ArchivedKey, OrdinalKeyComparer>.Cursor _archived;
     private bool _hasArchived;
     private bool _hasPresent;
     private bool _hasChanged;

@@ -63,7 +63,7 @@ internal readonly record struct ConfigEventPage(
                     reader.Add(change);
             }
         }
-        else if (store.History.ByKey.TryGet(key, out ChangeQueue? changes))
+        else if (store.History.ByKey.TryGet(key, out ConfigChangeQueue? changes))
         {
             for (int i = changes.FirstAbove(fromRevision - 1); i < changes.Count; i++)
             {

@@ -18,8 +18,8 @@ internal sealed class ConfigHistory(long compactedRevision)
     /// </summary>
     public const int DroppedPerEntry = 512;
 
-    private readonly BlockSortedMap<string, ChangeQueue, OrdinalOrder> _byKey = new();
-    private readonly ChangeQueue _changes = new();
+    private readonly BlockSortedMap<string, ConfigChangeQueue, OrdinalKeyComparer> _byKey = new();
+    private readonly ConfigChangeQueue _changes = new();
 
     // The position of the first change that is not compacted. The next two fields hold the hash sum and the byte sum of
     // the compacted changes.
@@ -39,7 +39,7 @@ internal sealed class ConfigHistory(long compactedRevision)
     /// The oldest revision that can be looked up by wall-clock time, together with its time. The time is 0 until the
     /// first wall-clock time is recorded.
     /// </summary>
-    public TimedRevision Oldest { get; private set; }
+    public TimestampedRevision Oldest { get; private set; }
 
     /// <summary>The number of retained changes.</summary>
     public int Count => _changes.Count - _first;
@@ -59,7 +59,7 @@ internal sealed class ConfigHistory(long compactedRevision)
     public ConfigChange[] Copy() => _changes.From(_first);
 
     /// <summary>The changes for each key. They can include compacted changes.</summary>
-    public BlockSortedMap<string, ChangeQueue, OrdinalOrder> ByKey => _byKey;
+    public BlockSortedMap<string, ConfigChangeQueue, OrdinalKeyComparer> ByKey => _byKey;
 
     /// <summary>
     /// Returns the changes after <paramref name="revision"/>, including compacted changes that are still in memory. Use
@@ -77,8 +77,8 @@ internal sealed class ConfigHistory(long compactedRevision)
         change.BytesThrough = _bytesThrough += change.Bytes;
         _changes.Add(change);
         _added++;
-        if (!_byKey.TryGet(change.Key, out ChangeQueue? ofKey))
-            _byKey.Add(change.Key, ofKey = new ChangeQueue());
+        if (!_byKey.TryGet(change.Key, out ConfigChangeQueue? ofKey))
+            _byKey.Add(change.Key, ofKey = new ConfigChangeQueue());
         ofKey.Add(change);
     }
 
@@ -91,10 +91,10 @@ internal sealed class ConfigHistory(long compactedRevision)
     public bool ChangedSince(string key, long revision, out ConfigRecord? then)
     {
         then = null;
-        return _byKey.TryGet(key, out ChangeQueue? changes) && ChangedSince(changes, revision, out then);
+        return _byKey.TryGet(key, out ConfigChangeQueue? changes) && ChangedSince(changes, revision, out then);
     }
 
-    public static bool ChangedSince(ChangeQueue changes, long revision, out ConfigRecord? then)
+    public static bool ChangedSince(ConfigChangeQueue changes, long revision, out ConfigRecord? then)
     {
         int first = changes.FirstAbove(revision);
         then = first < changes.Count ? changes[first].Before : null;
@@ -116,7 +116,7 @@ internal sealed class ConfigHistory(long compactedRevision)
         ConfigChange last = _changes[_first - 1];
         (_hashBelow, _bytesBelow) = (last.HashThrough, last.BytesThrough);
         if (last.Revision > Oldest.Revision && last.UnixMs != 0)
-            Oldest = new TimedRevision(last.Revision, last.UnixMs);
+            Oldest = new TimestampedRevision(last.Revision, last.UnixMs);
     }
 
     /// <summary>
@@ -136,28 +136,28 @@ internal sealed class ConfigHistory(long compactedRevision)
     public void BeginTimes(long revision, long unixMs)
     {
         if (Oldest.UnixMs == 0)
-            Oldest = new TimedRevision(revision, unixMs);
+            Oldest = new TimestampedRevision(revision, unixMs);
     }
 
     /// <summary>Restores <see cref="Oldest"/> from a snapshot.</summary>
-    public void Restore(TimedRevision oldest) => Oldest = oldest;
+    public void Restore(TimestampedRevision oldest) => Oldest = oldest;
 
     /// <summary>
     /// Finds the revision that was current at a wall-clock time. If the clock was set back and the time occurred twice,
     /// <paramref name="other"/> receives the other possible revision.
     /// </summary>
     /// <returns>The revision, or <see langword="null"/> if that time is no longer in the history.</returns>
-    public TimedRevision? FindAt(long unixMs, out long other)
+    public TimestampedRevision? FindAt(long unixMs, out long other)
     {
         other = 0;
         if (Oldest.UnixMs == 0 || unixMs < Oldest.UnixMs)
             return null;
-        TimedRevision last = Oldest, firstLast = default;
+        TimestampedRevision last = Oldest, firstLast = default;
         for (int i = FirstAbove(Oldest.Revision); i < Count; i++)
         {
             ConfigChange change = this[i];
             if (change.UnixMs <= unixMs)
-                last = new TimedRevision(change.Revision, change.UnixMs);
+                last = new TimestampedRevision(change.Revision, change.UnixMs);
             else if (firstLast == default)
                 firstLast = last;
         }
@@ -174,7 +174,7 @@ internal sealed class ConfigHistory(long compactedRevision)
         {
             string key = _changes[0].Key;
             _changes.DropFirst();
-            if (!_byKey.TryGet(key, out ChangeQueue? ofKey))
+            if (!_byKey.TryGet(key, out ConfigChangeQueue? ofKey))
                 throw new InvalidOperationException($"The history has no index entry for the key '{key}', whose change is being dropped.");
             ofKey.DropFirst();
             if (ofKey.Count == 0)
@@ -205,4 +205,4 @@ internal sealed class ConfigHistory(long compactedRevision)
 
 /// <summary>A revision and its time.</summary>
 /// <param name="UnixMs">The wall-clock time at which the revision was created, or 0 if none was recorded.</param>
-internal readonly record struct TimedRevision(long Revision, long UnixMs);
+internal readonly record struct TimestampedRevision(long Revision, long UnixMs);

@@ -61,8 +61,8 @@ internal class ConfigRecord
     public static ConfigRecord Of(
         ByteString value, string contentType, long version, long createRevision, long modifyRevision, long sessionId, string? writer = null,
         long modifyUnixMs = 0) =>
-        sessionId != 0 ? new BoundConfigRecord(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, sessionId, writer)
-        : writer is not null ? new OwnedConfigRecord(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, writer)
+        sessionId != 0 ? new SessionBoundConfigRecord(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, sessionId, writer)
+        : writer is not null ? new ConfigRecordWithWriter(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, writer)
         : new ConfigRecord(value, contentType, version, createRevision, modifyRevision, modifyUnixMs);
 
     /// <summary>Returns the number of bytes that count against a quota for this key.</summary>
@@ -97,10 +97,10 @@ internal class ConfigRecord
 }
 
 /// <summary>
-/// A configuration record that stores the identity of its writer. Like <see cref="BoundConfigRecord"/>, it is a
+/// A configuration record that stores the identity of its writer. Like <see cref="SessionBoundConfigRecord"/>, it is a
 /// separate type so that plain records use no memory for the additional field.
 /// </summary>
-internal class OwnedConfigRecord(
+internal class ConfigRecordWithWriter(
     ByteString value, string contentType, long version, long createRevision, long modifyRevision, long modifyUnixMs, string? writer)
     : ConfigRecord(value, contentType, version, createRevision, modifyRevision, modifyUnixMs)
 {
@@ -108,10 +108,10 @@ internal class OwnedConfigRecord(
 }
 
 /// <summary>A record of a key that is bound to a session.</summary>
-internal sealed class BoundConfigRecord(
+internal sealed class SessionBoundConfigRecord(
     ByteString value, string contentType, long version, long createRevision, long modifyRevision, long modifyUnixMs, long sessionId,
     string? writer)
-    : OwnedConfigRecord(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, writer)
+    : ConfigRecordWithWriter(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, writer)
 {
     public override long SessionId { get; } = sessionId;
 }

@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using RecordMap = Coordinator.Replica.State.BlockSortedMap<string, Coordinator.Replica.State.ConfigRecord, Coordinator.Replica.State.OrdinalOrder>;
+using RecordMap = Coordinator.Replica.State.BlockSortedMap<string, Coordinator.Replica.State.ConfigRecord, Coordinator.Replica.State.OrdinalKeyComparer>;
 
 namespace Coordinator.Replica.State;
 

@@ -21,13 +21,13 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
     // nondeterministic order cannot affect the replicated state.
     private readonly Dictionary<string, string> _contentTypes = new(StringComparer.Ordinal);
 
-    private readonly BlockSortedMap<long, SortedSet<string>, Int64Order> _bySession = new();
-    private readonly BlockSortedMap<string, ConfigRecord, OrdinalOrder> _records = new();
+    private readonly BlockSortedMap<long, SortedSet<string>, Int64Comparer> _bySession = new();
+    private readonly BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer> _records = new();
     private ulong _recordsHash;
     private long _recordBytes;
     private ConfigRecordPool? _pool;
 
-    public BlockSortedMap<string, ConfigRecord, OrdinalOrder> Records => _records;
+    public BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer> Records => _records;
 
     public ConfigHistory History { get; } = new(compactedRevision);
 
@@ -89,7 +89,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
     /// Returns the quota that would be exceeded if all pending changes in the draft were committed, or
     /// <see langword="null"/> if no quota would be exceeded.
     /// </summary>
-    public ExceededQuota? FindExceeded(ConfigDraft draft, Principal? caller) =>
+    public ExceededQuota? FindExceeded(PendingConfigRevision draft, Principal? caller) =>
         quotas.Binds(caller) ? FindExceeded(draft.Changes, caller!) : null;
 
     private ExceededQuota? FindExceeded(IReadOnlyDictionary<string, ConfigRecord?> changes, Principal caller) => quotas.FindExceeded(caller, ledger =>
@@ -104,7 +104,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
     });
 
     /// <summary>Commits all changes of a draft as one revision. An empty draft creates no revision.</summary>
-    public void Commit(ConfigDraft draft, long logTimeUs)
+    public void Commit(PendingConfigRevision draft, long logTimeUs)
     {
         if (draft.Changes.Count == 0)
             return;
@@ -147,14 +147,14 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
     {
         History.Compact(through);
         if (Archive.IsEnabled)
-            Archive.Compact(new TimedRevision(through, IsBeforeBuffer(through) ? 0 : History.Oldest.UnixMs));
+            Archive.Compact(new TimestampedRevision(through, IsBeforeBuffer(through) ? 0 : History.Oldest.UnixMs));
     }
 
     /// <summary>Sets the retention of the archive. A new archive starts with the oldest buffered revision.</summary>
     public void SetRetention(long retentionUs)
     {
         if (!Archive.IsEnabled)
-            Archive.Oldest = new TimedRevision(History.CompactedRevision, History.Oldest.UnixMs);
+            Archive.Oldest = new TimestampedRevision(History.CompactedRevision, History.Oldest.UnixMs);
         Archive.RetentionUs = retentionUs;
     }
 
@@ -170,7 +170,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
     {
         _records.CopyFrom(parsed.Records);
         (_recordsHash, _recordBytes, SharesRecords) = (parsed.Hash, parsed.Bytes, _records.Count > 0);
-        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = _records.All();
+        BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer>.Cursor records = _records.All();
         while (records.MoveNext())
             Bind(records.Key, records.Current);
     }

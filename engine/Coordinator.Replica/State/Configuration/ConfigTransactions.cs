@@ -13,7 +13,7 @@ internal sealed class ConfigTransactions(ConfigStore store)
     public StoredResult Execute(Transaction transaction, Session? session, in ApplyContext context)
     {
         bool holds = transaction.Compares.All(compare => Holds(compare, store.Find(compare.Key)));
-        var draft = new ConfigDraft(store, context.UnixMs, context.Caller);
+        var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller);
         var operations = new List<ConfigOperationResult>();
         int responseBytes = 0;
         foreach (ConfigOperation operation in holds ? transaction.Then : transaction.Else)
@@ -43,7 +43,7 @@ internal sealed class ConfigTransactions(ConfigStore store)
     }
 
     private static ErrorCode Execute(
-        ConfigOperation operation, ConfigDraft draft, Session? session, ConfigOperationResult result)
+        ConfigOperation operation, PendingConfigRevision draft, Session? session, ConfigOperationResult result)
     {
         ErrorCode error = ErrorCode.Ok;
         int deleted = 0;

@@ -13,7 +13,7 @@ internal static class KeySearch
     {
         var page = new StateQueries.Page(find.Limit);
         int looks = LockSearch.MaxExamined;
-        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = find.Folders
+        BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer>.Cursor records = find.Folders
             && find.AfterKey.Length > find.Prefix.Length && find.AfterKey.EndsWith('/')
             ? store.Records.From(Behind(find.AfterKey))
             : StateQueries.Start(store.Records, find.Prefix, find.AfterKey);

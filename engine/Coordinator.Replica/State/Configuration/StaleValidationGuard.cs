@@ -15,7 +15,7 @@ internal static class StaleValidationGuard
 
     private static IEnumerable<(string Key, long Revision)> KeysUnder(string prefix, ConfigStore store)
     {
-        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor keys = store.Records.From(prefix);
+        BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer>.Cursor keys = store.Records.From(prefix);
         while (keys.MoveNext() && keys.Key.StartsWith(prefix, StringComparison.Ordinal))
             yield return (keys.Key, keys.Current.ModifyRevision);
     }

@@ -66,7 +66,7 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
     public long UnknownUntilMs { get; set; }
 
     /// <summary>The due times of the runs that have been started, in Unix time.</summary>
-    public StartedRunRanges Started { get; } = new();
+    public StartedDueTimeRanges Started { get; } = new();
 
     /// <summary>The Unix time of the next run for display, or 0 if there is none.</summary>
     public long NextDueMs { get; set; }
@@ -80,22 +80,24 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
     public bool IsOnce { get; set; }
 
     /// <summary>The current run, or <see langword="null"/> if none is in progress.</summary>
-    public CurrentRun? Run { get; set; }
+    public ActiveJobRun? Run { get; set; }
 
     /// <summary>
     /// A further attempt of a scheduled run, or the manual run that replaced it, or <see langword="null"/> if there is
     /// none.
     /// </summary>
-    public WaitingRun? Waiting { get; set; }
+    public WaitingJobRun? Waiting { get; set; }
 
-    /// <summary>The waiting runs that are <see cref="DueRun.IsAdditional"/>, in the order of their arrival.</summary>
-    public List<WaitingRun> Requested { get; } = [];
+    /// <summary>
+    /// The waiting runs that are <see cref="JobRunAttempt.IsAdditional"/>, in the order of their arrival.
+    /// </summary>
+    public List<WaitingJobRun> Requested { get; } = [];
 
     /// <summary>All waiting runs, with those that a user requested first. Each has a different due time.</summary>
-    public IEnumerable<WaitingRun> AllWaiting => Waiting is null ? Requested : Requested.Append(Waiting);
+    public IEnumerable<WaitingJobRun> AllWaiting => Waiting is null ? Requested : Requested.Append(Waiting);
 
     /// <summary>The past runs, oldest first.</summary>
-    public List<PastRun> Past { get; } = [];
+    public List<CompletedJobRun> Past { get; } = [];
 
     /// <summary>The log time of the last successful run, or -1 if there was none.</summary>
     public long LastSuccessUs { get; set; } = -1;
@@ -124,13 +126,13 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
     /// <summary>Whether the job was defined by application instances, but none defines it anymore.</summary>
     public bool IsAbandoned => !IsOnce && Followers.Count == 0 && Run is null;
 
-    public WaitingRun? FindWaiting(long dueMs) => AllWaiting.FirstOrDefault(waiting => waiting.Due.DueMs == dueMs);
+    public WaitingJobRun? FindWaiting(long dueMs) => AllWaiting.FirstOrDefault(waiting => waiting.Due.DueMs == dueMs);
 
     /// <summary>
     /// Adds a waiting run. A retry is dropped if a manual run occupies <see cref="Waiting"/> and the retry belongs
     /// there too.
     /// </summary>
-    public void AddWaiting(WaitingRun waiting)
+    public void AddWaiting(WaitingJobRun waiting)
     {
         if (waiting.Due.IsAdditional)
             Requested.Add(waiting);
@@ -138,7 +140,7 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
             Waiting ??= waiting;
     }
 
-    public void RemoveWaiting(Predicate<DueRun> match)
+    public void RemoveWaiting(Predicate<JobRunAttempt> match)
     {
         Requested.RemoveAll(waiting => match(waiting.Due));
         if (Waiting is not null && match(Waiting.Due))
@@ -149,12 +151,12 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
     /// Returns the last attempt of the latest scheduled run if that attempt was unsuccessful and final. An additional
     /// run for another due time does not repair the run. Resuming the job dismisses it.
     /// </summary>
-    public PastRun? FindUnrepaired()
+    public CompletedJobRun? FindUnrepaired()
     {
         if (Run is { Due.IsAdditional: false } || Waiting is not null || Past.FindLast(past => !past.Run.Due.IsAdditional) is not { } latest)
             return null;
         long dueMs = latest.Run.Due.DueMs;
-        PastRun last = Past.FindLast(past => past.Run.Due.DueMs == dueMs)!;
+        CompletedJobRun last = Past.FindLast(past => past.Run.Due.DueMs == dueMs)!;
         return last.Outcome == Contracts.RunOutcome.Succeeded || dueMs <= SkippedToMs || Run?.Due.DueMs == dueMs || FindWaiting(dueMs) is not null
             ? null
             : last;
@@ -165,7 +167,7 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
 internal sealed record ReplacedSchedule(string Text, long SinceMs, long UntilMs);
 
 /// <summary>The reason for a run. Snapshots store these values.</summary>
-internal enum RunKind : byte
+internal enum JobRunKind : byte
 {
     Scheduled = 0,
 
@@ -198,19 +200,19 @@ internal sealed record JobRegistration(Session Session, ulong Schedule, long Sin
 /// The number of consecutive attempts directly before this one that ended without a result, for example because their
 /// instance died.
 /// </param>
-internal readonly record struct DueRun(long DueMs, int Attempt, RunKind Kind, int Failures = 0, int Losses = 0)
+internal readonly record struct JobRunAttempt(long DueMs, int Attempt, JobRunKind Kind, int Failures = 0, int Losses = 0)
 {
     /// <summary>Whether the run was requested manually instead of by the schedule.</summary>
-    public bool IsManual => Kind != RunKind.Scheduled;
+    public bool IsManual => Kind != JobRunKind.Scheduled;
 
     /// <summary>Whether the run waits alongside other runs instead of replacing them.</summary>
-    public bool IsAdditional => Kind is RunKind.Extra or RunKind.Rerun;
+    public bool IsAdditional => Kind is JobRunKind.Extra or JobRunKind.Rerun;
 }
 
 /// <summary>A run that is waiting to be started.</summary>
 /// <param name="NotBeforeUs">The earliest start, in log time.</param>
 /// <param name="IsUnknown">Whether the attempt might have started in log entries that the group has lost.</param>
-internal sealed record WaitingRun(DueRun Due, long NotBeforeUs, bool IsUnknown = false);
+internal sealed record WaitingJobRun(JobRunAttempt Due, long NotBeforeUs, bool IsUnknown = false);
 
 /// <summary>A run in progress.</summary>
 /// <param name="Token">The token of the run's lock.</param>
@@ -218,9 +220,9 @@ internal sealed record WaitingRun(DueRun Due, long NotBeforeUs, bool IsUnknown =
 /// <param name="StartedUs">The start in log time.</param>
 /// <param name="StartedMs">The start in Unix time, by the leader's clock.</param>
 /// <param name="IsAgainIfLost">Whether another instance restarts the run if its holder dies.</param>
-internal sealed record CurrentRun(DueRun Due, long Token, string Instance, long StartedUs, long StartedMs, bool IsAgainIfLost);
+internal sealed record ActiveJobRun(JobRunAttempt Due, long Token, string Instance, long StartedUs, long StartedMs, bool IsAgainIfLost);
 
 /// <summary>A run that has ended.</summary>
 /// <param name="EndedUs">The end in log time.</param>
 /// <param name="EndedMs">The end in Unix time by the leader's clock, or 0 if no result was reported.</param>
-internal sealed record PastRun(CurrentRun Run, long EndedUs, long EndedMs, Contracts.RunOutcome Outcome, string Message);
+internal sealed record CompletedJobRun(ActiveJobRun Run, long EndedUs, long EndedMs, Contracts.RunOutcome Outcome, string Message);

@@ -20,7 +20,7 @@ internal static class JobQueries
             return ErrorCode.Ok;
         }
         var page = new StateQueries.Page(list.Limit);
-        BlockSortedMap<string, Job, OrdinalOrder>.Cursor jobs = StateQueries.Start(state.Jobs.ByName, list.Prefix, list.AfterName);
+        BlockSortedMap<string, Job, OrdinalKeyComparer>.Cursor jobs = StateQueries.Start(state.Jobs.ByName, list.Prefix, list.AfterName);
         while (jobs.MoveNext() && jobs.Key.StartsWith(list.Prefix, StringComparison.Ordinal))
         {
             if (jobs.Current.IsAbandoned && !list.Abandoned)
@@ -126,30 +126,30 @@ internal static class JobQueries
         return info;
     }
 
-    private static PendingRun Describe(WaitingRun waiting, long nowUs) => new()
+    private static PendingRun Describe(WaitingJobRun waiting, long nowUs) => new()
     {
         DueUnixMs = waiting.Due.DueMs,
         Attempt = waiting.Due.Attempt,
         Failures = waiting.Due.Failures,
         AskedFor = waiting.Due.IsManual,
-        Rerun = waiting.Due.Kind == RunKind.Rerun,
+        Rerun = waiting.Due.Kind == JobRunKind.Rerun,
         WaitUs = Math.Max(0, waiting.NotBeforeUs - nowUs),
     };
 
-    private static JobRunInfo Describe(CurrentRun run, long nowUs) => new()
+    private static JobRunInfo Describe(ActiveJobRun run, long nowUs) => new()
     {
         DueUnixMs = run.Due.DueMs,
         Attempt = run.Due.Attempt,
         Failures = run.Due.Failures,
         AskedFor = run.Due.IsManual,
-        Rerun = run.Due.Kind == RunKind.Rerun,
+        Rerun = run.Due.Kind == JobRunKind.Rerun,
         Token = run.Token,
         Instance = run.Instance,
         StartedAgoUs = nowUs - run.StartedUs,
         StartedUnixMs = run.StartedMs,
     };
 
-    private static JobRunInfo Describe(PastRun past, long nowUs)
+    private static JobRunInfo Describe(CompletedJobRun past, long nowUs)
     {
         JobRunInfo info = Describe(past.Run, nowUs);
         info.TookUs = past.EndedUs - past.Run.StartedUs;

@@ -70,14 +70,14 @@ internal sealed partial class JobTable
         if (Find(acquire.Name) is not { } job)
             return ErrorCode.JobNotFound;
         AlignWithClock(job, start.AsOfUnixMs, firstDueMs: 0, context);
-        WaitingRun? waiting = job.FindWaiting(start.DueUnixMs);
+        WaitingJobRun? waiting = job.FindWaiting(start.DueUnixMs);
         ErrorCode rejection = FindRejection(job, waiting, start, context);
         if (rejection != ErrorCode.Ok || !(waiting?.IsUnknown ?? start.DueUnixMs <= job.UnknownUntilMs))
             return rejection;
-        DueRun run = Take(job, start, context);
+        JobRunAttempt run = Take(job, start, context);
         // The record is dated at the due time, so that later runs do not count as having overlapped it.
-        var unknown = new CurrentRun(run, context.Index, Instance: "", context.LogTimeUs, run.DueMs, start.AgainIfLost);
-        AddPast(job, new PastRun(unknown, context.LogTimeUs, EndedMs: 0, RunOutcome.Lost, UnknownMessage));
+        var unknown = new ActiveJobRun(run, context.Index, Instance: "", context.LogTimeUs, run.DueMs, start.AgainIfLost);
+        AddPast(job, new CompletedJobRun(unknown, context.LogTimeUs, EndedMs: 0, RunOutcome.Lost, UnknownMessage));
         if (start.AgainIfLost)
             StartAgain(job, RunOutcome.Lost, afterUs: 0, run, context.LogTimeUs);
         NoteChange(job, context);
@@ -95,7 +95,7 @@ internal sealed partial class JobTable
     /// <summary>Returns whether the job run that an acquire request specifies is already in progress.</summary>
     public bool IsRunInProgress(AcquireLock acquire, out long token)
     {
-        CurrentRun? run = Find(acquire.Name)?.Run;
+        ActiveJobRun? run = Find(acquire.Name)?.Run;
         token = run?.Token ?? 0;
         return run is not null && run.Due.DueMs == acquire.Run.DueUnixMs;
     }
@@ -106,7 +106,7 @@ internal sealed partial class JobTable
     {
         Job job = Find(acquire.Name)!;
         StartRun start = acquire.Run;
-        job.Run = new CurrentRun(Take(job, start, context), token, acquire.Label, context.LogTimeUs, start.AsOfUnixMs, start.AgainIfLost);
+        job.Run = new ActiveJobRun(Take(job, start, context), token, acquire.Label, context.LogTimeUs, start.AsOfUnixMs, start.AgainIfLost);
         NoteChange(job, context);
         size.Count(job);
     }
@@ -121,7 +121,7 @@ internal sealed partial class JobTable
             return;
         RunOutcome outcome = result?.Outcome ?? RunOutcome.Lost;
         job.Run = null;
-        AddPast(job, new PastRun(run, context.LogTimeUs, EndOf(run, result, context), outcome, result?.Message ?? ""));
+        AddPast(job, new CompletedJobRun(run, context.LogTimeUs, EndOf(run, result, context), outcome, result?.Message ?? ""));
         if (outcome == RunOutcome.Succeeded)
             job.LastSuccessUs = context.LogTimeUs;
         bool isAgain = outcome switch
@@ -145,7 +145,7 @@ internal sealed partial class JobTable
         if (FindRun(resource, token) is not { Run: { } run } job)
             return;
         job.Run = null;
-        job.AddWaiting(new WaitingRun(run.Due, context.LogTimeUs));
+        job.AddWaiting(new WaitingJobRun(run.Due, context.LogTimeUs));
         NoteChange(job, context);
         size.Count(job);
     }
@@ -157,7 +157,7 @@ internal sealed partial class JobTable
             job.Run = run with { Token = token };
     }
 
-    public static void AddPast(Job job, PastRun past)
+    public static void AddPast(Job job, CompletedJobRun past)
     {
         job.Past.Add(past);
         if (job.Past.Count > RetainedRuns)
@@ -168,20 +168,20 @@ internal sealed partial class JobTable
     /// Schedules another attempt of a job run. If several attempts in a row ended without a result, the delay
     /// increases, because the run itself may be crashing its instances.
     /// </summary>
-    public static void StartAgain(Job job, RunOutcome outcome, long afterUs, DueRun run, long nowUs)
+    public static void StartAgain(Job job, RunOutcome outcome, long afterUs, JobRunAttempt run, long nowUs)
     {
         int failed = outcome is RunOutcome.Failed or RunOutcome.Stopped ? 1 : 0;
         int losses = outcome == RunOutcome.Lost ? run.Losses + 1 : 0;
         if (losses > 1)
             afterUs = Math.Min(FirstLossWaitUs << Math.Min(losses - 2, 5), LossWaitMaxUs);
-        DueRun next = run with { Attempt = run.Attempt + 1, Failures = run.Failures + failed, Losses = losses };
-        job.AddWaiting(new WaitingRun(next, ApplyContext.After(nowUs, afterUs)));
+        JobRunAttempt next = run with { Attempt = run.Attempt + 1, Failures = run.Failures + failed, Losses = losses };
+        job.AddWaiting(new WaitingJobRun(next, ApplyContext.After(nowUs, afterUs)));
     }
 
     private Job? FindRun(LockResource resource, long token) =>
         resource.Kind == HoldingKind.Lock && ByName.Count > 0 && Find(resource.Name) is { } job && job.Run?.Token == token ? job : null;
 
-    private static ErrorCode FindRejection(Job job, WaitingRun? waiting, StartRun start, in ApplyContext context)
+    private static ErrorCode FindRejection(Job job, WaitingJobRun? waiting, StartRun start, in ApplyContext context)
     {
         if (job.IsPaused && waiting is not { Due.IsManual: true })
             return ErrorCode.JobPaused;
@@ -195,11 +195,11 @@ internal sealed partial class JobTable
     }
 
     /// <summary>Marks a due time as started, and returns its attempt.</summary>
-    private DueRun Take(Job job, StartRun start, in ApplyContext context)
+    private JobRunAttempt Take(Job job, StartRun start, in ApplyContext context)
     {
-        DueRun run = job.FindWaiting(start.DueUnixMs)?.Due ?? new DueRun(start.DueUnixMs, Attempt: 1, RunKind.Scheduled);
+        JobRunAttempt run = job.FindWaiting(start.DueUnixMs)?.Due ?? new JobRunAttempt(start.DueUnixMs, Attempt: 1, JobRunKind.Scheduled);
         // Unless the run is an additional one, it supersedes the waiting runs that were due earlier, except for reruns.
-        job.RemoveWaiting(waiting => waiting.DueMs == run.DueMs || (waiting.DueMs < run.DueMs && !run.IsAdditional && waiting.Kind != RunKind.Rerun));
+        job.RemoveWaiting(waiting => waiting.DueMs == run.DueMs || (waiting.DueMs < run.DueMs && !run.IsAdditional && waiting.Kind != JobRunKind.Rerun));
         job.Started.Add(start.DueUnixMs);
         AlignWithClock(job, start.AsOfUnixMs, firstDueMs: 0, context);
         job.NextDueMs = start.NextDueUnixMs;
@@ -211,7 +211,7 @@ internal sealed partial class JobTable
     /// Returns the Unix time at which a run ended, or 0 if it has no result. A result can reach the leader long after
     /// the end of the run, for example after an outage.
     /// </summary>
-    private static long EndOf(CurrentRun run, RunResult? result, in ApplyContext context) =>
+    private static long EndOf(ActiveJobRun run, RunResult? result, in ApplyContext context) =>
         result is { TookUs: > 0 } && context.Level >= FeatureLevels.JobReruns
             ? Math.Min(result.AsOfUnixMs, run.StartedMs + (result.TookUs / 1000))
             : result?.AsOfUnixMs ?? 0;
@@ -241,7 +241,7 @@ internal sealed partial class JobTable
         if (dueAfterMs == job.DueAfterMs)
             return;
         if (dueAfterMs < job.DueAfterMs)
-            context.Effects.JobsAhead.Add(new JobAhead(job.Name, job.DueAfterMs - unixMs));
+            context.Effects.JobsAhead.Add(new JobDueTimeCorrection(job.Name, job.DueAfterMs - unixMs));
         SetDueAfter(job, dueAfterMs);
         NoteChange(job, context);
     }

@@ -28,7 +28,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
     private readonly SortedSet<Job> _byChange = new(Comparer<Job>.Create((x, y) =>
         x.ChangedIndex != y.ChangedIndex ? x.ChangedIndex.CompareTo(y.ChangedIndex) : string.CompareOrdinal(x.Name, y.Name)));
 
-    public BlockSortedMap<string, Job, OrdinalOrder> ByName { get; } = new();
+    public BlockSortedMap<string, Job, OrdinalKeyComparer> ByName { get; } = new();
 
     public Job? Find(string name) => ByName.TryGet(name, out Job? job) ? job : null;
 
@@ -137,7 +137,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
 
     /// <summary>
     /// Shortens the time that application instances have to register their restored jobs again. This method is called
-    /// when the grace period after a restore ends earlier than <see cref="RestoredJob"/> assumed.
+    /// when the grace period after a restore ends earlier than <see cref="JobRestorer"/> assumed.
     /// </summary>
     public void ShortenRegistrationDeadline(long heldBackUntilUs, long nowUs)
     {

@@ -18,7 +18,7 @@ internal static class ManualRunQueue
 
     public static void RunNow(Job job, ChangeJob change, in ApplyContext context)
     {
-        if (job.AllWaiting.FirstOrDefault(waiting => waiting.Due.Kind is RunKind.Manual or RunKind.Extra) is { } asked)
+        if (job.AllWaiting.FirstOrDefault(waiting => waiting.Due.Kind is JobRunKind.Manual or JobRunKind.Extra) is { } asked)
         {
             Replace(job, asked.Due, Math.Min(asked.NotBeforeUs, context.LogTimeUs));
             return;
@@ -26,10 +26,10 @@ internal static class ManualRunQueue
         long dueMs = job.Started.FirstFree(Math.Max(change.AsOfUnixMs, job.DueAfterMs + 1));
         while (job.Requested.Exists(waiting => waiting.Due.DueMs == dueMs))
             dueMs = job.Started.FirstFree(dueMs + 1);
-        RunKind kind = change.KeepRetry && context.Level >= FeatureLevels.JobReruns ? RunKind.Extra : RunKind.Manual;
-        if (kind == RunKind.Manual)
+        JobRunKind kind = change.KeepRetry && context.Level >= FeatureLevels.JobReruns ? JobRunKind.Extra : JobRunKind.Manual;
+        if (kind == JobRunKind.Manual)
             job.Waiting = null;
-        job.AddWaiting(new WaitingRun(new DueRun(dueMs, Attempt: 1, kind), context.LogTimeUs));
+        job.AddWaiting(new WaitingJobRun(new JobRunAttempt(dueMs, Attempt: 1, kind), context.LogTimeUs));
     }
 
     /// <summary>
@@ -38,21 +38,21 @@ internal static class ManualRunQueue
     public static ErrorCode Rerun(Job job, ChangeJob change, in ApplyContext context)
     {
         long dueMs = change.DueUnixMs;
-        WaitingRun? waiting = job.FindWaiting(dueMs);
+        WaitingJobRun? waiting = job.FindWaiting(dueMs);
         if (waiting is null && dueMs > Math.Max(change.AsOfUnixMs, job.DueAfterMs))
             return ErrorCode.RunNotDue;
         if (job.Run?.Due.DueMs == dueMs)
             return ErrorCode.RunAlreadyStarted;
-        if (waiting is not { Due.Kind: RunKind.Rerun } && job.Requested.Count >= MaxReruns)
+        if (waiting is not { Due.Kind: JobRunKind.Rerun } && job.Requested.Count >= MaxReruns)
             return ErrorCode.TooManyWaiters;
         int attempt = waiting?.Due.Attempt ?? (job.Past.FindLast(past => past.Run.Due.DueMs == dueMs)?.Run.Due.Attempt ?? 0) + 1;
-        Replace(job, new DueRun(dueMs, attempt, RunKind.Rerun), context.LogTimeUs);
+        Replace(job, new JobRunAttempt(dueMs, attempt, JobRunKind.Rerun), context.LogTimeUs);
         return ErrorCode.Ok;
     }
 
-    private static void Replace(Job job, DueRun run, long notBeforeUs)
+    private static void Replace(Job job, JobRunAttempt run, long notBeforeUs)
     {
         job.RemoveWaiting(waiting => waiting.DueMs == run.DueMs);
-        job.AddWaiting(new WaitingRun(run, notBeforeUs));
+        job.AddWaiting(new WaitingJobRun(run, notBeforeUs));
     }
 }

@@ -26,7 +26,7 @@ internal static class OverdueJobFinder
     /// Returns the run that makes a job count as failed, or <see langword="null"/>. Unlike <see cref="IsLate"/>, this
     /// includes a failure that a retry might still repair.
     /// </summary>
-    public static PastRun? FindFailure(Job job) => job.IsPaused ? null
+    public static CompletedJobRun? FindFailure(Job job) => job.IsPaused ? null
         : job.FindUnrepaired() ?? (job.Past is [.., { Outcome: RunOutcome.Failed or RunOutcome.Lost } last] && IsMissed(job, last) ? last : null);
 
     public static bool IsLate(Job job, long unixMs)
@@ -35,7 +35,7 @@ internal static class OverdueJobFinder
             return false;
         if (job.FindUnrepaired() is not null)
             return true;
-        PastRun? last = job.Past.Count > 0 ? job.Past[^1] : null;
+        CompletedJobRun? last = job.Past.Count > 0 ? job.Past[^1] : null;
         bool isNextOver = job.NextDueMs > Math.Max(job.DueAfterMs, last?.EndedMs ?? 0) && IsOver(job.NextDueMs, unixMs);
         if (job.Run is null)
         {
@@ -67,12 +67,12 @@ internal static class OverdueJobFinder
     /// Returns whether a past run counts as a failure. Runs that were due before the job was last resumed do not count,
     /// because the operator already knows about them.
     /// </summary>
-    private static bool IsMissed(Job job, PastRun past) => past.Outcome != RunOutcome.Succeeded && past.Run.Due.DueMs > job.SkippedToMs;
+    private static bool IsMissed(Job job, CompletedJobRun past) => past.Outcome != RunOutcome.Succeeded && past.Run.Due.DueMs > job.SkippedToMs;
 
     /// <summary>
     /// Estimates a waiting run's start in Unix time. The estimate is approximate, because log time may have paused.
     /// </summary>
-    private static long StartOf(WaitingRun waiting, PastRun? last) => last is null
+    private static long StartOf(WaitingJobRun waiting, CompletedJobRun? last) => last is null
         ? waiting.Due.DueMs
         : Math.Max(waiting.Due.DueMs, last.Run.StartedMs + ((waiting.NotBeforeUs - last.Run.StartedUs) / 1000));
 

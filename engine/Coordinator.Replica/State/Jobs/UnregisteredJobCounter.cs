@@ -13,7 +13,7 @@ internal static class UnregisteredJobCounter
     {
         int count = 0;
         Dictionary<string, bool> folders = [];
-        BlockSortedMap<string, Job, OrdinalOrder>.Cursor jobs = state.Jobs.ByName.From(prefix);
+        BlockSortedMap<string, Job, OrdinalKeyComparer>.Cursor jobs = state.Jobs.ByName.From(prefix);
         while (jobs.MoveNext() && jobs.Key.StartsWith(prefix, StringComparison.Ordinal))
             count += jobs.Current is { IsAbandoned: true, IsPaused: false } && !IsRemovedPartition(jobs.Key) ? 1 : 0;
         return count;
@@ -34,7 +34,7 @@ internal static class UnregisteredJobCounter
     {
         if (!state.Config.Records.TryGet(folder + SourceKey, out _))
             return false;
-        BlockSortedMap<string, Job, OrdinalOrder>.Cursor jobs = state.Jobs.ByName.From(folder);
+        BlockSortedMap<string, Job, OrdinalKeyComparer>.Cursor jobs = state.Jobs.ByName.From(folder);
         while (jobs.MoveNext() && jobs.Key.StartsWith(folder, StringComparison.Ordinal))
         {
             if (jobs.Current.Followers.Count > 0)

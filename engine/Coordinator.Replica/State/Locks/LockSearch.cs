@@ -68,7 +68,7 @@ internal static class LockSearch
     /// </summary>
     private struct ByName
     {
-        private readonly BlockSortedMap<string, LockResource, OrdinalOrder>.Cursor[] _next;
+        private readonly BlockSortedMap<string, LockResource, OrdinalKeyComparer>.Cursor[] _next;
         private readonly bool[] _hasNext;
         private readonly string _prefix;
         private int _at = -1;
@@ -76,13 +76,13 @@ internal static class LockSearch
         public ByName(LockTable holdings, FindHoldings find)
         {
             _prefix = find.Prefix;
-            _next = new BlockSortedMap<string, LockResource, OrdinalOrder>.Cursor[Kinds.Length];
+            _next = new BlockSortedMap<string, LockResource, OrdinalKeyComparer>.Cursor[Kinds.Length];
             _hasNext = new bool[Kinds.Length];
             for (int i = 0; i < Kinds.Length; i++)
             {
                 if (find.HasKind && Kinds[i] != find.Kind)
                     continue;
-                BlockSortedMap<string, LockResource, OrdinalOrder> all = holdings.Of(Kinds[i]);
+                BlockSortedMap<string, LockResource, OrdinalKeyComparer> all = holdings.Of(Kinds[i]);
                 bool isSeen = Kinds[i] <= find.AfterKind;
                 _next[i] = string.CompareOrdinal(find.AfterName, find.Prefix) < 0 || find.AfterName.Length == 0 ? all.From(find.Prefix)
                     : isSeen ? all.After(find.AfterName) : all.From(find.AfterName);

@@ -41,7 +41,7 @@ internal sealed partial class LockTable
     {
         due.Remove(_gracePeriodDeadline!);
         _gracePeriodDeadline = null;
-        foreach (BlockSortedMap<string, LockResource, OrdinalOrder> resources in _byKind)
+        foreach (BlockSortedMap<string, LockResource, OrdinalKeyComparer> resources in _byKind)
         {
             foreach (LockResource resource in resources.All())
                 Touch(resource);

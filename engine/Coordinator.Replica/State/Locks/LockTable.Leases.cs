@@ -9,7 +9,7 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal sealed partial class LockTable
 {
-    private readonly BlockSortedMap<UInt128, LockClaim, UInt128Order> _leasesByNonce = new();
+    private readonly BlockSortedMap<UInt128, LockClaim, UInt128Comparer> _leasesByNonce = new();
 
     public int LeaseCount { get; private set; }
 

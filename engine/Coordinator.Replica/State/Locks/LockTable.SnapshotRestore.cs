@@ -12,7 +12,7 @@ internal sealed partial class LockTable
     public List<LockClaim> Claims()
     {
         var claims = new List<LockClaim>();
-        foreach (BlockSortedMap<string, LockResource, OrdinalOrder> resources in _byKind)
+        foreach (BlockSortedMap<string, LockResource, OrdinalKeyComparer> resources in _byKind)
         {
             foreach (LockResource resource in resources.All())
             {

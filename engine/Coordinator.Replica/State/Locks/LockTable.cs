@@ -27,7 +27,7 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
 
     public LockActivityHistory Activity { get; } = new();
 
-    private readonly BlockSortedMap<string, LockResource, OrdinalOrder>[] _byKind = [new(), new(), new(), new()];
+    private readonly BlockSortedMap<string, LockResource, OrdinalKeyComparer>[] _byKind = [new(), new(), new(), new()];
     private readonly SortedSet<LockResource> _touched = new(ByKindAndName);
     private readonly SortedSet<LockResource> _electionsChanged = new(ByKindAndName);
 
@@ -42,7 +42,7 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
     /// </summary>
     public int DelayedCount { get; private set; }
 
-    public BlockSortedMap<string, LockResource, OrdinalOrder> Of(HoldingKind kind) => _byKind[(int)kind];
+    public BlockSortedMap<string, LockResource, OrdinalKeyComparer> Of(HoldingKind kind) => _byKind[(int)kind];
 
     public LockResource? Find(HoldingKind kind, string name) => Of(kind).TryGet(name, out LockResource? resource) ? resource : null;
 

@@ -9,10 +9,10 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal sealed class SessionTable(StateSettings settings, DeadlineHeap due, QuotaUsageTracker quotas, StateSizeEstimator size)
 {
-    private readonly BlockSortedMap<long, Session, Int64Order> _byId = new();
-    private readonly BlockSortedMap<UInt128, Session, UInt128Order> _byNonce = new();
+    private readonly BlockSortedMap<long, Session, Int64Comparer> _byId = new();
+    private readonly BlockSortedMap<UInt128, Session, UInt128Comparer> _byNonce = new();
 
-    public BlockSortedMap<long, Session, Int64Order> ById => _byId;
+    public BlockSortedMap<long, Session, Int64Comparer> ById => _byId;
 
     public int Count => _byId.Count;
 

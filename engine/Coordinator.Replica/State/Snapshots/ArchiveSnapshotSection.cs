@@ -67,12 +67,12 @@ internal static class ArchiveSnapshotSection
         for (int left = reader.Count("the number of archived versions", archive.IsEnabled ? int.MaxValue : 0); left > 0; left--)
         {
             version = ReadVersion(state, version, reader);
-            bool follows = version.Kind == ArchivedKind.LostPrefix
+            bool follows = version.Kind == ArchivedVersionKind.LostPrefix
                 ? !archive.Versions.Namespaces.TryGet(ArchivedNamespace.NameOf(version.Key), out ArchivedNamespace? space) || space.Lost is null
                 : !ends.TryGetValue(version.Key, out long end) || (version.Record is not null && end <= version.Start.Revision);
             if (!follows)
                 reader.Fail($"the archived versions of '{version.Key}' overlap.");
-            if (version.Kind != ArchivedKind.LostPrefix)
+            if (version.Kind != ArchivedVersionKind.LostPrefix)
                 ends[version.Key] = version.End.Revision;
             archive.Versions.Add(version);
         }
@@ -80,25 +80,26 @@ internal static class ArchiveSnapshotSection
 
     private static ArchivedVersion ReadVersion(CoordinationState state, ArchivedVersion? previous, SnapshotReader reader)
     {
-        var kind = (ArchivedKind)reader.Byte("the kind of an archived version");
+        var kind = (ArchivedVersionKind)reader.Byte("the kind of an archived version");
         reader.Require(Enum.IsDefined(kind), "the kind of an archived version is unknown.");
-        string key = kind == ArchivedKind.LostPrefix ? reader.Text("an archived prefix") : StateSnapshot.ReadName(reader, "an archived key", previous: null);
-        ConfigRecord? record = kind is ArchivedKind.Replaced or ArchivedKind.Deleted ? ConfigSnapshotSection.ReadRecord(state, reader) : null;
-        TimedRevision start = record is null
+        string key =
+            kind == ArchivedVersionKind.LostPrefix ? reader.Text("an archived prefix") : StateSnapshot.ReadName(reader, "an archived key", previous: null);
+        ConfigRecord? record = kind is ArchivedVersionKind.Replaced or ArchivedVersionKind.Deleted ? ConfigSnapshotSection.ReadRecord(state, reader) : null;
+        TimestampedRevision start = record is null
             ? ReadRevision(reader, "the start of an archived version", 1, state.Revision)
-            : new TimedRevision(record.ModifyRevision, record.ModifyUnixMs);
+            : new TimestampedRevision(record.ModifyRevision, record.ModifyUnixMs);
         long minEnd = Math.Max(start.Revision + 1, previous?.End.Revision ?? state.Config.Archive.Oldest.Revision + 1);
-        TimedRevision end = ReadRevision(reader, "the end of an archived version", minEnd, state.Config.History.CompactedRevision);
+        TimestampedRevision end = ReadRevision(reader, "the end of an archived version", minEnd, state.Config.History.CompactedRevision);
         long logTimeUs = reader.Int64("the log time of an archived version", previous?.EndLogTimeUs ?? 0, state.LogTimeUs);
         return new ArchivedVersion(kind, key, record, start, end, logTimeUs);
     }
 
-    private static void Write(TimedRevision revision, SnapshotWriter writer)
+    private static void Write(TimestampedRevision revision, SnapshotWriter writer)
     {
         writer.Int64(revision.Revision);
         writer.Int64(revision.UnixMs);
     }
 
-    private static TimedRevision ReadRevision(SnapshotReader reader, string field, long min, long max) =>
+    private static TimestampedRevision ReadRevision(SnapshotReader reader, string field, long min, long max) =>
         new(reader.Int64(field, min, max), reader.Int64(field, 0, StateSnapshot.MaxUnixMs));
 }

@@ -26,7 +26,7 @@ public sealed class FrozenState
     // The large lists, such as the audit log, with the offset in `_beginning` at which each is inserted. They all come
     // after the request results.
     private readonly List<(int At, IReadOnlyList<Action<SnapshotWriter>> Pieces)> _lists = [];
-    private readonly BlockSortedMap<string, ConfigRecord, OrdinalOrder> _records;
+    private readonly BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer> _records;
     private readonly ConfigChange[] _changes;
     private readonly ArchivedVersion[] _archived;
     private readonly int _level;
@@ -124,7 +124,7 @@ public sealed class FrozenState
                 yield return false;
             }
         }
-        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = _records.All();
+        BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer>.Cursor records = _records.All();
         while (records.MoveNext())
         {
             ConfigSnapshotSection.Write(records.Key, records.Current, _level, writer);
@@ -155,7 +155,7 @@ public sealed class FrozenState
     private ulong HashConfiguration()
     {
         ulong hash = 0;
-        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = _records.All();
+        BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer>.Cursor records = _records.All();
         while (records.MoveNext())
             hash += records.Current.HashWith(records.Key);
         foreach (ConfigChange change in _changes)

@@ -89,7 +89,7 @@ internal static class JobSnapshotSection
             writer.Int64(waiting.NotBeforeUs);
         }
         writer.Int32(job.Past.Count);
-        foreach (PastRun past in job.Past)
+        foreach (CompletedJobRun past in job.Past)
         {
             Write(past.Run, writer);
             writer.Int64(past.EndedUs);
@@ -112,7 +112,7 @@ internal static class JobSnapshotSection
         if (job.Waiting is { } waiting)
             writer.Flag(waiting.IsUnknown);
         writer.Int32(job.Requested.Count);
-        foreach (WaitingRun requested in job.Requested)
+        foreach (WaitingJobRun requested in job.Requested)
         {
             Write(requested.Due, writer);
             writer.Int64(requested.NotBeforeUs);
@@ -127,7 +127,7 @@ internal static class JobSnapshotSection
         }
     }
 
-    private static void Write(DueRun due, SnapshotWriter writer)
+    private static void Write(JobRunAttempt due, SnapshotWriter writer)
     {
         writer.Int64(due.DueMs);
         writer.Int32(due.Attempt);
@@ -136,7 +136,7 @@ internal static class JobSnapshotSection
         writer.Int32(due.Losses);
     }
 
-    private static void Write(CurrentRun run, SnapshotWriter writer)
+    private static void Write(ActiveJobRun run, SnapshotWriter writer)
     {
         Write(run.Due, writer);
         writer.Int64(run.Token);
@@ -164,7 +164,7 @@ internal static class JobSnapshotSection
             ChangedIndex = reader.Int64("a job's last change", 1, state.AppliedIndex),
             DueUs = reader.Int64("the time until which a replaced schedule is rejected", state.LogTimeUs, long.MaxValue),
         };
-        int started = reader.Count("a job's number of started time ranges", StartedRunRanges.MaxRanges);
+        int started = reader.Count("a job's number of started time ranges", StartedDueTimeRanges.MaxRanges);
         for (long i = 0, fromMs = 1; i < started; i++)
         {
             var range = new TimeRange(reader.Int64("the start of a started time range", fromMs, AccessRules.UnixMsMax),
@@ -207,27 +207,28 @@ internal static class JobSnapshotSection
         }
     }
 
-    private static WaitingRun ReadWaiting(CoordinationState state, SnapshotReader reader) =>
+    private static WaitingJobRun ReadWaiting(CoordinationState state, SnapshotReader reader) =>
         new(ReadDue(state, reader), reader.Int64("a waiting run's earliest start", 0, long.MaxValue));
 
-    private static RunKind ReadKind(CoordinationState state, SnapshotReader reader)
+    private static JobRunKind ReadKind(CoordinationState state, SnapshotReader reader)
     {
-        var kind = (RunKind)reader.Byte("a run's kind");
-        reader.Require(kind <= (state.FeatureLevel >= FeatureLevels.JobReruns ? RunKind.Rerun : RunKind.Manual), $"a run has the unknown kind {(int)kind}.");
+        var kind = (JobRunKind)reader.Byte("a run's kind");
+        reader.Require(
+            kind <= (state.FeatureLevel >= FeatureLevels.JobReruns ? JobRunKind.Rerun : JobRunKind.Manual), $"a run has the unknown kind {(int)kind}.");
         return kind;
     }
 
     private static bool IsHeld(CoordinationState state, string name, long token) =>
         state.Holdings.Find(HoldingKind.Lock, name)?.Holders.Any(part => part.Claim.Token == token) == true;
 
-    private static DueRun ReadDue(CoordinationState state, SnapshotReader reader) => new(
+    private static JobRunAttempt ReadDue(CoordinationState state, SnapshotReader reader) => new(
         ReadTime(reader, "a run's due time"),
         reader.Count("a run's attempt", int.MaxValue),
         ReadKind(state, reader),
         reader.Count("a run's failure count", int.MaxValue),
         reader.Count("a run's loss count", int.MaxValue));
 
-    private static CurrentRun ReadRun(CoordinationState state, SnapshotReader reader) => new(
+    private static ActiveJobRun ReadRun(CoordinationState state, SnapshotReader reader) => new(
         ReadDue(state, reader),
         reader.Int64("a run's token", 1, state.AppliedIndex),
         StateSnapshot.ReadLabel(reader, "a run's instance"),
@@ -235,9 +236,9 @@ internal static class JobSnapshotSection
         ReadTime(reader, "a run's start in Unix time"),
         reader.Flag("whether a lost run is restarted"));
 
-    private static PastRun ReadPast(CoordinationState state, SnapshotReader reader)
+    private static CompletedJobRun ReadPast(CoordinationState state, SnapshotReader reader)
     {
-        var past = new PastRun(
+        var past = new CompletedJobRun(
             ReadRun(state, reader),
             reader.Int64("a run's end in log time", 0, state.LogTimeUs),
             ReadTime(reader, "a run's end in Unix time"),

@@ -56,7 +56,7 @@ public static class RestoredState
             Hash = saved.Hash,
             FeatureLevel = Math.Max(saved.FeatureLevel, FeatureLevels.GrantsHeldBack),
         });
-        BlockSortedMap<string, ConfigRecord, OrdinalOrder>.Cursor records = saved.Config.Records.All();
+        BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer>.Cursor records = saved.Config.Records.All();
         while (records.MoveNext())
         {
             // Sessions are not restored, so skip the keys that are bound to a session. If the history is kept, those
@@ -85,7 +85,7 @@ public static class RestoredState
         // lost.
         long? lostUntilMs = keepsHistory ? null : Math.Min(start / 1000, Contracts.AccessRules.UnixMsMax);
         foreach (Job job in saved.Jobs.ByName.All())
-            state.Jobs.Restore(RestoredJob.Of(job, saved.FeatureLevel, ApplyContext.After(saved.LogTimeUs, holdBackUs), lostUntilMs));
+            state.Jobs.Restore(JobRestorer.Of(job, saved.FeatureLevel, ApplyContext.After(saved.LogTimeUs, holdBackUs), lostUntilMs));
         state.Quotas.Restart(state);
         if (holdBackUs > 0)
             state.Holdings.HoldBack(ApplyContext.After(saved.LogTimeUs, holdBackUs));
@@ -113,7 +113,7 @@ public static class RestoredState
             config.History.Add(new ConfigChange(change.Key, change.Revision, change.LogTimeUs, change.UnixMs, change.Before, change.After));
         foreach (Session session in saved.Sessions.ById.All())
         {
-            ConfigDraft draft = new(config, saved.UnixMs);
+            PendingConfigRevision draft = new(config, saved.UnixMs);
             draft.DeleteKeysOf(session.Id);
             config.Commit(draft, saved.LogTimeUs);
         }

@@ -74,11 +74,11 @@ internal static class SnapshotHeader
             heldBackUntilUs == 0 || heldBackUntilUs > origin.LogTimeUs, "the end of the grace period is in the past.");
         if (level >= FeatureLevels.OperatorsAdminister)
             settings = settings with { OperatorsAdminister = reader.Flag("whether administration is restricted to operators") };
-        TimedRevision oldest = default;
+        TimestampedRevision oldest = default;
         if (level >= FeatureLevels.TimesOfDay)
         {
             origin = origin with { UnixMs = reader.Int64("the wall-clock time", 0, StateSnapshot.MaxUnixMs) };
-            oldest = new TimedRevision(
+            oldest = new TimestampedRevision(
                 reader.Int64("the oldest revision with a time", 0, origin.Revision),
                 reader.Int64("the oldest known time", 0, origin.UnixMs == 0 ? 0 : StateSnapshot.MaxUnixMs));
             reader.Require(

@@ -25,7 +25,7 @@ internal static class OpenApiDocument
         JsonObject paths = [];
         foreach (HttpRoute route in routes)
             (paths[route.Template] ??= new JsonObject()).AsObject().Add(route.Method.ToLowerInvariant(), OperationOf(route, schemas));
-        SchemaNames names = new(schemas.Components);
+        NamedSchemaExtractor names = new(schemas.Components);
         foreach ((string name, JsonNode? record) in schemas.Components.ToList())
             names.NameItemsOf(record!, name);
         foreach ((_, JsonNode? operation) in paths.SelectMany(path => path.Value!.AsObject()))

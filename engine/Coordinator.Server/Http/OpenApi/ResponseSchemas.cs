@@ -49,7 +49,7 @@ internal sealed class ResponseSchemas
         IList<JsonPropertyInfo> properties = _options.GetTypeInfo(type).Properties;
         foreach (JsonPropertyInfo property in properties)
         {
-            if (ResponseShapes.SchemaFor(property, this) is { } shape)
+            if (CustomResponseSchemas.SchemaFor(property, this) is { } shape)
                 schema["properties"]![property.Name] = shape;
         }
         // The exporter requires constructor parameters, as a reader would. A response instead omits its null values.

@@ -10,7 +10,7 @@ internal static class MetricsResource
 
     private static Task ReadAsync(HttpContext context)
     {
-        context.Response.ContentType = PrometheusText.ContentType;
+        context.Response.ContentType = PrometheusTextWriter.ContentType;
         return HttpResponses.WriteBodyAsync(context, Encoding.UTF8.GetBytes(MetricsReader.ReadProcess()));
     }
 }

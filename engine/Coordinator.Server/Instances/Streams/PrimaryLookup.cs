@@ -9,12 +9,12 @@ namespace Coordinator.Server.Instances.Streams;
 
 /// <summary>
 /// Finds the primary instance in the database while a starved thread pool, here or in the primary instance, stops the
-/// silos' reports. It has a thread of its own, and only supplies the <see cref="PrimaryRoute"/>.
+/// silos' reports. It has a thread of its own, and only supplies the <see cref="PrimaryStreamConnector"/>.
 /// </summary>
 /// <remarks>Invariant: it runs no statement while the silo is ready and its heartbeats are on time.</remarks>
 internal sealed class PrimaryLookup(
-    PrimaryRoute route, InstanceHeartbeat heartbeat, OrleansGroupList groups, RemotePeerReports reports, LocalSiloCapabilities limits, PeerDatabases databases,
-    ILocalSiloDetails silo, ILoggerFactory loggers)
+    PrimaryStreamConnector route, InstanceHeartbeat heartbeat, OrleansGroupList groups, RemotePeerReports reports, LocalSiloCapabilities limits,
+    PeerDatabases databases, ILocalSiloDetails silo, ILoggerFactory loggers)
     : ILifecycleParticipant<ISiloLifecycle>
 {
     /// <summary>How long a silo waits for the first report of the primary instance.</summary>
@@ -61,7 +61,7 @@ internal sealed class PrimaryLookup(
     /// <summary>Returns the primary instance, or null if there is none or the silos' reports should decide.</summary>
     private SiloAddress? Find()
     {
-        List<ListedInstance> listed = databases.SharedConnections!.UseBlocking(
+        List<InstanceMembershipEntry> listed = databases.SharedConnections!.UseBlocking(
             connection => UnreachableInstanceDetector.ReadAsync(connection, CancellationToken.None));
         if (listed.Find(one => one.IsPrimary) is not { } found)
             return null;

@@ -40,13 +40,13 @@ internal sealed class StreamServer(
     private readonly ConcurrentDictionary<Socket, TaskCompletionSource> _open = [];
     private readonly CancellationTokenSource _stopping = new();
     private int _handshakes;
-    private SharedSiloPort? _port;
+    private SiloPortMultiplexer? _port;
 
-    /// <summary>Makes a silo serve streams, and registers its <see cref="PrimaryRoute"/>.</summary>
+    /// <summary>Makes a silo serve streams, and registers its <see cref="PrimaryStreamConnector"/>.</summary>
     public static void AddTo(ISiloBuilder silo, SiloTlsKeys keys, HttpInterfaceOptions options, ILogger log)
     {
         silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<StreamServer>(services, keys, options, log));
-        silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<PrimaryRoute>(services, keys));
+        silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<PrimaryStreamConnector>(services, keys));
         silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, PrimaryLookup>();
         silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<StreamServer>());
         // Orleans registers the listeners of the silo port and the gateway port under internal keys. An instance has
@@ -57,7 +57,7 @@ internal sealed class StreamServer(
 
     public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
     {
-        _port = SharedSiloPort.Bind((IPEndPoint)endpoint, Accept);
+        _port = SiloPortMultiplexer.Bind((IPEndPoint)endpoint, Accept);
         limits.StreamGreeting = _greeting;
         return new ValueTask<IConnectionListener>(_port);
     }
@@ -110,7 +110,7 @@ internal sealed class StreamServer(
         try
         {
             using SslStream tls = Authenticate(socket);
-            using PrimaryStreamEnd stream = new(socket, tls);
+            using PrimarySideStream stream = new(socket, tls);
             stream.Run(served => InProcessConnection.ServeAsync(served, groups.Gateways, options, cluster.Id, log, _stopping.Token));
         }
         // Anyone who reaches the port can cause a failure, which must not end the process.

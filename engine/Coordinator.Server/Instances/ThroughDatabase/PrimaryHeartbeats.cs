@@ -58,22 +58,22 @@ internal sealed class PrimaryHeartbeats(TimeSpan timeout, Func<bool> isSuspended
         return primary is null ? null : primary with { HasFailed = decision.Verdicts.Count > 0 };
     }
 
-    private MemberEvidence<Guid> EvidenceOf(PrimaryInstanceRow primary, Guid address, long timeline)
+    private MemberLivenessEvidence<Guid> EvidenceOf(PrimaryInstanceRow primary, Guid address, long timeline)
     {
         // An earlier version writes no heartbeat. Its open connection counts as one until its link times out.
         bool hasTimedOut = _unresponsive?.Address == address;
         if (primary.Lives && !hasTimedOut)
             _signsOfLife++;
-        MemberEvidence<Guid> evidence = primary.Timeout is null
+        MemberLivenessEvidence<Guid> evidence = primary.Timeout is null
             ? new(address, _signsOfLife, hasTimedOut ? TimeSpan.Zero : EarlierVersionTimeout)
             : new(address, primary.Heartbeat.Ticks, primary.Timeout) { Age = primary.Age };
         return evidence with
         {
             Role = FailoverRole.Primary,
-            Contact = primary.HasExited() ? MemberContact.Exited : MemberContact.Unknown,
-            Database = primary.Timeline != timeline ? DatabaseChange.Failover
-                : primary is { Timeout: not null, PredatesRestart: true } ? DatabaseChange.Restart
-                : DatabaseChange.None,
+            Contact = primary.HasExited() ? MemberProbeResult.Exited : MemberProbeResult.Unknown,
+            Database = primary.Timeline != timeline ? DatabaseServerChange.Failover
+                : primary is { Timeout: not null, PredatesRestart: true } ? DatabaseServerChange.Restart
+                : DatabaseServerChange.None,
         };
     }
 }

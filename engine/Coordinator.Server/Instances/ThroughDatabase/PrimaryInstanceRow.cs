@@ -35,7 +35,7 @@ internal sealed record PrimaryInstanceRow(Guid? Address, string Name, bool Lives
         $"""
         SELECT address, name,
             k.backend = 0 OR EXISTS (SELECT FROM pg_stat_get_activity(k.backend) a WHERE coalesce(a.backend_start = k.began, true)), timeline,
-            {ToolConnectionAcceptor.IsWaitingSql}, heartbeat, now() - heartbeat, heartbeat < pg_postmaster_start_time()
+            {CoordctlConnectionAcceptor.IsWaitingSql}, heartbeat, now() - heartbeat, heartbeat < pg_postmaster_start_time()
         FROM coordinator_orleans.instance_keeper k, (SELECT {InstanceKeyTable.PrimaryHeartbeatSql}) AS beat (heartbeat)
         """;
 

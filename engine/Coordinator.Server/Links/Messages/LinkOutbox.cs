@@ -17,8 +17,8 @@ internal sealed class LinkOutbox
     private readonly LinkContext _context;
     private readonly string _silo;
     private readonly LinkCounters _counters;
-    private readonly Channel<OutgoingItem> _waiting =
-        Channel.CreateUnbounded<OutgoingItem>(new UnboundedChannelOptions { SingleReader = true });
+    private readonly Channel<LinkSendQueueItem> _waiting =
+        Channel.CreateUnbounded<LinkSendQueueItem>(new UnboundedChannelOptions { SingleReader = true });
     private readonly ConcurrentQueue<(Envelope Snapshot, long Ping)> _unconfirmed = new();
     private readonly LinkSendQueues _lanes;
     private long _peerBytes;
@@ -48,7 +48,7 @@ internal sealed class LinkOutbox
     {
         if (envelope.Message.Type == MessageType.Snap)
             return TrySendSnapshot(envelope);
-        OutgoingItem.PeerMessage item = OutgoingItem.Of(envelope);
+        LinkSendQueueItem.PeerMessage item = LinkSendQueueItem.Of(envelope);
         bool fits = Interlocked.Add(ref _peerBytes, item.CountedBytes) <= _context.Options.OutgoingBytesMax;
         fits &= Interlocked.Increment(ref _peerMessages) <= _context.Options.OutgoingMessagesMax;
         if (fits && _waiting.Writer.TryWrite(item))
@@ -66,7 +66,7 @@ internal sealed class LinkOutbox
         if (bytes > _context.Options.FrameBytesMax)
             return false;
         if (Interlocked.Add(ref _forwardBytes, bytes) <= _context.Options.OutgoingBytesMax
-            && _waiting.Writer.TryWrite(new OutgoingItem.ForwardedFrame(frame, bytes)))
+            && _waiting.Writer.TryWrite(new LinkSendQueueItem.ForwardedFrame(frame, bytes)))
         {
             return true;
         }
@@ -75,7 +75,7 @@ internal sealed class LinkOutbox
         return false;
     }
 
-    public void Send(LinkFrame own) => _waiting.Writer.TryWrite(new OutgoingItem.ControlFrame(own));
+    public void Send(LinkFrame own) => _waiting.Writer.TryWrite(new LinkSendQueueItem.ControlFrame(own));
 
     /// <summary>Queues a ping.</summary>
     /// <param name="numbered">Called with the ping's number before the ping is sent.</param>
@@ -129,9 +129,9 @@ internal sealed class LinkOutbox
     {
         Complete();
         List<Envelope> lost = [.. _unconfirmed.Select(sent => sent.Snapshot), .. _lanes.Snapshots];
-        while (_waiting.Reader.TryRead(out OutgoingItem? item))
+        while (_waiting.Reader.TryRead(out LinkSendQueueItem? item))
         {
-            if (item is OutgoingItem.Snapshot snapshot)
+            if (item is LinkSendQueueItem.Snapshot snapshot)
                 lost.Add(snapshot.Envelope);
         }
         return lost;
@@ -144,7 +144,7 @@ internal sealed class LinkOutbox
         if (isTooLarge && _context.LogLimiter.Allows(_silo, LinkProblem.MessageTooLarge))
             _context.Log.MessageTooLarge(_silo, bytes, _context.Options.SnapshotBytesMax);
         bool fits = Interlocked.Increment(ref _snapshots) <= _context.Options.SnapshotsWaitingMax;
-        if (fits && !isTooLarge && _waiting.Writer.TryWrite(new OutgoingItem.Snapshot(envelope)))
+        if (fits && !isTooLarge && _waiting.Writer.TryWrite(new LinkSendQueueItem.Snapshot(envelope)))
         {
             return true;
         }
@@ -155,16 +155,16 @@ internal sealed class LinkOutbox
 
     private int FillMessage()
     {
-        while (_waiting.Reader.TryRead(out OutgoingItem? item))
+        while (_waiting.Reader.TryRead(out LinkSendQueueItem? item))
             Take(item);
         return _lanes.WriteMessage(_socket.OutgoingFrames);
     }
 
-    private void Take(OutgoingItem item)
+    private void Take(LinkSendQueueItem item)
     {
         switch (item)
         {
-            case OutgoingItem.PeerMessage(Envelope envelope, long counted):
+            case LinkSendQueueItem.PeerMessage(Envelope envelope, long counted):
                 LinkFrame frame = new() { Envelope = EnvelopeCodec.ToWire(envelope) };
                 int bytes = frame.CalculateSize();
                 Interlocked.Add(ref _peerBytes, bytes - counted);
@@ -173,14 +173,14 @@ internal sealed class LinkOutbox
                 else
                     DropTooLarge(frame, bytes);
                 break;
-            case OutgoingItem.Snapshot(Envelope snapshot):
+            case LinkSendQueueItem.Snapshot(Envelope snapshot):
                 if (_lanes.Add(snapshot) is { } givenUp)
                     OnSnapshotDropped(givenUp, replaced: givenUp != snapshot);
                 break;
-            case OutgoingItem.ForwardedFrame(LinkFrame request, int size):
+            case LinkSendQueueItem.ForwardedFrame(LinkFrame request, int size):
                 _lanes.Add(request, size);
                 break;
-            case OutgoingItem.ControlFrame(LinkFrame own):
+            case LinkSendQueueItem.ControlFrame(LinkFrame own):
                 _lanes.Add(own, own.CalculateSize());
                 break;
         }

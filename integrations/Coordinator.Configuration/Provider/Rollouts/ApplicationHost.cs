@@ -38,10 +38,10 @@ internal sealed class ApplicationHost(IHost host, HostIntegrationServices? hook)
 
     public HostIntegrationServices? Hook => hook;
 
-    public HostPhase Phase => _lifetime?.ApplicationStopping.IsCancellationRequested == true ? HostPhase.Stopping
-        : _lifetime?.ApplicationStarted.IsCancellationRequested != false ? HostPhase.Running
-        : hook?.HasBegun == true ? HostPhase.Starting
-        : HostPhase.Built;
+    public HostLifetimePhase Phase => _lifetime?.ApplicationStopping.IsCancellationRequested == true ? HostLifetimePhase.Stopping
+        : _lifetime?.ApplicationStarted.IsCancellationRequested != false ? HostLifetimePhase.Running
+        : hook?.HasBegun == true ? HostLifetimePhase.Starting
+        : HostLifetimePhase.Built;
 
     /// <summary>Whether the host's services have been disposed.</summary>
     public bool IsDisposed
@@ -82,8 +82,8 @@ internal sealed class ApplicationHost(IHost host, HostIntegrationServices? hook)
     public async Task<HostHealthSample> SampleAsync(CancellationToken stopping)
     {
         // The work between Build and Run, such as a migration, is part of the start and must not count as healthy time.
-        if (Phase is var phase and not HostPhase.Running)
-            return new HostHealthSample(phase == HostPhase.Built && _mustStart ? HostPhase.Starting : phase, new Dictionary<string, string>());
+        if (Phase is var phase and not HostLifetimePhase.Running)
+            return new HostHealthSample(phase == HostLifetimePhase.Built && _mustStart ? HostLifetimePhase.Starting : phase, new Dictionary<string, string>());
         Dictionary<string, string> failing = FindFailedServices();
         if (_checks.Value is { } checks && Resolve(() => host.Services.GetService<IOptions<HealthCheckServiceOptions>>()?.Value) is { } registered)
         {
@@ -96,7 +96,7 @@ internal sealed class ApplicationHost(IHost host, HostIntegrationServices? hook)
                     failing[name] = failure;
             }
         }
-        return new HostHealthSample(IsDisposed ? HostPhase.Stopping : Phase, failing);
+        return new HostHealthSample(IsDisposed ? HostLifetimePhase.Stopping : Phase, failing);
     }
 
     /// <summary>Returns why a health check fails, or null if it passes.</summary>
@@ -146,7 +146,7 @@ internal sealed class ApplicationHost(IHost host, HostIntegrationServices? hook)
             return null;
         }
         // A service can observe the stop request itself. HttpClient reports a timeout as a cancellation.
-        catch (OperationCanceledException e) when (Phase == HostPhase.Stopping && e.InnerException is not TimeoutException)
+        catch (OperationCanceledException e) when (Phase == HostLifetimePhase.Stopping && e.InnerException is not TimeoutException)
         {
             return null;
         }
@@ -175,5 +175,5 @@ internal sealed class ApplicationHosts
     }
 
     public Task<HostHealthSample> SampleAsync(CancellationToken stopping) =>
-        Current?.SampleAsync(stopping) ?? Task.FromResult(new HostHealthSample(HostPhase.None, new Dictionary<string, string>()));
+        Current?.SampleAsync(stopping) ?? Task.FromResult(new HostHealthSample(HostLifetimePhase.None, new Dictionary<string, string>()));
 }

@@ -54,7 +54,7 @@ internal sealed class InstanceExitReporter(InstanceRolloutDriver follower, InApp
     /// <summary>Handles the disposal of the configuration provider.</summary>
     public void End()
     {
-        bool hasFailed = follower.Hosts.All.Any(host => host.Phase == HostPhase.Starting)
+        bool hasFailed = follower.Hosts.All.Any(host => host.Phase == HostLifetimePhase.Starting)
             && follower.Crashed("The instance failed to start with these settings.");
         lock (_gate)
         {

@@ -192,7 +192,7 @@ internal sealed class InstanceRolloutDriver
     /// <summary>Creates the instance's current report.</summary>
     public ReportInstance Describe()
     {
-        HostPhase phase = Hosts.Current?.Phase ?? HostPhase.None;
+        HostLifetimePhase phase = Hosts.Current?.Phase ?? HostLifetimePhase.None;
         ReportInstance report = Invoke(machine => machine.Describe(phase, _settings.Revision));
         (report.Instance, report.Name) = (_instance, _name);
         report.InvalidOptions.AddRange(

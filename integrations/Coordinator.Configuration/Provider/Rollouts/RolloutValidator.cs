@@ -14,7 +14,8 @@ internal sealed class RolloutValidator(IRolloutTarget settings, ApplicationHosts
     public async Task<ValidationResult> ValidateAsync(InstanceRolloutStep.Validate step, CancellationToken stopping)
     {
         ValidationResult result = await ValidateOptionsAsync(step, stopping).ConfigureAwait(false);
-        return step.NeedsHealth && result.Problem is null && await hosts.SampleAsync(stopping).ConfigureAwait(false) is { Phase: HostPhase.Running } sample
+        return step.NeedsHealth && result.Problem is null
+            && await hosts.SampleAsync(stopping).ConfigureAwait(false) is { Phase: HostLifetimePhase.Running } sample
             ? result with { Unhealthy = [.. sample.Failing.Keys] }
             : result;
     }

@@ -14,29 +14,29 @@ internal static class JobPlan
 
     /// <summary>Returns the next action for a job, which is to start a run or to wait.</summary>
     /// <param name="now">The estimated time on the cluster leader's clock.</param>
-    public static JobStep Next(JobSchedule schedule, JobPlanRules rules, ClusterJobState job, DateTimeOffset now)
+    public static NextJobAction Next(JobSchedule schedule, JobPlanRules rules, ClusterJobState job, DateTimeOffset now)
     {
         // Wait for an update from the cluster if a run is in progress or the cluster uses a different schedule than
         // this instance.
         if (!job.IsInForce || job.IsRunning)
-            return JobStep.None;
+            return NextJobAction.None;
         JobTimeline timeline = new([.. job.Earlier, new SchedulePeriod(schedule, job.InForceSince, DateTimeOffset.MaxValue)]);
         DateTimeOffset? due = job.IsPaused ? null : FindDue(timeline, rules, job, now);
-        WaitingAttempt[] waiting = [.. job.Waiting.Where(one => one.IsManual || !job.IsPaused)];
+        PendingJobAttempt[] waiting = [.. job.Waiting.Where(one => one.IsManual || !job.IsPaused)];
         // A pending run and a scheduled run can both be due. Normally the run with the later due time starts, and the
         // cluster drops the other one unless it is a rerun. With MissedRuns.RunAll, the earlier run starts first.
-        WaitingAttempt[] preceding = [.. waiting.Where(one => due is null || (rules.OnMissedRuns == MissedRuns.RunAll ? one.Due <= due : one.Due >= due))];
+        PendingJobAttempt[] preceding = [.. waiting.Where(one => due is null || (rules.OnMissedRuns == MissedRuns.RunAll ? one.Due <= due : one.Due >= due))];
         if (preceding.Where(one => one.NotBefore <= now).MinBy(one => one.Due) is { } first)
-            return new JobStep(first.Due, now, first.Attempt, timeline.After(Later(first.Due, now))) { Waiting = first };
+            return new NextJobAction(first.Due, now, first.Attempt, timeline.After(Later(first.Due, now))) { Waiting = first };
         // The retry delay of a rerun does not hold up the schedule.
         bool isHeldUp = preceding.Any(one => !one.IsRerun);
         if (due is { } time && !isHeldUp)
-            return new JobStep(time, now, 1, timeline.After(Later(time, now)));
+            return new NextJobAction(time, now, 1, timeline.After(Later(time, now)));
         DateTimeOffset? next = job.IsPaused || (isHeldUp && rules.OnMissedRuns == MissedRuns.RunAll)
             ? null
             : timeline.After(Later(Floor(rules, job), now));
         DateTimeOffset at = Earlier(waiting.Min(one => one.NotBefore > now ? one.NotBefore : (DateTimeOffset?)null), next);
-        return at == DateTimeOffset.MaxValue ? JobStep.None : new JobStep(null, at, 0, next);
+        return at == DateTimeOffset.MaxValue ? NextJobAction.None : new NextJobAction(null, at, 0, next);
     }
 
     /// <summary>
@@ -73,15 +73,15 @@ internal static class JobPlan
 /// <param name="At">The time at which to start the run or to check again.</param>
 /// <param name="Attempt">The one-based attempt number.</param>
 /// <param name="NextDue">The schedule's next occurrence after this step.</param>
-internal readonly record struct JobStep(DateTimeOffset? Due, DateTimeOffset At, int Attempt, DateTimeOffset? NextDue)
+internal readonly record struct NextJobAction(DateTimeOffset? Due, DateTimeOffset At, int Attempt, DateTimeOffset? NextDue)
 {
     /// <summary>No action is needed until the cluster reports a change to the job.</summary>
-    public static readonly JobStep None = new(null, DateTimeOffset.MaxValue, 0, null);
+    public static readonly NextJobAction None = new(null, DateTimeOffset.MaxValue, 0, null);
 
     /// <summary>
     /// The pending attempt to start, or <see langword="null"/> for the first attempt of a scheduled run.
     /// </summary>
-    public WaitingAttempt? Waiting { get; init; }
+    public PendingJobAttempt? Waiting { get; init; }
 }
 
 internal readonly record struct JobPlanRules(MissedRuns OnMissedRuns, Overlap OnOverlap);
@@ -113,9 +113,9 @@ internal sealed record ClusterJobState
     public DateTimeOffset? FreeSince { get; init; }
 
     /// <summary>The pending retries, reruns and manually requested runs.</summary>
-    public IReadOnlyList<WaitingAttempt> Waiting { get; init; } = [];
+    public IReadOnlyList<PendingJobAttempt> Waiting { get; init; } = [];
 }
 
 /// <summary>An attempt that waits in the cluster for an instance to start it.</summary>
 /// <param name="Failures">The number of earlier attempts that failed or were stopped.</param>
-internal sealed record WaitingAttempt(DateTimeOffset Due, int Attempt, DateTimeOffset NotBefore, bool IsManual, int Failures = 0, bool IsRerun = false);
+internal sealed record PendingJobAttempt(DateTimeOffset Due, int Attempt, DateTimeOffset NotBefore, bool IsManual, int Failures = 0, bool IsRerun = false);

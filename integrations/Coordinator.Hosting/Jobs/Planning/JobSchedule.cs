@@ -127,7 +127,7 @@ internal sealed class JobSchedule
             return OfCron(daily, zoneName, zone, isCrontab, job);
         bool hasEvery = text.StartsWith(Every, StringComparison.OrdinalIgnoreCase);
         string duration = hasEvery ? text[Every.Length..] : text;
-        if (DurationText.Parse(duration) is not { } interval)
+        if (DurationParser.Parse(duration) is not { } interval)
         {
             return hasEvery
                 ? throw new FormatException($"Schedule \"{text}\" is invalid. Specify an interval such as \"@every 5m\" or \"@every 1h30m\".")

@@ -7,7 +7,7 @@ namespace Coordinator.Benchmarks.Matrix.Clusters;
 
 /// <summary>The operations that standalone servers and application instances have in common.</summary>
 internal abstract class CoordinatorMachineCluster(MatrixDeployment deployment, MatrixOptions options, HttpMessageHandler handler)
-    : MachineCluster(deployment, options, handler)
+    : TestMachineCluster(deployment, options, handler)
 {
     private readonly ConcurrentDictionary<TestMachine, string> _binaries = [];
 

@@ -5,7 +5,7 @@ namespace Coordinator.Benchmarks.Matrix.Clusters;
 
 /// <summary>Three etcd members, whose availability is the reference. Their safety and locks are not checked.</summary>
 internal sealed class EtcdMembers(MatrixDeployment deployment, MatrixOptions options)
-    : MachineCluster(deployment, options, new SocketsHttpHandler { ConnectTimeout = AttemptTimeout })
+    : TestMachineCluster(deployment, options, new SocketsHttpHandler { ConnectTimeout = AttemptTimeout })
 {
     // A member without a leader blocks a request for seconds, so the best client switches members early.
     private static readonly TimeSpan AttemptTimeout = TimeSpan.FromMilliseconds(200);

@@ -43,7 +43,7 @@ internal sealed class ChaosLoad(
     private int _round;
     private long _watched;
 
-    public FencedLedger Ledger { get; } = new();
+    public AcknowledgedWriteLedger Ledger { get; } = new();
 
     public WriteGapMeter Gaps { get; } = new();
 

@@ -54,7 +54,7 @@ internal static class ConfigOperations
         TooManyWatches)
     {
         ResponseHeaders = ReadHeaders,
-        Events = [("progress", typeof(ProgressJson)), ("change", typeof(ResponseShapes.ConfigChange))],
+        Events = [("progress", typeof(ProgressJson)), ("change", typeof(CustomResponseSchemas.ConfigChange))],
     };
 
     public static readonly ApiOperation Get = new(

@@ -1,0 +1,85 @@
+using Coordinator.Grains.Orleans;
+using Npgsql;
+using Orleans.Runtime;
+
+namespace Coordinator.Grains;
+
+/// <summary>Evidence that a silo of an Orleans cluster uses the database.</summary>
+/// <param name="Heartbeat">The counter of a claim, or null if only the peer directory lists the silo.</param>
+internal sealed record DatabaseUsageClaim(string Cluster, string Silo, int? Heartbeat);
+
+/// <summary>
+/// Stores the claims of <see cref="DatabaseOwnership"/>, one per silo. Invariant: all claims name the same cluster.
+/// </summary>
+/// <remarks>
+/// The claims are rows of <c>grain_state</c>, so they need no schema change. Each transaction uses one table, because
+/// it could otherwise deadlock with a test tool that truncates all tables.
+/// </remarks>
+internal sealed class DatabaseOwnershipTable(NpgsqlDataSource tables, string clusterId, SiloAddress silo)
+{
+    private const string Table = "coordinator_orleans.grain_state";
+    private const string Service = "'coordinator.owner'";
+    private const string OwnClaim = $"service = {Service} AND grain_type = $1 AND key_text = $2";
+    private const long AdvisoryLock = 0x436f_6f72_644f_776e;
+
+    public string Cluster => clusterId;
+
+    private string Address => silo.ToParsableString();
+
+    public Task<List<DatabaseUsageClaim>> ReadClaimsAsync() => ReadAsync($"SELECT grain_type, key_text, version FROM {Table} WHERE service = {Service}");
+
+    public Task<List<DatabaseUsageClaim>> ReadDirectoryAsync() =>
+        ReadAsync($"SELECT DISTINCT cluster, silo, NULL::integer FROM coordinator_orleans.activation WHERE provider = '{OrleansGroups.ProviderName}'");
+
+    /// <summary>Returns the heartbeats of a cluster's members, or null if its membership is stored elsewhere.</summary>
+    public Task<string?> ReadHeartbeatsAsync(string cluster) =>
+        ExecuteAsync("SELECT sum(extract(epoch FROM alive_at))::text FROM coordinator_orleans.member WHERE deployment = $1", cluster);
+
+    /// <summary>Returns a value that changes with each write of a peer, or null if the database has no peers.</summary>
+    public async Task<string?> ReadPeerWritesAsync() => await ExecuteAsync("SELECT to_regclass('coordinator.peer')::text") is null
+        ? null
+        : await ExecuteAsync("SELECT sum(epoch + write_seq)::text FROM coordinator.peer");
+
+    /// <summary>Deletes the row of a failed silo, unless the silo has renewed its claim since the read.</summary>
+    public Task DeleteAsync(DatabaseUsageClaim user) => user.Heartbeat is { } heartbeat
+        ? ExecuteAsync($"DELETE FROM {Table} WHERE {OwnClaim} AND version = $3", user.Cluster, user.Silo, heartbeat)
+        : ExecuteAsync("DELETE FROM coordinator_orleans.activation WHERE cluster = $1 AND silo = $2", user.Cluster, user.Silo);
+
+    /// <summary>Creates or renews the claim of this silo.</summary>
+    /// <returns>False if another cluster has a claim.</returns>
+    public async Task<bool> TryClaimAsync()
+    {
+        await using NpgsqlBatch batch = tables.CreateBatch();
+        batch.BatchCommands.Add(new($"SELECT pg_advisory_xact_lock({AdvisoryLock})"));
+        batch.BatchCommands.Add(new(
+            $"""
+            INSERT INTO {Table} AS claim (service, grain_type, key0, key1, key_text, version)
+            SELECT {Service}, $1, 0, 0, $2, 0 WHERE NOT EXISTS (SELECT FROM {Table} WHERE service = {Service} AND grain_type <> $1)
+            ON CONFLICT (service, grain_type, key0, key1, key_text) DO UPDATE SET version = claim.version + 1
+            """)
+        {
+            Parameters = { new() { Value = Cluster }, new() { Value = Address } },
+        });
+        return await batch.ExecuteNonQueryAsync() > 0;
+    }
+
+    public Task ReleaseAsync() => ExecuteAsync($"DELETE FROM {Table} WHERE {OwnClaim}", Cluster, Address);
+
+    private async Task<List<DatabaseUsageClaim>> ReadAsync(string sql)
+    {
+        await using NpgsqlCommand command = tables.CreateCommand($"{sql} ORDER BY 1, 2");
+        await using NpgsqlDataReader row = await command.ExecuteReaderAsync();
+        List<DatabaseUsageClaim> users = [];
+        while (await row.ReadAsync())
+            users.Add(new DatabaseUsageClaim(row.GetString(0), row.GetString(1), row[2] as int?));
+        return users;
+    }
+
+    private async Task<string?> ExecuteAsync(string sql, params object[] values)
+    {
+        await using NpgsqlCommand command = tables.CreateCommand(sql);
+        foreach (object value in values)
+            command.Parameters.Add(new NpgsqlParameter { Value = value });
+        return await command.ExecuteScalarAsync() as string;
+    }
+}

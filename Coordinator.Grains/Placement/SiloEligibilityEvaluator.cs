@@ -1,0 +1,66 @@
+using Coordinator.Contracts;
+using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Replica.Storage;
+using Orleans.Runtime;
+
+namespace Coordinator.Grains;
+
+/// <summary>Determines from the reports of the silos which silo can run which peer.</summary>
+/// <param name="ownLimits">Returns this silo's own report, or null until the silo has found its cluster.</param>
+internal sealed class SiloEligibilityEvaluator(
+    SiloAddress own, Func<SiloFacts?> ownLimits, RemotePeerReports reports, IReadOnlyList<OrleansGroup> groups, PeerDatabases databases,
+    PeerStorageLocations locations)
+{
+    /// <summary>The shared database, if this silo has lost it and therefore also the grain directory.</summary>
+    public PeerDatabase? LostSharedDatabase => locations.IsShared && databases.Find("") is { IsResponsive: false } lost ? lost : null;
+
+    /// <summary>
+    /// Returns whether the silo belongs to this cluster. A silo with different databases or a different number of
+    /// groups does not.
+    /// </summary>
+    public bool IsOfCluster(SiloAddress host) => LimitsOf(host) is not null;
+
+    /// <summary>Returns whether the peer can run on the silo now, according to that silo's report.</summary>
+    public bool CanRun(SiloAddress host, PeerKey key) => AbilityOf(host, key) == PeerEligibility.Able;
+
+    /// <inheritdoc cref="PeerEligibility"/>
+    public PeerEligibility AbilityOf(SiloAddress host, PeerKey key) =>
+        PeerEligibilityRules.Of(LimitsOf(host), key, DatabaseOf(key), groups[key.Group].FeatureLevel, host.Equals(own) || reports.IsReached(host));
+
+    /// <summary>Returns whether the silo runs on the machine of the peer's database.</summary>
+    public bool IsNextToDatabase(SiloAddress host, PeerKey key) =>
+        (host.Equals(own) ? databases.FindLocal() : reports.FactsOf(host)?.LocalDatabases)?.Contains(DatabaseOf(key)) == true;
+
+    /// <summary>
+    /// Checks the databases that this silo or another silo cannot reach. A silo without a peer in such a database would
+    /// otherwise report an outdated result, and attract a peer that it cannot run either.
+    /// </summary>
+    public void CheckUnreachedDatabases()
+    {
+        IEnumerable<string> reported = reports.Silos().Where(other => other.IsReached).SelectMany(other => other.Facts.Unreached);
+        foreach (string name in reported.Union(databases.FindUnreached()))
+            databases.Find(name)?.RequestCheck();
+    }
+
+    /// <summary>Returns whether this silo can reach the peer's database.</summary>
+    public bool Reaches(PeerKey key) => LimitsOf(own) is { } limits && !limits.Unreached.Contains(DatabaseOf(key));
+
+    /// <summary>
+    /// Returns whether the silo can reach every database that this silo can reach, and supports the feature levels of
+    /// all groups.
+    /// </summary>
+    public bool IsAtLeastAsCapable(SiloAddress host) => LimitsOf(host) is { } limits && !limits.Unreached.Except(databases.FindUnreached()).Any()
+        && groups.All(group => UpgradeReadiness.Applies(limits.SupportedLevel, group.FeatureLevel));
+
+    /// <summary>
+    /// Returns the silo's report of its feature level, unreachable databases and temporarily blocked peers. Returns
+    /// <see langword="null"/> if the silo is not known to belong to this cluster.
+    /// </summary>
+    private SiloFacts? LimitsOf(SiloAddress host) => host.Equals(own) ? ownLimits() : reports.FactsOf(host);
+
+    /// <summary>
+    /// Returns the name of the peer's database in the form that <see cref="SiloFacts.Unreached"/> uses.
+    /// </summary>
+    private string DatabaseOf(PeerKey key) => locations.IsShared ? "" : locations.Find(key) ?? "";
+}

@@ -1,0 +1,59 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>Copies a job from a backup, or from a database that might have lost its latest log entries.</summary>
+/// <remarks>
+/// The saved state does not show which runs took place later. From feature level 11, the job continues after its last
+/// recorded run, and every attempt that might have started in a lost entry is treated as a lost run (safety rule 29).
+/// Below that level, a run counts as started if it was due before the next registration of the job.
+/// </remarks>
+internal static class JobRestorer
+{
+    /// <summary>Creates the job for the restored group, without followers or a run in progress.</summary>
+    /// <param name="heldBackUntilUs">The log time at which the grace period after the restore ends.</param>
+    /// <param name="lostUntilMs">
+    /// A Unix time at or after the restore, or <see langword="null"/> if no log entry was lost.
+    /// </param>
+    public static Job Of(Job before, int level, long heldBackUntilUs, long? lostUntilMs)
+    {
+        var job = new Job(before.Id, before.Name)
+        {
+            Owner = before.Owner,
+            Schedule = before.Schedule,
+            Version = before.Version,
+            ScheduleSinceMs = before.ScheduleSinceMs,
+            NextDueMs = before.NextDueMs,
+            IsPaused = before.IsPaused,
+            IsOnce = before.IsOnce,
+            LastSuccessUs = before.LastSuccessUs,
+            LastUsedUs = before.LastUsedUs,
+            ChangedIndex = before.ChangedIndex,
+            DueUs = ApplyContext.After(heldBackUntilUs, JobTable.ReturnUs),
+        };
+        foreach (TimeRange started in before.Started.Ranges)
+            job.Started.Add(started);
+        job.Replaced.AddRange(before.Replaced);
+        job.Past.AddRange(before.Past);
+        if (before.Run is { } run)
+            JobTable.AddPast(job, new CompletedJobRun(run, Math.Max(run.StartedUs, before.LastUsedUs), EndedMs: 0, RunOutcome.Lost, ""));
+        if (level >= FeatureLevels.JobReruns)
+            KeepMissedRuns(before, job, lostUntilMs);
+        return job;
+    }
+
+    private static void KeepMissedRuns(Job before, Job job, long? lostUntilMs)
+    {
+        job.SkippedToMs = before.SkippedToMs;
+        job.Earlier.AddRange(before.Earlier);
+        // A time that precedes the job's own records cannot be the time of the restore. The first command for the job
+        // then sets the bound.
+        job.UnknownUntilMs = lostUntilMs is not { } untilMs ? before.UnknownUntilMs
+            : untilMs >= Math.Max(before.DueAfterMs, before.SkippedToMs) ? untilMs
+            : AccessRules.UnixMsMax;
+        foreach (WaitingJobRun waiting in before.AllWaiting)
+            job.AddWaiting(waiting with { IsUnknown = waiting.IsUnknown || lostUntilMs is not null });
+        if (before.Run is { IsAgainIfLost: true } run)
+            JobTable.StartAgain(job, RunOutcome.Lost, afterUs: 0, run.Due, before.LastUsedUs);
+    }
+}

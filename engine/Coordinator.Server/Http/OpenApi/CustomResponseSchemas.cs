@@ -1,0 +1,50 @@
+using System.Text.Json.Nodes;
+using System.Text.Json.Serialization.Metadata;
+using Coordinator.Contracts;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>Describes the parts of responses that are not serialized from the properties of a record.</summary>
+internal static class CustomResponseSchemas
+{
+    /// <summary>Returns the schema of a property, or null if the schema follows from the property's type.</summary>
+    public static JsonObject? SchemaFor(JsonPropertyInfo property, ResponseSchemas schemas) => (property.DeclaringType.Name, property.Name) switch
+    {
+        (nameof(WaiterJson) or nameof(SessionWaitJson), "remainingSeconds") => new()
+        {
+            // Without a type, a generated client reads both forms. With "anyOf", some generators read neither.
+            ["description"] = $"A number of seconds, or \"{AcquireReleaseResource.Unbounded}\".",
+            ["x-any-of"] = new JsonArray(new JsonObject { ["type"] = "number" }, ApiField.EnumOf([AcquireReleaseResource.Unbounded])),
+        },
+        (nameof(AccessPolicyJson), "quotas") => AccessOperations.Quotas.Schema(),
+        (nameof(QuotaPageJson), "quotas") => QuotaUsage().Schema(),
+        (nameof(OperationResultJson), "entry") or (nameof(ConfigKeyChange), "previous") => ApiField.OrNull(schemas.ReferenceTo(typeof(ConfigEntry))),
+        _ when property.PropertyType == typeof(IEnumerable<ConfigEntryJson>) =>
+            new() { ["type"] = "array", ["items"] = schemas.ReferenceTo(typeof(ConfigEntry)) },
+        _ => null,
+    };
+
+    private static ApiField QuotaUsage()
+    {
+        ApiField[] amount = [ApiField.Number("used", "The amount in use.", min: 0).Required(), ApiField.Number("limit", "The limit, if any.", min: 0)];
+        return ApiField.List("quotas", "The usage of each quota.",
+        [
+            ApiField.Text("prefix", "The prefix that the quota covers."), ApiField.Text("identity", "The identity that the quota covers."),
+            .. Enum.GetValues<QuotaKind>().Select(QuotaJson.NameOf)
+                .Select(kind => new ApiField(kind, $"The usage of {kind}.", () => ApiField.ObjectOf(amount))),
+        ]);
+    }
+
+    /// <summary>The output of <see cref="ConfigJson"/>: a key, a folder, or the previous state of a key.</summary>
+    internal sealed record ConfigEntry(
+        string? Key, string? Folder, string? ContentType, long? Version, long? CreateRevision, long? ModifyRevision, DateTimeOffset? ModifiedAt,
+        string? SessionId, string? Value, string? ValueBase64, long? ValueBytes, bool? Secret, bool? Sensitive);
+
+    /// <summary>The "change" event of <see cref="ConfigEventFormatter"/>.</summary>
+    internal sealed record ConfigChange(long Revision, DateTimeOffset? At, IEnumerable<ConfigKeyChange> Events);
+
+    /// <summary>The output of <see cref="ConfigJson.ChangePieces"/>.</summary>
+    internal sealed record ConfigKeyChange(
+        string Key, bool Deleted, string? ContentType, long? Version, long? CreateRevision, long? ModifyRevision, DateTimeOffset? ModifiedAt,
+        string? SessionId, string? Value, string? ValueBase64, ConfigEntry? Previous);
+}

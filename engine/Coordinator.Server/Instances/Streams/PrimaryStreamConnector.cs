@@ -1,0 +1,134 @@
+using System.Collections.Concurrent;
+using Coordinator.Client.Connection;
+using Coordinator.Grains;
+using Coordinator.Server.Orleans;
+using Orleans.Runtime;
+using SiloStatus = Orleans.Runtime.SiloStatus;
+
+namespace Coordinator.Server.Instances.Streams;
+
+/// <summary>
+/// Determines whether this instance's client can use a stream to the primary instance, and opens such streams. A stream
+/// outlives this silo, and is closed when its primary instance is declared dead. This type is thread-safe.
+/// </summary>
+internal sealed class PrimaryStreamConnector : ISiloStatusListener, IDisposable
+{
+    /// <summary>The host in the endpoint of a stream. It is a placeholder, and the path is the silo address.</summary>
+    public const string Host = "primary-instance";
+
+    private readonly SiloTlsKeys _keys;
+    private readonly OrleansGroup _group;
+    private readonly RemotePeerReports _reports;
+    private readonly LocalSiloCapabilities _limits;
+    private readonly PeerDatabases _databases;
+    private readonly ISiloStatusOracle _silos;
+    private volatile ConcurrentDictionary<ClientStream, SiloAddress> _open = [];
+    private volatile Route _route = new(Changes: -1, Endpoint: null, Primary: null);
+    private volatile Route? _override;
+    private volatile bool _isDisposed;
+
+    public PrimaryStreamConnector(
+        SiloTlsKeys keys, OrleansGroupList groups, RemotePeerReports reports, LocalSiloCapabilities limits, PeerDatabases databases, ISiloStatusOracle silos)
+    {
+        _keys = keys;
+        (_group, _reports, _limits, _databases) = (groups[0], reports, limits, databases);
+        _silos = silos;
+        silos.SubscribeToSiloStatusEvents(this);
+    }
+
+    /// <inheritdoc cref="Client.Machine.ILocalServer.Route"/>
+    public string? Endpoint => Find().Endpoint;
+
+    /// <summary>The primary instance, if it is another instance and accepts a stream from this one.</summary>
+    public SiloAddress? Primary => Find().Primary;
+
+    /// <summary>Whether the route comes from the <see cref="PrimaryLookup"/>, because grain calls stall.</summary>
+    public bool IsOverridden => _override is not null;
+
+    /// <summary>Opens a stream to the current primary instance.</summary>
+    /// <inheritdoc cref="ClientStream(TimeSpan, Action, Action{ClientStream})"/>
+    public IMessageSocket Open(TimeSpan maxStall, Action stalled, CancellationToken aborted) =>
+        Open(Primary ?? throw new IOException("No primary instance is known to accept a stream."), maxStall, stalled, aborted);
+
+    /// <summary>Takes over the streams of this instance's previous silo. Call it before opening a stream.</summary>
+    public void Adopt(PrimaryStreamConnector previous)
+    {
+        _open = previous._open;
+        Abort(primary => _silos.GetApproximateSiloStatus(primary) is SiloStatus.Dead or SiloStatus.None);
+    }
+
+    /// <summary>Routes to the given instance and closes all other streams. Null restores the reported route.</summary>
+    public void Override(SiloAddress? primary)
+    {
+        if (primary is null || _silos.GetApproximateSiloStatus(primary).IsTerminating())
+        {
+            _override = null;
+            return;
+        }
+        _override = RouteTo(primary, changes: -1);
+        Abort(other => !other.Equals(primary));
+    }
+
+    public void SiloStatusChangeNotification(SiloAddress updatedSilo, SiloStatus status)
+    {
+        if (status == SiloStatus.Dead)
+            Abort(updatedSilo.Equals);
+    }
+
+    public void Dispose()
+    {
+        _isDisposed = true;
+        _silos.UnSubscribeFromSiloStatusEvents(this);
+    }
+
+    /// <summary>Opens a stream to the given instance.</summary>
+    public ClientStream Open(SiloAddress primary, TimeSpan maxStall, Action stalled, CancellationToken aborted)
+    {
+        ClientStream stream = new(maxStall, stalled, closed => _open.TryRemove(closed, out _));
+        try
+        {
+            // Register the stream before the check, so that a concurrent change cannot be missed.
+            _open[stream] = primary;
+            if (_isDisposed || _silos.IsDeadSilo(primary))
+                throw new IOException("This instance or the primary instance has left the cluster.");
+            stream.Connect(primary.Endpoint, _keys, _limits.StreamGreeting.Span, aborted, _databases.SharedConnections);
+            return stream;
+        }
+        catch
+        {
+            stream.Dispose();
+            throw;
+        }
+    }
+
+    private void Abort(Func<SiloAddress, bool> isAffected)
+    {
+        foreach ((ClientStream stream, SiloAddress primary) in _open)
+        {
+            if (isAffected(primary))
+                stream.Abort();
+        }
+    }
+
+    // The client asks before each batch of requests, so the route is cached until the leader may have changed.
+    private Route Find()
+    {
+        if (_override is { } found && _group.Gateway.Leader() is null)
+            return _route = found;
+        long changes = _group.Gateway.Changes;
+        if (_route is var known && known.Changes == changes)
+            return known;
+        if (_group.Gateway.Leader() is not null)
+            return _route = new Route(changes, "", null);
+        // A primary instance with a starved thread pool sends no reports, but still accepts streams.
+        if (_group.FindServingSilo() is not { } primary || _reports.FactsOf(primary) is not { } facts)
+            return _route = known.Primary is { } last && !_silos.IsDeadSilo(last) ? known with { Changes = changes } : new Route(changes, null, null);
+        return _route = facts.StreamGreeting is { IsEmpty: false } greeting && greeting == _limits.StreamGreeting
+            ? RouteTo(primary, changes)
+            : new Route(changes, "", null);
+    }
+
+    private static Route RouteTo(SiloAddress primary, long changes) => new(changes, $"http://{Host}/{primary.ToParsableString()}", primary);
+
+    private sealed record Route(long Changes, string? Endpoint, SiloAddress? Primary);
+}

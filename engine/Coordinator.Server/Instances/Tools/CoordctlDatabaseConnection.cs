@@ -1,0 +1,149 @@
+using System.Threading.Channels;
+using Coordinator.Client;
+using Coordinator.Client.Connection;
+using Coordinator.InApplication;
+using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
+using Coordinator.Replica.State;
+using Coordinator.Silo.Http;
+using Microsoft.Extensions.Logging.Abstractions;
+using Npgsql;
+
+namespace Coordinator.Server.Instances;
+
+/// <summary>
+/// Connects the client of <c>coordctl</c> to the cluster in an application's database, using only a connection string.
+/// </summary>
+/// <remarks>
+/// A running instance serves the requests if one accepts an invitation (<see cref="CoordctlConnectionAcceptor"/>).
+/// Otherwise, this process serves them itself (<see cref="OfflineGateway"/>).
+/// </remarks>
+internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
+{
+    /// <summary>
+    /// An instance can write a heartbeat and crash during one invitation. An instance that still writes heartbeats
+    /// during the second invitation has run long enough to accept.
+    /// </summary>
+    private const int MaxInvitations = 2;
+
+    /// <summary>How long the instances have to accept. It also exceeds the interval between their heartbeats.</summary>
+    private static readonly TimeSpan AcceptTimeout = CoordctlConnectionAcceptor.PollInterval + TimeSpan.FromSeconds(4);
+
+    private readonly InstanceDatabase _database;
+    private readonly Channel<MessageTableSocket> _accepted = Channel.CreateUnbounded<MessageTableSocket>();
+    private MessageTable? _table;
+    private OfflineGateway? _offline;
+    private HttpInterfaceOptions _offlineOptions = new();
+
+    private CoordctlDatabaseConnection(InstanceDatabase database) => _database = database;
+
+    /// <summary>Whether this process serves the requests, because no instance accepted its invitation.</summary>
+    public bool IsOffline => _offline is not null;
+
+    /// <summary>Finds a running instance, or reads the stored state.</summary>
+    /// <param name="warn">Receives warnings before this process writes without a running instance.</param>
+    /// <exception cref="StartupException">The database cannot be used.</exception>
+    public static async Task<CoordctlDatabaseConnection> OpenAsync(
+        string connectionString, OfflineSecretPolicy secrets, Action<string> warn, CancellationToken cancellationToken)
+    {
+        CoordctlDatabaseConnection? connection = null;
+        try
+        {
+            connection = new(InstanceDatabase.Of(new InstanceOptions { ConnectionString = connectionString }));
+            await connection.FindServerAsync(secrets, warn, cancellationToken);
+            return connection;
+        }
+        catch (Exception e)
+        {
+            if (connection is not null)
+                await connection.DisposeAsync();
+            if (e is not OperationCanceledException && (DatabaseConnections.IsFault(e) || OfflineGateway.IsRejection(e)))
+                throw new StartupException(ExitCode.NoPostgres, $"Cannot use the database in --database: {e.Message}", e);
+            throw;
+        }
+    }
+
+    /// <summary>Makes a client use this connection.</summary>
+    public void Connect(CoordinatorClientOptions client)
+    {
+        client.IsWithinProcess = true;
+        client.OpenSocket = (_, _, cancellationToken) => OpenSocketAsync(cancellationToken);
+        client.Endpoints.Clear();
+        client.Endpoints.Add("http://database");
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        if (_offline is not null)
+            await _offline.StopAsync();
+        if (_table is not null)
+            await _table.DisposeAsync();
+    }
+
+    private async Task FindServerAsync(OfflineSecretPolicy secrets, Action<string> warn, CancellationToken cancellationToken)
+    {
+        await using NpgsqlDataSource tables = _database.OpenTables();
+        await using NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken);
+        await EmptiedSchemaDetector.RejectAsync(connection);
+        await using NpgsqlCommand find = new("SELECT to_regclass('coordinator_orleans.instance_keeper') IS NOT NULL", connection);
+        bool hasInstanceTables = await find.ExecuteScalarAsync(cancellationToken) is true;
+        string? objection = null;
+        if (hasInstanceTables)
+        {
+            List<InstanceMembershipEntry> listed = await UnreachableInstanceDetector.ReadAsync(connection, cancellationToken);
+            bool mightRun = listed.Count > 0 || await PrimaryInstanceRow.ReadAsync(connection, cancellationToken) is { Address: not null, Lives: true };
+            for (int invitations = 0; mightRun && invitations < MaxInvitations; invitations++)
+            {
+                if (await InviteAsync(cancellationToken))
+                    return;
+                // A killed instance stays listed, but it writes no more heartbeats. Each start of an application that
+                // crashes repeatedly is a new generation, and must not prevent the repair.
+                List<InstanceMembershipEntry> now = await UnreachableInstanceDetector.ReadAsync(connection, cancellationToken);
+                listed = [.. now.Where(one => listed.Any(former => former != one && (former.Place, former.Generation) == (one.Place, one.Generation)))];
+                mightRun = listed.Count > 0;
+            }
+            if (mightRun)
+            {
+                objection = "Processes are using this database, but none responded. They are still starting, run an earlier version, "
+                    + "or are standalone servers. Try again, use --endpoint, or stop them.";
+            }
+        }
+        CoordinationState state = await StoredStateReader.ReadAsync(_database, cancellationToken);
+        if (state.Membership.ClusterId != Guid.Empty && (!hasInstanceTables || await ServerPresenceLock.IsHeldAsync(connection, cancellationToken)))
+            objection = "The database belongs to a standalone server. Change its settings with --endpoint.";
+        _offlineOptions = secrets.OptionsFor(state);
+        string caveat = (secrets.Keys.Count > 0, _offlineOptions.Offline!.IsKeyInUse) switch
+        {
+            (true, _) when state.Config.Archive.Secrets.All.Count > 0 => "",
+            (true, _) => $" No instance has recorded its secret prefixes, so only {string.Join(", ", _offlineOptions.SecretPrefixes)} counts as secret.",
+            (false, true) => " Without --key-file, secrets cannot be written, and active rollouts of secrets are not detected.",
+            (false, false) => " Without --key-file, new values are not encrypted.",
+        };
+        _offline = new OfflineGateway(_database, state, objection, warn) { SecretsWarning = caveat };
+    }
+
+    private async Task<bool> InviteAsync(CancellationToken cancellationToken)
+    {
+        _table ??= await MessageTable.OpenAsync(_database, socket => _accepted.Writer.TryWrite(socket), cancellationToken);
+        await CoordctlConnectionAcceptor.PostAsync(_table).WaitAsync(cancellationToken);
+        try
+        {
+            return await _accepted.Reader.WaitToReadAsync(cancellationToken).AsTask().WaitAsync(AcceptTimeout, cancellationToken);
+        }
+        catch (TimeoutException)
+        {
+            return false;
+        }
+    }
+
+    private async Task<IMessageChannel> OpenSocketAsync(CancellationToken cancellationToken)
+    {
+        if (_offline is not null)
+            return InProcessConnection.Open([_offline], _offlineOptions, _offline.ClusterId, NullLogger.Instance, CancellationToken.None);
+        if (!_accepted.Reader.TryPeek(out _))
+            await CoordctlConnectionAcceptor.PostAsync(_table!).WaitAsync(cancellationToken);
+        MessageTableSocket socket = await _accepted.Reader.ReadAsync(cancellationToken);
+        await CoordctlConnectionAcceptor.ReceiveGreetingAsync(socket, cancellationToken);
+        return socket;
+    }
+}

@@ -1,0 +1,95 @@
+using System.Text.Json;
+using Coordinator.Client;
+using Coordinator.Configuration.Provider;
+
+namespace Coordinator.Configuration;
+
+/// <summary>Reads the JSON that consul, etcdctl, kubectl and az write when they export settings.</summary>
+internal static class ThirdPartyExportReader
+{
+    /// <summary>Reads an export.</summary>
+    /// <returns>The settings, or null if the JSON has none of these formats.</returns>
+    /// <exception cref="FormatException">An item cannot be imported. The message names the item.</exception>
+    public static IReadOnlyList<Setting>? Read(JsonElement root) => root.ValueKind switch
+    {
+        // Only Consul exports have flags.
+        JsonValueKind.Array when ArePairs(root) => Has(root[0], "flags") ? OfStore(root, isKeyEncoded: false) : AzureExportReader.Read(root),
+        JsonValueKind.Object when IsKeyValueSet(root) => AzureExportReader.Read(root.GetProperty("items")),
+        JsonValueKind.Object when Has(root, "header") && root.TryGetProperty("kvs", out JsonElement keys) && keys.ValueKind == JsonValueKind.Array =>
+            OfStore(keys, isKeyEncoded: true),
+        JsonValueKind.Object when Has(root, "apiVersion") && TextOf(root, "kind") == "ConfigMap"
+            && root.TryGetProperty("data", out JsonElement data) && data.ValueKind == JsonValueKind.Object =>
+            [.. data.EnumerateObject().Select(pair => OfKubernetes(pair.Name, pair.Value.ToString(), isSecret: false))],
+        JsonValueKind.Object when Has(root, "apiVersion") && TextOf(root, "kind") == "Secret" => OfSecret(root),
+        _ => null,
+    };
+
+    /// <summary>Returns a string member of an object, or null if there is none.</summary>
+    public static string? TextOf(JsonElement item, string name) =>
+        item.ValueKind == JsonValueKind.Object && item.TryGetProperty(name, out JsonElement value) && value.ValueKind == JsonValueKind.String
+            ? value.GetString()
+            : null;
+
+    public static string? NameOf(JsonElement item) => TextOf(item, "name") ?? TextOf(item, "key");
+
+    private static bool Has(JsonElement item, string name) => item.TryGetProperty(name, out _);
+
+    private static bool ArePairs(JsonElement items) => items.GetArrayLength() > 0 && items.EnumerateArray().All(item =>
+        NameOf(item) is not null && item.TryGetProperty("value", out JsonElement value) && value.ValueKind is JsonValueKind.String or JsonValueKind.Null);
+
+    /// <summary>
+    /// Recognizes the KVSet profile of Azure App Configuration, in which an item's value is optional.
+    /// </summary>
+    private static bool IsKeyValueSet(JsonElement root) =>
+        root.EnumerateObject().All(member => member.Name is "items" or "etag" or "$schema")
+        && root.TryGetProperty("items", out JsonElement items) && items.ValueKind == JsonValueKind.Array && items.GetArrayLength() > 0
+        && items.EnumerateArray().All(item => TextOf(item, "key") is not null && item.EnumerateObject().All(member =>
+            member.Name is "key" or "label" or "content_type" or "tags" or "description" or "etag" or "locked" or "last_modified"
+            || (member.Name == "value" && member.Value.ValueKind is JsonValueKind.String or JsonValueKind.Null)));
+
+    /// <summary>Reads a Secret. As in Kubernetes, the text in "stringData" overrides the Base64 in "data".</summary>
+    private static Setting[] OfSecret(JsonElement secret)
+    {
+        return [.. Members("stringData").Select(pair => (pair.Name, Value: pair.Value.ToString()))
+            .UnionBy(Members("data").Select(pair => (pair.Name, Value: Decode(pair.Value.ToString(), pair.Name))), pair => pair.Name)
+            .Select(pair => OfKubernetes(pair.Name, pair.Value, isSecret: true))];
+
+        JsonProperty[] Members(string name) =>
+            secret.TryGetProperty(name, out JsonElement data) && data.ValueKind == JsonValueKind.Object ? [.. data.EnumerateObject()] : [];
+    }
+
+    private static Setting OfKubernetes(string name, string value, bool isSecret) => new(SettingPath.Of(name), value)
+    {
+        Warning = name.EndsWith(".json", StringComparison.OrdinalIgnoreCase) || name.EndsWith(".env", StringComparison.OrdinalIgnoreCase)
+            ? $"the embedded file {name} is stored as one text value. To import its settings, run kubectl get {(isSecret ? "secret" : "configmap")} NAME "
+                + $"-o go-template='{{{{index .data \"{name}\"{(isSecret ? " | base64decode" : "")}}}}}' | coordctl config import - --prefix PREFIX"
+            : null,
+    };
+
+    /// <summary>Reads the keys of Consul or etcd, whose values are Base64.</summary>
+    private static List<Setting> OfStore(JsonElement pairs, bool isKeyEncoded)
+    {
+        List<Setting> settings = [];
+        foreach (JsonElement pair in pairs.EnumerateArray())
+        {
+            string key = NameOf(pair) ?? "";
+            key = (isKeyEncoded ? Decode(key, key) : key).TrimStart('/');
+            string value = Decode(TextOf(pair, "value") ?? "", key);
+            // Skip Consul folders.
+            if (value.Length == 0 && (key.Length == 0 || key.EndsWith('/')))
+                continue;
+            // These stores have no content types. Text such as "{0} items" only resembles JSON.
+            string? json = StoredSetting.MayBeJson(value) ? JsonSettingsFormat.Normalize(key, value) : null;
+            settings.Add(new Setting(SettingPath.Of(key), json ?? value, IsJson: json is not null) { SourceKey = key });
+        }
+        return settings;
+    }
+
+    private static string Decode(string base64, string name)
+    {
+        byte[] bytes = new byte[base64.Length];
+        return Convert.TryFromBase64String(base64, bytes, out int length) && TextDecoder.Decode(bytes.AsSpan(0, length)) is { } text
+            ? text
+            : throw new FormatException($"The value of \"{name}\" is not text.");
+    }
+}

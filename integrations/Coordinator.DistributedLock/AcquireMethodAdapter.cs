@@ -1,0 +1,43 @@
+using Coordinator.Client;
+
+namespace Coordinator.DistributedLock;
+
+/// <summary>
+/// Implements DistributedLock's synchronous and asynchronous <c>Acquire</c> and <c>TryAcquire</c> methods on top of the
+/// client's two asynchronous methods.
+/// </summary>
+/// <param name="acquire">
+/// Acquires the resource, and throws a <see cref="TimeoutException"/> if the wait times out.
+/// </param>
+/// <param name="tryAcquire">Acquires the resource, and returns <see langword="null"/> if the wait times out.</param>
+internal sealed class AcquireMethodAdapter<THolding, THandle>(
+    Func<AcquireOptions, CancellationToken, Task<THolding>> acquire,
+    Func<AcquireOptions, CancellationToken, Task<THolding?>> tryAcquire,
+    Func<THolding, THandle> toHandle)
+    where THolding : HoldingHandle
+    where THandle : class
+{
+    public THandle Acquire(TimeSpan? timeout, CancellationToken cancellationToken) =>
+        toHandle(ClientCallTranslator.Result(acquire(OptionsOf(timeout), cancellationToken)));
+
+    public THandle? TryAcquire(TimeSpan timeout, CancellationToken cancellationToken) =>
+        ClientCallTranslator.Result(tryAcquire(TimeoutConverter.ToWait(timeout), cancellationToken)) is { } holding ? toHandle(holding) : null;
+
+    public ValueTask<THandle> AcquireAsync(TimeSpan? timeout, CancellationToken cancellationToken)
+    {
+        return new(WaitAsync(OptionsOf(timeout)));
+
+        async Task<THandle> WaitAsync(AcquireOptions options) =>
+            toHandle(await ClientCallTranslator.ResultAsync(acquire(options, cancellationToken)).ConfigureAwait(false));
+    }
+
+    public ValueTask<THandle?> TryAcquireAsync(TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        return new(WaitAsync(TimeoutConverter.ToWait(timeout)));
+
+        async Task<THandle?> WaitAsync(TimeSpan wait) =>
+            await ClientCallTranslator.ResultAsync(tryAcquire(wait, cancellationToken)).ConfigureAwait(false) is { } holding ? toHandle(holding) : null;
+    }
+
+    private static AcquireOptions OptionsOf(TimeSpan? timeout) => new() { Wait = timeout is null ? null : TimeoutConverter.ToWait(timeout) };
+}
