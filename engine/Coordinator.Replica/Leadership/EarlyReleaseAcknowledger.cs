@@ -21,9 +21,6 @@ internal sealed class EarlyReleaseAcknowledger(ReplicaContext replica, CommandRe
     /// </summary>
     private const int MaxUnproposed = 4_096;
 
-    /// <summary>The shortest wait of a delayed acquire. The delay lasts up to one tick, and must end first.</summary>
-    private const long MinDelayedWaitUs = 500_000;
-
     /// <summary>The read confirmations that wait for an ordered release to be committed, oldest first.</summary>
     private readonly Queue<(CommandTicket Release, Action<long> Confirm)> _reads = new();
 
@@ -95,9 +92,10 @@ internal sealed class EarlyReleaseAcknowledger(ReplicaContext replica, CommandRe
         _reads.Clear();
     }
 
-    // The previous holder's next request shares the commit of the next handover, instead of delaying that commit.
-    private bool OnlyJoinsQueue(Command command) =>
-        command.AcquireLock is { WaitUs: < 0 or >= MinDelayedWaitUs } && replica.State.WouldQueueBehindWaiter(command);
+    // The previous holder's next request shares the commit of the next handover, instead of delaying that commit. The
+    // delay can last a tick longer, and must end before the caller's wait.
+    private bool OnlyJoinsQueue(Command command) => command.AcquireLock is { WaitUs: var waitUs }
+        && (waitUs < 0 || waitUs > replica.Options.ReleaseDelayUs + (2 * replica.Options.TickUs)) && replica.State.WouldQueueBehindWaiter(command);
 
     private bool IsCommitted(CommandTicket release) => replica.IsLeader && release.EntryIndex != 0 && release.EntryIndex <= replica.Raft.CommitIndex;
 
