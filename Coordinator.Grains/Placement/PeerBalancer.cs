@@ -1,6 +1,7 @@
 using Coordinator.Grains.Orleans;
 using Coordinator.Peers;
 using Coordinator.Raft;
+using Coordinator.Replica;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
@@ -118,8 +119,12 @@ internal sealed class PeerBalancer(
     {
         // After a database failover, only the running peer knows whether writes were lost (safety rule 4). The other
         // silo must therefore reach the same PostgreSQL process. The failover policy replaces a primary instance.
-        if (abilities.LostSharedDatabase is { } lost && !options.RenewsStorage)
-            return await others.ReadDatabaseStartAsync(to) == lost.Health.ServerStart;
+        if (abilities.HasLostSharedDatabase && !options.RenewsStorage)
+        {
+            // The other silo would not know of a quarantine.
+            return groups[key.Group].FindHosted(key.Peer)?.Loop is { Status.Service: ServiceState.Running or ServiceState.Suspended } peer
+                && await others.ReadDatabaseStartAsync(to) == peer.DatabaseStart;
+        }
         _ = await whereabouts.ReadAsync(key.Group);
         return true;
     }

@@ -39,7 +39,7 @@ internal sealed class PeerPlacementDirector(
             .MaxBy(hosts => hosts.Key)!];
         // For a peer that is being moved, the hint is the silo that the balancer chose. That silo registers the peer.
         SiloAddress? wanted = IPlacementDirector.GetPlacementHint(target.RequestContextData, able);
-        if (wanted is not null && abilities.LostSharedDatabase is not null)
+        if (wanted is not null && abilities.HasLostSharedDatabase)
             return wanted;
         IReadOnlyList<SiloWithZone<SiloAddress>> hosts = whereabouts.WithZones(able);
         IReadOnlyDictionary<PeerId, SiloAddress> placed = await whereabouts.ReadAsync(key.Group);

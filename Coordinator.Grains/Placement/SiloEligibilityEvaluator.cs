@@ -1,5 +1,4 @@
 using Coordinator.Contracts;
-using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Replica.Storage;
 using Orleans.Runtime;
@@ -12,8 +11,8 @@ internal sealed class SiloEligibilityEvaluator(
     SiloAddress own, Func<SiloFacts?> ownLimits, RemotePeerReports reports, IReadOnlyList<OrleansGroup> groups, PeerDatabases databases,
     PeerStorageLocations locations)
 {
-    /// <summary>The shared database, if this silo has lost it and therefore also the grain directory.</summary>
-    public PeerDatabase? LostSharedDatabase => locations.IsShared && databases.Find("") is { IsResponsive: false } lost ? lost : null;
+    /// <summary>Whether this silo has lost the shared database, and therefore also the grain directory.</summary>
+    public bool HasLostSharedDatabase => locations.IsShared && databases.Find("") is { IsResponsive: false };
 
     /// <summary>
     /// Returns whether the silo belongs to this cluster. A silo with different databases or a different number of

@@ -26,21 +26,39 @@ public sealed class SharedDatabaseCutTests(PostgresServer server) : SiloScenario
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task A_peer_cannot_move_to_a_silo_that_reaches_a_newer_PostgreSQL_process()
+    public async Task A_peer_does_not_move_after_PostgreSQL_has_restarted()
     {
-        (TestSilo cut, TestSilo healthy) = await CutFirstSiloAsync();
+        (TestSilo cut, TestSilo healthy) = await CutFirstSiloAsync(beforeCut: _ => Server.StopAsync());
 
-        await Server.StopAsync();
         await Server.StartAsync();
-        await UntilAsync(
-            () => Task.FromResult(cut.Get<SiloEligibilityEvaluator>().LostSharedDatabase is { } lost
-                && healthy.Get<PeerDatabases>().Find("")!.Health.ServerStart > lost.Health.ServerStart),
-            "only the second silo has reconnected");
+        await UntilAsync(() => Task.FromResult(healthy.Group.Peers[0].DatabaseStart > cut.Group.Peers[0].DatabaseStart), "the second silo has reconnected");
 
-        Assert.False(await cut.Get<PeerBalancer>().CanMoveAsync(new(0, new(1)), healthy.Address));
+        await AssertStaysAsync(cut, healthy);
     }
 
-    private async Task<(TestSilo Cut, TestSilo Healthy)> CutFirstSiloAsync()
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_quarantined_peer_does_not_move()
+    {
+        (TestSilo cut, TestSilo healthy) = await CutFirstSiloAsync(beforeCut: silo =>
+        {
+            foreach (PeerLoop peer in silo.Group.Peers)
+                peer.Post(replica => replica.WentBack("The database was rolled back."));
+            return UntilAsync(() => Task.FromResult(silo.Group.Peers.All(peer => peer.Status.IsOutdated)), "the first silo's peers are quarantined");
+        });
+
+        await AssertStaysAsync(cut, healthy);
+    }
+
+    private async Task AssertStaysAsync(TestSilo cut, TestSilo healthy)
+    {
+        PeerLoop peer = cut.Group.Peers[0];
+        peer.Database.RequestCheck();
+        await UntilAsync(() => Task.FromResult(cut.Get<SiloEligibilityEvaluator>().HasLostSharedDatabase), "the first silo has noticed the cut");
+        Assert.False(await cut.Get<PeerBalancer>().CanMoveAsync(peer.Key, healthy.Address));
+    }
+
+    private async Task<(TestSilo Cut, TestSilo Healthy)> CutFirstSiloAsync(Func<TestSilo, Task>? beforeCut = null)
     {
         OrleansGroupOptions direct = new() { ConnectionString = Server.ConnectionString(Database) };
         await using PostgresProxy proxy = new(Server.SocketPath);
@@ -49,6 +67,8 @@ public sealed class SharedDatabaseCutTests(PostgresServer server) : SiloScenario
         await UntilAsync(() => Task.FromResult(cut.Group.Peers.Count == 3 && cut.Group.AllRun), "the first silo has all peers");
         TestSilo healthy = await StartAsync(direct);
         await UntilAsync(() => Task.FromResult(healthy.Group.Peers.Count == 1 && healthy.Group.AllRun), "the second silo has one peer");
+        if (beforeCut is not null)
+            await beforeCut(cut);
         return (cut, healthy);
     }
 }

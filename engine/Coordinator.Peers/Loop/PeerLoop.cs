@@ -91,6 +91,7 @@ public sealed class PeerLoop : IAsyncDisposable
         _startedAt = time.GetTimestamp();
         StorageId = activated.Loaded.StorageId;
         Database = database;
+        DatabaseStart = activated.Loaded.DatabaseStart;
         _inbox = new WorkQueue<PeerInput>(database.Threads, RunTurn);
         _replica = new ReplicaMachine(options, activated.Loaded, NowUs(), activated.Evidence);
         _storage = new PeerStorageWorker(
@@ -119,6 +120,9 @@ public sealed class PeerLoop : IAsyncDisposable
 
     /// <summary>The database that stores the peer's rows.</summary>
     internal PeerDatabase Database { get; }
+
+    /// <inheritdoc cref="LoadedPeer.DatabaseStart"/>
+    internal long DatabaseStart { get; private set; }
 
     /// <summary>The record of why the peer was added, or <see langword="null"/> for an initial peer.</summary>
     internal PeerAddition? Addition { get; set; }
@@ -278,6 +282,7 @@ public sealed class PeerLoop : IAsyncDisposable
                 break;
             case PeerInput.Reactivated reactivated:
                 _replica.Reactivated(reactivated.Loaded);
+                DatabaseStart = reactivated.Loaded.DatabaseStart;
                 if (IsAlone)
                     _replica.Campaign();
                 break;

@@ -39,9 +39,6 @@ public sealed record DatabaseHealth(
     /// </summary>
     public long System { get; init; }
 
-    /// <summary>The start time of the PostgreSQL server that was last reached, or 0 if it is not known yet.</summary>
-    internal long ServerStart { get; init; }
-
     /// <summary>The unavailable databases with their causes, or <see langword="null"/> if none is known.</summary>
     internal string? Outage { get; init; }
 

@@ -155,7 +155,6 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
             _connections.Time.GetUtcNow(), true, settings.Rejections(_options.AllowFsyncOff), oldest, oldest > _options.SnapshotAgeAlarm)
         {
             System = system,
-            ServerStart = await PostgresSessionSettings.ReadServerStartAsync(connection),
             ClockOffset = offset,
             SnapshotsHidden = (bool)(await hidden.ExecuteScalarAsync())!,
         };

@@ -20,6 +20,7 @@ internal static class PeerLoader
         try
         {
             long origin = await DatabaseCopyFingerprint.ReadAsync(connection);
+            long databaseStart = await PostgresSessionSettings.ReadServerStartAsync(connection);
             PeerRow? row = await PeerRow.ReadAsync(connection, key);
             if (row is null)
             {
@@ -41,6 +42,7 @@ internal static class PeerLoader
             {
                 Sightings = row.Sightings,
                 Moment = moment with { Origin = origin },
+                DatabaseStart = databaseStart,
             });
         }
         catch (CorruptRowException e)

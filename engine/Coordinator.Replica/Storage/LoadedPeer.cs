@@ -37,6 +37,9 @@ public sealed record LoadedPeer(
     /// <summary>The PostgreSQL timeline and write-ahead log position at which the data was read.</summary>
     public DatabaseMoment Moment { get; init; }
 
+    /// <summary>The start time of the PostgreSQL process from which the data was read.</summary>
+    internal long DatabaseStart { get; init; }
+
     /// <summary>
     /// A description of the damaged row and its problem, or <see langword="null"/> if the storage is intact.
     /// </summary>
