@@ -67,7 +67,7 @@ internal sealed class WebServer : IAsyncDisposable
             // Do not trace requests during startup, because callers that wait for readiness poll many times per second.
             app.Use(next => context =>
             {
-                HttpSpans.LeaveOut();
+                HttpTelemetryEnricher.LeaveOut();
                 return next(context);
             });
             app.UseCoordinatorGuards();

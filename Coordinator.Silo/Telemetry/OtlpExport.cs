@@ -37,8 +37,8 @@ internal static class OtlpExport
         }
         if (settings.SendsTraces)
         {
-            HttpSpans.EnableTags();
-            telemetry.WithTracing(tracing => tracing.AddSource(RequestSpans.SourceName, HttpSpans.SourceName));
+            HttpTelemetryEnricher.EnableTags();
+            telemetry.WithTracing(tracing => tracing.AddSource(RequestSpans.SourceName, HttpTelemetryEnricher.SourceName));
         }
         // This enables the exporter for metrics, traces and logs. Metrics and traces are sent only if their sources
         // were added above.

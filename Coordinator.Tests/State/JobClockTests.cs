@@ -69,7 +69,7 @@ public sealed class JobClockTests
 
         _jobs.NowMs = Due - 1;
         _jobs.Put(instance);
-        Assert.Equal(new JobAhead(JobGroup.Job, ahead - _jobs.NowMs), Assert.Single(_jobs.Log.Effects.JobsAhead));
+        Assert.Equal(new JobDueTimeCorrection(JobGroup.Job, ahead - _jobs.NowMs), Assert.Single(_jobs.Log.Effects.JobsAhead));
         Assert.InRange(_jobs.Info()!.DueAfterUnixMs, 1, Due - 1);
         foreach (JobGroup jobs in (JobGroup[])[_jobs, _jobs.Copy()])
         {

@@ -18,7 +18,7 @@ public sealed class SpansTests : IDisposable
     {
         _listener = new ActivityListener
         {
-            ShouldListenTo = source => source == _callers || source.Name is ClientMetrics.Name or RequestSpans.SourceName or HttpSpans.SourceName,
+            ShouldListenTo = source => source == _callers || source.Name is ClientMetrics.Name or RequestSpans.SourceName or HttpTelemetryEnricher.SourceName,
             Sample = (ref ActivityCreationOptions<ActivityContext> _) => ActivitySamplingResult.AllDataAndRecorded,
             ActivityStopped = _ended.Enqueue,
         };

@@ -27,7 +27,7 @@ internal static class BlockingConnection
     public static T Open<T>(Func<Task<T>> open) =>
         Task.Factory.StartNew(open, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).Unwrap().GetAwaiter().GetResult();
 
-    public static bool IsBlocking(this NpgsqlConnection connection) => Blocking.TryGetValue(ConnectionSocket.Of(connection), out _);
+    public static bool IsBlocking(this NpgsqlConnection connection) => Blocking.TryGetValue(NpgsqlSocketAccessor.Of(connection), out _);
 
     /// <summary>Makes the connection's socket block. <see cref="Close"/> reverses the change.</summary>
     public static void Begin(NpgsqlConnection connection) => SetBlocking(connection, true);
@@ -71,7 +71,7 @@ internal static class BlockingConnection
     {
         if (!OperatingSystem.IsLinux())
             return;
-        Socket managed = ConnectionSocket.Of(connection);
+        Socket managed = NpgsqlSocketAccessor.Of(connection);
         if (blocks)
             Blocking.AddOrUpdate(managed, null);
         else

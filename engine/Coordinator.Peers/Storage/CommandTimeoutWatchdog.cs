@@ -27,7 +27,7 @@ internal static class CommandTimeoutWatchdog
     {
         if (connection.IsBlocking())
             return Run(connection, () => command().GetAwaiter().GetResult(), timeout, time, cancellationToken);
-        Socket socket = ConnectionSocket.Of(connection);
+        Socket socket = NpgsqlSocketAccessor.Of(connection);
         Task<T> running = command();
         await ((Task)running.WaitAsync(timeout, time, cancellationToken))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -59,7 +59,7 @@ internal static class CommandTimeoutWatchdog
     public static T Run<T>(NpgsqlConnection connection, Func<T> command, TimeSpan timeout, TimeProvider time, CancellationToken cancellationToken = default)
     {
         // The command and the timer race to take the socket, so a late timer cannot close it under the next command.
-        Socket? socket = ConnectionSocket.Of(connection);
+        Socket? socket = NpgsqlSocketAccessor.Of(connection);
         Socket? Take() => Interlocked.Exchange(ref socket, null);
         using ITimer timer = DedicatedTimerThread.For(time).CreateTimer(_ => Take()?.Dispose(), null, timeout, Timeout.InfiniteTimeSpan);
         using CancellationTokenRegistration registration = cancellationToken.UnsafeRegister(_ => Take()?.Dispose(), null);

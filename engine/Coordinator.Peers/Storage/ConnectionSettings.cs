@@ -104,13 +104,13 @@ internal static class ConnectionSettings
         builder.UsePhysicalConnectionInitializer(
             connection =>
             {
-                ConnectionSocket.LimitRetransmissions(connection);
+                NpgsqlSocketAccessor.LimitRetransmissions(connection);
                 if (initialize is not null)
                     BlockingConnection.Initialize(connection, initialize, TimeSpan.FromSeconds(ConnectTimeoutSeconds));
             },
             connection =>
             {
-                ConnectionSocket.LimitRetransmissions(connection);
+                NpgsqlSocketAccessor.LimitRetransmissions(connection);
                 return initialize?.Invoke(connection) ?? Task.CompletedTask;
             });
         if (builder.ConnectionStringBuilder.Host?.Contains(',', StringComparison.Ordinal) != true)

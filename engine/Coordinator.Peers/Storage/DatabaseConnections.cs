@@ -187,7 +187,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     private async Task<T> RunAsync<T>(NpgsqlConnection connection, Func<NpgsqlConnection, Task<T>> command, TimeSpan timeout, CancellationToken cancelled)
     {
         if (_commands is not null)
-            Volatile.Write(ref _onlyShared, ConnectionSocket.Of(connection));
+            Volatile.Write(ref _onlyShared, NpgsqlSocketAccessor.Of(connection));
         try
         {
             return await CommandTimeoutWatchdog.RunAsync(connection, () => command(connection), timeout, _time, cancelled);
@@ -295,7 +295,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
 
     private async Task VerifyAsync(NpgsqlConnection connection)
     {
-        IsLocal = ConnectionSocket.IsLocal(connection);
+        IsLocal = NpgsqlSocketAccessor.IsLocal(connection);
         await PostgresSessionSettings.InitializeAsync(connection);
         if (_showsPresence)
             await ServerPresenceLock.AcquireAsync(connection);

@@ -58,7 +58,7 @@ internal static class PostgresSessionSettings
         command.CommandTimeout = InitializeTimeoutSeconds;
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
         await reader.ReadAsync();
-        Sessions.AddOrUpdate(ConnectionSocket.Of(connection), reader.GetBoolean(0) ? Direct : Pooled(reader.GetInt64(1)));
+        Sessions.AddOrUpdate(NpgsqlSocketAccessor.Of(connection), reader.GetBoolean(0) ? Direct : Pooled(reader.GetInt64(1)));
         PoolerErrors.Record(connection.ConnectionString, !connection.IsDirect());
     }
 
@@ -108,7 +108,7 @@ internal static class PostgresSessionSettings
     }
 
     private static string? SetupOf(NpgsqlConnection connection) =>
-        (Sessions.TryGetValue(ConnectionSocket.Of(connection), out Session? session) ? session : Uninitialized).Setup;
+        (Sessions.TryGetValue(NpgsqlSocketAccessor.Of(connection), out Session? session) ? session : Uninitialized).Setup;
 
     // A pooler can keep a client connected while PostgreSQL restarts or fails over. The error code is the one that a
     // direct connection receives in that case. Npgsql then closes the connections, so the new server is checked (safety

@@ -47,7 +47,7 @@ internal sealed class HttpRouter(
                 continue;
             if (route.Serves(method))
             {
-                HttpSpans.Name(context, route);
+                HttpTelemetryEnricher.Name(context, route);
                 return route.Handler(context, target, parameter);
             }
             others.Add(route);

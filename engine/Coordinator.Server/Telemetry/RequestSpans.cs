@@ -7,7 +7,7 @@ namespace Coordinator.Server.Telemetry;
 
 /// <summary>
 /// Creates a tracing span for each request on a WebSocket connection. Each span is a child of the client's span. HTTP
-/// requests use the spans of ASP.NET Core instead (see <see cref="HttpSpans"/>).
+/// requests use the spans of ASP.NET Core instead (see <see cref="HttpTelemetryEnricher"/>).
 /// </summary>
 internal static class RequestSpans
 {

@@ -75,7 +75,7 @@ public static class CoordinatorWire
             return;
         }
         using WebSocketChannel channel = new(await context.WebSockets.AcceptWebSocketAsync());
-        HttpSpans.Leave();
+        HttpTelemetryEnricher.Leave();
         using WireConnection connection = new(channel, settings, context.Connection.Id, ClientInterfaceServices.CallerOf(context));
         try
         {

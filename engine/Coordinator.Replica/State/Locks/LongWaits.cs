@@ -23,7 +23,7 @@ public readonly record struct LongWaits(int Deadlocked, long LongestUs)
     {
         long longestUs = 0;
         List<(object From, object To)> edges = [];
-        HashSet<Demand> demands = [];
+        HashSet<WaiterGroupNode> demands = [];
         foreach (Session session in sessions.ById.All())
         {
             for (LinkedListNode<LockClaim>? wait = session.Waits.First; wait is not null; wait = wait.Next)
@@ -38,7 +38,7 @@ public readonly record struct LongWaits(int Deadlocked, long LongestUs)
                     continue;
                 foreach (LockClaimPart part in wait.Value.Parts)
                 {
-                    var demand = new Demand(part.Resource, part.Mode, part.Permits, session.FirstHoldingOf(part.Resource) is null ? null : session);
+                    var demand = new WaiterGroupNode(part.Resource, part.Mode, part.Permits, session.FirstHoldingOf(part.Resource) is null ? null : session);
                     edges.Add((session, demand));
                     // Waiters that request the same resource in the same mode wait for the same holders, so add the
                     // edges to those holders only once.
@@ -50,7 +50,7 @@ public readonly record struct LongWaits(int Deadlocked, long LongestUs)
         return new LongWaits(FindCycleNodes(edges).OfType<Session>().Count(), longestUs);
     }
 
-    private static IEnumerable<Session> HoldersFor(LockClaimPart part, Demand demand, long nowUs) => DeadlockDetector.BlockingHoldersOf(part)
+    private static IEnumerable<Session> HoldersFor(LockClaimPart part, WaiterGroupNode demand, long nowUs) => DeadlockDetector.BlockingHoldersOf(part)
         .Where(holder => nowUs - holder.Claim.SinceUs >= SettledUs)
         .Select(holder => holder.Claim.Session).OfType<Session>().Where(session => session != demand.Own);
 
@@ -85,5 +85,5 @@ public readonly record struct LongWaits(int Deadlocked, long LongestUs)
     /// The waiting session if it also holds the resource, as an upgrading reader does, and otherwise
     /// <see langword="null"/>. A session does not wait for itself.
     /// </param>
-    private sealed record Demand(LockResource Resource, LockMode Mode, int Permits, Session? Own);
+    private sealed record WaiterGroupNode(LockResource Resource, LockMode Mode, int Permits, Session? Own);
 }

@@ -50,7 +50,7 @@ internal static class ConsolePage
 
     public static Task ServeAsync(HttpContext context)
     {
-        HttpSpans.LeaveOut();
+        HttpTelemetryEnricher.LeaveOut();
         switch (RequestTarget.Of(context).Segments)
         {
             case []:

@@ -44,7 +44,7 @@ internal sealed class MessageTableConnection(NpgsqlConnection connection, Adapti
         () =>
         {
             connection.Open();
-            return _socket = ConnectionSocket.Of(connection);
+            return _socket = NpgsqlSocketAccessor.Of(connection);
         },
         cancellationToken);
 
@@ -94,7 +94,7 @@ internal sealed class MessageTableConnection(NpgsqlConnection connection, Adapti
         {
             T result = command();
             // Npgsql can receive a notification together with a response, and leaves it in its buffer.
-            while (ConnectionSocket.HasBufferedInput(connection))
+            while (NpgsqlSocketAccessor.HasBufferedInput(connection))
                 connection.Wait(NotificationTimeoutMs);
             return result;
         }

@@ -13,7 +13,7 @@ namespace Coordinator.Peers.Storage;
 /// field of Npgsql's connector. It finds the field by type, so a renamed field still works. Without the field, the
 /// first connection is rejected before it writes anything.
 /// </remarks>
-internal static class ConnectionSocket
+internal static class NpgsqlSocketAccessor
 {
     private const int TcpUserTimeout = 18;
 

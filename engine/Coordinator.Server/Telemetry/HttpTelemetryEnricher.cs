@@ -8,7 +8,7 @@ namespace Coordinator.Server.Telemetry;
 /// Labels ASP.NET Core's request span and request metric with the route template instead of the path, which would
 /// contain lock names and keys. Health checks and metric scrapes are not traced.
 /// </summary>
-internal static class HttpSpans
+internal static class HttpTelemetryEnricher
 {
     public const string SourceName = "Microsoft.AspNetCore";
     private const string SpanName = "Microsoft.AspNetCore.Hosting.HttpRequestIn";
