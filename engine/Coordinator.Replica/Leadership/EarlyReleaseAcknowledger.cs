@@ -7,7 +7,6 @@ namespace Coordinator.Replica;
 /// <summary>
 /// Acknowledges uncontended releases before they are written, so that they can share a commit with the next entry
 /// (safety rule 32). An acknowledged release stays in the <see cref="CommandProposer"/>'s list until it is appended.
-/// An acquire that would only join a wait queue is delayed in the same way, but is not acknowledged.
 /// </summary>
 /// <remarks>
 /// Invariant: within the leader's term, no later command is appended before an ordered release, and no later read is
@@ -48,7 +47,7 @@ internal sealed class EarlyReleaseAcknowledger(ReplicaContext replica, CommandRe
         commands.RemoveRange(kept, commands.Count - kept);
     }
 
-    /// <summary>Returns whether no caller gains from writing the commands before the next command arrives.</summary>
+    /// <summary>Returns whether all commands are ordered releases for which nothing waits yet.</summary>
     public bool CanDelay(List<CommandTicket> commands)
     {
         if (replica.NowUs >= _writeByUs || !rounds.IsEmpty || _reads.Count > 0)
@@ -56,16 +55,13 @@ internal sealed class EarlyReleaseAcknowledger(ReplicaContext replica, CommandRe
         // Search from the end, where a command that is not an ordered release is most likely.
         for (int i = commands.Count - 1; i >= 0; i--)
         {
-            if (commands[i].IsOrdered ? !replica.State.IsUncontendedRelease(commands[i].Command) : !OnlyJoinsQueue(commands[i].Command))
+            if (!commands[i].IsOrdered || !replica.State.IsUncontendedRelease(commands[i].Command))
                 return false;
         }
         return true;
     }
 
-    /// <summary>Starts the delay when the first unproposed command arrives.</summary>
-    public void BeginDelay() => _writeByUs = replica.NowUs + replica.Options.ReleaseDelayUs;
-
-    /// <summary>Ends the delay of the unproposed commands.</summary>
+    /// <summary>Ends the delay of the releases that have been ordered so far.</summary>
     public void EndDelay() => _writeByUs = 0;
 
     /// <summary>Delays the confirmation of a read until all releases that were ordered so far are committed.</summary>
@@ -91,11 +87,6 @@ internal sealed class EarlyReleaseAcknowledger(ReplicaContext replica, CommandRe
         _last = null;
         _reads.Clear();
     }
-
-    // The previous holder's next request shares the commit of the next handover, instead of delaying that commit. The
-    // delay can last a tick longer, and must end before the caller's wait.
-    private bool OnlyJoinsQueue(Command command) => command.AcquireLock is { WaitUs: var waitUs }
-        && (waitUs < 0 || waitUs > replica.Options.ReleaseDelayUs + (2 * replica.Options.TickUs)) && replica.State.WouldQueueBehindWaiter(command);
 
     private bool IsCommitted(CommandTicket release) => replica.IsLeader && release.EntryIndex != 0 && release.EntryIndex <= replica.Raft.CommitIndex;
 
@@ -127,6 +118,8 @@ internal sealed class EarlyReleaseAcknowledger(ReplicaContext replica, CommandRe
 
     private void Acknowledge(CommandTicket ticket)
     {
+        if (_last is not { EntryIndex: 0 })
+            _writeByUs = replica.NowUs + replica.Options.ReleaseDelayUs;
         _last = ticket;
         ticket.IsOrdered = true;
         responses.Complete(ticket, new CommandResult { Outcome = Outcome.Ordered });
