@@ -31,7 +31,8 @@ public sealed class SharedDatabaseCutTests(PostgresServer server) : SiloScenario
         (TestSilo cut, TestSilo healthy) = await CutFirstSiloAsync(beforeCut: _ => Server.StopAsync());
 
         await Server.StartAsync();
-        await UntilAsync(() => Task.FromResult(healthy.Group.Peers[0].DatabaseStart > cut.Group.Peers[0].DatabaseStart), "the second silo has reconnected");
+        DateTimeOffset restartedAt = DateTimeOffset.UtcNow;
+        await UntilAsync(() => Task.FromResult(healthy.Group.GetDatabaseHealth().CheckedAt > restartedAt), "the second silo has reconnected");
 
         await AssertStaysAsync(cut, healthy);
     }
