@@ -80,6 +80,18 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
+    public async Task Transfer_succeeds_if_the_target_is_elected_just_after_the_view_was_read()
+    {
+        Queue<GroupView> stale = new([Group.Hosted.View()]);
+        PeerId target = Follower().Peer;
+        await RequestAsync(Transfer(target.Value));
+        LeaderTransfer transfer = new(
+            Group.Gateway, () => stale.TryDequeue(out GroupView? view) ? view : Group.Hosted.View(), null, TimeSpan.FromSeconds(30), TimeProvider.System);
+
+        Assert.Null(await transfer.ToAsync(target, CancellationToken.None));
+    }
+
+    [Fact]
     public async Task Leadership_is_not_transferred_to_a_learner_an_unknown_peer_or_a_stopped_peer()
     {
         long learner = await AddAsync(Guid.NewGuid(), learner: true);

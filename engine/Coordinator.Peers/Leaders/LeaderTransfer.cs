@@ -29,9 +29,9 @@ internal sealed class LeaderTransfer(
             PeerId leader = view().Leader;
             if (IsDone(leader, wanted, first))
                 return null;
-            if (gateway.Leader() is { } here)
+            // The target can win its election after the view was read. The next view then shows it.
+            if (gateway.Leader() is { } here && (wanted.IsNone ? here.Peer == (first ??= here.Peer) : here.Peer != wanted))
             {
-                first ??= here.Peer;
                 if (Target(here, wanted) is not { } target)
                     return Rejection(here, wanted);
                 here.Post(replica => replica.TransferLeadership(target));
