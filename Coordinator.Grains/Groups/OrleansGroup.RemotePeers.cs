@@ -236,8 +236,10 @@ internal sealed partial class OrleansGroup
                 _pace.ResumeFastPolling();
             return parsed;
         }
-        catch (Exception e) when (!abandoned.IsCancellationRequested)
+        catch (Exception e)
         {
+            // Orleans can reject the call at the moment when the caller abandons it.
+            abandoned.ThrowIfCancellationRequested();
             _pace.ResumeFastPolling();
             return ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, $"The leader's silo did not respond: {e.Message}");
         }
