@@ -171,6 +171,64 @@ public sealed class OrderedReleaseTests
         Assert.Equal(0, _peer.Machine.State.HoldingCount);
     }
 
+    [Fact]
+    public void An_acquire_behind_a_waiter_shares_the_write_of_the_handover()
+    {
+        CommandTicket waiter = StartWithWaiter();
+
+        CommandTicket late = Submit(Acquire(CreateSession(), waitUs: 60_000_000));
+        Assert.Null(_peer.Write);
+        Submit(Release());
+
+        Assert.Equal([Command.OperationOneofCase.AcquireLock, Command.OperationOneofCase.ReleaseLock], _peer.Write!.Entries.Select(KindOf));
+        Commit();
+        Assert.Equal(Outcome.Granted, ResultOf(waiter)?.Outcome);
+        Assert.Null(ResultOf(late));
+        Assert.Equal(1, _peer.Machine.State.WaitingCount);
+    }
+
+    [Fact]
+    public void A_delayed_acquire_is_written_when_a_later_release_is_acknowledged()
+    {
+        StartWithWaiter();
+        long third = CreateSession();
+        Execute(new Command { SessionId = third, RequestId = 1, AcquireLock = new AcquireLock { Name = "b" } });
+        Submit(Acquire(CreateSession(), waitUs: -1));
+
+        CommandTicket release = Submit(
+            new Command { SessionId = third, RequestId = 2, ReleaseLock = new ReleaseLock { Name = "b", Mode = ReleaseMode.Ordered } });
+
+        Assert.Equal(Outcome.Ordered, ResultOf(release)?.Outcome);
+        Assert.Equal([Command.OperationOneofCase.AcquireLock, Command.OperationOneofCase.ReleaseLock], _peer.Write?.Entries.Select(KindOf));
+    }
+
+    [Fact]
+    public void Further_acquires_do_not_extend_the_delay_of_an_acquire()
+    {
+        StartWithWaiter();
+        (long first, long second) = (CreateSession(), CreateSession());
+
+        Submit(Acquire(first, waitUs: -1));
+        _peer.Turn(afterUs: Options.ReleaseDelayUs / 2);
+        Submit(Acquire(second, waitUs: -1));
+        Assert.Null(_peer.Write);
+        _peer.Turn(afterUs: Options.ReleaseDelayUs / 2);
+
+        Assert.Equal(2, _peer.Write?.Entries.Count);
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(10_000)]
+    public void An_acquire_with_a_short_wait_is_written_immediately(long waitUs)
+    {
+        StartWithWaiter();
+
+        Submit(Acquire(CreateSession(), waitUs));
+
+        Assert.NotNull(_peer.Write);
+    }
+
     private static Command.OperationOneofCase KindOf(Entry entry) => Command.Parser.ParseFrom(entry.Data.Span).OperationCase;
 
     private static Command Acquire(long session, long waitUs = 0) =>
@@ -188,6 +246,14 @@ public sealed class OrderedReleaseTests
         (_holder, _other) = (CreateSession(), CreateSession());
         Execute(Acquire(_holder));
         _peer.Sent.Clear();
+    }
+
+    private CommandTicket StartWithWaiter()
+    {
+        Start();
+        CommandTicket waiter = Submit(Acquire(_other, waitUs: 60_000_000));
+        Commit();
+        return waiter;
     }
 
     private long CreateSession() => Execute(

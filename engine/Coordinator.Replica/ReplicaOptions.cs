@@ -92,7 +92,7 @@ public sealed record ReplicaOptions
     /// <summary>
     /// How long an acknowledged release waits for another entry (safety rule 32). The first turn after this delay
     /// writes the release, which can be one tick later. A value of 0 means that every release is committed before it
-    /// is acknowledged.
+    /// is acknowledged. The same delay applies to an acquire that would queue behind another waiter.
     /// </summary>
     public long ReleaseDelayUs { get; init; } = 5_000;
 

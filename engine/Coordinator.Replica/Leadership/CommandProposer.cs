@@ -39,6 +39,8 @@ internal sealed class CommandProposer(
             return;
         }
         ticket.DeadlineUs = replica.NowUs + replica.Options.CommandTimeoutUs;
+        if (_commands.Count == 0)
+            ordered.BeginDelay();
         if (ticket.Command.ChangePeers is not null)
             peerChanges.Add(ticket);
         else if (ticket.Command.RaiseFeatureLevel is not null)

@@ -7,6 +7,7 @@ namespace Coordinator.Replica;
 /// <summary>
 /// Acknowledges uncontended releases before they are written, so that they can share a commit with the next entry
 /// (safety rule 32). An acknowledged release stays in the <see cref="CommandProposer"/>'s list until it is appended.
+/// An acquire that would only join a wait queue is delayed in the same way, but is not acknowledged.
 /// </summary>
 /// <remarks>
 /// Invariant: within the leader's term, no later command is appended before an ordered release, and no later read is
@@ -47,21 +48,25 @@ internal sealed class EarlyReleaseAcknowledger(ReplicaContext replica, CommandRe
         commands.RemoveRange(kept, commands.Count - kept);
     }
 
-    /// <summary>Returns whether all commands are ordered releases for which nothing waits yet.</summary>
+    /// <summary>Returns whether no caller gains from writing the commands before the next command arrives.</summary>
     public bool CanDelay(List<CommandTicket> commands)
     {
         if (replica.NowUs >= _writeByUs || !rounds.IsEmpty || _reads.Count > 0)
             return false;
-        // Search from the end, where a command that is not an ordered release is most likely.
-        for (int i = commands.Count - 1; i >= 0; i--)
-        {
-            if (!commands[i].IsOrdered || !replica.State.IsUncontendedRelease(commands[i].Command))
-                return false;
-        }
-        return true;
+        // Only the acquires at the end can wait. Whatever precedes an ordered release is appended in the turn that
+        // acknowledges it, so the release is always next in the log.
+        int last = commands.Count - 1;
+        while (last >= 0 && OnlyJoinsQueue(commands[last].Command))
+            last--;
+        while (last >= 0 && commands[last].IsOrdered && replica.State.IsUncontendedRelease(commands[last].Command))
+            last--;
+        return last < 0;
     }
 
-    /// <summary>Ends the delay of the releases that have been ordered so far.</summary>
+    /// <summary>Starts the delay when the first unproposed command arrives.</summary>
+    public void BeginDelay() => _writeByUs = replica.NowUs + replica.Options.ReleaseDelayUs;
+
+    /// <summary>Ends the delay of the unproposed commands.</summary>
     public void EndDelay() => _writeByUs = 0;
 
     /// <summary>Delays the confirmation of a read until all releases that were ordered so far are committed.</summary>
@@ -87,6 +92,11 @@ internal sealed class EarlyReleaseAcknowledger(ReplicaContext replica, CommandRe
         _last = null;
         _reads.Clear();
     }
+
+    // The previous holder's next request shares the commit of the next handover, instead of delaying that commit. The
+    // delay can last a tick longer, and must end before the caller's wait.
+    private bool OnlyJoinsQueue(Command command) => command.AcquireLock is { WaitUs: var waitUs }
+        && (waitUs < 0 || waitUs > replica.Options.ReleaseDelayUs + (2 * replica.Options.TickUs)) && replica.State.WouldQueueBehindWaiter(command);
 
     private bool IsCommitted(CommandTicket release) => replica.IsLeader && release.EntryIndex != 0 && release.EntryIndex <= replica.Raft.CommitIndex;
 
@@ -118,8 +128,6 @@ internal sealed class EarlyReleaseAcknowledger(ReplicaContext replica, CommandRe
 
     private void Acknowledge(CommandTicket ticket)
     {
-        if (_last is not { EntryIndex: 0 })
-            _writeByUs = replica.NowUs + replica.Options.ReleaseDelayUs;
         _last = ticket;
         ticket.IsOrdered = true;
         responses.Complete(ticket, new CommandResult { Outcome = Outcome.Ordered });

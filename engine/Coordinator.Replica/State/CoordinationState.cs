@@ -189,6 +189,10 @@ public sealed partial class CoordinationState
     internal bool IsUncontendedRelease(Command command) => command.ReleaseLock is { } release && Sessions.Find(command.SessionId) is { } session
         && Access.IsOwn(session.Owner, command.Identity) && Holdings.IsUncontended(session, release);
 
+    /// <inheritdoc cref="LockTable.WouldQueueBehindWaiter"/>
+    internal bool WouldQueueBehindWaiter(Command command) =>
+        command.AcquireLock is { } acquire && Sessions.Find(command.SessionId) is { } session && Holdings.WouldQueueBehindWaiter(session, acquire);
+
     /// <inheritdoc cref="JobTable.IsEarly"/>
     internal bool IsEarly(Command command, long unixMs) => command.AcquireLock is { Run: not null } acquire
         && Jobs.IsEarly(acquire, unixMs) && !Jobs.IsRunInProgress(acquire, out _);

@@ -46,6 +46,15 @@ internal sealed partial class LockTable
         return StoredResult.Queued;
     }
 
+    /// <summary>
+    /// Returns whether a request for one lock would wait for an exclusive holder and then for another session. Such a
+    /// request gains nothing from being applied before the holder's release.
+    /// </summary>
+    public bool WouldQueueBehindWaiter(Session session, AcquireLock acquire) =>
+        acquire is { Kind: HoldingKind.Lock, Also.Count: 0, Upgrade: false }
+        && Find(acquire.Kind, acquire.Name) is { Holders.First.Value.Mode: LockMode.Exclusive, Queue.Count: > 0 } resource
+        && session.FirstHoldingOf(resource) is null && !session.WaitsFor(resource);
+
     private ExceededQuota? FindExceeded(LockClaim claim, Principal owner, bool waits) =>
         quotas.FindExceeded(owner, ledger => claim.Parts.ForEach(part => ledger.Count(part, waits, 1)));
 
