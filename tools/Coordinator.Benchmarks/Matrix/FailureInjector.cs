@@ -118,7 +118,7 @@ internal static class FailureInjector
     {
         CoordinatorClientOptions client = failure.Coordinator.ClientOptions(failure.Victim);
         failure.Note = await Shell.RunAsync(
-            ["dotnet", typeof(RequestBurst).Assembly.Location, RequestBurst.Command, client.CertificateAuthority ?? "", .. client.Endpoints]);
+            ["dotnet", typeof(RequestBurst).Assembly.Location, RequestBurst.Command, client.CertificateAuthority ?? "", client.Token ?? "", .. client.Endpoints]);
         failure.MeasureFromNow();
     }
 

@@ -72,7 +72,9 @@ internal static class FailureMatrixRunner
                 while (trials.Count > 0 && results[^1].IsComplete);
             }
         }
-        return results.Any(result => result.IsSafe == false) ? 3 : results.All(result => result.Passed) ? 0 : 1;
+        return results.Any(result => result.IsSafe == false) ? 3
+            : !results.All(result => result.Passed) ? 1
+            : results.Any(result => result.LocksLost > 0 && !result.CanLoseLocks) ? 4 : 0;
 
         void Report(TrialResult result)
         {

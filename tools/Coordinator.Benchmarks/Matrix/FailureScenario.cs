@@ -59,6 +59,9 @@ internal sealed record FailureScenario(
         new("confirm-upgrade", "The upgrade is confirmed", WithDatabase, null, OperatorProcedures.ConfirmUpgradeAsync),
     ];
 
+    /// <summary>Whether the scenario stops a majority for a time that can exceed the session TTL.</summary>
+    public bool CanLoseLocks => Name is "survivor-restart" or "power-loss" or "random";
+
     public static FailureScenario Named(string name) =>
         Failures.Concat(Upgrades).FirstOrDefault(scenario => scenario.Name == name) ?? throw new FormatException($"Unknown scenario '{name}'.");
 

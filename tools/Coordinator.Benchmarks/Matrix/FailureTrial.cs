@@ -16,7 +16,7 @@ internal sealed class FailureTrial(TestMachineCluster cluster, FailureScenario s
     /// <summary>The number of successes of each kind after which a client counts as served.</summary>
     private const int Successes = 8;
 
-    private readonly TrialResult _result = new(cluster.Deployment.Name, scenario.Name);
+    private readonly TrialResult _result = new(cluster.Deployment.Name, scenario.Name) { CanLoseLocks = scenario.CanLoseLocks };
     private readonly ClientTimeline _timeline = cluster.Timeline;
     private readonly MatrixOptions _options = cluster.Options;
     private readonly ClientEvent[] _reads = cluster.Deployment.IsCoordinator ? [ClientEvent.Read, ClientEvent.Watched] : [ClientEvent.Read];

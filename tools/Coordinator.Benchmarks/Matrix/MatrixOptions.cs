@@ -24,12 +24,13 @@ internal sealed record MatrixOptions(MatrixDeployment[] Deployments, (FailureSce
           --upgrade-to FOLDER  Build for the upgrade scenarios (default: this build)
           --cpu PERCENT        Share of one core for each running server or instance (needs version 1 cgroups)
           --groups N           Number of groups of standalone servers (default: 1)
-          --tls true           TLS to and between standalone servers
+          --tls true           TLS and authentication on standalone servers, as on the deployment page
           --faults N           Length of the random sequence (default: 5)
           --seed N             Seed of the random sequence and the load (default: random)
           --logs FOLDER        Folder for the logs (default: a new folder in artifacts/matrix)
 
-        Exit codes: 0 passed, 1 no recovery or a server exited, 2 invalid arguments, 3 safety violation.
+        Exit codes: 0 passed, 1 no recovery or a server exited, 2 invalid arguments, 3 safety violation,
+        4 a healthy client lost its lock in a single failure.
         """;
 
     public TimeSpan Hold { get; private init; } = TimeSpan.FromSeconds(11);

@@ -13,13 +13,14 @@ internal static class RequestBurst
 
     private const int Clients = 30, Workers = 120, Factor = 10, CapacitySeconds = 3, BurstSeconds = 12;
 
-    /// <param name="args">The certificate authority or an empty string, followed by the servers' URLs.</param>
+    /// <param name="args">The certificate authority and the token, which can be empty, and the servers' URLs.</param>
     public static async Task<int> RunAsync(string[] args)
     {
         CoordinatorClient[] clients = [.. Enumerable.Range(0, Clients).Select(number => new CoordinatorClient(new CoordinatorClientOptions
         {
-            Endpoints = [args[1 + (number % (args.Length - 1))]],
+            Endpoints = [args[2 + (number % (args.Length - 2))]],
             CertificateAuthority = args[0].Length > 0 ? args[0] : null,
+            Token = args[1].Length > 0 ? args[1] : null,
         }))];
         int maxOpen = new CoordinatorClientOptions().MaxOpenRequests;
         int[] open = new int[Clients];

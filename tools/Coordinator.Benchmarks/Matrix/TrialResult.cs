@@ -34,6 +34,9 @@ internal sealed class TrialResult(string deployment, string scenario)
 
     public int? LocksLost { get; set; }
 
+    /// <inheritdoc cref="FailureScenario.CanLoseLocks"/>
+    public bool CanLoseLocks { get; init; }
+
     public int Exits { get; set; }
 
     public bool? NamesCause { get; set; }

@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using Coordinator.Benchmarks.Matrix.Machines;
 using Coordinator.Client;
 using Coordinator.Installation.Operator;
@@ -12,7 +13,11 @@ internal sealed class StandaloneServers(MatrixDeployment deployment, MatrixOptio
     private const string Certificates = "/run/certificates";
     private const string Authority = $"{Certificates}/{CertificatesCommand.Authority}";
 
+    private static readonly string OperatorToken = RandomNumberGenerator.GetHexString(48);
+
     public override int PeerPort => Deployment.Host == HostKind.Orleans ? 11111 : 7500;
+
+    protected override string? Token => Options.UsesTls ? OperatorToken : null;
 
     public override string UrlOf(TestMachine server) => $"{(Options.UsesTls ? "https" : "http")}://{server.Address}:7400";
 
@@ -20,6 +25,7 @@ internal sealed class StandaloneServers(MatrixDeployment deployment, MatrixOptio
     {
         CoordinatorClientOptions client = base.ClientOptions(server);
         client.CertificateAuthority = Options.UsesTls ? Authority : null;
+        client.Token = Token;
         return client;
     }
 
@@ -32,8 +38,10 @@ internal sealed class StandaloneServers(MatrixDeployment deployment, MatrixOptio
     protected override string[] CommandOf(TestMachine server) =>
     [
         "dotnet", Path.Combine(BinariesOf(server), "Coordinator.Silo.dll"),
-        "--data", $"{server.Folder}/data", "--listen", UrlOf(server), "--allow-insecure", "true", $"--Coordinator:Groups={Options.Groups}",
-        .. Options.UsesTls ? (string[])["--certificate", $"{Certificates}/{CertificatesCommand.Silo}"] : [],
+        "--data", $"{server.Folder}/data", "--listen", UrlOf(server), $"--Coordinator:Groups={Options.Groups}",
+        .. Options.UsesTls
+            ? ["--certificate", $"{Certificates}/{CertificatesCommand.Silo}", "--require-authentication", "true", $"--Coordinator:OperatorToken={Token}"]
+            : (string[])["--allow-insecure", "true"],
         .. Deployment.Host == HostKind.Orleans ? OrleansArguments() : ClusterArguments(server),
     ];
 
@@ -55,11 +63,6 @@ internal sealed class StandaloneServers(MatrixDeployment deployment, MatrixOptio
             yield return $"--ConnectionStrings:Coordinator={MachineDatabase.ConnectionString(MachineOf(common))}";
         foreach (TestMachine machine in Servers.Where(machine => machine.Database is not null))
             yield return $"--Coordinator:Orleans:Databases:{machine.Letter}={MachineDatabase.ConnectionString(machine)}";
-        if (Options.UsesTls)
-        {
-            yield return "--Coordinator:Orleans:Tls=Require";
-            yield return $"--Coordinator:Orleans:CertificateAuthority={Authority}";
-        }
     }
 
     private IEnumerable<string> ClusterArguments(TestMachine server)

@@ -25,6 +25,9 @@ internal abstract class TestMachineCluster(MatrixDeployment deployment, MatrixOp
     /// <summary>The port on which the servers reach each other.</summary>
     public abstract int PeerPort { get; }
 
+    /// <summary>The token of all requests, if the servers require authentication.</summary>
+    protected virtual string? Token => null;
+
     public async Task StartAsync()
     {
         foreach (TestMachine machine in Servers)
@@ -110,6 +113,7 @@ internal abstract class TestMachineCluster(MatrixDeployment deployment, MatrixOp
     {
         using HttpRequestMessage request = new(body is null ? HttpMethod.Get : HttpMethod.Post, url);
         request.Content = body is null ? null : new StringContent(body, null, "application/json");
+        request.Headers.Authorization = Token is null ? null : new("Bearer", Token);
         try
         {
             using HttpResponseMessage response = await _http.SendAsync(request, cancellationToken);
