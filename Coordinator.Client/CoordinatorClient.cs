@@ -115,7 +115,7 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     public virtual CoordinatorCluster Cluster { get; }
 
     /// <summary>The simulated environment of a test, or <see langword="null"/> in production.</summary>
-    internal IClientPlatform? Platform => _groups?.Options.Platform;
+    internal ISimulatedClientPlatform? Platform => _groups?.Options.Platform;
 
     /// <inheritdoc cref="CoordinatorClientOptions.IsOverGrains"/>
     internal bool IsOverGrains => _groups?.Options.IsOverGrains == true;
@@ -169,7 +169,7 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
         SynchronousDisposal.Dispose(this);
     }
 
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     private async Task EndAsync()
     {
         if (_groups is not null)

@@ -195,7 +195,7 @@ public sealed class CoordinatorClientOptions
     /// The simulated environment in which a test runs the client, or <see langword="null"/> in production. A test that
     /// sets this property also sets <see cref="TimeProvider"/>.
     /// </summary>
-    internal IClientPlatform? Platform { get; set; }
+    internal ISimulatedClientPlatform? Platform { get; set; }
 
     /// <summary>A test hook that replaces how the client's threads are started.</summary>
     internal Action<Thread>? StartThread { get; set; }
@@ -211,7 +211,7 @@ public sealed class CoordinatorClientOptions
         string[] endpoints = Endpoints.Count == 0 ? [DefaultEndpoint] : [.. Endpoints];
         foreach (string endpoint in endpoints)
         {
-            if (!ClientEndpoint.IsValid(endpoint))
+            if (!ServerEndpointParser.IsValid(endpoint))
             {
                 throw new ArgumentException(
                     $"{nameof(Endpoints)}: \"{endpoint}\" is not a valid http or https address. Use an address such as {DefaultEndpoint}.");
@@ -228,7 +228,7 @@ public sealed class CoordinatorClientOptions
         CheckTrust();
         if (Token is not null && TokenProvider is not null)
             throw new ArgumentException($"{nameof(Token)} and {nameof(TokenProvider)} cannot both be set.");
-        if (Token is not null && AccessToken.Problem(Token) is { } tokenProblem)
+        if (Token is not null && AccessTokenResolver.Problem(Token) is { } tokenProblem)
             throw new ArgumentException($"{nameof(Token)}: {tokenProblem}");
         ArgumentNullException.ThrowIfNull(TimeProvider);
         if (ResourceName.LabelProblem(ClientName) is { } problem)

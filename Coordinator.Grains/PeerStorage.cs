@@ -17,7 +17,7 @@ namespace Coordinator.Grains;
 /// </summary>
 [SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed class PeerStorage(
-    PeerDatabases databases, PeerStorageLocations locations, OrleansBootstrap bootstrap, ClusterIdentity cluster, DatabaseOwnership ownership,
+    PeerDatabases databases, PeerStorageLocations locations, PeerDatabaseBootstrapper bootstrap, ClusterIdentity cluster, DatabaseOwnership ownership,
     WitnessOptions marker, ILocalSiloDetails silo, TimeProvider time, ILogger log)
 {
     private static readonly TimeSpan SearchInterval = TimeSpan.FromSeconds(1);
@@ -71,7 +71,7 @@ internal sealed class PeerStorage(
         try
         {
             Guid? storageId = await databases.StorageIdAsync(key, database, cancellationToken);
-            ActivatedPeer activated = await PeerActivation.ActivateAsync(
+            ActivatedPeer activated = await PeerActivator.ActivateAsync(
                 key, storageId ?? Guid.Empty, database, marker, Owner, TimeSpan.MaxValue, time, log, cancellationToken);
             IReadOnlyList<PeerAddition> additions = await database.ReadAdditionsAsync(key.Group, cancellationToken);
             return (activated, additions.FirstOrDefault(
@@ -117,9 +117,9 @@ internal sealed class PeerStorage(
 
     /// <summary>Creates the durability marker of a new peer.</summary>
     public Task PrepareAsync(PeerKey key, Guid storageId, PeerDatabase database, CancellationToken cancellationToken) =>
-        PeerActivation.PrepareAsync(key, storageId, database, marker, cancellationToken);
+        PeerActivator.PrepareAsync(key, storageId, database, marker, cancellationToken);
 
     /// <summary>Deletes the durability marker of a peer that has left.</summary>
     public Task ForgetAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken) =>
-        PeerActivation.ForgetAsync(key, storageId, marker, log, cancellationToken);
+        PeerActivator.ForgetAsync(key, storageId, marker, log, cancellationToken);
 }

@@ -26,11 +26,11 @@ namespace Coordinator.Grains;
 [GrainDirectory(OrleansGroups.ProviderName)]
 [PeerPlacement]
 [SuppressMessage("Reliability", "CA1001", Justification = "The token source has no timer or wait handle.")]
-internal sealed class RaftPeerGrain(IReadOnlyList<OrleansGroup> groups, ForwardedRequestTracker forwarded) : Grain, IRaftPeerGrain
+internal sealed class RaftPeerGrain(IReadOnlyList<OrleansRaftGroup> groups, ForwardedRequestTracker forwarded) : Grain, IRaftPeerGrain
 {
     private readonly MessageReassembler _parts = new();
     private readonly CancellationTokenSource _moving = new();
-    private OrleansGroup? _group;
+    private OrleansRaftGroup? _group;
     private HostedPeer? _peer;
 
     private HostedPeer Peer => _peer ?? throw new InvalidOperationException("The grain is not active.");

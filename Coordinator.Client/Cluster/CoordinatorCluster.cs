@@ -26,7 +26,7 @@ public class CoordinatorCluster
     /// </summary>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The number of groups.</returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<int> CountGroupsAsync(CancellationToken cancellationToken = default) =>
         await _groups.CountAsync(cancellationToken).ConfigureAwait(false);
 
@@ -36,7 +36,7 @@ public class CoordinatorCluster
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The group number.</returns>
     /// <exception cref="ArgumentException"><paramref name="name"/> is not a valid name.</exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<int> GroupOfAsync(string name, CancellationToken cancellationToken = default)
     {
         AcquireExecutor.CheckName(name);
@@ -47,7 +47,7 @@ public class CoordinatorCluster
     /// <param name="group">The group number.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The status of the group.</returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<GroupInfo> DescribeAsync(int group = 0, CancellationToken cancellationToken = default)
     {
         ClusterRequest request = new() { Group = group, Describe = new DescribeGroup() };
@@ -63,7 +63,7 @@ public class CoordinatorCluster
     /// A token that cancels the wait. The leadership might still be transferred.
     /// </param>
     /// <returns>The status of the group after the transfer.</returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<GroupInfo> TransferLeadershipAsync(
         long? toPeerId = null, int group = 0, CancellationToken cancellationToken = default)
     {
@@ -93,7 +93,7 @@ public class CoordinatorCluster
     /// <param name="group">The group number.</param>
     /// <param name="cancellationToken">A token that cancels the wait. The peer might still be added.</param>
     /// <returns>The ID of the new peer.</returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<long> AddPeerAsync(
         bool learner = false, Guid? nonce = null, string? silo = null, long? replaces = null, int group = 0,
         CancellationToken cancellationToken = default)
@@ -119,7 +119,7 @@ public class CoordinatorCluster
     /// <param name="group">The group number.</param>
     /// <param name="cancellationToken">A token that cancels the wait. The peer might still be removed.</param>
     /// <returns>A task that completes when the peer has been removed.</returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     public virtual async Task RemovePeerAsync(long peerId, int group = 0, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(peerId);
@@ -141,7 +141,7 @@ public class CoordinatorCluster
     /// The request was rejected. The code is <see cref="ErrorCode.MemberNotUpgraded"/> if a member does not support the
     /// level.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     public virtual async Task ConfirmUpgradeAsync(int level, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(level);
@@ -157,7 +157,7 @@ public class CoordinatorCluster
     {
         ArgumentOutOfRangeException.ThrowIfNegative(request.Group, "group");
         CallResult completion =
-            await _groups.RunOnAnyAsync(new ClusterOperation(request), cancellationToken).ConfigureAwait(false);
+            await _groups.RunOnAnyAsync(new ClusterAdminOperation(request), cancellationToken).ConfigureAwait(false);
         ClusterAnswer response = ((CallResult.Administered)completion).Response;
         return response.Error == ErrorCode.Ok
             ? response

@@ -12,7 +12,7 @@ public sealed class Check
 {
     private Check(Compare compare)
     {
-        ConfigArguments.CheckKey(compare.Key);
+        ConfigArgumentValidator.CheckKey(compare.Key);
         Compare = compare;
     }
 

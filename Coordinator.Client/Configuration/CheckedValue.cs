@@ -15,7 +15,7 @@ public sealed class CheckedValue
     /// <summary>Creates a check that succeeds if the value equals <paramref name="text"/>.</summary>
     /// <param name="text">The text to compare with, as UTF-8.</param>
     /// <returns>The check.</returns>
-    public Check Is(string text) => Is(ConfigArguments.Utf8(text));
+    public Check Is(string text) => Is(ConfigArgumentValidator.Utf8(text));
 
     /// <summary>Creates a check that succeeds if the value equals <paramref name="value"/>.</summary>
     /// <param name="value">The bytes to compare with.</param>
@@ -27,7 +27,7 @@ public sealed class CheckedValue
     /// </summary>
     /// <param name="text">The text to compare with, as UTF-8.</param>
     /// <returns>The check.</returns>
-    public Check IsNot(string text) => IsNot(ConfigArguments.Utf8(text));
+    public Check IsNot(string text) => IsNot(ConfigArgumentValidator.Utf8(text));
 
     /// <summary>
     /// Creates a check that succeeds if the key exists and its value differs from <paramref name="value"/>.

@@ -83,7 +83,7 @@ public class ConfigTransaction
     /// <exception cref="CoordinatorOutcomeUnknownException">
     /// The transaction may or may not have been executed.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<TransactionResult> ExecuteAsync(CancellationToken cancellationToken = default)
     {
         Transaction transaction = _transaction.Clone();
@@ -92,7 +92,7 @@ public class ConfigTransaction
 
     /// <summary>Executes the transaction and returns the server's whole response.</summary>
     /// <param name="basis">The basis of the caller's own validation, or null to leave validation to the server.</param>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     internal async Task<CommandAnswer> SendAsync(ValidationBasis? basis, CancellationToken cancellationToken) =>
         await SendAsync(_transaction.Clone(), basis, cancellationToken).ConfigureAwait(false);
 

@@ -11,7 +11,7 @@ public partial class CoordinatorConfiguration
 
     internal TimeProvider Time => _groups.Options.TimeProvider;
 
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     internal async Task<int> CountGroupsAsync(CancellationToken cancellationToken) =>
         await _groups.CountAsync(cancellationToken).ConfigureAwait(false);
 
@@ -19,7 +19,7 @@ public partial class CoordinatorConfiguration
     /// Sends a request that either reports the status of an application instance or lists the reports of all instances.
     /// </summary>
     /// <param name="prefix">The key prefix that determines which Raft group receives the request.</param>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     internal async Task<InstanceReports> RequestInstancesAsync(string prefix, ClusterRequest request, CancellationToken cancellationToken)
     {
         GroupRoutingKey scope = GroupRoutingKey.OfPrefix(prefix);
@@ -30,7 +30,7 @@ public partial class CoordinatorConfiguration
             throw ErrorMapper.Of(code, message);
         }
         request.Group = group;
-        CallResult completion = await _groups.RunOnAnyAsync(new ClusterOperation(request), cancellationToken).ConfigureAwait(false);
+        CallResult completion = await _groups.RunOnAnyAsync(new ClusterAdminOperation(request), cancellationToken).ConfigureAwait(false);
         return ReportsOf(((CallResult.Administered)completion).Response);
     }
 

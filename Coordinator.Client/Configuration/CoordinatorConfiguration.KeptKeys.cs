@@ -18,7 +18,7 @@ public partial class CoordinatorConfiguration
     /// </param>
     /// <returns>An object that maintains the key and deletes it when disposed.</returns>
     /// <exception cref="ArgumentException">The key is invalid, or the value exceeds 1 MiB.</exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<KeptKey> KeepAsync(string key, string value, CancellationToken cancellationToken = default)
     {
         ConfigRevision put = await PutAsync(key, value, new PutOptions { BindToSession = true }, cancellationToken).ConfigureAwait(false);

@@ -16,11 +16,11 @@ public partial class CoordinatorConfiguration
     /// <returns>The entry, or <see langword="null"/> if the key does not exist at the requested revision.</returns>
     /// <exception cref="ArgumentException"><paramref name="key"/> is not a valid key.</exception>
     /// <exception cref="RevisionCompactedException">The requested revision has been compacted.</exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<ConfigEntry?> GetAsync(
         string key, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
-        ConfigArguments.CheckKey(key);
+        ConfigArgumentValidator.CheckKey(key);
         Query query = Read(options);
         query.GetConfig = new GetConfig { Key = key, Revision = options?.Revision ?? 0 };
         QueryAnswer response = await ReadAsync(query, GroupRoutingKey.Of(key), cancellationToken).ConfigureAwait(false);
@@ -44,10 +44,10 @@ public partial class CoordinatorConfiguration
     public virtual IAsyncEnumerable<ConfigEntry> ListAsync(
         string prefix = "", ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
-        ConfigArguments.CheckPrefix(prefix);
-        ConfigArguments.CheckRevision(options?.Revision);
-        ConfigArguments.CheckPageSize(options?.PageSize);
-        return new CallerEnumerable<ConfigEntry>(EntriesAsync(prefix, options, cancellationToken));
+        ConfigArgumentValidator.CheckPrefix(prefix);
+        ConfigArgumentValidator.CheckRevision(options?.Revision);
+        ConfigArgumentValidator.CheckPageSize(options?.PageSize);
+        return new InlineResumingEnumerable<ConfigEntry>(EntriesAsync(prefix, options, cancellationToken));
     }
 
     /// <summary>Counts the keys that start with a prefix.</summary>
@@ -55,11 +55,11 @@ public partial class CoordinatorConfiguration
     /// <param name="options">The read options, or <see langword="null"/> to use the defaults.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The number of matching keys.</returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<long> CountAsync(
         string prefix = "", ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
-        ConfigArguments.CheckPrefix(prefix);
+        ConfigArgumentValidator.CheckPrefix(prefix);
         Query query = Read(options);
         query.ListConfig = new ListConfig
         {
@@ -83,10 +83,10 @@ public partial class CoordinatorConfiguration
     /// <returns>The revision.</returns>
     /// <exception cref="RevisionCompactedException">The revision of that time has been compacted.</exception>
     /// <exception cref="CoordinatorException">The time is ambiguous because the clocks were set back.</exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<long> FindRevisionAsync(DateTimeOffset at, string prefix = "", CancellationToken cancellationToken = default)
     {
-        ConfigArguments.CheckPrefix(prefix);
+        ConfigArgumentValidator.CheckPrefix(prefix);
         Query query = Read(options: null);
         query.FindRevision = new FindRevision { UnixMs = Math.Max(1, at.ToUnixTimeMilliseconds()), Prefix = prefix };
         // The caller can pass a complete key as the prefix, so the group is selected in the same way as for a key.
@@ -105,13 +105,13 @@ public partial class CoordinatorConfiguration
     /// <exception cref="RevisionCompactedException">
     /// The revision was compacted, or a different cluster responded, before all pages were read.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<ConfigSnapshot> SnapshotAsync(
         string prefix = "", ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
-        ConfigArguments.CheckPrefix(prefix);
-        ConfigArguments.CheckRevision(options?.Revision);
-        ConfigArguments.CheckPageSize(options?.PageSize);
+        ConfigArgumentValidator.CheckPrefix(prefix);
+        ConfigArgumentValidator.CheckRevision(options?.Revision);
+        ConfigArgumentValidator.CheckPageSize(options?.PageSize);
         List<ConfigEntry> entries = [];
         LogPosition position = default;
         long revision = 0;
@@ -171,7 +171,7 @@ public partial class CoordinatorConfiguration
     /// Reads a key in the same way as <see cref="GetAsync"/>, but is exempt from the client's limit on concurrent
     /// requests.
     /// </summary>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     internal async Task ProbeAsync(string key, ReadOptions options, CancellationToken cancellationToken)
     {
         Query query = Read(options);
@@ -179,7 +179,7 @@ public partial class CoordinatorConfiguration
         await ReadAsync(query, GroupRoutingKey.Of(key), cancellationToken, isProbe: true).ConfigureAwait(false);
     }
 
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     internal async Task<QueryAnswer> QueryAsync(Query query, GroupRoutingKey scope, CancellationToken cancellationToken) =>
         await ReadAsync(query, scope, cancellationToken).ConfigureAwait(false);
 
@@ -199,13 +199,13 @@ public partial class CoordinatorConfiguration
     private static string After(ReadOptions? options)
     {
         string after = options?.After ?? "";
-        ConfigArguments.CheckPrefix(after);
+        ConfigArgumentValidator.CheckPrefix(after);
         return after;
     }
 
     private static Query Read(ReadOptions? options)
     {
-        ConfigArguments.CheckRevision(options?.Revision);
+        ConfigArgumentValidator.CheckRevision(options?.Revision);
         return new Query { Serializable = options?.Consistency == ReadConsistency.Serializable };
     }
 }

@@ -31,7 +31,7 @@ public partial class CoordinatorConfiguration
     public virtual IAsyncEnumerable<ConfigUpdate> WatchAsync(
         string key, WatchOptions? options = null, CancellationToken cancellationToken = default)
     {
-        ConfigArguments.CheckKey(key);
+        ConfigArgumentValidator.CheckKey(key);
         return Updates(new WatchConfig { Key = key }, GroupRoutingKey.Of(key), Checked(options), cancellationToken);
     }
 
@@ -43,12 +43,12 @@ public partial class CoordinatorConfiguration
     public virtual IAsyncEnumerable<ConfigUpdate> WatchPrefixAsync(
         string prefix, WatchOptions? options = null, CancellationToken cancellationToken = default)
     {
-        ConfigArguments.CheckPrefix(prefix);
+        ConfigArgumentValidator.CheckPrefix(prefix);
         WatchConfig watch = new() { Key = prefix, IsPrefix = true };
         return Updates(watch, GroupRoutingKey.OfPrefix(prefix), Checked(options), cancellationToken);
     }
 
-    private CallerEnumerable<ConfigUpdate> Updates(
+    private InlineResumingEnumerable<ConfigUpdate> Updates(
         WatchConfig watch, GroupRoutingKey scope, WatchOptions options, CancellationToken cancellationToken) =>
         new(UpdatesAsync(watch, scope, options, cancellationToken));
 
@@ -57,14 +57,14 @@ public partial class CoordinatorConfiguration
     {
         watch.FromRevision = options.FromRevision ?? 0;
         watch.WithPrevious = options.WithPrevious;
-        ConfigStream stream = new(watch, options.ReportProgress);
+        ConfigWatchOperation stream = new(watch, options.ReportProgress);
         await foreach (StreamItem item in _groups.StreamAsync(stream, scope, cancellationToken).ConfigureAwait(false))
             yield return ConfigUpdate.Of((StreamItem.Revision)item);
     }
 
     private static WatchOptions Checked(WatchOptions? options)
     {
-        ConfigArguments.CheckRevision(options?.FromRevision);
+        ConfigArgumentValidator.CheckRevision(options?.FromRevision);
         return options ?? new WatchOptions();
     }
 }

@@ -47,16 +47,16 @@ public partial class CoordinatorConfiguration
     /// </exception>
     public virtual Task<ConfigRevision> PutAsync(
         string key, string value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
-        PutAsync(key, ConfigArguments.Utf8(value), WithContentType(options, ConfigArguments.PlainText), cancellationToken);
+        PutAsync(key, ConfigArgumentValidator.Utf8(value), WithContentType(options, ConfigArgumentValidator.PlainText), cancellationToken);
 
     /// <summary>Writes a copy of the specified bytes to a key.</summary>
     /// <inheritdoc cref="PutAsync(string,string,PutOptions,CancellationToken)"/>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<ConfigRevision> PutAsync(
         string key, ReadOnlyMemory<byte> value, PutOptions? options = null,
         CancellationToken cancellationToken = default)
     {
-        PutConfig put = ConfigArguments.CreatePut(key, value.Span, options?.ContentType ?? "");
+        PutConfig put = ConfigArgumentValidator.CreatePut(key, value.Span, options?.ContentType ?? "");
         options?.Apply(put);
         CommandAnswer response =
             await WriteAsync(new Command { PutConfig = put }, GroupRoutingKey.Of(key), cancellationToken).ConfigureAwait(false);
@@ -117,11 +117,11 @@ public partial class CoordinatorConfiguration
     /// <exception cref="ConditionFailedException">
     /// The key does not meet the conditions in <paramref name="options"/>.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<bool> DeleteAsync(
         string key, DeleteOptions? options = null, CancellationToken cancellationToken = default)
     {
-        ConfigArguments.CheckKey(key);
+        ConfigArgumentValidator.CheckKey(key);
         DeleteConfig delete = new() { Key = key };
         options?.Apply(delete);
         CommandAnswer response =
@@ -147,12 +147,12 @@ public partial class CoordinatorConfiguration
     /// A token that cancels the wait for the response. The history might still be compacted.
     /// </param>
     /// <returns>A task that completes when the history has been compacted.</returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     public virtual async Task CompactAsync(
         long revision, int? group = null, CancellationToken cancellationToken = default)
     {
-        ConfigArguments.CheckRevision(revision);
-        ConfigArguments.CheckGroup(group);
+        ConfigArgumentValidator.CheckRevision(revision);
+        ConfigArgumentValidator.CheckGroup(group);
         Command command = new() { CompactConfig = new CompactConfig { Revision = revision } };
         try
         {
@@ -178,12 +178,12 @@ public partial class CoordinatorConfiguration
     /// </param>
     /// <returns>The revision of the group after the rollback.</returns>
     /// <exception cref="RevisionCompactedException">The revision has been compacted.</exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<long> RollBackAsync(
         string prefix, long revision, CancellationToken cancellationToken = default)
     {
-        ConfigArguments.CheckPrefix(prefix);
-        ConfigArguments.CheckRevision(revision);
+        ConfigArgumentValidator.CheckPrefix(prefix);
+        ConfigArgumentValidator.CheckRevision(revision);
         Command command = new() { RollBackConfig = new RollBackConfig { Prefix = prefix, Revision = revision } };
         CommandAnswer response =
             await WriteAsync(command, GroupRoutingKey.OfPrefix(prefix), cancellationToken).ConfigureAwait(false);

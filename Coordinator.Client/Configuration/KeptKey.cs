@@ -53,7 +53,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
     /// <inheritdoc cref="CoordinatorClient.Dispose"/>
     public void Dispose() => SynchronousDisposal.Dispose(this);
 
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     private async Task EndAsync()
     {
         if (_isAbandoned)

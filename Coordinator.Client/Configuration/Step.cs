@@ -23,8 +23,8 @@ public sealed class Step
     /// </param>
     /// <returns>The step.</returns>
     /// <exception cref="ArgumentException">The key or content type is invalid, or the value exceeds 1 MiB.</exception>
-    public static Step Put(string key, string text, string contentType = ConfigArguments.PlainText, bool bindToSession = false) =>
-        Put(key, ConfigArguments.Utf8(text), contentType, bindToSession);
+    public static Step Put(string key, string text, string contentType = ConfigArgumentValidator.PlainText, bool bindToSession = false) =>
+        Put(key, ConfigArgumentValidator.Utf8(text), contentType, bindToSession);
 
     /// <summary>Creates a step that writes bytes to a key.</summary>
     /// <param name="key">The key to write.</param>
@@ -39,7 +39,7 @@ public sealed class Step
     public static Step Put(
         string key, ReadOnlySpan<byte> value, string contentType = "", bool bindToSession = false)
     {
-        PutConfig put = ConfigArguments.CreatePut(key, value, contentType);
+        PutConfig put = ConfigArgumentValidator.CreatePut(key, value, contentType);
         put.BindSession = bindToSession;
         return new Step(new Contracts.ConfigOperation { Put = put });
     }
@@ -50,7 +50,7 @@ public sealed class Step
     /// <exception cref="ArgumentException"><paramref name="key"/> is not a valid key.</exception>
     public static Step Delete(string key)
     {
-        ConfigArguments.CheckKey(key);
+        ConfigArgumentValidator.CheckKey(key);
         return new Step(new Contracts.ConfigOperation { Delete = new DeleteConfig { Key = key } });
     }
 
@@ -60,7 +60,7 @@ public sealed class Step
     /// <exception cref="ArgumentException"><paramref name="prefix"/> is empty or invalid.</exception>
     public static Step DeletePrefix(string prefix)
     {
-        ConfigArguments.CheckPrefix(prefix);
+        ConfigArgumentValidator.CheckPrefix(prefix);
         ArgumentException.ThrowIfNullOrEmpty(prefix);
         return new Step(new Contracts.ConfigOperation { DeletePrefix = new DeletePrefix { Prefix = prefix } });
     }
@@ -74,7 +74,7 @@ public sealed class Step
     /// <exception cref="ArgumentException"><paramref name="key"/> is not a valid key.</exception>
     public static Step Get(string key)
     {
-        ConfigArguments.CheckKey(key);
+        ConfigArgumentValidator.CheckKey(key);
         return new Step(new Contracts.ConfigOperation { Get = new ReadKey { Key = key } });
     }
 }

@@ -12,8 +12,8 @@ namespace Coordinator.Client.Connection;
 /// needs the thread pool to respond to pings and to serialize writes. Invariant: only the sending thread writes.
 /// </summary>
 /// <param name="pending">The bytes that were already read after the end of the handshake.</param>
-/// <param name="pingInterval">The ping interval for <see cref="ConnectionLiveness"/>.</param>
-/// <param name="pingTimeout">The ping timeout for <see cref="ConnectionLiveness"/>.</param>
+/// <param name="pingInterval">The ping interval for <see cref="ConnectionPingPolicy"/>.</param>
+/// <param name="pingTimeout">The ping timeout for <see cref="ConnectionPingPolicy"/>.</param>
 /// <param name="wake">Wakes the sending thread so that it calls <see cref="CheckLiveness"/>.</param>
 internal sealed class BlockingWebSocket(
     Stream stream, ReadOnlySpan<byte> pending, TimeSpan pingInterval, TimeSpan pingTimeout, Action wake, Action abort)
@@ -29,7 +29,7 @@ internal sealed class BlockingWebSocket(
     /// </summary>
     private static readonly TimeSpan SlowWrite = TimeSpan.FromMilliseconds(50);
 
-    private readonly ConnectionLiveness _liveness = new(pingInterval, pingTimeout, Now);
+    private readonly ConnectionPingPolicy _liveness = new(pingInterval, pingTimeout, Now);
     private readonly byte[] _buffer = Buffered(pending);
     private int _from;
     private int _to = pending.Length;
@@ -109,11 +109,11 @@ internal sealed class BlockingWebSocket(
     {
         if (Interlocked.Exchange(ref _pong, null) is { } asked)
             SendControl(OpCode.Pong, asked);
-        (LivenessAction sign, TimeSpan wait) = _liveness.Check(Now);
-        if (sign == LivenessAction.Dead)
+        (ConnectionPingAction sign, TimeSpan wait) = _liveness.Check(Now);
+        if (sign == ConnectionPingAction.Dead)
             throw new WebSocketException("The server did not respond to a ping.");
-        if (sign != LivenessAction.None)
-            SendControl(sign == LivenessAction.Ask ? OpCode.Ping : OpCode.Pong, []);
+        if (sign != ConnectionPingAction.None)
+            SendControl(sign == ConnectionPingAction.Ask ? OpCode.Ping : OpCode.Pong, []);
         return wait;
     }
 

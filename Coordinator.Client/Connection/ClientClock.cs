@@ -9,7 +9,7 @@ namespace Coordinator.Client.Connection;
 /// rule 13).
 /// </summary>
 /// <param name="platform">The simulated environment of a test, or <see langword="null"/> in production.</param>
-internal sealed class ClientClock(TimeProvider time, IClientPlatform? platform = null)
+internal sealed class ClientClock(TimeProvider time, ISimulatedClientPlatform? platform = null)
 {
     private const int BootTime = 7;
     private readonly bool _hasBootTime = time == TimeProvider.System && OperatingSystem.IsLinux()
@@ -21,7 +21,7 @@ internal sealed class ClientClock(TimeProvider time, IClientPlatform? platform =
     /// The simulated environment of a test, or <see langword="null"/> in production. The simulated clock advances only
     /// when the client's threads have no pending work.
     /// </summary>
-    public IClientPlatform? Platform => platform;
+    public ISimulatedClientPlatform? Platform => platform;
 
     /// <summary>
     /// Whether the time provider is the system clock. Only then can operating system waits be used to wait for a

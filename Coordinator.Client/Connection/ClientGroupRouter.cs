@@ -75,7 +75,7 @@ internal sealed class ClientGroupRouter : IAsyncDisposable
     public void ShareRevocation(int group, ClientEffect.RevocationChanged change)
     {
         if (Volatile.Read(ref _secondary) is { } beside)
-            Volatile.Read(ref beside._runtimes).ElementAtOrDefault(group)?.Loop.Post(new LoopInput(LoopInputKind.Revocation, Revocation: change));
+            Volatile.Read(ref beside._runtimes).ElementAtOrDefault(group)?.Loop.Post(new ClientLoopInput(ClientLoopInputKind.Revocation, Revocation: change));
     }
 
     /// <summary>

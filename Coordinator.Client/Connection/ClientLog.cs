@@ -18,57 +18,57 @@ internal static partial class ClientLog
     /// Whether the server runs in this process. If so, connection events are logged at debug level. If a connection
     /// failure causes the loss of a session or lock, that loss is still logged separately.
     /// </param>
-    public static void Write(ILogger log, int group, ClientEvent happened, bool isWithinProcess = false)
+    public static void Write(ILogger log, int group, ClientDiagnosticEvent happened, bool isWithinProcess = false)
     {
         switch (happened)
         {
-            case ClientEvent.Connected(var endpoint, var siloId):
+            case ClientDiagnosticEvent.Connected(var endpoint, var siloId):
                 Connected(log, isWithinProcess ? LogLevel.Debug : LogLevel.Information, group, endpoint, siloId);
                 break;
-            case ClientEvent.ClusterChanged(var endpoint, var clusterId, var former):
+            case ClientDiagnosticEvent.ClusterChanged(var endpoint, var clusterId, var former):
                 AnotherCluster(log, endpoint, clusterId, former);
                 break;
-            case ClientEvent.NotConnected(var endpoint, var reason, var isRepeated):
+            case ClientDiagnosticEvent.NotConnected(var endpoint, var reason, var isRepeated):
                 // A long outage logs one warning per endpoint, not one per attempt.
                 NotConnected(log, isRepeated || isWithinProcess ? LogLevel.Debug : LogLevel.Warning, endpoint, reason);
                 break;
-            case ClientEvent.NotMoved(var endpoint, var reason):
+            case ClientDiagnosticEvent.NotMoved(var endpoint, var reason):
                 NotMoved(log, endpoint, reason);
                 break;
-            case ClientEvent.SessionOpened(var sessionId, var ttl):
+            case ClientDiagnosticEvent.SessionOpened(var sessionId, var ttl):
                 SessionOpened(log, group, sessionId, DurationFormat.Of(ttl));
                 break;
-            case ClientEvent.SessionRejected(var code, var reason):
+            case ClientDiagnosticEvent.SessionRejected(var code, var reason):
                 SessionRefused(log, group, code, reason);
                 break;
-            case ClientEvent.SessionLost(var sessionId, var reason, var isStopping):
+            case ClientDiagnosticEvent.SessionLost(var sessionId, var reason, var isStopping):
                 SessionLost(log, isStopping ? LogLevel.Information : LogLevel.Warning, group, sessionId, reason);
                 break;
-            case ClientEvent.SessionNotObserved(var sessionId, var code, var reason):
+            case ClientDiagnosticEvent.SessionNotObserved(var sessionId, var code, var reason):
                 SessionNotObserved(log, group, sessionId, code, reason);
                 break;
-            case ClientEvent.SessionDoubted(var sessionId, var reason):
+            case ClientDiagnosticEvent.SessionDoubted(var sessionId, var reason):
                 SessionDoubted(log, group, sessionId, reason);
                 break;
-            case ClientEvent.HoldingLost(var name, var token, var reason):
+            case ClientDiagnosticEvent.HoldingLost(var name, var token, var reason):
                 HoldingLost(log, name, token, reason);
                 break;
-            case ClientEvent.ReleaseRequested(var name, var token, var reason):
+            case ClientDiagnosticEvent.ReleaseRequested(var name, var token, var reason):
                 ReleaseRequested(log, name, token, reason);
                 break;
-            case ClientEvent.ReleaseRefused(var code, var reason):
+            case ClientDiagnosticEvent.ReleaseRefused(var code, var reason):
                 ReleaseRefused(log, code, reason);
                 break;
-            case ClientEvent.OwnHoldingAwaited(var name, var token, var label):
+            case ClientDiagnosticEvent.OwnHoldingAwaited(var name, var token, var label):
                 OwnHoldingAwaited(log, name, token, label);
                 break;
-            case ClientEvent.CycleFound(var name, var cycle):
+            case ClientDiagnosticEvent.CycleFound(var name, var cycle):
                 CycleFound(log, name, cycle);
                 break;
-            case ClientEvent.ClusterAwaited(var name, var reason):
+            case ClientDiagnosticEvent.ClusterAwaited(var name, var reason):
                 ClusterAwaited(log, name, reason);
                 break;
-            case ClientEvent.LeaseLost(var name, var token, var reason, var isStopping):
+            case ClientDiagnosticEvent.LeaseLost(var name, var token, var reason, var isStopping):
                 LeaseLost(log, isStopping ? LogLevel.Information : LogLevel.Warning, name, token, reason);
                 break;
             default:

@@ -9,7 +9,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Drives the <see cref="ClientMachine"/> state machine. The loop passes events and the current time to the state
+/// Drives the <see cref="ClientStateMachine"/> state machine. The loop passes events and the current time to the state
 /// machine and executes the returned effects.
 /// </summary>
 /// <remarks>
@@ -25,10 +25,10 @@ internal sealed class ClientLoop
     private readonly ClientGroupRouter _groups;
     private readonly CoordinatorClientOptions _options;
     private readonly ILogger _log;
-    private readonly ClientMachineOptions _clientMachineOptions;
+    private readonly ClientStateMachineOptions _clientMachineOptions;
     private readonly ClientClock _clock;
-    private readonly LoopInbox _inbox;
-    private readonly ClientMachine _machine;
+    private readonly ClientLoopInputQueue _inbox;
+    private readonly ClientStateMachine _machine;
     private readonly Lock _turn = new();
 
     // Wakes the loop when a custom TimeProvider is used. Null with the system clock.
@@ -63,8 +63,8 @@ internal sealed class ClientLoop
         _options = options;
         _log = options.LoggerFactory?.CreateLogger(ClientLog.Category) ?? NullLogger.Instance;
         _clock = clock;
-        _inbox = new LoopInbox(options.Platform);
-        _clientMachineOptions = new ClientMachineOptions
+        _inbox = new ClientLoopInputQueue(options.Platform);
+        _clientMachineOptions = new ClientStateMachineOptions
         {
             Endpoints = [.. options.Endpoints],
             IsWithinProcess = options.IsWithinProcess,
@@ -82,7 +82,7 @@ internal sealed class ClientLoop
             LocalServer = options.LocalServer,
             NextNonce = () => RandomNumberGenerator.GetBytes(16),
         };
-        _machine = new ClientMachine(_clientMachineOptions, clock.Now());
+        _machine = new ClientStateMachine(_clientMachineOptions, clock.Now());
         if (!clock.IsSystem)
             _timer = clock.Time.CreateTimer(_ => Wake(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
@@ -121,31 +121,31 @@ internal sealed class ClientLoop
     }
 
     /// <summary>Queues an input for the loop. After the client has stopped, calls complete immediately.</summary>
-    public void Post(in LoopInput input)
+    public void Post(in ClientLoopInput input)
     {
-        if (DeferredLoopInputs.TryAdd(this, input) || _inbox.Post(input))
+        if (ClientLoopInputDeferral.TryAdd(this, input) || _inbox.Post(input))
             return;
-        if (input.Kind == LoopInputKind.Submit)
+        if (input.Kind == ClientLoopInputKind.Submit)
             FailCall(input.Call!, null);
-        else if (input.Kind == LoopInputKind.Waits)
+        else if (input.Kind == ClientLoopInputKind.Waits)
             WakeConsumer((StreamConsumer)input.Call!);
     }
 
     /// <summary>Stops waiting for the cluster to confirm pending releases and the client's shutdown.</summary>
     /// <param name="finishing">
-    /// The sequence number from the latest call to <see cref="IClientPlatform.Finishing"/>. The request is ignored if
-    /// another release or shutdown has started since that call.
+    /// The sequence number from the latest call to <see cref="ISimulatedClientPlatform.Finishing"/>. The request is
+    /// ignored if another release or shutdown has started since that call.
     /// </param>
-    public void StopWaiting(int finishing) => Post(new LoopInput(LoopInputKind.StopWaiting, Items: finishing));
+    public void StopWaiting(int finishing) => Post(new ClientLoopInput(ClientLoopInputKind.StopWaiting, Items: finishing));
 
     /// <summary>Fails all pending calls as if they had timed out.</summary>
     /// <param name="message">The message of the resulting exceptions.</param>
-    public void TimeOut(string message) => Post(new LoopInput(LoopInputKind.TimeOut, Reason: message));
+    public void TimeOut(string message) => Post(new ClientLoopInput(ClientLoopInputKind.TimeOut, Reason: message));
 
     /// <summary>Commits the releases that were already requested, because the process is exiting.</summary>
     public Task CommitReleasesAsync()
     {
-        Post(new LoopInput(LoopInputKind.Exit));
+        Post(new ClientLoopInput(ClientLoopInputKind.Exit));
         return _releasesCommitted.Task;
     }
 
@@ -206,7 +206,7 @@ internal sealed class ClientLoop
             {
                 if (_link is { } current)
                     _machine.RecordIdleTime(current.Number, current.IdleTime, _clock.Now());
-                foreach (LoopInput input in _inbox.Take())
+                foreach (ClientLoopInput input in _inbox.Take())
                 {
                     // The call was forwarded to another group's loop after this input was posted, so forward the input
                     // too.
@@ -240,22 +240,22 @@ internal sealed class ClientLoop
         }
         // Complete the calls after leaving the lock. Their continuations are library code rather than user code, but
         // they can still be slow.
-        bool holds = DeferredLoopInputs.Begin();
+        bool holds = ClientLoopInputDeferral.Begin();
         foreach ((PendingCall call, CallResult completion) in ended)
             call.End(completion);
         foreach (StreamConsumer consumer in toWake)
             consumer.Wake();
         if (holds)
-            DeferredLoopInputs.End();
+            ClientLoopInputDeferral.End();
         return isLoopNeeded;
     }
 
-    private void Handle(LoopInput input)
+    private void Handle(ClientLoopInput input)
     {
         DualClockTimestamp now = _clock.Now();
         switch (input.Kind)
         {
-            case LoopInputKind.Submit:
+            case ClientLoopInputKind.Submit:
                 _calls.Add(input.Call!);
                 if (input.Call!.IsFinishing)
                     _options.Platform?.Finishing(this, ++_finishings);
@@ -263,56 +263,56 @@ internal sealed class ClientLoop
                 if (input.Call.IsCancelled)
                     _machine.Cancel(input.Call.Operation, now);
                 break;
-            case LoopInputKind.Cancel:
+            case ClientLoopInputKind.Cancel:
                 _machine.Cancel(input.Call!.Operation, now);
                 break;
-            case LoopInputKind.Taken:
+            case ClientLoopInputKind.Taken:
                 _machine.Taken(((StreamConsumer)input.Call!).Stream, input.Items, input.Bytes, now);
                 break;
-            case LoopInputKind.Waits:
+            case ClientLoopInputKind.Waits:
                 StreamConsumer consumer = (StreamConsumer)input.Call!;
                 consumer.BeginWait();
                 _toWake.Add(consumer);
                 if (input.Items > 0)
                     _machine.Taken(consumer.Stream, input.Items, input.Bytes, now);
                 break;
-            case LoopInputKind.Connected:
+            case ClientLoopInputKind.Connected:
                 _machine.Connected(input.Link!.Number, now);
                 break;
-            case LoopInputKind.Disconnected:
+            case ClientLoopInputKind.Disconnected:
                 _machine.Disconnected(input.Link!.Number, input.Reason, now, input.IsPermanent);
                 if (input.Code != ErrorCode.Ok && input.Link == _link)
                     RejectUnsent(input.Code, input.Reason, now);
                 break;
-            case LoopInputKind.DeadlinePassed:
+            case ClientLoopInputKind.DeadlinePassed:
                 _machine.HostLost(input.Monitor!.Subject, now);
                 break;
-            case LoopInputKind.InDoubt:
+            case ClientLoopInputKind.InDoubt:
                 _machine.Tick(now);
                 break;
-            case LoopInputKind.Forgotten:
+            case ClientLoopInputKind.Forgotten:
                 _machine.Forget(input.Monitor!.Subject, now);
                 break;
-            case LoopInputKind.Revocation:
+            case ClientLoopInputKind.Revocation:
                 _machine.OnForeignRevocation(input.Revocation!, now);
                 break;
-            case LoopInputKind.Shutdown:
+            case ClientLoopInputKind.Shutdown:
                 // Notify the test platform from the loop, not from the thread that requested the shutdown. Otherwise,
                 // the platform could consider the client idle and call StopWaiting before the client has started to
                 // wait for the shutdown.
                 _options.Platform?.Finishing(this, ++_finishings);
                 _machine.Shutdown(now);
                 break;
-            case LoopInputKind.Exit:
+            case ClientLoopInputKind.Exit:
                 _isExiting = true;
                 _machine.CommitReleases(now);
                 break;
-            case LoopInputKind.StopWaiting when input.Items == _finishings:
+            case ClientLoopInputKind.StopWaiting when input.Items == _finishings:
                 foreach (PendingCall release in _calls.Where(call => call.IsFinishing).ToArray())
                     _machine.Abandon(release.Operation, input.Reason, now);
                 _isStopped |= _machine.IsStopping;
                 break;
-            case LoopInputKind.TimeOut:
+            case ClientLoopInputKind.TimeOut:
                 foreach (PendingCall call in _calls.ToArray())
                     _machine.Abandon(call.Operation, input.Reason, now);
                 _isStopped |= _machine.IsStopping;
@@ -477,13 +477,13 @@ internal sealed class ClientLoop
             ended.Add((call, new CallResult.Stopped()));
             return;
         }
-        loop.Post(new LoopInput(LoopInputKind.Submit, call));
+        loop.Post(new ClientLoopInput(ClientLoopInputKind.Submit, call));
         // Set ForwardedTo only after posting the call, so that the other loop receives the call before any later input
         // that refers to the call.
         call.ForwardedTo = loop;
     }
 
-    private void OpenMonitor(Session session, SessionLifetime lifetime)
+    private void OpenMonitor(Session session, GuaranteedValidityPeriod lifetime)
     {
         LostTokenMonitor monitor = CreateMonitor(session, lifetime);
         session.Monitor = monitor;
@@ -498,7 +498,7 @@ internal sealed class ClientLoop
     private void CreateLivenessFile(Session session)
     {
         if (_options is { ExpiresSessionsOnExit: true, IsSingleSession: false, Platform: null } && Guid.TryParse(_machine.ClusterId, out Guid cluster)
-            && LivenessFolder.Shared?.TryCreate(SessionFileName.Of(cluster, _clientMachineOptions.Group, session.Nonce)) is { } file)
+            && LivenessFolder.Shared?.TryCreate(LivenessFileName.Of(cluster, _clientMachineOptions.Group, session.Nonce)) is { } file)
         {
             _livenessFiles.Add(session, file);
         }
@@ -516,9 +516,9 @@ internal sealed class ClientLoop
             holding.Monitor = CreateMonitor(holding, holding.Lifetime, (LostTokenMonitor)holding.Session.Monitor!);
     }
 
-    private LostTokenMonitor CreateMonitor(object subject, SessionLifetime? lifetime, LostTokenMonitor? session = null) => new(
+    private LostTokenMonitor CreateMonitor(object subject, GuaranteedValidityPeriod? lifetime, LostTokenMonitor? session = null) => new(
         subject, lifetime, session, _clientMachineOptions.WallCheckInterval, _clock,
-        (monitor, isLost) => Post(new LoopInput(isLost ? LoopInputKind.DeadlinePassed : LoopInputKind.InDoubt, Monitor: monitor)));
+        (monitor, isLost) => Post(new ClientLoopInput(isLost ? ClientLoopInputKind.DeadlinePassed : ClientLoopInputKind.InDoubt, Monitor: monitor)));
 
     private void EndLease(Lease lease)
     {
@@ -608,11 +608,11 @@ internal sealed class ClientLoop
         // Allow a short time for the close handshake, but do not wait for a server that has stopped reading.
         _link?.Close(_clientMachineOptions.ResponseTimeout);
         _next?.Leave();
-        foreach (LoopInput input in _inbox.Close())
+        foreach (ClientLoopInput input in _inbox.Close())
         {
-            if (input is { Kind: LoopInputKind.Submit, Call: { } call })
+            if (input is { Kind: ClientLoopInputKind.Submit, Call: { } call })
                 FailCall(call, null);
-            else if (input is { Kind: LoopInputKind.Waits, Call: StreamConsumer consumer })
+            else if (input is { Kind: ClientLoopInputKind.Waits, Call: StreamConsumer consumer })
                 WakeConsumer(consumer);
         }
     }

@@ -17,7 +17,7 @@ internal sealed class ConnectionAttemptState
     private readonly ConcurrentDictionary<string, HostAddressResolver> _hosts = new();
     private readonly CancellationTokenSource _ended = new();
 
-    /// <inheritdoc cref="AccessToken.Of"/>
+    /// <inheritdoc cref="AccessTokenResolver.Of"/>
     public string? TokenOf(CoordinatorClientOptions options, CancellationToken aborted) =>
         _token.Get(() => RequestToken(options), aborted);
 
@@ -33,6 +33,6 @@ internal sealed class ConnectionAttemptState
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(_ended.Token);
         timeout.CancelAfter(TokenTimeout);
-        return AccessToken.Of(options, timeout.Token);
+        return AccessTokenResolver.Of(options, timeout.Token);
     }
 }

@@ -15,7 +15,7 @@ internal sealed class ConnectionSocketPump
     private readonly Uri _uri;
     private readonly ClientLoop _loop;
     private readonly SocketConnector _dialer;
-    private readonly IClientPlatform? _platform;
+    private readonly ISimulatedClientPlatform? _platform;
     private readonly Action<Thread> _start;
     private readonly Thread _reader;
     private readonly CancellationTokenSource _aborted = new();
@@ -31,7 +31,7 @@ internal sealed class ConnectionSocketPump
     public ConnectionSocketPump(int number, string endpoint, CoordinatorClientOptions options, TimeSpan maxSilence, ClientLoop loop)
     {
         Number = number;
-        _uri = ClientEndpoint.ConnectUri(endpoint);
+        _uri = ServerEndpointParser.ConnectUri(endpoint);
         _loop = loop;
         _platform = options.Platform;
         _start = options.StartThread ?? (static thread => thread.UnsafeStart());
@@ -54,7 +54,7 @@ internal sealed class ConnectionSocketPump
         // The process cannot start another thread now. Only this attempt fails, and the client retries.
         catch (Exception e)
         {
-            _loop.Post(new LoopInput(LoopInputKind.Disconnected, Link: this, Reason: $"The connection thread could not be started: {e.Message}"));
+            _loop.Post(new ClientLoopInput(ClientLoopInputKind.Disconnected, Link: this, Reason: $"The connection thread could not be started: {e.Message}"));
             _platform?.End();
         }
     }
@@ -155,7 +155,7 @@ internal sealed class ConnectionSocketPump
             using IMessageSocket socket = _dialer.Open(_uri, _aborted.Token);
             _socket = socket;
             _aborted.Token.ThrowIfCancellationRequested();
-            _loop.Post(new LoopInput(LoopInputKind.Connected, Link: this));
+            _loop.Post(new ClientLoopInput(ClientLoopInputKind.Connected, Link: this));
             reason = Read(socket);
             // Record the reason before the socket is closed, so that the writer's resulting error does not hide it.
             _reason ??= reason;
@@ -170,7 +170,7 @@ internal sealed class ConnectionSocketPump
             if (e is UnauthenticatedException)
                 (reason, code) = (e.Message, ErrorCode.Unauthenticated);
         }
-        _loop.Post(new LoopInput(LoopInputKind.Disconnected, Link: this, Reason: _reason ?? reason, Code: code, IsPermanent: isPermanent));
+        _loop.Post(new ClientLoopInput(ClientLoopInputKind.Disconnected, Link: this, Reason: _reason ?? reason, Code: code, IsPermanent: isPermanent));
         _platform?.End();
     }
 

@@ -165,7 +165,7 @@ internal sealed class DeadlineMonitorThreads(Action<Thread> start)
         using LostTokenMonitor session = new(clock, null, null, TimeSpan.FromSeconds(1), clock, (_, _) => { });
         using LostTokenMonitor holding = new(clock, null, session, TimeSpan.FromSeconds(1), clock, (_, _) => { });
         holding.CheckedLostToken();
-        session.Extend(new SessionLifetime(clock.Now(), TimeSpan.Zero, TimeSpan.Zero));
+        session.Extend(new GuaranteedValidityPeriod(clock.Now(), TimeSpan.Zero, TimeSpan.Zero));
         // This check finds the dummy session expired, so the deadline threads run their token cancellation code once in
         // advance.
         session.Check();

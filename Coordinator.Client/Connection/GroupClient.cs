@@ -14,7 +14,7 @@ internal sealed class GroupClient : IAsyncDisposable
 {
     private readonly ILocalServer? _localServer;
     private readonly int _maxOpenCalls;
-    private readonly IClientPlatform? _platform;
+    private readonly ISimulatedClientPlatform? _platform;
     private int _openCalls;
 
     public GroupClient(ClientGroupRouter groups, int group)
@@ -29,7 +29,7 @@ internal sealed class GroupClient : IAsyncDisposable
     public ClientLoop Loop { get; }
 
     /// <summary>The simulated environment of a test, or <see langword="null"/> in production.</summary>
-    public IClientPlatform? Platform => _platform;
+    public ISimulatedClientPlatform? Platform => _platform;
 
     public long? SessionId => Loop.SessionId;
 
@@ -79,22 +79,22 @@ internal sealed class GroupClient : IAsyncDisposable
         {
             if (Interlocked.Increment(ref _openCalls) > _maxOpenCalls)
                 throw TooMany();
-            Loop.Post(new LoopInput(LoopInputKind.Submit, call));
+            Loop.Post(new ClientLoopInput(ClientLoopInputKind.Submit, call));
             using CancellationTokenRegistration registration = RegisterCancel(call, cancellationToken);
             do
             {
                 // A stream item counts as consumed only when the consumer requests the next item. After the last
-                // available item, the LoopInputKind.Waits message below reports that item to the client loop.
+                // available item, the ClientLoopInputKind.Waits message below reports that item to the client loop.
                 StreamItem? last = null;
                 while (call.TryRead(out StreamItem? item))
                 {
                     if (last is not null)
-                        Post(call, new LoopInput(LoopInputKind.Taken, call, Items: 1, Bytes: last.Bytes));
+                        Post(call, new ClientLoopInput(ClientLoopInputKind.Taken, call, Items: 1, Bytes: last.Bytes));
                     cancellationToken.ThrowIfCancellationRequested();
                     yield return last = item;
                 }
                 Task woken = call.WaitAsync();
-                Post(call, new LoopInput(LoopInputKind.Waits, call, Items: last is null ? 0 : 1, Bytes: last?.Bytes ?? 0));
+                Post(call, new ClientLoopInput(ClientLoopInputKind.Waits, call, Items: last is null ? 0 : 1, Bytes: last?.Bytes ?? 0));
                 await woken.ConfigureAwait(false);
             }
             while (call.HasItems);
@@ -102,7 +102,7 @@ internal sealed class GroupClient : IAsyncDisposable
         }
         finally
         {
-            Post(call, new LoopInput(LoopInputKind.Cancel, call));
+            Post(call, new ClientLoopInput(ClientLoopInputKind.Cancel, call));
             Interlocked.Decrement(ref _openCalls);
         }
     }
@@ -125,7 +125,7 @@ internal sealed class GroupClient : IAsyncDisposable
     /// <summary>Requests a shutdown and waits until the loop has finished its cleanup.</summary>
     public ValueTask DisposeAsync()
     {
-        Loop.Post(new LoopInput(LoopInputKind.Shutdown));
+        Loop.Post(new ClientLoopInput(ClientLoopInputKind.Shutdown));
         return new ValueTask(Loop.Ended);
     }
 
@@ -134,7 +134,7 @@ internal sealed class GroupClient : IAsyncDisposable
     private async Task<CallResult> SubmitAsync(ClientOperation operation, CancellationToken cancellationToken, bool isFinishing = false)
     {
         PendingCall call = new(operation) { IsFinishing = isFinishing };
-        Loop.Post(new LoopInput(LoopInputKind.Submit, call));
+        Loop.Post(new ClientLoopInput(ClientLoopInputKind.Submit, call));
         using CancellationTokenRegistration registration = RegisterCancel(call, cancellationToken);
         return await call.Task.ConfigureAwait(false);
     }
@@ -144,11 +144,11 @@ internal sealed class GroupClient : IAsyncDisposable
             _ =>
             {
                 call.IsCancelled = true;
-                Post(call, new LoopInput(LoopInputKind.Cancel, call));
+                Post(call, new ClientLoopInput(ClientLoopInputKind.Cancel, call));
             },
             null);
 
-    private void Post(PendingCall call, LoopInput input) => (call.ForwardedTo ?? Loop).Post(input);
+    private void Post(PendingCall call, ClientLoopInput input) => (call.ForwardedTo ?? Loop).Post(input);
 
     /// <summary>
     /// Returns the exception to throw for a failed operation, or <see langword="null"/> if the operation completed with

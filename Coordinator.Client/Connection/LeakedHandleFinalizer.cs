@@ -8,7 +8,7 @@ namespace Coordinator.Client.Connection;
 internal sealed class LeakedHandleFinalizer(ClientLoop loop, LostTokenMonitor monitor) : IDisposable
 {
     // The finalizer thread is shared by the whole process, so only post a message to the loop.
-    ~LeakedHandleFinalizer() => loop.Post(new LoopInput(LoopInputKind.Forgotten, Monitor: monitor));
+    ~LeakedHandleFinalizer() => loop.Post(new ClientLoopInput(ClientLoopInputKind.Forgotten, Monitor: monitor));
 
     /// <summary>Suppresses the finalizer after the handle has been released.</summary>
     public void Dispose() => GC.SuppressFinalize(this);

@@ -31,7 +31,7 @@ internal sealed class LostTokenMonitor : IDisposable
     private ITimer? _timer;
     private bool _isWatched;
     private bool _isDisposed;
-    private volatile SessionLifetime? _lifetime;
+    private volatile GuaranteedValidityPeriod? _lifetime;
     private volatile string? _releaseReason;
     private int _isLost;
 
@@ -49,7 +49,7 @@ internal sealed class LostTokenMonitor : IDisposable
     /// to know immediately whether it is lost.
     /// </param>
     public LostTokenMonitor(
-        object subject, SessionLifetime? lifetime, LostTokenMonitor? session, TimeSpan checkInterval, ClientClock clock,
+        object subject, GuaranteedValidityPeriod? lifetime, LostTokenMonitor? session, TimeSpan checkInterval, ClientClock clock,
         Action<LostTokenMonitor, bool> report)
     {
         Subject = subject;
@@ -143,7 +143,7 @@ internal sealed class LostTokenMonitor : IDisposable
         return remaining < _checkInterval ? remaining : _checkInterval;
     }
 
-    public void Extend(SessionLifetime? lifetime)
+    public void Extend(GuaranteedValidityPeriod? lifetime)
     {
         _lifetime = lifetime;
         lock (_gate)
@@ -220,7 +220,7 @@ internal sealed class LostTokenMonitor : IDisposable
         // Cancellation callbacks run in reverse order of registration, so the callback registered here runs after all
         // user callbacks.
         if (_clock.Platform is { } platform)
-            source.Token.UnsafeRegister(static waiting => ((IClientPlatform)waiting!).End(), platform);
+            source.Token.UnsafeRegister(static waiting => ((ISimulatedClientPlatform)waiting!).End(), platform);
         return source;
     }
 

@@ -4,7 +4,7 @@ namespace Coordinator.Client.Connection;
 
 /// <summary>
 /// A call that is waiting for its request to complete. Continuations run inline on the client's own thread, so only
-/// code inside the client library may await the call. See <see cref="CallerTaskBuilder{T}"/>.
+/// code inside the client library may await the call. See <see cref="InlineResumingTaskBuilder{T}"/>.
 /// </summary>
 internal class PendingCall(ClientOperation operation)
 {
@@ -25,7 +25,7 @@ internal class PendingCall(ClientOperation operation)
 
     /// <summary>
     /// Whether the call releases a lock or lease. The test platform is notified of such calls through
-    /// <see cref="IClientPlatform.Finishing"/>.
+    /// <see cref="ISimulatedClientPlatform.Finishing"/>.
     /// </summary>
     public bool IsFinishing { get; init; }
 

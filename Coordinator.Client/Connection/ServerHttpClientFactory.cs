@@ -12,7 +12,7 @@ internal static class ServerHttpClientFactory
     /// <exception cref="ArgumentException">The access token is invalid.</exception>
     public static HttpClient Open(CoordinatorClientOptions options)
     {
-        if (options.Token is { } given && AccessToken.Problem(given) is { } problem)
+        if (options.Token is { } given && AccessTokenResolver.Problem(given) is { } problem)
             throw new ArgumentException(problem, nameof(options));
         // Divide the request timeout among the endpoints, so that one unreachable endpoint cannot use all of it.
         SocketsHttpHandler handler = new() { ConnectTimeout = options.RequestTimeout / (options.Endpoints.Count + 1) };
@@ -20,7 +20,7 @@ internal static class ServerHttpClientFactory
         {
             ServerCertificateValidator.Use(handler.SslOptions, ServerCertificateValidator.Of(options));
             HttpClient http = new(handler) { Timeout = Timeout.InfiniteTimeSpan };
-            if (AccessToken.Of(options, CancellationToken.None) is { } token)
+            if (AccessTokenResolver.Of(options, CancellationToken.None) is { } token)
                 http.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue("Bearer", token);
             return http;
         }

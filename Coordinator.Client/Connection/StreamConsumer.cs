@@ -6,7 +6,8 @@ namespace Coordinator.Client.Connection;
 
 /// <summary>
 /// The consumer side of a stream, such as a watch. The consumer notifies the client loop each time the consumer starts
-/// to wait for items. The loop wakes the consumer only after that notification (see <see cref="DeferredLoopInputs"/>).
+/// to wait for items. The loop wakes the consumer only after that notification (see
+/// <see cref="ClientLoopInputDeferral"/>).
 /// Invariant: when the consumer learns that the stream has ended, this call's task already contains the reason.
 /// </summary>
 internal sealed class StreamConsumer(StreamOperation stream) : PendingCall(stream)
@@ -24,7 +25,8 @@ internal sealed class StreamConsumer(StreamOperation stream) : PendingCall(strea
     public bool TryRead([NotNullWhen(true)] out StreamItem? item) => _items.TryDequeue(out item);
 
     /// <summary>
-    /// Waits until items are available or the stream ends. The caller must also post <see cref="LoopInputKind.Waits"/>.
+    /// Waits until items are available or the stream ends. The caller must also post
+    /// <see cref="ClientLoopInputKind.Waits"/>.
     /// </summary>
     public Task WaitAsync() => (_woken = new TaskCompletionSource()).Task;
 

@@ -38,7 +38,7 @@ public class CoordinatorElections : CoordinatorHoldings
     /// <exception cref="LockNotAcquiredException">The wait timed out before the caller became the leader.</exception>
     /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
     /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<LeadershipHandle> CampaignAsync(
         string name, string value, AcquireOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -65,7 +65,7 @@ public class CoordinatorElections : CoordinatorHoldings
     /// </returns>
     /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
     /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<LeadershipHandle?> TryCampaignAsync(
         string name, string value, AcquireOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -80,7 +80,7 @@ public class CoordinatorElections : CoordinatorHoldings
     /// <param name="name">The name of the election.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The leader, or <see langword="null"/> if the election has no leader.</returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<Leader?> GetLeaderAsync(string name, CancellationToken cancellationToken = default)
     {
         AcquireExecutor.CheckName(name);
@@ -99,14 +99,14 @@ public class CoordinatorElections : CoordinatorHoldings
     /// <param name="cancellationToken">A token that ends the stream.</param>
     /// <returns>A stream of leaders, in which <see langword="null"/> means that the election has no leader.</returns>
     public virtual IAsyncEnumerable<Leader?> ObserveAsync(string name, CancellationToken cancellationToken = default) =>
-        new CallerEnumerable<Leader?>(LeadersAsync(name, cancellationToken));
+        new InlineResumingEnumerable<Leader?>(LeadersAsync(name, cancellationToken));
 
     private async IAsyncEnumerable<Leader?> LeadersAsync(
         string name, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         AcquireExecutor.CheckName(name);
         await foreach (StreamItem item in
-            Groups.StreamAsync(new ElectionStream(name), GroupRoutingKey.Of(name), cancellationToken).ConfigureAwait(false))
+            Groups.StreamAsync(new ElectionWatchOperation(name), GroupRoutingKey.Of(name), cancellationToken).ConfigureAwait(false))
         {
             ElectionState state = ((StreamItem.Election)item).State;
             yield return state.Token == 0

@@ -27,13 +27,13 @@ public class LeadershipHandle : HoldingHandle
     /// </param>
     /// <returns>A task that completes when the value has been published.</returns>
     /// <exception cref="CoordinatorException">The client is no longer the leader.</exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     public virtual async Task ProclaimAsync(string value, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(value);
         AcquireExecutor.CheckText(value, nameof(value));
         Command command = new() { Proclaim = new Proclaim { Name = Name, Token = FencingToken, Value = value } };
-        await Runtime.ExecuteAsync(new HolderOperation(Holding, command), cancellationToken).ConfigureAwait(false);
+        await Runtime.ExecuteAsync(new GrantUpdateOperation(Holding, command), cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -55,7 +55,7 @@ public class LeadershipHandle : HoldingHandle
     /// The request was rejected. The code is <see cref="ErrorCode.CandidateNotFound"/> if the session is not a waiting
     /// candidate, in which case this client is still the leader.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     public virtual async Task HandOverAsync(long candidateSessionId, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(candidateSessionId);
@@ -63,6 +63,6 @@ public class LeadershipHandle : HoldingHandle
         {
             HandOver = new HandOver { Name = Name, Token = FencingToken, ToSessionId = candidateSessionId },
         };
-        await Runtime.ExecuteAsync(new HolderOperation(Holding, command), cancellationToken).ConfigureAwait(false);
+        await Runtime.ExecuteAsync(new GrantUpdateOperation(Holding, command), cancellationToken).ConfigureAwait(false);
     }
 }

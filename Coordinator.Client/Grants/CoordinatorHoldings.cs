@@ -40,7 +40,7 @@ public abstract class CoordinatorHoldings
     /// <param name="name">The name of the resource.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The description, or <see langword="null"/> if the resource has no holders or waiters.</returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<HoldingDescription?> DescribeAsync(string name, CancellationToken cancellationToken = default)
     {
         AcquireExecutor.CheckName(name);
@@ -56,7 +56,7 @@ public abstract class CoordinatorHoldings
     /// <returns>The descriptions, in ordinal order of their names.</returns>
     public virtual IAsyncEnumerable<HoldingDescription> ListAsync(
         string prefix = "", CancellationToken cancellationToken = default) =>
-        new CallerEnumerable<HoldingDescription>(ListInOrderAsync(prefix, ListInAsync, cancellationToken));
+        new InlineResumingEnumerable<HoldingDescription>(ListInOrderAsync(prefix, ListInAsync, cancellationToken));
 
     /// <summary>Lists the resources that have waiters and whose names start with a prefix, across all groups.</summary>
     /// <remarks>
@@ -68,7 +68,7 @@ public abstract class CoordinatorHoldings
     /// <returns>The descriptions, in ordinal order of their names.</returns>
     public virtual IAsyncEnumerable<HoldingDescription> ListWaitedForAsync(
         string prefix = "", CancellationToken cancellationToken = default) =>
-        new CallerEnumerable<HoldingDescription>(ListInOrderAsync(prefix, ListWaitedForInAsync, cancellationToken));
+        new InlineResumingEnumerable<HoldingDescription>(ListInOrderAsync(prefix, ListWaitedForInAsync, cancellationToken));
 
     /// <summary>Releases a resource without the consent of its holders, so that waiting requests can proceed.</summary>
     /// <remarks>
@@ -86,7 +86,7 @@ public abstract class CoordinatorHoldings
     /// <returns>
     /// <see langword="true"/> if a grant was revoked, or <see langword="false"/> if the resource was not held.
     /// </returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<bool> ForceReleaseAsync(
         string name, string reason, long? fencingToken = null, CancellationToken cancellationToken = default)
     {
@@ -111,7 +111,7 @@ public abstract class CoordinatorHoldings
     /// <returns>
     /// <see langword="true"/> if the request was recorded, or <see langword="false"/> if the resource was not held.
     /// </returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<bool> RequestReleaseAsync(
         string name, string reason, long? fencingToken = null, CancellationToken cancellationToken = default)
     {
@@ -128,7 +128,7 @@ public abstract class CoordinatorHoldings
     /// <returns>The entries, ordered by group and then from oldest to newest.</returns>
     public virtual IAsyncEnumerable<ForcedReleaseEntry> ListForcedReleasesAsync(
         CancellationToken cancellationToken = default) =>
-        new CallerEnumerable<ForcedReleaseEntry>(ListForcedReleasesInOrderAsync(cancellationToken));
+        new InlineResumingEnumerable<ForcedReleaseEntry>(ListForcedReleasesInOrderAsync(cancellationToken));
 
     internal async Task<HeldGrant> AcquireAsync(
         AcquireRequest request, TimeSpan wait, CancellationToken cancellationToken) =>

@@ -178,7 +178,7 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// <returns>
     /// A task that completes when the cluster has confirmed the release or the request has timed out.
     /// </returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     public virtual async Task ReleaseAsync(CancellationToken cancellationToken = default) =>
         await Release(ReleaseMode.Committed).WaitAsync(cancellationToken).ConfigureAwait(false);
 
@@ -213,7 +213,7 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// check is for callers that cannot use the fencing token to detect a newer holder.
     /// </summary>
     /// <returns>Whether the lock is held, or <see langword="null"/> if the cluster did not respond.</returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     internal async Task<bool?> IsHeldInLogAsync(CancellationToken cancellationToken)
     {
         // Skip the query for a mock handle, which has no cluster, and for a client that a test has paused or
@@ -247,7 +247,7 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
             .Any(holder => holder.SessionId == SessionId && holder.Token == FencingToken);
     }
 
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     private async Task ReleaseOrderedAsync() => await Release(ReleaseMode.Ordered).ConfigureAwait(false);
 
     private Task Release(ReleaseMode mode)

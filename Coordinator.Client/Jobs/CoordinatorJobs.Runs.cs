@@ -22,7 +22,7 @@ public partial class CoordinatorJobs
     /// Returns the number of the Raft group that stores a job. If the client does not know the group count yet, the
     /// method waits for the count. Each group has one stream that reports changes to the group's jobs.
     /// </summary>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     internal async Task<int> GroupOfAsync(string name, CancellationToken cancellationToken) =>
         GroupOfName.Of(name, await _groups.CountAsync(cancellationToken).ConfigureAwait(false));
 
@@ -31,7 +31,7 @@ public partial class CoordinatorJobs
     /// client's session to changes of the job, even if a newer schedule has replaced the given schedule.
     /// </summary>
     /// <returns>The ID of the session.</returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     internal async Task<long> FollowAsync(PutJob put, CancellationToken cancellationToken)
     {
         CallResult completion = await _groups
@@ -49,7 +49,7 @@ public partial class CoordinatorJobs
 
     /// <summary>Ends the registration that <see cref="FollowAsync"/> created, if it still exists.</summary>
     /// <returns><see langword="false"/> if the cluster's feature level does not support the request.</returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     internal async Task<bool> TryUnregisterAsync(string name, CancellationToken cancellationToken)
     {
         try
@@ -72,7 +72,7 @@ public partial class CoordinatorJobs
     /// <exception cref="CoordinatorException">
     /// The code is <see cref="ErrorCode.ScheduleReplaced"/> if a newer schedule is in effect.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     internal async Task<long> PutOnceAsync(PutJob put, CancellationToken cancellationToken)
     {
         put.Once = true;
@@ -82,7 +82,7 @@ public partial class CoordinatorJobs
     }
 
     /// <summary>Reads a job like <see cref="GetAsync"/>, but returns the wire representation.</summary>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     internal async Task<JobInfo?> ReadAsync(string name, CancellationToken cancellationToken)
     {
         Query query = new() { ListJobs = new ListJobs { Name = name, Runs = MaxPastRuns } };
@@ -96,7 +96,7 @@ public partial class CoordinatorJobs
     /// When the session ends, the stream fails with <see cref="ErrorCode.SessionNotFound"/>.
     /// </summary>
     internal IAsyncEnumerable<StreamItem.Jobs> ObserveAsync(int group, long sessionId, CancellationToken cancellationToken) =>
-        new CallerEnumerable<StreamItem.Jobs>(ChangesAsync(group, sessionId, cancellationToken));
+        new InlineResumingEnumerable<StreamItem.Jobs>(ChangesAsync(group, sessionId, cancellationToken));
 
     /// <summary>
     /// Starts a job run unless another instance has already started it. The call cannot be canceled, because the
@@ -107,7 +107,7 @@ public partial class CoordinatorJobs
     /// <param name="partition">The value of <see cref="JobRun.Partition"/>.</param>
     /// <returns>The run, or <see langword="null"/> if the job's lock is held.</returns>
     /// <exception cref="CoordinatorException">The run cannot be started. The code gives the reason.</exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     internal async Task<JobRun?> TryStartAsync(
         string name, StartRun run, DateTimeOffset scheduledFor, int attempt, string? partition = null, TimeSpan lockDelay = default)
     {
@@ -127,7 +127,7 @@ public partial class CoordinatorJobs
         int group, long sessionId, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         await foreach (StreamItem item in
-            _groups.StreamAsync(new JobStream(sessionId), GroupRoutingKey.OfGroup(group), cancellationToken).ConfigureAwait(false))
+            _groups.StreamAsync(new JobWatchOperation(sessionId), GroupRoutingKey.OfGroup(group), cancellationToken).ConfigureAwait(false))
         {
             yield return (StreamItem.Jobs)item;
         }

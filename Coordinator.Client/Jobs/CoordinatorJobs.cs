@@ -33,13 +33,13 @@ public partial class CoordinatorJobs
     /// <returns>The jobs, in ordinal order of their names.</returns>
     public virtual IAsyncEnumerable<JobDescription> ListAsync(
         string prefix = "", bool abandoned = false, CancellationToken cancellationToken = default) =>
-        new CallerEnumerable<JobDescription>(ListInOrderAsync(prefix, abandoned, cancellationToken));
+        new InlineResumingEnumerable<JobDescription>(ListInOrderAsync(prefix, abandoned, cancellationToken));
 
     /// <summary>Gets a job with up to 20 of its past runs.</summary>
     /// <param name="name">The name of the job.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The job, or <see langword="null"/> if it does not exist.</returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<JobDescription?> GetAsync(string name, CancellationToken cancellationToken = default)
     {
         AcquireExecutor.CheckName(name);
@@ -101,7 +101,7 @@ public partial class CoordinatorJobs
     /// <see cref="ErrorCode.TooManyWaiters"/> if 20 requested runs are waiting, and
     /// <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster is below feature level 11.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<bool> RerunAsync(string name, DateTimeOffset scheduledFor, CancellationToken cancellationToken = default)
     {
         AcquireExecutor.CheckName(name);
@@ -142,7 +142,7 @@ public partial class CoordinatorJobs
     public virtual Task<bool> RemoveAsync(string name, CancellationToken cancellationToken = default) =>
         ChangeAsync(name, JobChange.Remove, cancellationToken);
 
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     private async Task<bool> ChangeAsync(string name, JobChange change, CancellationToken cancellationToken)
     {
         AcquireExecutor.CheckName(name);

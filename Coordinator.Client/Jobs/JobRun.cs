@@ -59,7 +59,7 @@ public class JobRun : HoldingHandle
     /// Waits without a timeout until the cluster has received the result from <see cref="EndAsync"/> or the run is
     /// considered lost.
     /// </summary>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     internal async Task WaitUntilReportedAsync(CancellationToken cancellationToken) =>
         await Runtime.ReleasedAsync(Holding, cancellationToken).ConfigureAwait(false);
 }

@@ -45,7 +45,7 @@ public class CoordinatorLeases : CoordinatorHoldings
     /// <exception cref="LockNotAcquiredException">Another owner holds the lease.</exception>
     /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
     /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<LeaseHandle> AcquireAsync(
         string name, string owner, TimeSpan ttl, bool renews = true, TimeSpan lockDelay = default,
         CancellationToken cancellationToken = default) =>
@@ -74,7 +74,7 @@ public class CoordinatorLeases : CoordinatorHoldings
     /// </returns>
     /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
     /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<LeaseHandle?> TryAcquireAsync(
         string name, string owner, TimeSpan ttl, bool renews = true, TimeSpan lockDelay = default,
         CancellationToken cancellationToken = default) =>
@@ -88,7 +88,7 @@ public class CoordinatorLeases : CoordinatorHoldings
     /// <exception cref="CoordinatorException">
     /// The request was rejected. The code is <see cref="ErrorCode.LeaseNotFound"/> if the lease has ended.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<TimeSpan> RenewAsync(string name, long leaseId, CancellationToken cancellationToken = default)
     {
         CheckLease(name, leaseId);
@@ -104,7 +104,7 @@ public class CoordinatorLeases : CoordinatorHoldings
     /// <returns>
     /// <see langword="true"/> if the lease was released, or <see langword="false"/> if it had already ended.
     /// </returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<bool> ReleaseAsync(string name, long leaseId, CancellationToken cancellationToken = default)
     {
         CheckLease(name, leaseId);

@@ -77,7 +77,7 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
         LockProtectedWorkRunner.RunAsync(Name, work, () => IsHeld, LostToken, cancellationToken);
 
     /// <inheritdoc cref="GroupClient.Platform"/>
-    internal IClientPlatform? Platform => _runtime?.Platform;
+    internal ISimulatedClientPlatform? Platform => _runtime?.Platform;
 
     /// <summary>
     /// Renews the lease for its full time to live. You do not need to call this method if the client renews the lease
@@ -88,7 +88,7 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
     /// <exception cref="CoordinatorException">
     /// The request was rejected. The code is <see cref="ErrorCode.LeaseNotFound"/> if the lease has ended.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     public virtual async Task RenewAsync(CancellationToken cancellationToken = default) => await _runtime
         .ExecuteAsync(new RenewLeaseOperation(_lease.Name, _lease.Id, _lease), cancellationToken).ConfigureAwait(false);
 
@@ -102,7 +102,7 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
     /// <returns>
     /// A task that completes when the cluster has confirmed the release or the request has timed out.
     /// </returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     public virtual async Task ReleaseAsync(CancellationToken cancellationToken = default) =>
         await _release.Value.WaitAsync(cancellationToken).ConfigureAwait(false);
 

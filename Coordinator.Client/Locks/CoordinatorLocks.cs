@@ -82,7 +82,7 @@ public class CoordinatorLocks : CoordinatorHoldings
     /// </param>
     /// <returns>A handle that releases all of the locks when it is disposed.</returns>
     /// <inheritdoc cref="AcquireAsync"/>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<LockHandle> AcquireAllAsync(
         IReadOnlyList<string> names, AcquireOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -109,7 +109,7 @@ public class CoordinatorLocks : CoordinatorHoldings
     /// <exception cref="ArgumentException">A name or an option is invalid.</exception>
     /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
     /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<LockHandle?> TryAcquireAllAsync(
         IReadOnlyList<string> names, AcquireOptions? options = null, CancellationToken cancellationToken = default)
     {

@@ -70,7 +70,7 @@ public class CoordinatorReaderWriterLocks : CoordinatorHoldings
     /// yet confirmed to run at the feature level that upgradeable locks require.
     /// </exception>
     /// <inheritdoc cref="CoordinatorLocks.AcquireAsync"/>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<ReaderWriterLockHandle> AcquireUpgradeableReadLockAsync(
         string name, AcquireOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -85,7 +85,7 @@ public class CoordinatorReaderWriterLocks : CoordinatorHoldings
     /// <see cref="AcquireUpgradeableReadLockAsync"/>.
     /// </summary>
     /// <inheritdoc cref="CoordinatorLocks.TryAcquireAsync"/>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<ReaderWriterLockHandle?> TryAcquireUpgradeableReadLockAsync(
         string name, AcquireOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -106,7 +106,7 @@ public class CoordinatorReaderWriterLocks : CoordinatorHoldings
             : null;
     }
 
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     private async Task<ReaderWriterLockHandle> AcquireAsync(
         string name, bool isShared, AcquireOptions? options, CancellationToken cancellationToken)
     {
@@ -117,7 +117,7 @@ public class CoordinatorReaderWriterLocks : CoordinatorHoldings
         return new ReaderWriterLockHandle(Groups.Of(name), holding);
     }
 
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     private async Task<ReaderWriterLockHandle?> TryAcquireAsync(
         string name, bool isShared, AcquireOptions? options, CancellationToken cancellationToken)
     {

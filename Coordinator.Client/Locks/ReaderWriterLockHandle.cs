@@ -42,7 +42,7 @@ public class ReaderWriterLockHandle : HoldingHandle
     /// <see cref="ErrorCode.SessionNotFound"/> if the lock is lost, and <see cref="ErrorCode.LockAlreadyHeld"/> if the
     /// lock is already a write lock.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     public virtual async Task UpgradeAsync(TimeSpan wait, CancellationToken cancellationToken = default)
     {
         if (!await UpgradeHoldingAsync(wait, cancellationToken).ConfigureAwait(false))
@@ -59,7 +59,7 @@ public class ReaderWriterLockHandle : HoldingHandle
     /// <exception cref="CoordinatorException">
     /// The upgrade was rejected. See <see cref="UpgradeAsync"/> for the error codes.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<bool> TryUpgradeAsync(
         TimeSpan wait = default, CancellationToken cancellationToken = default) =>
         await UpgradeHoldingAsync(wait, cancellationToken).ConfigureAwait(false);
@@ -81,12 +81,12 @@ public class ReaderWriterLockHandle : HoldingHandle
     /// <exception cref="CoordinatorOutcomeUnknownException">
     /// The cluster did not confirm the downgrade in time.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     public virtual async Task DowngradeAsync(CancellationToken cancellationToken = default)
     {
         ThrowIfReleased();
         Command command = new() { DowngradeLock = Holding.ToDowngradeLock() };
-        await Runtime.ExecuteAsync(new HolderOperation(Holding, command), cancellationToken).ConfigureAwait(false);
+        await Runtime.ExecuteAsync(new GrantUpdateOperation(Holding, command), cancellationToken).ConfigureAwait(false);
     }
 
     private async Task<bool> UpgradeHoldingAsync(TimeSpan wait, CancellationToken cancellationToken)

@@ -163,7 +163,7 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
         {
             TimeSpan due = !IsInLocalQueue ? base.NextDue : IsTrying ? Deadline : WaitEnd;
             if (Caller is not null)
-                due = ClientMachineClock.Earlier(due, ClientMachineClock.Earlier(IsLongAt, YieldAt));
+                due = ClientStateMachineClock.Earlier(due, ClientStateMachineClock.Earlier(IsLongAt, YieldAt));
             return !IsInLocalQueue && Caller is not null && Cancel is null && CancelAt < due ? CancelAt : due;
         }
     }

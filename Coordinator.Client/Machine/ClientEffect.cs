@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// An action that the client's state machine (<see cref="ClientMachine"/>) requests from the loop that drives it. The
-/// loop executes effects in order. Each connection is identified by a link number, so that events from an earlier
+/// An action that the client's state machine (<see cref="ClientStateMachine"/>) requests from the loop that drives it.
+/// The loop executes effects in order. Each connection is identified by a link number, so that events from an earlier
 /// connection can be ignored.
 /// </summary>
 internal abstract record ClientEffect
@@ -14,8 +14,8 @@ internal abstract record ClientEffect
     }
 
     /// <summary>
-    /// Opens a connection. The loop must report the result by calling <see cref="ClientMachine.Connected"/> or
-    /// <see cref="ClientMachine.Disconnected"/>.
+    /// Opens a connection. The loop must report the result by calling <see cref="ClientStateMachine.Connected"/> or
+    /// <see cref="ClientStateMachine.Disconnected"/>.
     /// </summary>
     public sealed record Connect(int Link, string Endpoint) : ClientEffect;
 
@@ -31,9 +31,9 @@ internal abstract record ClientEffect
 
     public sealed record Send(int Link, ClientFrame Frame) : ClientEffect;
 
-    public sealed record SessionOpened(Session Session, SessionLifetime Lifetime) : ClientEffect;
+    public sealed record SessionOpened(Session Session, GuaranteedValidityPeriod Lifetime) : ClientEffect;
 
-    public sealed record SessionExtended(Session Session, SessionLifetime Lifetime) : ClientEffect;
+    public sealed record SessionExtended(Session Session, GuaranteedValidityPeriod Lifetime) : ClientEffect;
 
     /// <summary>
     /// Reports that a session was lost. This effect comes before all other effects of the loss, so that the
@@ -47,12 +47,12 @@ internal abstract record ClientEffect
     /// <summary>
     /// Reports the new deadline of a lock after the client has queried how much of its maximum hold time remains.
     /// </summary>
-    public sealed record HoldingExtended(HeldGrant Holding, SessionLifetime Lifetime) : ClientEffect;
+    public sealed record HoldingExtended(HeldGrant Holding, GuaranteedValidityPeriod Lifetime) : ClientEffect;
 
     /// <summary>Reports that another client has requested the release of a lock. The lock is still held.</summary>
     public sealed record ReleaseRequested(HeldGrant Holding, string Reason) : ClientEffect;
 
-    public sealed record LeaseExtended(Lease Lease, SessionLifetime Lifetime) : ClientEffect;
+    public sealed record LeaseExtended(Lease Lease, GuaranteedValidityPeriod Lifetime) : ClientEffect;
 
     public sealed record LeaseLost(Lease Lease, string Reason) : ClientEffect;
 
@@ -71,7 +71,7 @@ internal abstract record ClientEffect
     /// </summary>
     public sealed record RevocationChanged(AbandonRequestOperation Revocation, bool IsOpen) : ClientEffect;
 
-    public sealed record Logged(ClientEvent Event) : ClientEffect;
+    public sealed record Logged(ClientDiagnosticEvent Event) : ClientEffect;
 
     /// <summary>The last effect after a shutdown. The loop closes the connection if one is open.</summary>
     public sealed record Stopped : ClientEffect;

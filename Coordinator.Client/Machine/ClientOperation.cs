@@ -168,7 +168,7 @@ internal abstract class CommandOperation : ClientOperation
     /// <summary>The node in the queue of commands that are waiting for a session.</summary>
     public LinkedListNode<CommandOperation>? Unsent { get; set; }
 
-    public override bool IsOrdered => this is WriteOperation or AcquireOperation or ReleaseOperation or HolderOperation;
+    public override bool IsOrdered => this is WriteOperation or AcquireOperation or ReleaseOperation or GrantUpdateOperation;
 
     /// <summary>Creates the wire command for this operation, without the session ID and request ID.</summary>
     public abstract Command CreateCommand(TimeSpan now);
@@ -223,7 +223,7 @@ internal sealed class ReleaseOperation(HeldGrant holding, int part = 0) : Comman
 /// An operation that only the holder of a lock or leadership can perform: downgrading the lock, publishing a new leader
 /// value, or handing over the leadership.
 /// </summary>
-internal sealed class HolderOperation(HeldGrant holding, Command command) : CommandOperation
+internal sealed class GrantUpdateOperation(HeldGrant holding, Command command) : CommandOperation
 {
     public HeldGrant Holding { get; } = holding;
 

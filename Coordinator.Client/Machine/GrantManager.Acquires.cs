@@ -1,5 +1,5 @@
 using Coordinator.Contracts;
-using static Coordinator.Client.Machine.ClientMachineClock;
+using static Coordinator.Client.Machine.ClientStateMachineClock;
 
 namespace Coordinator.Client.Machine;
 
@@ -234,7 +234,7 @@ internal sealed partial class GrantManager
         if (clock.Monotonic < _nextOutageLog)
             return;
         _nextOutageLog = clock.Monotonic + options.RequestTimeout;
-        effects.Log(new ClientEvent.ClusterAwaited(acquire.Request.Names[0], link.Problem));
+        effects.Log(new ClientDiagnosticEvent.ClusterAwaited(acquire.Request.Names[0], link.Problem));
     }
 
     private void OnAcquireResponse(AcquireOperation acquire, CommandAnswer response, CommandResult result)

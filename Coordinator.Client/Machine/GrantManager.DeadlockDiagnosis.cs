@@ -12,7 +12,7 @@ internal sealed partial class GrantManager
     private void DiagnoseLongWait(AcquireOperation acquire)
     {
         if (FindOwnBlocker(acquire) is { } held)
-            effects.Log(new ClientEvent.OwnHoldingAwaited(held.Name, held.Token, held.Request.Label));
+            effects.Log(new ClientDiagnosticEvent.OwnHoldingAwaited(held.Name, held.Token, held.Request.Label));
         // Skip elections, because a candidate is expected to wait for the leader and continues its other work.
         else if (acquire is { Session: { IsAlive: true, Holdings.Count: > 0 }, IsResolved: false, Request.Kind: not HoldingKind.Election })
             Search(new DeadlockCycleSearch(acquire));
@@ -54,7 +54,7 @@ internal sealed partial class GrantManager
     {
         if (acquire.SuspectedCycle == cycle)
         {
-            effects.Log(new ClientEvent.CycleFound(acquire.Request.Names[0], cycle));
+            effects.Log(new ClientDiagnosticEvent.CycleFound(acquire.Request.Names[0], cycle));
         }
         else if (acquire is { IsResolved: false, IsTrying: false })
         {

@@ -143,7 +143,7 @@ internal sealed partial class GrantManager
         if (isWanted)
             Compare(holding);
         else
-            BeginOperation(new HolderOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }) { Id = open.NewId() });
+            BeginOperation(new GrantUpdateOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }) { Id = open.NewId() });
     }
 
     /// <summary>

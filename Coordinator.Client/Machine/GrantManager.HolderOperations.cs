@@ -14,7 +14,7 @@ internal sealed partial class GrantManager
     /// Starts an operation on a held lock or leadership, such as a downgrade or a handover, in the session that holds
     /// it.
     /// </summary>
-    public void BeginOperation(HolderOperation operation)
+    public void BeginOperation(GrantUpdateOperation operation)
     {
         if (operation.Holding.Node is null)
         {
@@ -27,7 +27,7 @@ internal sealed partial class GrantManager
             open.Add(operation, operation.Holding.Session);
     }
 
-    private void BeginDowngrade(HolderOperation downgrade)
+    private void BeginDowngrade(GrantUpdateOperation downgrade)
     {
         HeldGrant holding = downgrade.Holding;
         // The lock is already a read lock, so complete without sending anything. A redundant downgrade command could
@@ -59,7 +59,7 @@ internal sealed partial class GrantManager
             open.AddBarrier(downgrade);
     }
 
-    private void OnOperationResponse(HolderOperation operation, CommandAnswer response)
+    private void OnOperationResponse(GrantUpdateOperation operation, CommandAnswer response)
     {
         HeldGrant holding = operation.Holding;
         callers.Complete(operation, new CallResult.Responded(response));
@@ -97,7 +97,7 @@ internal sealed partial class GrantManager
     /// </summary>
     public void AbandonHandover(ClientOperation operation)
     {
-        if (operation is HolderOperation { Sends: > 0, Kind: Command.OperationOneofCase.HandOver, Holding: { Node: not null } holding })
+        if (operation is GrantUpdateOperation { Sends: > 0, Kind: Command.OperationOneofCase.HandOver, Holding: { Node: not null } holding })
             Lose(holding, "The leadership may have been handed over.", isOverInLog: false);
     }
 
@@ -129,7 +129,7 @@ internal sealed partial class GrantManager
     public void Lose(HeldGrant holding, string reason, bool isOverInLog)
     {
         effects.Add(new ClientEffect.HoldingLost(holding, reason));
-        effects.Log(new ClientEvent.HoldingLost(holding.Name, holding.Token, reason));
+        effects.Log(new ClientDiagnosticEvent.HoldingLost(holding.Name, holding.Token, reason));
         if (isOverInLog)
             Drop(holding);
         else

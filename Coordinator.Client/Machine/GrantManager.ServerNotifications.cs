@@ -13,7 +13,7 @@ internal sealed partial class GrantManager
     {
         if (session.Observer is not null)
             return;
-        session.Observer = new SessionStream(session.Id) { Session = session, Id = open.NewId() };
+        session.Observer = new SessionGrantsWatchOperation(session.Id) { Session = session, Id = open.NewId() };
         open.Add(session.Observer);
     }
 
@@ -25,7 +25,7 @@ internal sealed partial class GrantManager
     public void ObserveLater(Session session, ErrorCode code, string message)
     {
         if (!session.IsUnobserved)
-            effects.Log(new ClientEvent.SessionNotObserved(session.Id, code, message));
+            effects.Log(new ClientDiagnosticEvent.SessionNotObserved(session.Id, code, message));
         session.IsUnobserved = true;
         open.RetryLater(session.Observer!);
         ReleaseCachedLocks(session);
@@ -79,7 +79,7 @@ internal sealed partial class GrantManager
             reason = "Another client requested the lock.";
         holding.IsReleaseRequested = true;
         effects.Add(new ClientEffect.ReleaseRequested(holding, reason));
-        effects.Log(new ClientEvent.ReleaseRequested(holding.Name, holding.Token, reason));
+        effects.Log(new ClientDiagnosticEvent.ReleaseRequested(holding.Name, holding.Token, reason));
     }
 
     private static SessionHolding? Find(ILookup<ResourceKey, SessionHolding> held, HeldGrant holding, int part)

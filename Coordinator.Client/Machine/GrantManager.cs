@@ -8,9 +8,9 @@ namespace Coordinator.Client.Machine;
 /// its session ends (safety rule 16).
 /// </summary>
 internal sealed partial class GrantManager(
-    ClientMachineOptions options, ClientMachineClock clock, PendingClientEffects effects, ServerConnection link, SessionList sessions,
+    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ServerConnection link, SessionList sessions,
     WaitingCallers callers, PendingOperations open,
-    StreamDelivery streams)
+    StreamItemDispatcher streams)
 {
     private readonly LocalWaitQueues _queues = new(options, clock, callers, open);
     private readonly MaxHoldDeadlines _deadlines = new(options, clock);
@@ -40,7 +40,7 @@ internal sealed partial class GrantManager(
                 break;
             // Retry a rejected release indefinitely. Otherwise, the lock would be held until the session ends.
             case ReleaseOperation when !ErrorClassifier.MeansNotHeld(result.Error):
-                effects.Log(new ClientEvent.ReleaseRefused(result.Error, response.Message));
+                effects.Log(new ClientDiagnosticEvent.ReleaseRefused(result.Error, response.Message));
                 // A rejection from outside the log does not undo an ordered release. Under a new request ID, that
                 // release could end a second hold of the same grant.
                 if (command is ReleaseOperation { Mode: ReleaseMode.Repeated } && response.Position is not { Index: > 0 })
@@ -51,7 +51,7 @@ internal sealed partial class GrantManager(
             case ReleaseOperation release:
                 EndRelease(release);
                 break;
-            case HolderOperation operation:
+            case GrantUpdateOperation operation:
                 OnOperationResponse(operation, response);
                 break;
             case AdvanceLogTimeOperation mark:

@@ -72,13 +72,13 @@ internal sealed class HeldGrant(Session session, AcquireRequest request, IReadOn
     }
 
     /// <summary>The latest downgrade that the cluster has not confirmed, or null.</summary>
-    public HolderOperation? Downgrade { get; set; }
+    public GrantUpdateOperation? Downgrade { get; set; }
 
     /// <summary>
     /// The period during which the cluster is guaranteed not to revoke the lock, unless the session ends. The value is
     /// <see langword="null"/> if the lock has no maximum hold time.
     /// </summary>
-    public SessionLifetime? Lifetime { get; set; }
+    public GuaranteedValidityPeriod? Lifetime { get; set; }
 
     /// <summary>
     /// The monotonic time at which the client releases the lock automatically. The client uses this time to enforce a

@@ -1,5 +1,5 @@
 using Coordinator.Contracts;
-using static Coordinator.Client.Machine.ClientMachineClock;
+using static Coordinator.Client.Machine.ClientStateMachineClock;
 
 namespace Coordinator.Client.Machine;
 
@@ -8,7 +8,7 @@ namespace Coordinator.Client.Machine;
 /// 13).
 /// </summary>
 internal sealed class KeepAliveSender(
-    ClientMachineOptions options, ClientMachineClock clock, PendingClientEffects effects, ServerConnection link, QuorumLossDetector quorum,
+    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ServerConnection link, QuorumLossDetector quorum,
     SessionList sessions, PendingOperations open)
 {
     // The keep-alives that were sent on the current connection and have no response yet.
@@ -37,7 +37,7 @@ internal sealed class KeepAliveSender(
             if (!session.IsAlive || DueIn(session, clock.Now) > TimeSpan.Zero)
                 continue;
             if (session.NeedsKeepAliveAfterJump && session.Lifetime!.IsInDoubt(clock.Now))
-                effects.Log(new ClientEvent.SessionDoubted(session.Id, session.Lifetime.DescribeJump(clock.Now)!));
+                effects.Log(new ClientDiagnosticEvent.SessionDoubted(session.Id, session.Lifetime.DescribeJump(clock.Now)!));
             Send(session);
         }
     }

@@ -1,5 +1,5 @@
 using Coordinator.Contracts;
-using static Coordinator.Client.Machine.ClientMachineClock;
+using static Coordinator.Client.Machine.ClientStateMachineClock;
 
 namespace Coordinator.Client.Machine;
 
@@ -9,7 +9,7 @@ namespace Coordinator.Client.Machine;
 /// is lost if the leader's server fails during the switch.
 /// </summary>
 internal sealed class LeaderConnectionSwitch(
-    ClientMachineOptions options, ClientMachineClock clock, PendingClientEffects effects, ReconnectBackoff backoff, ServerConnection link)
+    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ReconnectBackoff backoff, ServerConnection link)
 {
     /// <summary>
     /// The threshold for switching to the leader's server. Within one <see cref="Window"/>, the number of forwarded
@@ -74,7 +74,7 @@ internal sealed class LeaderConnectionSwitch(
             _retryBackoff.Reset();
         if (!options.FollowsLeader || _number is not null)
             return false;
-        string? leader = ClientEndpoint.Hinted(leaderHint, link.Endpoint);
+        string? leader = ServerEndpointParser.Hinted(leaderHint, link.Endpoint);
         if (leader is null || leader == link.Endpoint.TrimEnd('/'))
         {
             _forwarded = Math.Max(0, _forwarded - 1);
@@ -151,7 +151,7 @@ internal sealed class LeaderConnectionSwitch(
     /// <summary>Abandons the switch to the leader's server because that server could not be reached in time.</summary>
     public void Fail(string reason)
     {
-        effects.Log(new ClientEvent.NotMoved(options.NameOf(_leader), reason));
+        effects.Log(new ClientDiagnosticEvent.NotMoved(options.NameOf(_leader), reason));
         Decline();
     }
 

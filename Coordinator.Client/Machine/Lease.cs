@@ -21,7 +21,7 @@ internal sealed class Lease(string name, long id, TimeSpan ttl, bool isRenewed) 
     /// </summary>
     public bool HasDelay { get; init; }
 
-    public required SessionLifetime Lifetime { get; set; }
+    public required GuaranteedValidityPeriod Lifetime { get; set; }
 
     public bool IsOver { get; set; }
 

@@ -1,5 +1,5 @@
 using Coordinator.Contracts;
-using static Coordinator.Client.Machine.ClientMachineClock;
+using static Coordinator.Client.Machine.ClientStateMachineClock;
 
 namespace Coordinator.Client.Machine;
 
@@ -8,7 +8,7 @@ namespace Coordinator.Client.Machine;
 /// marks a lease as lost when its deadline passes (safety rule 13).
 /// </summary>
 internal sealed class LeaseManager(
-    ClientMachineOptions options, ClientMachineClock clock, PendingClientEffects effects, WaitingCallers callers, PendingOperations open)
+    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, WaitingCallers callers, PendingOperations open)
 {
     private readonly TimerHeap<Lease> _timers = new();
 
@@ -187,7 +187,7 @@ internal sealed class LeaseManager(
     {
         End(lease);
         effects.Add(new ClientEffect.LeaseLost(lease, reason));
-        effects.Log(new ClientEvent.LeaseLost(lease.Name, lease.Id, reason, isStopping));
+        effects.Log(new ClientDiagnosticEvent.LeaseLost(lease.Name, lease.Id, reason, isStopping));
     }
 
     private void End(Lease lease)

@@ -5,10 +5,10 @@ namespace Coordinator.Client.Machine;
 /// <summary>
 /// The client-side queues, one for each resource that the client holds or requests. A multi-lock request waits in the
 /// queue of each of its locks. Other requests can overtake it under the same rules as at the server (safety rule 20).
-/// Invariant: apart from upgrades, at most <see cref="ClientMachineOptions.MaxOpenRequests"/> acquire requests wait at
-/// the server. Each of those requests occupies one wait slot.
+/// Invariant: apart from upgrades, at most <see cref="ClientStateMachineOptions.MaxOpenRequests"/> acquire requests
+/// wait at the server. Each of those requests occupies one wait slot.
 /// </summary>
-internal sealed class LocalWaitQueues(ClientMachineOptions options, ClientMachineClock clock, WaitingCallers callers, PendingOperations open)
+internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientStateMachineClock clock, WaitingCallers callers, PendingOperations open)
 {
     private static readonly TimeSpan ReservationDelay = TimeSpan.FromMicroseconds(ReservationRules.DelayUs);
 
@@ -194,7 +194,7 @@ internal sealed class LocalWaitQueues(ClientMachineOptions options, ClientMachin
             queue.IsCheckingWaiters = true;
             Query query = new() { Serializable = true, GetLock = new GetLock { Kind = queue.Key.Kind, Name = queue.Key.Name } };
             open.AddForLater(
-                new QueryOperation(query) { Id = open.NewId(), CheckedQueue = queue, RetryAt = clock.Monotonic + ClientMachineOptions.PollInterval });
+                new QueryOperation(query) { Id = open.NewId(), CheckedQueue = queue, RetryAt = clock.Monotonic + ClientStateMachineOptions.PollInterval });
         }
     }
 

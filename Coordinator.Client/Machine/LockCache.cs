@@ -5,7 +5,7 @@ namespace Coordinator.Client.Machine;
 /// is limited. The limit is lowered when the cluster rejects a request because the client holds too many locks. The
 /// limit then gradually returns to its original value.
 /// </summary>
-internal sealed class LockCache(ClientMachineClock clock)
+internal sealed class LockCache(ClientStateMachineClock clock)
 {
     private const int MaxCount = 256;
 

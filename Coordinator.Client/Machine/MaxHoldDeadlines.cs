@@ -1,4 +1,4 @@
-using static Coordinator.Client.Machine.ClientMachineClock;
+using static Coordinator.Client.Machine.ClientStateMachineClock;
 
 namespace Coordinator.Client.Machine;
 
@@ -7,7 +7,7 @@ namespace Coordinator.Client.Machine;
 /// grants the lock. The client measures it from the same or an earlier moment, so that the client's deadline always
 /// passes first (safety rule 13).
 /// </summary>
-internal sealed class MaxHoldDeadlines(ClientMachineOptions options, ClientMachineClock clock)
+internal sealed class MaxHoldDeadlines(ClientStateMachineOptions options, ClientStateMachineClock clock)
 {
     // The divisor that defines a prompt grant. A grant is prompt if it arrives within the maximum hold time divided by
     // this value. For a prompt grant, the client counts the hold time from when the request was sent.
@@ -44,7 +44,7 @@ internal sealed class MaxHoldDeadlines(ClientMachineOptions options, ClientMachi
     public void SetMeasured(HeldGrant holding, DualClockTimestamp from, TimeSpan remaining)
     {
         // After a wall clock jump, the previous deadline is unreliable, so use only the time that the cluster reported.
-        SessionLifetime? known = holding is { Unmeasured: null, Lifetime: { } lifetime } && lifetime.JumpSeenAt == TimeSpan.MinValue ? lifetime : null;
+        GuaranteedValidityPeriod? known = holding is { Unmeasured: null, Lifetime: { } lifetime } && lifetime.JumpSeenAt == TimeSpan.MinValue ? lifetime : null;
         Set(holding, from, remaining);
         if (known?.Remaining(clock.Now) > holding.Lifetime!.Remaining(clock.Now))
             Set(holding, known);
@@ -60,7 +60,7 @@ internal sealed class MaxHoldDeadlines(ClientMachineOptions options, ClientMachi
 
     /// <summary>Sets the lifetime of a lock and starts the timer for its deadline.</summary>
     /// <param name="lifetime">The lifetime, or <see langword="null"/> if the lock has no maximum hold time.</param>
-    public void Set(HeldGrant holding, SessionLifetime? lifetime)
+    public void Set(HeldGrant holding, GuaranteedValidityPeriod? lifetime)
     {
         if (lifetime is null)
             return;

@@ -10,7 +10,7 @@ internal sealed class PendingClientEffects
 
     public void Add(ClientEffect effect) => _effects.Add(effect);
 
-    public void Log(ClientEvent happened) => Add(new ClientEffect.Logged(happened));
+    public void Log(ClientDiagnosticEvent happened) => Add(new ClientEffect.Logged(happened));
 
     /// <summary>
     /// Returns the effects that were added since the last call. The list is reused, so the caller must process it

@@ -1,5 +1,5 @@
 using Coordinator.Contracts;
-using static Coordinator.Client.Machine.ClientMachineClock;
+using static Coordinator.Client.Machine.ClientStateMachineClock;
 
 namespace Coordinator.Client.Machine;
 
@@ -10,7 +10,7 @@ namespace Coordinator.Client.Machine;
 /// responds to other requests.
 /// </summary>
 internal sealed class QuorumLossDetector(
-    ClientMachineOptions options, ClientMachineClock clock, ReconnectBackoff backoff, ServerConnection link, SessionList sessions)
+    ClientStateMachineOptions options, ClientStateMachineClock clock, ReconnectBackoff backoff, ServerConnection link, SessionList sessions)
 {
     // _awaitedSince is the time at which the client started to wait for a response that needs a quorum, or null if the
     // client is not waiting. _timeout is the maximum duration of that wait.
@@ -71,7 +71,7 @@ internal sealed class QuorumLossDetector(
     public void OnQuorumConfirmed()
     {
         _awaitedSince = null;
-        _nextCheckAt = _showsOwnState ? clock.Monotonic + ClientMachineOptions.QuorumCheckInterval : TimeSpan.MaxValue;
+        _nextCheckAt = _showsOwnState ? clock.Monotonic + ClientStateMachineOptions.QuorumCheckInterval : TimeSpan.MaxValue;
         if (link.CutOffs == 0)
             return;
         link.CutOffs = 0;
@@ -94,7 +94,7 @@ internal sealed class QuorumLossDetector(
     public void OnLocalRead()
     {
         _showsOwnState = true;
-        CheckBy(clock.Monotonic + ClientMachineOptions.QuorumCheckInterval);
+        CheckBy(clock.Monotonic + ClientStateMachineOptions.QuorumCheckInterval);
     }
 
     public void CheckBy(TimeSpan time) => _nextCheckAt = Earlier(_nextCheckAt, time);

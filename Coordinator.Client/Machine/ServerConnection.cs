@@ -1,5 +1,5 @@
 using Coordinator.Contracts;
-using static Coordinator.Client.Machine.ClientMachineClock;
+using static Coordinator.Client.Machine.ClientStateMachineClock;
 
 namespace Coordinator.Client.Machine;
 
@@ -9,7 +9,7 @@ namespace Coordinator.Client.Machine;
 /// <see cref="LeaderConnectionSwitch"/> can be opening the next connection at the same time.
 /// </summary>
 internal sealed class ServerConnection(
-    ClientMachineOptions options, ClientMachineClock clock, PendingClientEffects effects, ReconnectBackoff backoff, SessionList sessions)
+    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ReconnectBackoff backoff, SessionList sessions)
 {
     // The number of consecutive rejections by one server after which the client tries another server. A leader election
     // has usually finished by then.
@@ -195,7 +195,7 @@ internal sealed class ServerConnection(
         _permanentFailures = 0;
         _rejections = 0;
         _expected = 0;
-        effects.Log(new ClientEvent.Connected(options.NameOf(Endpoint), siloId));
+        effects.Log(new ClientDiagnosticEvent.Connected(options.NameOf(Endpoint), siloId));
     }
 
     public void Send(ClientFrame frame) => effects.Add(new ClientEffect.Send(_number, frame));
@@ -265,7 +265,7 @@ internal sealed class ServerConnection(
     public string? OnRejection(ErrorCode code, string message, string leaderHint)
     {
         NoteRejection(code, message);
-        if (code == ErrorCode.NotLeader && ClientEndpoint.Hinted(leaderHint, Endpoint) is { } leader && leader != Endpoint.TrimEnd('/'))
+        if (code == ErrorCode.NotLeader && ServerEndpointParser.Hinted(leaderHint, Endpoint) is { } leader && leader != Endpoint.TrimEnd('/'))
         {
             _hint = leader;
             return $"The server redirected the client to the leader at {leader}.";
@@ -287,7 +287,7 @@ internal sealed class ServerConnection(
     {
         _permanentFailures = isPermanent ? _permanentFailures + 1 : 0;
         _problem = Attribute(reason);
-        effects.Log(new ClientEvent.NotConnected(options.NameOf(Endpoint), reason, _failures > options.Endpoints.Count));
+        effects.Log(new ClientDiagnosticEvent.NotConnected(options.NameOf(Endpoint), reason, _failures > options.Endpoints.Count));
         _phase = Phase.Idle;
         _failures++;
         _nextEndpoint++;

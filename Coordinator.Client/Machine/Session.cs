@@ -54,7 +54,7 @@ internal sealed class Session(byte[] nonce, long correlationId)
 
     public TimeSpan Ttl { get; set; }
 
-    public SessionLifetime? Lifetime { get; set; }
+    public GuaranteedValidityPeriod? Lifetime { get; set; }
 
     public TimeSpan KeepAliveSentAt { get; set; } = TimeSpan.MinValue;
 
@@ -79,7 +79,7 @@ internal sealed class Session(byte[] nonce, long correlationId)
     /// The stream through which the server reports forced releases and release requests for this session's locks. It
     /// starts when the session acquires its first lock.
     /// </summary>
-    public SessionStream? Observer { get; set; }
+    public SessionGrantsWatchOperation? Observer { get; set; }
 
     /// <summary>Whether the cluster has temporarily rejected the <see cref="Observer"/> stream.</summary>
     public bool IsUnobserved { get; set; }

@@ -4,7 +4,7 @@ namespace Coordinator.Client.Machine;
 /// The client's sessions that have not ended, oldest first. There are several only if a session has reached its limit
 /// of locks.
 /// </summary>
-internal sealed class SessionList(ClientMachineOptions options)
+internal sealed class SessionList(ClientStateMachineOptions options)
 {
     private readonly List<Session> _sessions = [];
 

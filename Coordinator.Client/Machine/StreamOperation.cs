@@ -43,7 +43,7 @@ internal abstract class StreamOperation : ClientOperation
 }
 
 /// <summary>Streams the leader of an election whenever the leader changes or publishes a new value.</summary>
-internal sealed class ElectionStream(string name) : StreamOperation
+internal sealed class ElectionWatchOperation(string name) : StreamOperation
 {
     private ElectionState? _seen;
 
@@ -64,7 +64,7 @@ internal sealed class ElectionStream(string name) : StreamOperation
 /// release of a lock is requested. The server also resends the list on each new connection, because the list is small
 /// and lets the client verify its own state.
 /// </summary>
-internal sealed class SessionStream(long sessionId) : StreamOperation
+internal sealed class SessionGrantsWatchOperation(long sessionId) : StreamOperation
 {
     private long _notice;
 
@@ -86,7 +86,7 @@ internal sealed class SessionStream(long sessionId) : StreamOperation
 }
 
 /// <summary>Streams the jobs that a session has registered, whenever one of them changes.</summary>
-internal sealed class JobStream(long sessionId) : StreamOperation
+internal sealed class JobWatchOperation(long sessionId) : StreamOperation
 {
     private long _seen;
 

@@ -7,7 +7,7 @@ namespace Coordinator.Client.Machine;
 /// number of open requests does not exceed the configured limit. Acquire requests do not count toward that limit,
 /// because <see cref="LocalWaitQueues"/> makes excess requests wait in the client instead.
 /// </summary>
-internal sealed class WaitingCallers(ClientMachineOptions options, PendingClientEffects effects)
+internal sealed class WaitingCallers(ClientStateMachineOptions options, PendingClientEffects effects)
 {
     private int _requests;
 

@@ -20,26 +20,27 @@ public class CoordinatorPartitions
     /// <param name="prefix">The prefix of the service names.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The names in ordinal order.</returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<IReadOnlyList<string>> ListAsync(string prefix = "", CancellationToken cancellationToken = default)
     {
-        ConfigArguments.CheckPrefix(prefix);
+        ConfigArgumentValidator.CheckPrefix(prefix);
         ClientGroupRouter groups = _client.Locks.Groups;
         int count = await groups.CountAsync(cancellationToken).ConfigureAwait(false);
         List<string> keys = [];
         foreach (int group in GroupRoutingKey.OfPrefix(prefix).In(count) is { } one ? [one] : Enumerable.Range(0, count))
         {
-            FindKeys find = new() { Prefix = prefix, Text = PartitionKeys.PlanSuffix, Limit = Limits.PageItemsMax };
+            FindKeys find = new() { Prefix = prefix, Text = PartitionedServiceKeyNames.PlanSuffix, Limit = Limits.PageItemsMax };
             QueryAnswer page;
             do
             {
                 page = await groups.ReadAsync(new Query { FindKeys = find.Clone() }, GroupRoutingKey.OfGroup(group), cancellationToken).ConfigureAwait(false);
-                keys.AddRange(page.Entries.Select(entry => entry.Key).Where(key => key.EndsWith(PartitionKeys.PlanSuffix, StringComparison.Ordinal)));
+                keys.AddRange(
+                    page.Entries.Select(entry => entry.Key).Where(key => key.EndsWith(PartitionedServiceKeyNames.PlanSuffix, StringComparison.Ordinal)));
                 find.AfterKey = page.LastName;
             }
             while (page.More);
         }
-        return [.. keys.Select(key => key[..^PartitionKeys.PlanSuffix.Length])
+        return [.. keys.Select(key => key[..^PartitionedServiceKeyNames.PlanSuffix.Length])
             .Where(name => name.StartsWith(prefix, StringComparison.Ordinal)).Order(StringComparer.Ordinal)];
     }
 
@@ -47,13 +48,13 @@ public class CoordinatorPartitions
     /// <param name="service">The name of the service.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The description, or <see langword="null"/> if the service does not exist.</returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<PartitionedServiceDescription?> DescribeAsync(string service, CancellationToken cancellationToken = default)
     {
         AcquireExecutor.CheckName(service);
-        string prefix = PartitionKeys.PrefixOf(service);
+        string prefix = PartitionedServiceKeyNames.PrefixOf(service);
         ConfigSnapshot keys = await _client.Configuration.SnapshotAsync(prefix, cancellationToken: cancellationToken).ConfigureAwait(false);
-        if (keys.Entries.All(entry => PartitionKeys.IsShared(service, entry.Key)))
+        if (keys.Entries.All(entry => PartitionedServiceKeyNames.IsShared(service, entry.Key)))
             return null;
         List<HoldingDescription> locks = await _client.Locks.ListAsync(prefix, cancellationToken).ToListAsync(cancellationToken).ConfigureAwait(false);
         return PartitionedServiceDescription.Of(service, keys.Entries, locks);

@@ -19,5 +19,5 @@ public class PartitionHandle : HoldingHandle
     public virtual string Service { get; }
 
     /// <summary>Gets the name of the partition's lock, which is also the name of its fence.</summary>
-    public virtual string LockName => Partitions.PartitionKeys.LockOf(Service, Name);
+    public virtual string LockName => Partitions.PartitionedServiceKeyNames.LockOf(Service, Name);
 }

@@ -6,8 +6,8 @@ namespace Coordinator.Client.Partitions;
 
 /// <summary>
 /// Runs one instance's share of a partitioned service by performing the steps of a
-/// <see cref="PartitionMemberMachine"/>. The member joins after its partitions are first set, and runs only once. This
-/// class is thread-safe.
+/// <see cref="PartitionMemberStateMachine"/>. The member joins after its partitions are first set, and runs only once.
+/// This class is thread-safe.
 /// </summary>
 internal sealed class PartitionMember
 {
@@ -19,7 +19,7 @@ internal sealed class PartitionMember
     private readonly TimeSpan _lockDelay;
     private readonly Func<PartitionHandle, CancellationToken, Task> _work;
     private readonly Action<PartitionEvent> _observer;
-    private readonly PartitionMemberMachine _machine;
+    private readonly PartitionMemberStateMachine _machine;
     private readonly Dictionary<string, Owned> _owned = [];
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ITimer? _timer;
@@ -36,10 +36,10 @@ internal sealed class PartitionMember
         Action<PartitionEvent> observer)
     {
         AcquireExecutor.CheckName(service);
-        AcquireExecutor.CheckName(PartitionKeys.MembersOf(service) + _id);
+        AcquireExecutor.CheckName(PartitionedServiceKeyNames.MembersOf(service) + _id);
         (_client, _groups, _service, _work, _observer) = (client, client.Locks.Groups, service, work, observer);
         _lockDelay = settings.LockDelay;
-        _machine = new PartitionMemberMachine(service, _id, _groups.Options.ClientName, settings);
+        _machine = new PartitionMemberStateMachine(service, _id, _groups.Options.ClientName, settings);
     }
 
     public PartitionStatus Status
@@ -86,7 +86,7 @@ internal sealed class PartitionMember
 
     private async Task WatchAsync(CancellationToken stopping)
     {
-        string prefix = PartitionKeys.PrefixOf(_service);
+        string prefix = PartitionedServiceKeyNames.PrefixOf(_service);
         ExponentialBackoff backoff = new(TimeSpan.FromMilliseconds(250), TimeSpan.FromSeconds(5));
         while (!stopping.IsCancellationRequested)
         {
@@ -219,9 +219,10 @@ internal sealed class PartitionMember
         bool hasFailed = false;
         try
         {
-            string name = PartitionKeys.LockOf(_service, partition);
+            string name = PartitionedServiceKeyNames.LockOf(_service, partition);
             AcquireRequest request = new() { Kind = HoldingKind.Lock, Names = [name], Label = _id, RejectsDeadlock = false, LockDelay = _lockDelay };
-            holding = await _groups.TryAcquireAsync(request, PartitionOwner.AcquireWait, _stopping).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            holding = await _groups.TryAcquireAsync(
+                request, PartitionOwnershipStateMachine.AcquireWait, _stopping).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
         catch (CoordinatorException e) when (e.Code is ErrorCode.PermissionDenied or ErrorCode.QuotaExceeded)
         {

@@ -1,6 +1,6 @@
 namespace Coordinator.Client.Partitions;
 
-/// <summary>An action that <see cref="PartitionMemberMachine"/> requests from its driver.</summary>
+/// <summary>An action that <see cref="PartitionMemberStateMachine"/> requests from its driver.</summary>
 internal abstract record PartitionMemberAction
 {
     /// <summary>Writes the member's key, or deletes it if the value is null. Ends with <c>Written</c>.</summary>

@@ -40,7 +40,7 @@ internal sealed class PartitionSet
         long bytes = 0;
         foreach (string name in names)
         {
-            if ((ResourceName.Problem(name) ?? ResourceName.Problem(PartitionKeys.LockOf(service, name))) is { } problem)
+            if ((ResourceName.Problem(name) ?? ResourceName.Problem(PartitionedServiceKeyNames.LockOf(service, name))) is { } problem)
                 throw new ArgumentException($"'{name}' is not a valid partition name for service '{service}'. {problem}", nameof(names));
             if (distinct.Add(name))
                 bytes += Encoding.UTF8.GetByteCount(name);

@@ -17,14 +17,17 @@ public sealed record PartitionedServiceDescription
     /// <summary>Gets the names of the partitions that have no owner.</summary>
     public IReadOnlyList<string> Unowned => [.. Partitions.Where(partition => partition.Owner is null).Select(partition => partition.Name)];
 
-    /// <summary>Builds a description from the keys and locks under <see cref="PartitionKeys.PrefixOf"/>.</summary>
+    /// <summary>
+    /// Builds a description from the keys and locks under <see cref="PartitionedServiceKeyNames.PrefixOf"/>.
+    /// </summary>
     internal static PartitionedServiceDescription Of(string service, IEnumerable<ConfigEntry> keys, IEnumerable<HoldingDescription> locks)
     {
-        int start = PartitionKeys.PrefixOf(service).Length;
+        int start = PartitionedServiceKeyNames.PrefixOf(service).Length;
         Dictionary<string, ConfigEntry> entries = keys.ToDictionary(key => key.Key);
-        PartitionMemberRecord[] members = [.. entries.Values.Where(key => key.Key.StartsWith(PartitionKeys.MembersOf(service), StringComparison.Ordinal))
+        PartitionMemberRecord[] members =
+            [.. entries.Values.Where(key => key.Key.StartsWith(PartitionedServiceKeyNames.MembersOf(service), StringComparison.Ordinal))
             .OrderBy(key => key.CreateRevision)
-            .Select(key => PartitionRecordCodec.DecodeMember(key, entries.GetValueOrDefault(key.Key + PartitionKeys.ChangesSuffix)))
+            .Select(key => PartitionRecordCodec.DecodeMember(key, entries.GetValueOrDefault(key.Key + PartitionedServiceKeyNames.ChangesSuffix)))
             .OfType<PartitionMemberRecord>()];
         HashSet<(string, ulong)> failing = [.. members.SelectMany(member => member.Unhealthy, (member, id) => (member.Id, id))];
         Dictionary<string, HolderDescription> held = locks.Where(one => one.Holders.Count > 0).ToDictionary(one => one.Name[start..], one => one.Holders[0]);

@@ -9,7 +9,7 @@ internal sealed class StoredPartitionPlan(string service)
     /// <summary>The member ID in the changes for a partition that is no longer planned.</summary>
     private const string NoMember = "";
 
-    private readonly string _key = PartitionKeys.PlanOf(service), _changesKey = PartitionKeys.PlanChangesOf(service);
+    private readonly string _key = PartitionedServiceKeyNames.PlanOf(service), _changesKey = PartitionedServiceKeyNames.PlanChangesOf(service);
     private Dictionary<ulong, string> _whole = [];
     private long _revision;
     private ConfigEntry? _changes;

@@ -30,14 +30,14 @@ internal sealed class CanaryReportEvaluator(IEnumerable<string> validated)
         if (canaries.Exists(same => same.Count > same.Names.Count))
             _forgotten.Clear();
         _forgotten.ExceptWith(canaries.SelectMany(same => same.Names));
-        if (_forgotten.Count > 0 && reports.GatheredMs >= DraftValidationResults.AllKnownAfter.TotalMilliseconds)
+        if (_forgotten.Count > 0 && reports.GatheredMs >= DraftResponseEvaluator.AllKnownAfter.TotalMilliseconds)
         {
             throw ErrorMapper.Of(ErrorCode.ReleaseNotChecked,
                 $"{new ReleaseInstances(_forgotten.Count, _forgotten, "")} stopped reporting without confirming rollout {rollout.Id}, "
                 + "and might have crashed because of it. The rollout is still active. "
                 + $"To return the canaries to the published settings, run coordctl config drop {rollout.Prefix}");
         }
-        return reports.GatheredMs >= DraftValidationResults.RespondsWithin.TotalMilliseconds && canaries.Count > 0 && unconfirmed.Count + _forgotten.Count == 0;
+        return reports.GatheredMs >= DraftResponseEvaluator.RespondsWithin.TotalMilliseconds && canaries.Count > 0 && unconfirmed.Count + _forgotten.Count == 0;
     }
 }
 

@@ -21,11 +21,11 @@ internal sealed record DraftChunkPosition(int Index, int Count)
     public static StoredRollout[] Split(StoredRollout draft)
     {
         int frame = (draft with { Changes = [] }).ToBytes().Length, used = 0;
-        List<List<RolloutChange>> pieces = [[]];
-        foreach (RolloutChange change in draft.Changes)
+        List<List<RolloutSettingChange>> pieces = [[]];
+        foreach (RolloutSettingChange change in draft.Changes)
         {
             int bytes = (draft with { Changes = [change] }).ToBytes().Length - frame + 1;
-            if (used > 0 && frame + ReservedBytes + used + bytes > DraftValidation.MaxStoredBytes)
+            if (used > 0 && frame + ReservedBytes + used + bytes > DraftValidationRunner.MaxStoredBytes)
             {
                 pieces.Add([]);
                 used = 0;

@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Rollouts;
 
-/// <summary>Work that a <see cref="InstanceRolloutMachine"/> requires its caller to perform.</summary>
+/// <summary>Work that an <see cref="InstanceRolloutStateMachine"/> requires its caller to perform.</summary>
 internal abstract record InstanceRolloutStep
 {
     private InstanceRolloutStep()
@@ -15,7 +15,7 @@ internal abstract record InstanceRolloutStep
     /// <summary>Send a report to the cluster and wait briefly for the response.</summary>
     public sealed record Report : InstanceRolloutStep;
 
-    /// <summary>Validate changes and pass the result to <see cref="InstanceRolloutMachine.Complete"/>.</summary>
+    /// <summary>Validate changes and pass the result to <see cref="InstanceRolloutStateMachine.Complete"/>.</summary>
     /// <param name="Rollout">The draft or rollout with the changes.</param>
     /// <param name="Live">The active rollout, or <see langword="null"/> for a draft.</param>
     /// <param name="NeedsHealth">Whether the result must list the health checks that already fail.</param>
@@ -46,7 +46,7 @@ internal enum SettingUsage : byte
 }
 
 /// <summary>
-/// Something that a <see cref="InstanceRolloutMachine"/> has decided, for the caller to log or report.
+/// Something that an <see cref="InstanceRolloutStateMachine"/> has decided, for the caller to log or report.
 /// </summary>
 internal abstract record InstanceRolloutEvent
 {

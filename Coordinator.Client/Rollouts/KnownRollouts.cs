@@ -118,7 +118,7 @@ internal sealed class KnownRollouts(string prefix, IReadOnlyList<string> labels)
         if (rollout is not { State: RolloutState.Checking, Piece: not null } && !rollout.Keys.Any(IsUnderPrefix))
             return;
         // A published record has no secret values, but a canary needs them until the published settings arrive.
-        IReadOnlyList<RolloutChange> changes = rollout is { State: RolloutState.Published, Secrets: not null } && earlier.Rollout?.Id == rollout.Id
+        IReadOnlyList<RolloutSettingChange> changes = rollout is { State: RolloutState.Published, Secrets: not null } && earlier.Rollout?.Id == rollout.Id
             ? earlier.Rollout.Changes
             : [.. rollout.Changes.Where(change => IsUnderPrefix(change.Key))];
         _rollouts[entry.Key] = (entry, rollout with { Changes = changes, WholeChanges = rollout.IsPartAt(entry.Key) ? null : rollout.Changes });

@@ -16,7 +16,7 @@ internal sealed class RolloutDraftKeys(IRolloutStore store, TimeProvider time, s
 
     private readonly List<string> _keys = [];
     private readonly HashSet<string> _partPrefixes = new(StringComparer.Ordinal);
-    private readonly bool _isSplit = !DraftValidation.Fits(draft);
+    private readonly bool _isSplit = !DraftValidationRunner.Fits(draft);
     private long _postedAt;
 
     public StoredRollout Draft => draft;

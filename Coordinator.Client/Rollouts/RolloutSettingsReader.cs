@@ -34,14 +34,14 @@ internal static class RolloutSettingsReader
     /// </summary>
     /// <param name="revision">The revision of the rollout's record.</param>
     /// <exception cref="CoordinatorException">The previous value of a secret has been compacted.</exception>
-    public static async Task<IReadOnlyList<RolloutChange>> FindReversalAsync(
+    public static async Task<IReadOnlyList<RolloutSettingChange>> FindReversalAsync(
         IRolloutStore store, StoredRollout rollout, long revision, CancellationToken cancellationToken)
     {
         revision = rollout.PublishedRevision ?? revision;
         Dictionary<string, ConfigEntry> now = await ReadAsync(store, rollout.Prefix, [.. rollout.Keys], cancellationToken).ConfigureAwait(false);
-        List<RolloutChange> reversal =
+        List<RolloutSettingChange> reversal =
             [.. rollout.Changes.Where(change => IsUnchanged(change.Key, change.After is null)).Select(change => Restore(change.Key, change.Before))];
-        foreach (SecretChange secret in (rollout.Secrets ?? []).Where(secret => IsUnchanged(secret.Key, secret.IsDeletion)))
+        foreach (SecretSettingChange secret in (rollout.Secrets ?? []).Where(secret => IsUnchanged(secret.Key, secret.IsDeletion)))
             reversal.Add(Restore(secret.Key, secret.IsNew ? null : await ReadPreviousAsync(secret.Key).ConfigureAwait(false)));
         return reversal;
 
@@ -50,14 +50,14 @@ internal static class RolloutSettingsReader
 
         long RevisionOf(string key) => now.GetValueOrDefault(key)?.ModifyRevision ?? 0;
 
-        RolloutChange Restore(string key, StoredValue? previous) => new(key, RevisionOf(key), null, previous);
+        RolloutSettingChange Restore(string key, RolloutSettingValue? previous) => new(key, RevisionOf(key), null, previous);
 
-        async Task<StoredValue?> ReadPreviousAsync(string key)
+        async Task<RolloutSettingValue?> ReadPreviousAsync(string key)
         {
             try
             {
                 return await store.GetAtAsync(key, revision - 1, cancellationToken).ConfigureAwait(false) is { } entry
-                    ? StoredValue.Of(entry.ContentType, entry.Value.Span)
+                    ? RolloutSettingValue.Of(entry.ContentType, entry.Value.Span)
                     : null;
             }
             // Reverting only the other settings would produce a combination that no instance has validated.

@@ -40,7 +40,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
     /// <summary>Whether <see cref="BeginAsync"/> stops after the validation, without changing any setting.</summary>
     public bool IsDryRun { get; init; }
 
-    private DraftValidation Validation => new(store, time, NewId);
+    private DraftValidationRunner Validation => new(store, time, NewId);
 
     /// <summary>Validates changes and then starts or publishes their rollout.</summary>
     /// <param name="first">
@@ -51,7 +51,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
     /// The time that instances have to validate the changes, or <see langword="null"/> to skip validation.
     /// </param>
     public async Task<StoredRollout> BeginAsync(
-        string prefix, IReadOnlyList<RolloutChange> changes, string? first, TimeSpan? timeout, CancellationToken cancellationToken)
+        string prefix, IReadOnlyList<RolloutSettingChange> changes, string? first, TimeSpan? timeout, CancellationToken cancellationToken)
     {
         StoredRollout rollout = new()
         {
@@ -79,7 +79,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
         {
             if (timeout is { } limit)
             {
-                DraftValidationResults responses = await Validation.CheckAsync(
+                DraftResponseEvaluator responses = await Validation.CheckAsync(
                     folder, isFirst ? rollout : rollout with { Id = NewId() }, limit, isFirst ? NewOnesWithin : TimeSpan.Zero, cancellationToken)
                     .ConfigureAwait(false);
                 rollout = responses.RequireAny(rollout) with { Canaries = new ValidatedCanaries(responses.Canaries, began) };
@@ -103,8 +103,9 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
     }
 
     /// <summary>Returns whether the changes are small enough for <see cref="TryAsync"/>.</summary>
-    public async Task<bool> FitsInDraftAsync(string prefix, IReadOnlyList<RolloutChange> changes, CancellationToken cancellationToken) =>
-        DraftValidation.CanSend(DraftOf(prefix, changes), await store.FindInstancesAsync(new() { Prefix = prefix }, cancellationToken).ConfigureAwait(false));
+    public async Task<bool> FitsInDraftAsync(string prefix, IReadOnlyList<RolloutSettingChange> changes, CancellationToken cancellationToken) =>
+        DraftValidationRunner.CanSend(
+            DraftOf(prefix, changes), await store.FindInstancesAsync(new() { Prefix = prefix }, cancellationToken).ConfigureAwait(false));
 
     /// <summary>
     /// Requests that the affected application instances validate the changes, without applying the changes.
@@ -112,7 +113,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
     /// <returns>The affected instances and their responses.</returns>
     /// <exception cref="ReleaseRefusedException">An instance rejected the changes.</exception>
     public async Task<IReadOnlyList<InstanceSummary>> TryAsync(
-        string prefix, IReadOnlyList<RolloutChange> changes, TimeSpan timeout, CancellationToken cancellationToken)
+        string prefix, IReadOnlyList<RolloutSettingChange> changes, TimeSpan timeout, CancellationToken cancellationToken)
     {
         StoredRollout draft = DraftOf(prefix, changes);
         string folder = await FolderAsync(prefix, cancellationToken).ConfigureAwait(false);
@@ -184,10 +185,10 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
             // Instances might have started since the first validation, and other settings might have changed.
             if (timeout is { } limit)
             {
-                DraftValidationResults responses =
+                DraftResponseEvaluator responses =
                     await RevalidateAsync(folder, rollout, limit, atLeast, ignoresCanaries, cancellationToken).ConfigureAwait(false);
                 InstanceReports known = await FindCanariesAsync(rollout, cancellationToken).ConfigureAwait(false);
-                string? warning = CanaryVerdict.Evaluate(rollout, responses.Instances, known.Missing, ignoresCanaries);
+                string? warning = CanaryApprovalPolicy.Evaluate(rollout, responses.Instances, known.Missing, ignoresCanaries);
                 rollout = rollout with { Check = new ReleaseCheck(responses.Instances, warning) };
             }
             try
@@ -245,7 +246,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
             (StoredRollout rollout, long revision) = await GetAsync(prefix, id, cancellationToken).ConfigureAwait(false);
             if (rollout.State == RolloutState.Dropped || (rollout.State == RolloutState.Published && !isPublishedToo))
                 return (rollout, []);
-            IReadOnlyList<RolloutChange> reversal = rollout.State == RolloutState.Published
+            IReadOnlyList<RolloutSettingChange> reversal = rollout.State == RolloutState.Published
                 ? await RolloutSettingsReader.FindReversalAsync(store, rollout, revision, cancellationToken).ConfigureAwait(false)
                 : [];
             // A dropped rollout is never applied or reverted again, so its record keeps no values.
@@ -311,7 +312,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
     }
 
     /// <summary>Validates an active rollout before it is published.</summary>
-    private async Task<DraftValidationResults> RevalidateAsync(
+    private async Task<DraftResponseEvaluator> RevalidateAsync(
         string folder, StoredRollout rollout, TimeSpan timeout, TimeSpan atLeast, bool ignoresCanaries, CancellationToken cancellationToken)
     {
         try
@@ -323,13 +324,13 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
         catch (CoordinatorException e) when (e.Code == ErrorCode.ReleaseNotChecked)
         {
             InstanceReports known = await FindCanariesAsync(rollout, cancellationToken).ConfigureAwait(false);
-            if (CanaryVerdict.FindCrashed(rollout, known.Missing).Length == 0)
+            if (CanaryApprovalPolicy.FindCrashed(rollout, known.Missing).Length == 0)
                 throw;
-            _ = CanaryVerdict.Evaluate(rollout, [], known.Missing, ignoresCanaries);
+            _ = CanaryApprovalPolicy.Evaluate(rollout, [], known.Missing, ignoresCanaries);
             return await CheckAsync(TimeSpan.Zero).ConfigureAwait(false);
         }
 
-        Task<DraftValidationResults> CheckAsync(TimeSpan minWait) =>
+        Task<DraftResponseEvaluator> CheckAsync(TimeSpan minWait) =>
             Validation.CheckAsync(folder, DraftOf(rollout.Prefix, rollout.Changes) with { First = rollout.First }, timeout, minWait, cancellationToken);
     }
 
@@ -342,8 +343,8 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
             long looked = time.GetTimestamp();
             InstanceReports known = await store
                 .FindInstancesAsync(new() { Prefix = rollout.Prefix, Rollout = rollout.Id }, cancellationToken).ConfigureAwait(false);
-            if (CanaryVerdict.FindCrashed(rollout, known.Missing).Length == 0
-                || Math.Max(known.GatheredMs, time.GetElapsedTime(began).TotalMilliseconds) >= DraftValidationResults.AllKnownAfter.TotalMilliseconds)
+            if (CanaryApprovalPolicy.FindCrashed(rollout, known.Missing).Length == 0
+                || Math.Max(known.GatheredMs, time.GetElapsedTime(began).TotalMilliseconds) >= DraftResponseEvaluator.AllKnownAfter.TotalMilliseconds)
             {
                 return known;
             }
@@ -351,7 +352,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
         }
     }
 
-    private StoredRollout DraftOf(string prefix, IReadOnlyList<RolloutChange> changes) =>
+    private StoredRollout DraftOf(string prefix, IReadOnlyList<RolloutSettingChange> changes) =>
         new() { Id = NewId(), Prefix = prefix, By = store.Name, At = time.GetUtcNow(), Changes = changes };
 
     private string NewId() => newId?.Invoke() ?? Guid.NewGuid().ToString("N")[..12];
@@ -371,7 +372,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
                 $"The rollout changes {rollout.Changes.Count} settings, but the maximum is {ReleaseRules.ChangesMax}. {Advice}");
         }
         int stored = rollout.ToBytes().Length;
-        if (stored > DraftValidation.MaxStoredBytes || stored + rollout.Changes.Sum(change => change.RequestBytes()) > MaxRequestBytes)
+        if (stored > DraftValidationRunner.MaxStoredBytes || stored + rollout.Changes.Sum(change => change.RequestBytes()) > MaxRequestBytes)
         {
             throw ErrorMapper.Of(ErrorCode.RequestTooLarge,
                 $"The rollout is too large ({stored} bytes, including the name and the old and new value of each setting). {Advice}");

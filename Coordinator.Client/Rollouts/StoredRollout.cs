@@ -60,7 +60,7 @@ internal sealed record StoredRollout
     /// <summary>The reason why the rollout was dropped.</summary>
     public string? Reason { get; init; }
 
-    public IReadOnlyList<RolloutChange> Changes { get; set; } = [];
+    public IReadOnlyList<RolloutSettingChange> Changes { get; set; } = [];
 
     /// <summary>
     /// The health checks that failed before the rollout, or <see langword="null"/> if none is known. A canary that
@@ -80,7 +80,7 @@ internal sealed record StoredRollout
     /// the instance has received only a part of a draft. They are not stored.
     /// </summary>
     [JsonIgnore]
-    public IReadOnlyList<RolloutChange>? WholeChanges { get; init; }
+    public IReadOnlyList<RolloutSettingChange>? WholeChanges { get; init; }
 
     /// <summary>The canaries that took part in that validation, if any. They are not stored.</summary>
     [JsonIgnore]
@@ -91,7 +91,7 @@ internal sealed record StoredRollout
     /// <see cref="Changes"/>, so that the record does not keep a secret after its key is deleted and compacted. The
     /// list is separate because an earlier version would mistake a missing value for a deletion.
     /// </summary>
-    public IReadOnlyList<SecretChange>? Secrets { get; init; }
+    public IReadOnlyList<SecretSettingChange>? Secrets { get; init; }
 
     /// <summary>
     /// The revision that published the rollout, if a server has written the record again to remove secrets. Otherwise,
@@ -163,7 +163,7 @@ internal sealed partial class StoredRolloutJsonContext : JsonSerializerContext;
 /// </param>
 /// <param name="Before">The previous value, or <see langword="null"/> if the key did not exist.</param>
 /// <param name="After">The new value, or <see langword="null"/> to delete the key.</param>
-internal sealed record RolloutChange(string Key, long Revision, StoredValue? Before, StoredValue? After)
+internal sealed record RolloutSettingChange(string Key, long Revision, RolloutSettingValue? Before, RolloutSettingValue? After)
 {
     /// <summary>Whether the server withheld the previous value, because it was secret when the rollout began.</summary>
     [JsonIgnore]
@@ -171,8 +171,9 @@ internal sealed record RolloutChange(string Key, long Revision, StoredValue? Bef
 
     /// <summary>Creates a change from the key's current entry.</summary>
     /// <exception cref="CoordinatorException">The key is bound to a session.</exception>
-    public static RolloutChange Of(string key, ConfigEntry? present, StoredValue? after) => present?.SessionId is null
-        ? new RolloutChange(key, present?.ModifyRevision ?? 0, present is null ? null : StoredValue.Of(present.ContentType, present.Value.Span), after)
+    public static RolloutSettingChange Of(string key, ConfigEntry? present, RolloutSettingValue? after) => present?.SessionId is null
+        ? new RolloutSettingChange(
+            key, present?.ModifyRevision ?? 0, present is null ? null : RolloutSettingValue.Of(present.ContentType, present.Value.Span), after)
         : throw ErrorMapper.Of(ErrorCode.InvalidRequest, $"{key} cannot be part of a rollout because it is bound to the session of the client that wrote it.");
 
     /// <summary>Returns an upper bound of the size of the check and the step that publish this change.</summary>
@@ -184,28 +185,28 @@ internal sealed record RolloutChange(string Key, long Revision, StoredValue? Bef
 /// <summary>A change to a secret setting, without its values.</summary>
 /// <param name="IsNew">Whether the key did not exist before the rollout.</param>
 /// <param name="IsDeletion">Whether the rollout deletes the key.</param>
-internal sealed record SecretChange(string Key, bool IsNew, bool IsDeletion);
+internal sealed record SecretSettingChange(string Key, bool IsNew, bool IsDeletion);
 
 /// <summary>A setting's value and content type.</summary>
 /// <param name="Text">The value as text, or <see langword="null"/> if it is not valid UTF-8.</param>
 /// <param name="Bytes">The value as bytes, or <see langword="null"/> if it is text.</param>
-internal sealed record StoredValue(string Type, string? Text, byte[]? Bytes = null)
+internal sealed record RolloutSettingValue(string Type, string? Text, byte[]? Bytes = null)
 {
     private static readonly UTF8Encoding Strict = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
-    public static StoredValue Of(string type, ReadOnlySpan<byte> value)
+    public static RolloutSettingValue Of(string type, ReadOnlySpan<byte> value)
     {
         try
         {
-            return new StoredValue(type, Strict.GetString(value));
+            return new RolloutSettingValue(type, Strict.GetString(value));
         }
         catch (DecoderFallbackException)
         {
-            return new StoredValue(type, null, value.ToArray());
+            return new RolloutSettingValue(type, null, value.ToArray());
         }
     }
 
-    public static bool AreEqual(StoredValue? one, StoredValue? other) =>
+    public static bool AreEqual(RolloutSettingValue? one, RolloutSettingValue? other) =>
         one is null || other is null ? one == other : (one.Type, one.Text) == (other.Type, other.Text) && one.Bytes.AsSpan().SequenceEqual(other.Bytes);
 
     public byte[] ToBytes() => Bytes ?? Strict.GetBytes(Text ?? "");

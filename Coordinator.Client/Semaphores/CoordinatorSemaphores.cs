@@ -45,7 +45,7 @@ public class CoordinatorSemaphores : CoordinatorHoldings
     /// The cluster rejected the request. The code is <see cref="ErrorCode.LimitMismatch"/> if the semaphore is in use
     /// with a different limit.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<SemaphoreHandle> AcquireAsync(
         string name, int limit, int permits = 1, AcquireOptions? options = null,
         CancellationToken cancellationToken = default)
@@ -79,7 +79,7 @@ public class CoordinatorSemaphores : CoordinatorHoldings
     /// The cluster rejected the request. The code is <see cref="ErrorCode.LimitMismatch"/> if the semaphore is in use
     /// with a different limit.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<SemaphoreHandle?> TryAcquireAsync(
         string name, int limit, int permits = 1, AcquireOptions? options = null,
         CancellationToken cancellationToken = default)
@@ -111,7 +111,7 @@ public class CoordinatorSemaphores : CoordinatorHoldings
     /// The cluster rejected the request. The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster's upgrade
     /// to the required feature level is not confirmed.
     /// </exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<bool> SetLimitAsync(string name, int limit, CancellationToken cancellationToken = default)
     {
         AcquireExecutor.CheckName(name);

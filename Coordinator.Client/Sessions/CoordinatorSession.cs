@@ -100,7 +100,7 @@ public class CoordinatorSession : IAsyncDisposable, IDisposable
         SynchronousDisposal.Dispose(this);
     }
 
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     private async Task EndAsync()
     {
         if (_groups is not null)

@@ -40,7 +40,7 @@ public class CoordinatorSessions
     /// <exception cref="ArgumentException">An argument is invalid.</exception>
     /// <exception cref="CoordinatorTimeoutException">The cluster is unreachable.</exception>
     /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<CoordinatorSession> CreateAsync(
         TimeSpan? ttl = null, string? metadata = null, string? inNamespace = null,
         CancellationToken cancellationToken = default)
@@ -69,7 +69,7 @@ public class CoordinatorSessions
     /// <param name="cancellationToken">A token that cancels the enumeration.</param>
     /// <returns>The sessions, ordered by group and then from oldest to newest.</returns>
     public virtual IAsyncEnumerable<SessionDescription> ListAsync(CancellationToken cancellationToken = default) =>
-        new CallerEnumerable<SessionDescription>(ListInOrderAsync(cancellationToken));
+        new InlineResumingEnumerable<SessionDescription>(ListInOrderAsync(cancellationToken));
 
     /// <summary>Gets the description of a session.</summary>
     /// <param name="sessionId">The ID of the session.</param>
@@ -78,12 +78,12 @@ public class CoordinatorSessions
     /// </param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The description, or <see langword="null"/> if the session does not exist or has ended.</returns>
-    [AsyncMethodBuilder(typeof(CallerTaskBuilder<>))]
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<SessionDescription?> DescribeAsync(
         long sessionId, int? group = null, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(sessionId);
-        ConfigArguments.CheckGroup(group);
+        ConfigArgumentValidator.CheckGroup(group);
         Query query = new() { GetSession = new GetSession { SessionId = sessionId } };
         QueryAnswer response = await _groups
             .ReadAsync(query, GroupRoutingKey.OfGroup(group), cancellationToken, ErrorCode.SessionNotFound).ConfigureAwait(false);

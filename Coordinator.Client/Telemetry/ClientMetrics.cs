@@ -64,13 +64,13 @@ internal static class ClientMetrics
             KeepAlives.Record((clock.Now().Monotonic - sent.Monotonic).TotalSeconds);
     }
 
-    public static void Count(ClientEvent happened)
+    public static void Count(ClientDiagnosticEvent happened)
     {
         string? lost = happened switch
         {
-            ClientEvent.SessionLost { IsStopping: false } => "Session",
-            ClientEvent.LeaseLost { IsStopping: false } => "Lease",
-            ClientEvent.HoldingLost => "Holding",
+            ClientDiagnosticEvent.SessionLost { IsStopping: false } => "Session",
+            ClientDiagnosticEvent.LeaseLost { IsStopping: false } => "Lease",
+            ClientDiagnosticEvent.HoldingLost => "Holding",
             _ => null,
         };
         if (lost is not null)

@@ -56,7 +56,7 @@ internal static class ClientSpans
 
     /// <summary>Returns whether the operation is a periodic background request, which is not traced.</summary>
     private static bool IsOwn(ClientOperation operation) =>
-        operation is ClusterOperation { Request.RequestCase: ClusterRequest.RequestOneofCase.ReportInstance };
+        operation is ClusterAdminOperation { Request.RequestCase: ClusterRequest.RequestOneofCase.ReportInstance };
 
     private static Activity? Start(string name)
     {
@@ -94,9 +94,9 @@ internal static class ClientSpans
         RenewLeaseOperation => nameof(Command.RenewLease),
         ReleaseLeaseOperation => nameof(Command.ReleaseLease),
         WriteOperation write => Enum.GetName(write.Kind)!,
-        HolderOperation holding => Enum.GetName(holding.Kind)!,
+        GrantUpdateOperation holding => Enum.GetName(holding.Kind)!,
         QueryOperation query => Enum.GetName(query.Query.QueryCase)!,
-        ClusterOperation cluster => Enum.GetName(cluster.Request.RequestCase)!,
+        ClusterAdminOperation cluster => Enum.GetName(cluster.Request.RequestCase)!,
         GroupCountOperation => "Greet",
         _ => operation.GetType().Name.Replace("Operation", "", StringComparison.Ordinal),
     };

@@ -10,7 +10,7 @@ namespace Coordinator.Grains;
 /// </remarks>
 /// <param name="askOthers">Queries each of the other silos for the cluster that is stored in its databases.</param>
 internal sealed class ClusterIdentityCheck(
-    Func<CancellationToken, Task<IReadOnlyList<RemoteClusterReport>>> askOthers, BootstrapWaitReporter notice, TimeProvider time)
+    Func<CancellationToken, Task<IReadOnlyList<SiloClusterIdReport>>> askOthers, BootstrapWaitReporter notice, TimeProvider time)
 {
     /// <summary>
     /// The maximum time to wait for a silo with a lower address to bootstrap the cluster. After this time, this silo
@@ -28,7 +28,7 @@ internal sealed class ClusterIdentityCheck(
     /// <exception cref="GroupStartException">Another silo runs a cluster that is not in these databases.</exception>
     public async Task<bool> CanBootstrapAsync(CancellationToken cancellationToken)
     {
-        IReadOnlyList<RemoteClusterReport> others = await askOthers(cancellationToken);
+        IReadOnlyList<SiloClusterIdReport> others = await askOthers(cancellationToken);
         if (others.FirstOrDefault(other => other.ClusterId is not null) is { ClusterId: { } running } runs)
         {
             // Fail only when the same cluster is reported a second time. The first report is not proof of a
@@ -60,7 +60,7 @@ internal sealed class ClusterIdentityCheck(
     /// </exception>
     public async Task CheckAsync(Guid own, CancellationToken cancellationToken)
     {
-        foreach (RemoteClusterReport other in await askOthers(cancellationToken))
+        foreach (SiloClusterIdReport other in await askOthers(cancellationToken))
         {
             if (other.ClusterId is { } running && running != own)
             {

@@ -11,7 +11,7 @@ namespace Coordinator.Grains;
 /// whenever the members change.
 /// </summary>
 internal sealed class GroupCataloguePublisher(
-    IReadOnlyList<OrleansGroup> groups, PeerGrainClient calls, MembershipStore? membership, IGrainFactory grains, TimeProvider time, ILogger log)
+    IReadOnlyList<OrleansRaftGroup> groups, PeerGrainClient calls, MembershipStoreLocator? membership, IGrainFactory grains, TimeProvider time, ILogger log)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
@@ -32,7 +32,7 @@ internal sealed class GroupCataloguePublisher(
         {
             try
             {
-                foreach (OrleansGroup group in groups)
+                foreach (OrleansRaftGroup group in groups)
                     await ReportAsync(group, stopping);
             }
             catch (Exception e) when (!stopping.IsCancellationRequested)
@@ -47,7 +47,7 @@ internal sealed class GroupCataloguePublisher(
         }
     }
 
-    private async Task ReportAsync(OrleansGroup group, CancellationToken stopping)
+    private async Task ReportAsync(OrleansRaftGroup group, CancellationToken stopping)
     {
         if (membership?.Original.Problem is not null)
             return;

@@ -15,7 +15,7 @@ namespace Coordinator.Grains;
 /// being replaced or has left the group does not count. A shared database can store any number of peers.
 /// </remarks>
 internal sealed class DatabaseStorageLocation(
-    OrleansGroup group, PeerStorageLocations locations, PeerStorage storage, PeerGrainClient grains, string location, PeerDatabase database)
+    OrleansRaftGroup group, PeerStorageLocations locations, PeerStorage storage, PeerGrainClient grains, string location, PeerDatabase database)
         : IPeerStorageLocation
 {
     public int Group => group.Group;
@@ -33,7 +33,7 @@ internal sealed class DatabaseStorageLocation(
     {
         if (locations.IsShared)
             return null;
-        GroupView view = group.Hosted.View();
+        GroupStatusView view = group.Hosted.View();
         return locations.PeersAt(Group, location)
             .Where(peer => peer.Value != purpose.Replaces && !view.HasLeft(peer, storageId: null))
             .Select(peer => (PeerId?)peer)

@@ -21,7 +21,7 @@ namespace Coordinator.Grains;
 /// <param name="shared">An existing pool for the shared database, or <see langword="null"/> to open new pools.</param>
 [SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class PeerDatabases(
-    OrleansGroupOptions options, PeerStorageLocations locations, DatabaseConnections? shared, TimeProvider time, ILoggerFactory logs, ILogger log)
+    OrleansGroupOptions options, PeerStorageLocations locations, DatabaseConnectionPool? shared, TimeProvider time, ILoggerFactory logs, ILogger log)
 {
     private static readonly TimeSpan MinRetry = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan MaxRetry = TimeSpan.FromSeconds(1);
@@ -31,7 +31,7 @@ internal sealed class PeerDatabases(
     private readonly Dictionary<string, Task<PeerDatabase>> _open = [];
 
     /// <summary>The connections to the shared database, or null if each peer has its own database.</summary>
-    public DatabaseConnections? SharedConnections => shared;
+    public DatabaseConnectionPool? SharedConnections => shared;
 
     /// <summary>Canceled when the databases are closed.</summary>
     public CancellationToken Closing => _stopping.Token;
@@ -69,9 +69,9 @@ internal sealed class PeerDatabases(
             {
                 return await database.FindPeerAsync(key, cancellationToken);
             }
-            catch (Exception e) when (e is not CorruptRowException && DatabaseConnections.IsFault(e))
+            catch (Exception e) when (e is not CorruptRowException && DatabaseConnectionPool.IsFault(e))
             {
-                HostLog.ReactivationWaits(log, key.ToString(), e.Message);
+                PeerHostLogMessages.ReactivationWaits(log, key.ToString(), e.Message);
             }
             await Task.Delay(backoff.NextDelay(), time, cancellationToken);
         }
@@ -83,7 +83,7 @@ internal sealed class PeerDatabases(
     /// does not meet the requirements, no peer can run, so the error must fail the silo's startup.
     /// </summary>
     public bool IsWaitedFor(Exception problem) =>
-        DatabaseConnections.IsFault(problem) && !(locations.IsShared && problem is DatabaseRefusedException);
+        DatabaseConnectionPool.IsFault(problem) && !(locations.IsShared && problem is DatabaseRefusedException);
 
     /// <summary>Returns the names of the unavailable databases. An empty name stands for the shared database.</summary>
     public IReadOnlyList<string> FindUnreached() =>

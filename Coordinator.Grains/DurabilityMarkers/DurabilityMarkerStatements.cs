@@ -195,6 +195,6 @@ internal static class DurabilityMarkerStatements
     private static int VerdictChecksum(PeerKey key, Guid storageId, string verdict) =>
         Of(ChecksummedRowKind.WitnessVerdict, key, storageId).Add(Encoding.UTF8.GetBytes(verdict)).Value;
 
-    private static RowChecksum Of(ChecksummedRowKind kind, PeerKey key, Guid storageId) =>
-        new RowChecksum(kind).Add(key.Group).Add(key.Peer.Value).Add(storageId);
+    private static RowChecksumBuilder Of(ChecksummedRowKind kind, PeerKey key, Guid storageId) =>
+        new RowChecksumBuilder(kind).Add(key.Group).Add(key.Peer.Value).Add(storageId);
 }

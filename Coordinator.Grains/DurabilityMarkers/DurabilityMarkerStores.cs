@@ -43,7 +43,7 @@ internal sealed class DurabilityMarkerStores
             HasVotesOrAcksAsync = _copies is null ? null : _copies.HasVotesOrAcksAsync,
         };
         if (options.TrustStorage)
-            HostLog.StorageTrusted(log);
+            PeerHostLogMessages.StorageTrusted(log);
 
         IDurabilityMarker SharedMarker(PeerKey key, Guid storageId) => options.RenewsStorage
             ? new SinglePeerDurabilityMarker(_table!, key, storageId, options.DurabilityMarkerFolder, log)
@@ -53,7 +53,7 @@ internal sealed class DurabilityMarkerStores
     public WitnessOptions Options { get; }
 
     /// <summary>The connections to the shared database, or null if each peer has its own database.</summary>
-    public DatabaseConnections? Connections => _table?.Connections;
+    public DatabaseConnectionPool? Connections => _table?.Connections;
 
     public async Task CloseAsync()
     {

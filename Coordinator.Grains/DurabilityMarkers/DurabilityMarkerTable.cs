@@ -31,7 +31,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     /// </summary>
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
 
-    private readonly DatabaseConnections _connections;
+    private readonly DatabaseConnectionPool _connections;
     private readonly bool _isOnSameServer;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
@@ -59,7 +59,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     /// </param>
     public DurabilityMarkerTable(PeerDatabaseOptions database, bool isOnSameServer, TimeProvider time, ILogger log)
     {
-        _connections = new DatabaseConnections(database, time);
+        _connections = new DatabaseConnectionPool(database, time);
         _connectionString = database.ConnectionString;
         _isOnSameServer = isOnSameServer;
         _time = SingleThreadTimeProvider.For(time);
@@ -68,7 +68,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     }
 
     /// <summary>The connection pool, which peers in the same database can share while the table is open.</summary>
-    public DatabaseConnections Connections => _connections;
+    public DatabaseConnectionPool Connections => _connections;
 
     /// <summary>Whether to log outages. The peers log the outages of their own databases.</summary>
     public bool LogsOutages { get; init; } = true;
@@ -304,9 +304,9 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
                 (IsLagging, _loggedProblem) = (false, null);
                 return result;
             }
-            catch (Exception e) when ((isWrite || e is not CorruptRowException) && DatabaseConnections.IsFault(e))
+            catch (Exception e) when ((isWrite || e is not CorruptRowException) && DatabaseConnectionPool.IsFault(e))
             {
-                bool isOutage = LogsOutages ? _connections.Outage.Report(_log, e) : DatabaseOutage.IsOutage(e);
+                bool isOutage = LogsOutages ? _connections.Outage.Report(_log, e) : DatabaseOutageTracker.IsOutage(e);
                 if (!isOutage && Interlocked.Exchange(ref _loggedProblem, e.Message) != e.Message)
                     OrleansLog.WitnessWaits(_log, $"{_connections.Outage.Name}: {e.Message}");
             }

@@ -61,7 +61,7 @@ internal sealed class SharedDatabaseDurabilityMarker(DurabilityMarkerTable table
         }
         catch (Exception e) when (e is CorruptRowException or IOException or UnauthorizedAccessException)
         {
-            HostLog.WitnessNotRead(log, key.ToString(), e);
+            PeerHostLogMessages.WitnessNotRead(log, key.ToString(), e);
             return null;
         }
     }

@@ -13,7 +13,7 @@ namespace Coordinator.Grains;
 /// </summary>
 [SuppressMessage("Reliability", "CA2213", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class OrleansGroupRunner(
-    OrleansGroupList groups, OrleansGroupOptions options, ClusterIdentity cluster, DatabaseOwnership ownership, OrleansBootstrap bootstrap,
+    OrleansRaftGroupList groups, OrleansGroupOptions options, ClusterIdentity cluster, DatabaseOwnership ownership, PeerDatabaseBootstrapper bootstrap,
     PeerStorage storage, PeerDatabases databases, DurabilityMarkerStores markers, PeerGrainClient peers, RemotePeerReports reports, PeerSupervisor supervisor,
     PeerBalancer balancer, IGrainFactory grains, ILocalSiloDetails silo, ILogger log) : IAsyncDisposable
 {
@@ -34,7 +34,7 @@ internal sealed class OrleansGroupRunner(
     public async Task StopPeersAsync()
     {
         Task drained = peers.StopAsync();
-        foreach (OrleansGroup group in groups)
+        foreach (OrleansRaftGroup group in groups)
             group.PublishStopping();
         await Task.WhenAll(groups.Select(group => group.StopPeersAsync()).Append(drained));
         // Stop the peers again, because the grain calls that just completed may have activated more of them.

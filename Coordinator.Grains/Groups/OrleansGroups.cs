@@ -9,10 +9,10 @@ public sealed class OrleansGroups : IAsyncDisposable
     /// <summary>The maximum number of peers per database that are loaded or activated concurrently.</summary>
     internal const int MaxLoads = 32;
 
-    private readonly OrleansGroupList _groups;
+    private readonly OrleansRaftGroupList _groups;
     private readonly OrleansGroupRunner _runner;
 
-    internal OrleansGroups(OrleansGroupList groups, ClusterIdentity cluster, OrleansGroupRunner runner) =>
+    internal OrleansGroups(OrleansRaftGroupList groups, ClusterIdentity cluster, OrleansGroupRunner runner) =>
         (_groups, Founded, _runner) = (groups, cluster.Known, runner);
 
     /// <summary>

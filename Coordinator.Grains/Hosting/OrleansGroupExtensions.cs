@@ -22,7 +22,7 @@ internal static class OrleansGroupExtensions
     /// </summary>
     /// <param name="tables">The data source of a dedicated silo's tables, or null to create one.</param>
     /// <param name="store">The membership of a server that has a database per peer, or null.</param>
-    public static ISiloBuilder AddOrleansGroup(this ISiloBuilder builder, NpgsqlDataSource? tables, MembershipStore? store)
+    public static ISiloBuilder AddOrleansGroup(this ISiloBuilder builder, NpgsqlDataSource? tables, MembershipStoreLocator? store)
     {
         if (tables is not null)
             builder.Services.AddKeyedSingleton(OrleansGroups.ProviderName, tables);
@@ -31,7 +31,7 @@ internal static class OrleansGroupExtensions
         if (store is not null)
         {
             builder.AddGrainDirectory(OrleansGroups.ProviderName, (services, _) =>
-                Create<PeerDatabaseDirectory>(services, store, new Lazy<PeerStorage>(services.GetRequiredService<PeerStorage>)));
+                Create<PerDatabaseGrainDirectory>(services, store, new Lazy<PeerStorage>(services.GetRequiredService<PeerStorage>)));
             DeferredGrainStorage.Add(builder.Services, OrleansGroups.ProviderName, () => AddStorage(builder));
         }
         else
@@ -47,7 +47,7 @@ internal static class OrleansGroupExtensions
         builder.Services.AddSingleton(CreateWithLogger<DatabaseOwnership>);
         AddPeerStorage(builder.Services);
         AddGroups(builder.Services);
-        builder.Services.AddSingleton<PeerDirectory>();
+        builder.Services.AddSingleton<PeerSiloLocator>();
         builder.AddGrainService<PeersHereService>();
         builder.Services.AddSingleton<SiloPeerReportClient>();
         builder.Services.AddSingleton(services => new OwnMembershipMonitor(
@@ -58,7 +58,7 @@ internal static class OrleansGroupExtensions
         builder.Services.TryAddSingleton(_ => new MembershipHeartbeats(TimeProvider.System));
         builder.Services.AddSingleton<SiloProbeResults>();
         builder.Services.AddSingleton(CreateWithLogger<SiloPoller>);
-        builder.Services.TryAddSingleton<IHeartbeatStore, ApplicationSiloMembership>();
+        builder.Services.TryAddSingleton<IHeartbeatStore, ApplicationSiloHeartbeatStore>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(CreateWithLogger<FailureDetector>);
         builder.Services.AddSingleton(CreateWithLogger<PeerSupervisor>);
         builder.Services.AddSingleton(CreateWithLogger<PeerBalancer>);
@@ -80,39 +80,39 @@ internal static class OrleansGroupExtensions
 
     private static void AddGroups(IServiceCollection collection) => collection
         .AddSingleton(CreateGroupList)
-        .AddSingleton<IReadOnlyList<OrleansGroup>>(services => services.GetRequiredService<OrleansGroupList>())
-        .AddSingleton(services => services.GetRequiredService<OrleansGroupList>().Gateways)
+        .AddSingleton<IReadOnlyList<OrleansRaftGroup>>(services => services.GetRequiredService<OrleansRaftGroupList>())
+        .AddSingleton(services => services.GetRequiredService<OrleansRaftGroupList>().Gateways)
         .AddSingleton(CreateWithGroupLogger<PeerGrainClient>)
         .AddSingleton(_ => new PeerActivationBackoff(TimeProvider.System))
         .AddSingleton<ForwardedRequestTracker>()
         .AddSingleton<AdaptivePollInterval>()
         .AddSingleton<LocalSiloCapabilities>()
         .AddSingleton<SiloNameResolver>()
-        .AddSingleton<LocalPeerReports>()
+        .AddSingleton<LocalPeerReportBuilder>()
         .AddSingleton(CreateWithGroupLogger<RemotePeerReports>)
         .AddSingleton(services => Create<SiloEligibilityEvaluator>(
             services, services.GetRequiredService<ILocalSiloDetails>().SiloAddress, (Delegate)services.GetRequiredService<LocalSiloCapabilities>().Read))
         .AddSingleton(CreateWithGroupLogger<OrleansGroupRunner>)
         .AddSingleton(services => new OrleansGroups(
-            services.GetRequiredService<OrleansGroupList>(), services.GetRequiredService<ClusterIdentity>(),
+            services.GetRequiredService<OrleansRaftGroupList>(), services.GetRequiredService<ClusterIdentity>(),
             services.GetRequiredService<OrleansGroupRunner>()));
 
-    private static OrleansGroupList CreateGroupList(IServiceProvider services)
+    private static OrleansRaftGroupList CreateGroupList(IServiceProvider services)
     {
         int count = services.GetRequiredService<OrleansGroupOptions>().Groups;
         ILogger log = GroupLogger(services);
-        return new OrleansGroupList(
+        return new OrleansRaftGroupList(
             count, services.GetRequiredService<ClusterIdentity>(), new HostedGroups(count, TimeProvider.System, log),
-            (group, hosted) => Create<OrleansGroup>(services, group, hosted, log));
+            (group, hosted) => Create<OrleansRaftGroup>(services, group, hosted, log));
     }
 
-    private static OrleansBootstrap CreateBootstrap(IServiceProvider services)
+    private static PeerDatabaseBootstrapper CreateBootstrap(IServiceProvider services)
     {
-        OrleansGroupList groups = services.GetRequiredService<OrleansGroupList>();
+        OrleansRaftGroupList groups = services.GetRequiredService<OrleansRaftGroupList>();
         RemoteClusterQuery others = services.GetRequiredService<RemoteClusterQuery>();
         BootstrapWaitReporter notice = new(text => groups.Hosted.Notice(text), GroupLogger(services));
-        return Create<OrleansBootstrap>(
-            services, new OrleansRestoreCheck(services.GetRequiredService<OrleansGroupOptions>().Restore, others.QueryOtherSilosAsync, notice),
+        return Create<PeerDatabaseBootstrapper>(
+            services, new RestoreOptionsCheck(services.GetRequiredService<OrleansGroupOptions>().Restore, others.QueryOtherSilosAsync, notice),
             new ClusterIdentityCheck(others.QueryOtherSilosAsync, notice, TimeProvider.System), MarkersOf(services),
             TimeProvider.System, GroupLogger(services));
     }

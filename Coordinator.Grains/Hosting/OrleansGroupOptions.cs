@@ -32,7 +32,7 @@ public sealed record OrleansGroupOptions
     /// The open membership store of a server that has a database per peer, or <see langword="null"/> if the Orleans
     /// tables stay in one database. The caller disposes it.
     /// </summary>
-    internal MembershipStore? Membership { get; init; }
+    internal MembershipStoreLocator? Membership { get; init; }
 
     /// <summary>
     /// Whether the silo uses few connections and polls less while nothing changes, as an application instance must.

@@ -49,19 +49,19 @@ internal static class AdoNetMembershipTables
     }
 
     /// <summary>Returns the membership at the time of sealing, or <see langword="null"/> if it is not sealed.</summary>
-    public static async Task<MembershipRecord?> ReadSealedAsync(MembershipDatabase database, string cluster)
+    public static async Task<MembershipRegisterContent?> ReadSealedAsync(MembershipDatabase database, string cluster)
     {
         // Version -2 has no members. It means that a register has existed, and that the rows are only heartbeats.
-        List<(int Version, bool UsesKeys, MemberRecord? Member)> rows = await database.QueryAsync(
+        List<(int Version, bool UsesKeys, SiloMembershipRow? Member)> rows = await database.QueryAsync(
             $"""
             SELECT version / -2 - 1, coalesce(({KeyDecisionSql}), false), {SiloSql}, name, host, status, proxy_port, started_at, alive_at
             FROM coordinator_orleans.membership m LEFT JOIN coordinator_orleans.member s ON s.deployment = m.deployment AND version < -2
             WHERE m.deployment = $1 AND version < 0
             """,
-            row => (row.GetInt32(0), row.GetBoolean(1), row.IsDBNull(2) ? null : new MemberRecord(
+            row => (row.GetInt32(0), row.GetBoolean(1), row.IsDBNull(2) ? null : new SiloMembershipRow(
                 row.GetString(2), row.GetString(3), row.GetString(4), (MemberStatus)row.GetInt32(5), row.GetInt32(6), row.GetDateTime(7), row.GetDateTime(8))),
             cluster);
-        return rows.Count == 0 ? null : new(rows[0].Version, [.. rows.Select(row => row.Member).OfType<MemberRecord>()], rows[0].UsesKeys);
+        return rows.Count == 0 ? null : new(rows[0].Version, [.. rows.Select(row => row.Member).OfType<SiloMembershipRow>()], rows[0].UsesKeys);
     }
 
     /// <summary>Writes a silo's own row, and deletes the rows of silos that have left.</summary>
@@ -71,7 +71,8 @@ internal static class AdoNetMembershipTables
     /// <param name="isVoter">
     /// Whether the database is known to be this cluster's. Otherwise, an unsealed membership in it is left unchanged.
     /// </param>
-    public static async Task WriteHeartbeatAsync(MembershipDatabase database, string cluster, MemberRecord own, MembershipRecord known, bool isVoter)
+    public static async Task WriteHeartbeatAsync(
+        MembershipDatabase database, string cluster, SiloMembershipRow own, MembershipRegisterContent known, bool isVoter)
     {
         SiloAddress silo = SiloAddress.FromParsableString(own.Silo);
         await database.ExecuteAsync(

@@ -36,7 +36,7 @@ internal sealed class MembershipDatabase(string name, string connectionString) :
             _problem = null;
             return result;
         }
-        catch (Exception e) when (DatabaseConnections.IsFault(e))
+        catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
         {
             _problem = e.Message;
             throw;
@@ -78,7 +78,7 @@ internal sealed class MembershipDatabase(string name, string connectionString) :
             {
                 return (database, await operation(database));
             }
-            catch (Exception e) when (DatabaseConnections.IsFault(e) || e is ObjectDisposedException)
+            catch (Exception e) when (DatabaseConnectionPool.IsFault(e) || e is ObjectDisposedException)
             {
                 database._problem = e.Message;
                 return (database, default);

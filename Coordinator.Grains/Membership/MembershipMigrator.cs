@@ -14,7 +14,7 @@ namespace Coordinator.Grains;
 /// Invariant: only the leader's silo starts a change, so silos with different configurations do not undo each other's.
 /// </remarks>
 /// <param name="databaseAt">Returns a database by name, unless it might belong to another cluster.</param>
-internal sealed class MembershipMigrator(MembershipStore store, GroupGateway firstGroup, Func<string, PeerDatabase?> databaseAt, ILogger log)
+internal sealed class MembershipMigrator(MembershipStoreLocator store, GroupGateway firstGroup, Func<string, PeerDatabase?> databaseAt, ILogger log)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500);
 
@@ -28,7 +28,7 @@ internal sealed class MembershipMigrator(MembershipStore store, GroupGateway fir
                 await MaintainAsync(stopping).WaitAsync(stopping);
                 logged = null;
             }
-            catch (Exception e) when (DatabaseConnections.IsFault(e))
+            catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
             {
                 if (logged is null)
                     OrleansLog.MembershipMaintenanceWaits(log, logged = e.Message);

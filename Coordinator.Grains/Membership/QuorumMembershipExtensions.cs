@@ -9,7 +9,7 @@ namespace Coordinator.Grains;
 internal static class QuorumMembershipExtensions
 {
     /// <summary>Wraps the ADO.NET clustering, which must be configured first, in the quorum membership.</summary>
-    public static void UseQuorumMembership(this ISiloBuilder silo, MembershipStore store) =>
+    public static void UseQuorumMembership(this ISiloBuilder silo, MembershipStoreLocator store) =>
         silo.Services.AddSingleton<IMembershipTable>(services => new QuorumMembershipTable(
             store, ActivatorUtilities.CreateInstance<AdoNetClusteringTable>(services), services.GetRequiredService<ILocalSiloDetails>().SiloAddress));
 }

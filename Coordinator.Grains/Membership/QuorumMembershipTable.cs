@@ -11,7 +11,7 @@ namespace Coordinator.Grains;
 /// register, and a read finds every heartbeat that a majority of the databases has stored.
 /// </remarks>
 /// <param name="original">Orleans' ADO.NET provider, which serves all operations until the move.</param>
-internal sealed class QuorumMembershipTable(MembershipStore store, IMembershipTable original, SiloAddress own) : IMembershipTable
+internal sealed class QuorumMembershipTable(MembershipStoreLocator store, IMembershipTable original, SiloAddress own) : IMembershipTable
 {
     private readonly Lock _gate = new();
     private DateTime _lastHeartbeat;
@@ -24,7 +24,7 @@ internal sealed class QuorumMembershipTable(MembershipStore store, IMembershipTa
 
     public Task CleanupDefunctSiloEntriesAsync(DateTimeOffset beforeDate, CancellationToken cancellationToken)
     {
-        bool IsKept(MemberRecord member) => member.Status != MemberStatus.Dead || member.AliveAt >= beforeDate.UtcDateTime;
+        bool IsKept(SiloMembershipRow member) => member.Status != MemberStatus.Dead || member.AliveAt >= beforeDate.UtcDateTime;
         return store.HasMoved
             ? ChangeAsync(known => known.Members.All(IsKept) ? known : known with { Members = [.. known.Members.Where(IsKept)] }, cancellationToken)
             : original.CleanupDefunctSiloEntriesAsync(beforeDate, cancellationToken);
@@ -71,14 +71,15 @@ internal sealed class QuorumMembershipTable(MembershipStore store, IMembershipTa
 
     public Task UpdateIAmAlive(MembershipEntry entry) => UpdateIAmAliveAsync(entry, default);
 
-    private static string TagOf(MembershipRecord membership) => membership.Version.ToString(CultureInfo.InvariantCulture);
+    private static string TagOf(MembershipRegisterContent membership) => membership.Version.ToString(CultureInfo.InvariantCulture);
 
-    private Task<MembershipRecord> ChangeAsync(Func<MembershipRecord, MembershipRecord> change, CancellationToken cancellationToken) =>
+    private Task<MembershipRegisterContent> ChangeAsync(
+        Func<MembershipRegisterContent, MembershipRegisterContent> change, CancellationToken cancellationToken) =>
         store.Register.ChangeAsync(known => known is null ? null : change(known), voters: null, cancellationToken);
 
     private async Task<MembershipTableData> ReadRegisterAsync(CancellationToken cancellationToken)
     {
-        MembershipRecord stored = await ChangeAsync(known => known, cancellationToken);
+        MembershipRegisterContent stored = await ChangeAsync(known => known, cancellationToken);
         return new MembershipTableData(
             [.. stored.Members.Select(member => Tuple.Create(member.ToEntry(store.Register.HeartbeatOf(member.Silo)), TagOf(stored)))],
             new TableVersion(stored.Version, TagOf(stored)));
@@ -86,8 +87,8 @@ internal sealed class QuorumMembershipTable(MembershipStore store, IMembershipTa
 
     private async Task<bool> WriteRowAsync(MembershipEntry entry, bool isNew, TableVersion next, CancellationToken cancellationToken)
     {
-        MemberRecord row = MemberRecord.Of(entry);
-        MembershipRecord stored = await ChangeAsync(
+        SiloMembershipRow row = SiloMembershipRow.Of(entry);
+        MembershipRegisterContent stored = await ChangeAsync(
             known => TagOf(known) != next.VersionEtag || (known.Find(row.Silo) is null) != isNew
                 ? known
                 : known with { Version = next.Version, Members = [.. known.Members.Where(other => other.Silo != row.Silo), row] },
@@ -100,7 +101,7 @@ internal sealed class QuorumMembershipTable(MembershipStore store, IMembershipTa
         return true;
     }
 
-    private Task WriteHeartbeatAsync(MembershipRecord known, MembershipEntry entry, CancellationToken cancellationToken)
+    private Task WriteHeartbeatAsync(MembershipRegisterContent known, MembershipEntry entry, CancellationToken cancellationToken)
     {
         if (known.Find(own.ToParsableString()) is not { } row)
             return Task.CompletedTask;

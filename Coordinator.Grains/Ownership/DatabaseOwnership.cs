@@ -159,7 +159,7 @@ internal sealed class DatabaseOwnership(DatabaseOwnershipTable table, OrleansGro
         {
             await ReleaseAsync().WaitAsync(Interval);
         }
-        catch (Exception e) when (DatabaseConnections.IsFault(e) || e is ObjectDisposedException)
+        catch (Exception e) when (DatabaseConnectionPool.IsFault(e) || e is ObjectDisposedException)
         {
             // The claim expires instead.
             OrleansLog.OwnershipNotChecked(log, e.Message);

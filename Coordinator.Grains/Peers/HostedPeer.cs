@@ -20,7 +20,7 @@ namespace Coordinator.Grains;
 /// </remarks>
 internal sealed class HostedPeer : IAsyncDisposable
 {
-    private readonly OrleansGroup _group;
+    private readonly OrleansRaftGroup _group;
     private readonly PeerStorage _storage;
     private readonly Action<string> _leave;
     private readonly Action<SiloAddress> _move;
@@ -35,7 +35,7 @@ internal sealed class HostedPeer : IAsyncDisposable
 
     /// <param name="leave">Deactivates the grain. Must not block.</param>
     /// <param name="move">Migrates the grain to the given silo if possible. Must not block.</param>
-    public HostedPeer(OrleansGroup group, PeerStorage storage, PeerKey key, Action<string> leave, Action<SiloAddress> move, ILogger log)
+    public HostedPeer(OrleansRaftGroup group, PeerStorage storage, PeerKey key, Action<string> leave, Action<SiloAddress> move, ILogger log)
     {
         _group = group;
         _storage = storage;
@@ -158,7 +158,7 @@ internal sealed class HostedPeer : IAsyncDisposable
         {
             GiveUp(e.Message);
         }
-        catch (Exception e) when (database is not null && DatabaseOutage.IsOutage(e))
+        catch (Exception e) when (database is not null && DatabaseOutageTracker.IsOutage(e))
         {
             // An outage affects the peers of all groups, so it is logged once for the database.
             database.Outage.Begin(_log, e);

@@ -14,14 +14,14 @@ internal sealed class PeerGrainClient
     private readonly ConcurrentDictionary<PeerKey, IRaftPeerGrain> _peerGrains = new();
     private readonly PendingGrainCalls _calls = new();
     private readonly IGrainFactory _grains;
-    private readonly OrleansGroupList _groups;
+    private readonly OrleansRaftGroupList _groups;
     private readonly PeerStorageLocations _locations;
-    private readonly MembershipStore? _membership;
+    private readonly MembershipStoreLocator? _membership;
     private readonly PeerMessageSender _sender;
     private readonly ILogger _log;
     private volatile bool _isStopping;
 
-    public PeerGrainClient(IGrainFactory grains, OrleansGroupList groups, PeerStorageLocations locations, OrleansGroupOptions options, ILogger log)
+    public PeerGrainClient(IGrainFactory grains, OrleansRaftGroupList groups, PeerStorageLocations locations, OrleansGroupOptions options, ILogger log)
     {
         (_grains, _groups, _locations, _membership, _log) = (grains, groups, locations, options.Membership, log);
         _sender = new PeerMessageSender(GrainOf, key => groups.FindHosted(key)?.Loop, CanAddress, log);

@@ -14,7 +14,7 @@ namespace Coordinator.Grains;
 /// <remarks>Invariant: idle groups add no data to a call.</remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed partial class PeerSupervisor(
-    OrleansGroupList groups, PeerDirectory whereabouts, SiloPeerReportClient others, SiloDisconnectMonitor connections, SiloPoller poller,
+    OrleansRaftGroupList groups, PeerSiloLocator whereabouts, SiloPeerReportClient others, SiloDisconnectMonitor connections, SiloPoller poller,
     AdaptivePollInterval pace,
     RemotePeerReports reports, ForwardedRequestTracker forwarded, PeerGrainClient peers, SiloEligibilityEvaluator abilities,
     IClusterMembershipService membership, ILogger log)
@@ -94,7 +94,7 @@ internal sealed partial class PeerSupervisor(
             if (!_asked.ContainsKey(other))
                 _asked[other] = PollAsync(other, stopping);
         }
-        foreach (OrleansGroup group in groups)
+        foreach (OrleansRaftGroup group in groups)
             group.CheckForMissingLeader();
         if (reports.FindInactive(elsewhere) is { } nowhere)
             ActivateMissing(nowhere, [.. live.Where(abilities.IsOfCluster)], stopping);

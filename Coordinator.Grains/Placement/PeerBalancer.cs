@@ -14,8 +14,8 @@ namespace Coordinator.Grains;
 /// the peer's database, or if the peer is in a backoff period (tombstone).
 /// </summary>
 internal sealed class PeerBalancer(
-    IReadOnlyList<OrleansGroup> groups, SiloEligibilityEvaluator abilities, RemotePeerReports reports, PeerStorageLocations locations,
-    OrleansGroupOptions options, PeerDirectory whereabouts, SiloPeerReportClient others, ILogger log)
+    IReadOnlyList<OrleansRaftGroup> groups, SiloEligibilityEvaluator abilities, RemotePeerReports reports, PeerStorageLocations locations,
+    OrleansGroupOptions options, PeerSiloLocator whereabouts, SiloPeerReportClient others, ILogger log)
 {
     /// <summary>The maximum number of groups that move a peer concurrently.</summary>
     private const int MaxMoves = 16;
@@ -142,7 +142,7 @@ internal sealed class PeerBalancer(
 
     private async Task MoveAsync(PeerMove<SiloAddress> move, CancellationToken stopping)
     {
-        OrleansGroup group = groups[move.Peer.Group];
+        OrleansRaftGroup group = groups[move.Peer.Group];
         if (!group.AllRun || !abilities.CanRun(move.To, move.Peer))
             return;
         // Silo reports can be stale, so confirm the imbalance with the grain directory.

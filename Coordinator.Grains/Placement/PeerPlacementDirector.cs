@@ -14,11 +14,11 @@ internal sealed class PeerPlacementAttribute() : PlacementAttribute(PeerPlacemen
 /// <summary>Distributes the peers of each group across the silos.</summary>
 /// <remarks>
 /// Invariants: the locations of the group's other peers are read from the grain directory in PostgreSQL, because a
-/// cache could still list a dead silo. Only the silos with the highest <see cref="PeerEligibility"/> for the peer are
+/// cache could still list a dead silo. Only the silos with the highest <see cref="SiloEligibility"/> for the peer are
 /// candidates, even if other silos have fewer peers. Among them, silos next to the peer's database take precedence.
 /// </remarks>
 internal sealed class PeerPlacementDirector(
-    PeerDirectory whereabouts, IReadOnlyList<OrleansGroup> groups, SiloEligibilityEvaluator abilities, SiloProbeResults probes)
+    PeerSiloLocator whereabouts, IReadOnlyList<OrleansRaftGroup> groups, SiloEligibilityEvaluator abilities, SiloProbeResults probes)
     : IPlacementDirector
 {
     /// <summary>Shorter than the response timeout of the call that causes the placement.</summary>
@@ -55,7 +55,7 @@ internal sealed class PeerPlacementDirector(
         IReadOnlyList<SiloAddress> others = whereabouts.OtherPossibleSilos();
         bool mightBeUnable = groups[key.Group].FeatureLevel == 0
             ? !others.Any(abilities.IsOfCluster)
-            : abilities.AbilityOf(whereabouts.Own, key) == PeerEligibility.EarlierProgram;
+            : abilities.AbilityOf(whereabouts.Own, key) == SiloEligibility.EarlierProgram;
         return mightBeUnable && others.Any(other => !abilities.IsOfCluster(other) && probes.PortOf(other) == PortState.Open);
     }
 }

@@ -8,7 +8,7 @@ namespace Coordinator.Grains;
 /// <summary>Determines from the reports of the silos which silo can run which peer.</summary>
 /// <param name="ownLimits">Returns this silo's own report, or null until the silo has found its cluster.</param>
 internal sealed class SiloEligibilityEvaluator(
-    SiloAddress own, Func<SiloFacts?> ownLimits, RemotePeerReports reports, IReadOnlyList<OrleansGroup> groups, PeerDatabases databases,
+    SiloAddress own, Func<SiloFacts?> ownLimits, RemotePeerReports reports, IReadOnlyList<OrleansRaftGroup> groups, PeerDatabases databases,
     PeerStorageLocations locations)
 {
     /// <summary>Whether this silo has lost the shared database, and therefore also the grain directory.</summary>
@@ -21,11 +21,11 @@ internal sealed class SiloEligibilityEvaluator(
     public bool IsOfCluster(SiloAddress host) => LimitsOf(host) is not null;
 
     /// <summary>Returns whether the peer can run on the silo now, according to that silo's report.</summary>
-    public bool CanRun(SiloAddress host, PeerKey key) => AbilityOf(host, key) == PeerEligibility.Able;
+    public bool CanRun(SiloAddress host, PeerKey key) => AbilityOf(host, key) == SiloEligibility.Able;
 
-    /// <inheritdoc cref="PeerEligibility"/>
-    public PeerEligibility AbilityOf(SiloAddress host, PeerKey key) =>
-        PeerEligibilityRules.Of(LimitsOf(host), key, DatabaseOf(key), groups[key.Group].FeatureLevel, host.Equals(own) || reports.IsReached(host));
+    /// <inheritdoc cref="SiloEligibility"/>
+    public SiloEligibility AbilityOf(SiloAddress host, PeerKey key) =>
+        SiloEligibilityRules.Of(LimitsOf(host), key, DatabaseOf(key), groups[key.Group].FeatureLevel, host.Equals(own) || reports.IsReached(host));
 
     /// <summary>Returns whether the silo runs on the machine of the peer's database.</summary>
     public bool IsNextToDatabase(SiloAddress host, PeerKey key) =>

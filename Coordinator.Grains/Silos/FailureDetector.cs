@@ -114,14 +114,14 @@ internal sealed class FailureDetector(
         }
     }
 
-    private void Log(FailoverVerdict<SiloAddress> verdict)
+    private void Log(MemberFailureVerdict<SiloAddress> verdict)
     {
         string silo = verdict.Evidence.Member.ToString();
         if (silos.CurrentStatus < MemberStatus.Active)
             OrleansLog.SiloFoundDead(log, silo);
-        else if (verdict.Cause == FailureCause.Exited)
+        else if (verdict.Cause == MemberFailureCause.Exited)
             OrleansLog.SiloIsGone(log, silo);
-        else if (verdict.Cause == FailureCause.Isolated)
+        else if (verdict.Cause == MemberFailureCause.Isolated)
             OrleansLog.SiloIsIsolated(log, silo);
         else if (verdict.Evidence.Role == FailoverRole.Primary)
             OrleansLog.PrimaryIsUnresponsive(log, silo);

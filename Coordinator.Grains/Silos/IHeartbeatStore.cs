@@ -25,7 +25,7 @@ internal interface IHeartbeatStore
 /// <param name="TryMarkDeadAsync">Writes a verdict, or returns false if the membership has changed since.</param>
 internal sealed record HeartbeatReading(
     IReadOnlyList<MemberLivenessEvidence<SiloAddress>> Others, bool NeedsRefresh,
-    Func<FailoverVerdict<SiloAddress>, CancellationToken, Task<bool>> TryMarkDeadAsync)
+    Func<MemberFailureVerdict<SiloAddress>, CancellationToken, Task<bool>> TryMarkDeadAsync)
 {
     /// <summary>Whether this silo is the primary instance.</summary>
     public bool IsPrimary { get; init; }

@@ -60,10 +60,10 @@ internal sealed class MembershipHeartbeats(TimeProvider time)
     /// Returns a copy of this silo's new membership row, with its timeout and process appended to the host name.
     /// </summary>
     public static MembershipEntry Mark(MembershipEntry own, TimeSpan? timeout) =>
-        Copy(own, $"{HeartbeatTimeoutSuffix.Append(own.HostName, timeout)} {ProcessIdentity.Own}".TrimEnd(), own.StartTime, own.IAmAliveTime);
+        Copy(own, $"{SiloNameTimeoutCodec.Append(own.HostName, timeout)} {ProcessIdentity.Own}".TrimEnd(), own.StartTime, own.IAmAliveTime);
 
     /// <summary>Parses a host name that <see cref="Mark"/> has stored.</summary>
-    public static (string Name, TimeSpan? Timeout) ParseHost(string? stored) => HeartbeatTimeoutSuffix.Split(stored?.Split(' ')[0] ?? "");
+    public static (string Name, TimeSpan? Timeout) ParseHost(string? stored) => SiloNameTimeoutCodec.Split(stored?.Split(' ')[0] ?? "");
 
     /// <summary>
     /// Converts a membership row that Orleans has changed back to the stored format before the row is written. The

@@ -31,7 +31,7 @@ internal interface IPeersHereService : IGrainService
     /// <returns><see langword="true"/> if the called silo also finds the port of that silo closed.</returns>
     [Alias("IsDeserted")]
     [ResponseTimeout("00:00:03")]
-    Task<bool> IsDesertedAsync(string silo);
+    Task<bool> IsPortClosedAsync(string silo);
 
     /// <summary>Returns whether a third silo has also missed the called silo's probes.</summary>
     /// <param name="silo">The silo to check, formatted with <see cref="SiloAddress.ToParsableString"/>.</param>
@@ -54,14 +54,14 @@ internal interface IPeersHereService : IGrainService
 
 /// <inheritdoc cref="IPeersHereService"/>
 internal sealed class PeersHereService(
-    GrainId id, global::Orleans.Runtime.Silo silo, ILoggerFactory logs, LocalPeerReports reports, ForwardedRequestTracker calls,
-    PeerDirectory whereabouts, SiloProbeResults probes, PeerDatabases databases)
+    GrainId id, global::Orleans.Runtime.Silo silo, ILoggerFactory logs, LocalPeerReportBuilder reports, ForwardedRequestTracker calls,
+    PeerSiloLocator whereabouts, SiloProbeResults probes, PeerDatabases databases)
     : GrainService(id, silo, logs), IPeersHereService
 {
     // Run outside the silo's scheduler to avoid delaying its other work.
     public Task<byte[]> GetChangesAsync(long since) => Task.Run(() => reports.ChangesSince(since).ToByteArray());
 
-    public Task<bool> IsDesertedAsync(string silo) => Task.Run(async () =>
+    public Task<bool> IsPortClosedAsync(string silo) => Task.Run(async () =>
         SiloAddress.FromParsableString(silo) is var asked && whereabouts.OtherPossibleSilos().Contains(asked)
         && await SiloPortProbe.ProbeAsync(asked.Endpoint, CancellationToken.None) == PortState.Closed);
 
@@ -80,7 +80,7 @@ internal sealed class SiloPeerReportClient(IServiceProvider services) : GrainSer
     public Task<byte[]> RequestAsync(SiloAddress silo, long since) => GetGrainService(silo).GetChangesAsync(since);
 
     public Task<bool> IsUnreachableFromAsync(SiloAddress silo, SiloAddress other) =>
-        GetGrainService(silo).IsDesertedAsync(other.ToParsableString());
+        GetGrainService(silo).IsPortClosedAsync(other.ToParsableString());
 
     public Task<bool> IsUnresponsiveAsync(SiloAddress silo, SiloAddress other) =>
         GetGrainService(silo).IsUnresponsiveAsync(other.ToParsableString());

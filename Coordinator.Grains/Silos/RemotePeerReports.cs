@@ -16,7 +16,7 @@ namespace Coordinator.Grains;
 /// cluster. If two silos report the same peer, the later activation wins. Peers of another Coordinator cluster are
 /// ignored, even though they use the same peer IDs.
 /// </remarks>
-internal sealed class RemotePeerReports(OrleansGroupList groups, PeerStorageLocations locations, ClusterIdentity own, ILocalSiloDetails silo, ILogger log)
+internal sealed class RemotePeerReports(OrleansRaftGroupList groups, PeerStorageLocations locations, ClusterIdentity own, ILocalSiloDetails silo, ILogger log)
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<SiloAddress, View> _views = [];

@@ -10,7 +10,7 @@ namespace Coordinator.Grains;
 /// Adds silo names and addresses to the status that operators see, because a group's membership lists only databases.
 /// </summary>
 /// <remarks>Invariant: a listed silo that is no cluster member has failed recently or is still needed.</remarks>
-internal sealed class SiloNameResolver(OrleansGroupList groups, OrleansGroupOptions options, RemotePeerReports reports, ILocalSiloDetails silo)
+internal sealed class SiloNameResolver(OrleansRaftGroupList groups, OrleansGroupOptions options, RemotePeerReports reports, ILocalSiloDetails silo)
 {
     private readonly RecentlyFailedInstances _failed = new(TimeProvider.System);
     private volatile int _mostSilos;
@@ -43,10 +43,10 @@ internal sealed class SiloNameResolver(OrleansGroupList groups, OrleansGroupOpti
             .Select(other => new SiloFeatureLevel(NameOf(other.Address, other.Facts), other.Facts.SupportedLevel))];
 
     /// <inheritdoc cref="IPeerHost.GetSecretKeys"/>
-    public IReadOnlyList<SiloSecretKey> SecretKeys() =>
+    public IReadOnlyList<SiloEncryptionKeyId> SecretKeys() =>
     [
         .. reports.Silos().Where(other => other is { IsReached: true, Facts.SecretKey: not 0 })
-            .Select(other => new SiloSecretKey(NameOf(other.Address, other.Facts), other.Facts.SecretKey)),
+            .Select(other => new SiloEncryptionKeyId(NameOf(other.Address, other.Facts), other.Facts.SecretKey)),
     ];
 
     /// <summary>Adds the list of silos to a group's status, and records on which silo each peer is active.</summary>

@@ -13,8 +13,8 @@ namespace Coordinator.Grains;
 /// </summary>
 /// <remarks>Invariant: probes are counted instead of timed, so a pause of this process counts only once.</remarks>
 internal sealed class SiloPoller(
-    OrleansGroupList groups, OrleansGroupOptions options, RemotePeerReports reports, LocalSiloCapabilities limits, ForwardedRequestTracker forwarded,
-    PeerDirectory directory, SiloPeerReportClient others, SiloProbeResults probes, MembershipHeartbeats heartbeats, IServiceProvider services, ILogger log)
+    OrleansRaftGroupList groups, OrleansGroupOptions options, RemotePeerReports reports, LocalSiloCapabilities limits, ForwardedRequestTracker forwarded,
+    PeerSiloLocator directory, SiloPeerReportClient others, SiloProbeResults probes, MembershipHeartbeats heartbeats, IServiceProvider services, ILogger log)
 {
     /// <summary>The number of probes during one poll after which its connection counts as broken.</summary>
     private const int ProbesOfLostPoll = 5;

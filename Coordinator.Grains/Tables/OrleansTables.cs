@@ -43,7 +43,7 @@ public static partial class OrleansTables
         NpgsqlConnectionStringBuilder builder = ConnectionStringReader.Read(connectionString);
         // Keep no state in a session and reset none, because a connection pooler can share the session.
         (builder.MaxAutoPrepare, builder.NoResetOnClose) = (0, true);
-        ConnectionSettings.RemoveMultiplexing(builder);
+        DataSourceFactory.RemoveMultiplexing(builder);
         // Limit the pool size, because the providers use one connection per query, and silos that take over many peers
         // would exhaust PostgreSQL's connections. ShouldSerialize detects an explicitly configured value, whereas
         // ContainsKey returns true for every known keyword.
@@ -69,7 +69,7 @@ public static partial class OrleansTables
         // read-only and replaced.
         if (!builder.ShouldSerialize(LifetimeKey))
             builder.ConnectionLifetime = LifetimeSeconds;
-        return ConnectionSettings.Source(builder.ConnectionString, application);
+        return DataSourceFactory.Source(builder.ConnectionString, application);
     }
 
     /// <summary>
@@ -82,7 +82,7 @@ public static partial class OrleansTables
         NpgsqlConnectionStringBuilder builder = Settings(connectionString);
         (builder.Pooling, builder.MinPoolSize, builder.MaxPoolSize, builder.ConnectionLifetime) = (true, 0, 1, LifetimeSeconds);
         (builder.CommandTimeout, builder.CancellationTimeout, builder.KeepAlive) = (SingleCommandSeconds, -1, 0);
-        return ConnectionSettings.Source(builder.ConnectionString, application);
+        return DataSourceFactory.Source(builder.ConnectionString, application);
     }
 
     /// <summary>
@@ -94,7 +94,7 @@ public static partial class OrleansTables
         NpgsqlConnectionStringBuilder builder = Settings(connectionString);
         (builder.Pooling, builder.MinPoolSize, builder.MaxPoolSize, builder.ConnectionLifetime) = (true, 0, MaxConnections, LifetimeSeconds);
         (builder.Timeout, builder.CommandTimeout, builder.CancellationTimeout, builder.KeepAlive) = (QuorumCommandSeconds, QuorumCommandSeconds, -1, 0);
-        return ConnectionSettings.Source(builder.ConnectionString, application: null, PostgresSessionSettings.InitializeAsync);
+        return DataSourceFactory.Source(builder.ConnectionString, application: null, PostgresSessionSettings.InitializeAsync);
     }
 
     /// <summary>Returns the silo's data source in the form that the Orleans ADO.NET providers need.</summary>

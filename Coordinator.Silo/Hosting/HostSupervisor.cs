@@ -28,7 +28,7 @@ internal sealed class HostSupervisor(
 
     private SiloHost? _host;
     private Task _hostStopped = Task.CompletedTask;
-    private BackupSchedule? _backups;
+    private BackupScheduler? _backups;
     private SecretFileReloader? _secrets;
     private SecretPrefixRecorder? _prefixes;
     private bool _wasDeclaredDead;
@@ -127,7 +127,7 @@ internal sealed class HostSupervisor(
         monitor.Serves();
         if (options.Backup is { } backup)
         {
-            monitor.Backups = _backups = new BackupSchedule(
+            monitor.Backups = _backups = new BackupScheduler(
                 backup, host.ClusterId, host.Groups, () => host.Groups[0].Leader() is { Status.IsReady: true }, logger, time);
         }
         _secrets = new SecretFileReloader(options, renewed => RenewSecrets(host, renewed), logger, time);

@@ -15,13 +15,13 @@ namespace Coordinator.Silo.Links;
 /// ended before the next one begins.
 /// </remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
-internal sealed class SiloLink(LinkContext context, LinkPeer peer)
+internal sealed class SiloLink(SharedSiloLinkContext context, LinkPeer peer)
 {
     private readonly SemaphoreSlim _admission = new(1, 1);
     private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
     private readonly ExponentialBackoff _backoff = new(context.Options.BackoffMin, context.Options.BackoffMax);
-    private readonly LinkCounters _counters = new();
+    private readonly LinkTrafficCounters _counters = new();
     private readonly Lock _reporting = new();
     private volatile LinkConnection? _current;
     private SiloFacts? _facts;
@@ -182,7 +182,7 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
                     context.Handlers.Refused(peer.SiloId, rejection, message);
                 break;
             case ConnectOutcome.NotReached(string reason):
-                if (!stopping.IsCancellationRequested && context.LogLimiter.Allows(peer.SiloId, LinkProblem.NotReached))
+                if (!stopping.IsCancellationRequested && context.LogLimiter.Allows(peer.SiloId, LinkProblemKind.NotReached))
                     context.Log.NotReached(peer.SiloId, peer.Address, reason);
                 break;
         }

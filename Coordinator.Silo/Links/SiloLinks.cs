@@ -18,10 +18,10 @@ public sealed class SiloLinks : IAsyncDisposable
 {
     private static readonly Uri Nowhere = new("ws://unlisted.invalid");
 
-    private readonly LinkContext _context;
+    private readonly SharedSiloLinkContext _context;
     private readonly Dictionary<string, SiloLink> _links;
     private readonly ConcurrentDictionary<string, SiloLink> _unlisted = new(StringComparer.Ordinal);
-    private readonly LinkEndpoint _endpoint;
+    private readonly SiloLinkListener _endpoint;
     private readonly CancellationTokenSource _stopping = new();
     private Task _running = Task.CompletedTask;
 
@@ -36,10 +36,10 @@ public sealed class SiloLinks : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(handlers);
         options.Check();
-        _context = new LinkContext(options, handlers, time, loggers.CreateLogger("Coordinator.Silo.Links"));
+        _context = new SharedSiloLinkContext(options, handlers, time, loggers.CreateLogger("Coordinator.Silo.Links"));
         _links = options.Peers.ToDictionary(
             peer => peer.SiloId, peer => new SiloLink(_context, peer), StringComparer.Ordinal);
-        _endpoint = new LinkEndpoint(_context, _links, loggers, _stopping.Token);
+        _endpoint = new SiloLinkListener(_context, _links, loggers, _stopping.Token);
     }
 
     /// <summary>

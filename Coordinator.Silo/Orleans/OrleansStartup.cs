@@ -19,7 +19,7 @@ internal static class OrleansStartup
         Action<SiloHost> serve, ILoggerFactory loggers, CancellationToken cancellationToken)
     {
         OrleansOptions orleans = options.Orleans!;
-        MembershipStore? membership = orleans.Databases.Count > 0 ? new(connectionString, orleans.Databases, orleans.ClusterId) : null;
+        MembershipStoreLocator? membership = orleans.Databases.Count > 0 ? new(connectionString, orleans.Databases, orleans.ClusterId) : null;
         SiloTlsKeys? keys = null;
         try
         {
@@ -82,7 +82,7 @@ internal static class OrleansStartup
             // A dead silo's shutdown must not wait for the network, because the shutdown delays the next silo.
             Configure = silo => silo.Services.Configure<HostOptions>(host => host.ShutdownTimeout = TimeSpan.FromSeconds(5)),
             Secure = orleans is { Tls: not OrleansTlsMode.None, CertificateAuthority: { } authority } && certificate is not null
-                ? connections => OrleansTls.Use(connections, orleans.Tls, certificate, authority, orleans.CertificateNames)
+                ? connections => OrleansTlsConfigurator.Use(connections, orleans.Tls, certificate, authority, orleans.CertificateNames)
                 : orleans.Secure,
         };
     }

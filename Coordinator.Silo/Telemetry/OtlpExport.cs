@@ -38,7 +38,7 @@ internal static class OtlpExport
         if (settings.SendsTraces)
         {
             HttpTelemetryEnricher.EnableTags();
-            telemetry.WithTracing(tracing => tracing.AddSource(RequestSpans.SourceName, HttpTelemetryEnricher.SourceName));
+            telemetry.WithTracing(tracing => tracing.AddSource(RequestTracer.SourceName, HttpTelemetryEnricher.SourceName));
         }
         // This enables the exporter for metrics, traces and logs. Metrics and traces are sent only if their sources
         // were added above.

@@ -232,7 +232,8 @@ public sealed class AcquireTests
         _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["b"], WaitsForever = true }, Timeout.InfiniteTimeSpan));
         _host.PassTicking(TimeSpan.FromSeconds(35));
         Assert.Empty(_host.Completed);
-        Assert.Equal(3, _host.Logged.OfType<ClientEvent.ClusterAwaited>().Count(logged => logged.Reason.Contains("http://one", StringComparison.Ordinal)));
+        Assert.Equal(
+            3, _host.Logged.OfType<ClientDiagnosticEvent.ClusterAwaited>().Count(logged => logged.Reason.Contains("http://one", StringComparison.Ordinal)));
     }
 
     [Fact]

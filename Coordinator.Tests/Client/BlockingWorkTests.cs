@@ -115,7 +115,7 @@ public sealed class BlockingWorkTests
                 .SelectMany(type => type.GetMethods(BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance | BindingFlags.DeclaredOnly))
                 // Internal methods are checked too, because the other Coordinator packages can call them.
                 .Where(method => (method.IsPublic || method.IsAssembly) && method.ReturnType.Name.Contains("Task", StringComparison.Ordinal)
-                    && method.GetCustomAttribute<AsyncMethodBuilderAttribute>()?.BuilderType.Namespace != typeof(CallerTaskBuilder).Namespace)
+                    && method.GetCustomAttribute<AsyncMethodBuilderAttribute>()?.BuilderType.Namespace != typeof(InlineResumingTaskBuilder).Namespace)
                 .Select(method => $"{method.DeclaringType!.Name}.{method.Name}").Distinct().Except(passedOn),
         ];
         Assert.Empty(wrong);

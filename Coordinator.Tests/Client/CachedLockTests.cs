@@ -161,14 +161,14 @@ public sealed class CachedLockTests
         Assert.Equal(2, _host.Observers.Count);
         Report(new SessionHolding { Name = "first", Token = 41 });
         Release(Acquire("c", 60));
-        Assert.Single(_host.Logged.OfType<ClientEvent.SessionNotObserved>());
+        Assert.Single(_host.Logged.OfType<ClientDiagnosticEvent.SessionNotObserved>());
     }
 
     [Fact]
     public void A_downgraded_lock_is_not_cached()
     {
         HeldGrant holding = Acquire();
-        _host.Submit(new HolderOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }));
+        _host.Submit(new GrantUpdateOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }));
         _host.Respond(_host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done, 42);
 
         _host.Submit(new ReleaseOperation(holding));

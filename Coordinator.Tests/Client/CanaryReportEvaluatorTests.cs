@@ -11,7 +11,7 @@ public sealed class CanaryReportEvaluatorTests
     private const int LeaderChangesAt = 2;
 
     private static readonly StoredRollout Rollout =
-        new() { Id = "r", Prefix = "app/", First = "canary", Changes = [new RolloutChange("app/a", 0, null, null)] };
+        new() { Id = "r", Prefix = "app/", First = "canary", Changes = [new RolloutSettingChange("app/a", 0, null, null)] };
 
     private readonly InstanceTable _table = new();
     private readonly CanaryReportEvaluator _responses = new(["primary", "other"]);

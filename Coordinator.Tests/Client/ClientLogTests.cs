@@ -14,31 +14,31 @@ public sealed class ClientLogTests
     public void Every_event_is_logged_with_a_message_a_level_and_a_stable_id()
     {
         var log = new RecordedLog();
-        ClientEvent[] events =
+        ClientDiagnosticEvent[] events =
         [
-            new ClientEvent.Connected("http://a", "s"),
-            new ClientEvent.NotConnected("http://a", "why", IsRepeated: false),
-            new ClientEvent.NotConnected("http://a", "why", IsRepeated: true),
-            new ClientEvent.ClusterChanged("http://a", "new", "old"),
-            new ClientEvent.NotMoved("http://a", "why"),
-            new ClientEvent.SessionOpened(7, TimeSpan.FromSeconds(1)),
-            new ClientEvent.SessionRejected(ErrorCode.Overloaded, "why"),
-            new ClientEvent.SessionLost(7, "why", IsStopping: false),
-            new ClientEvent.SessionLost(7, "why", IsStopping: true),
-            new ClientEvent.SessionNotObserved(7, ErrorCode.TooManyWatches, "why"),
-            new ClientEvent.SessionDoubted(7, "why"),
-            new ClientEvent.HoldingLost("a", 8, "why"),
-            new ClientEvent.ReleaseRequested("a", 8, "why"),
-            new ClientEvent.ReleaseRefused(ErrorCode.Internal, "why"),
-            new ClientEvent.OwnHoldingAwaited("a", 8, "why"),
-            new ClientEvent.CycleFound("a", "why"),
-            new ClientEvent.ClusterAwaited("a", "why"),
-            new ClientEvent.LeaseLost("a", 8, "why", IsStopping: false),
+            new ClientDiagnosticEvent.Connected("http://a", "s"),
+            new ClientDiagnosticEvent.NotConnected("http://a", "why", IsRepeated: false),
+            new ClientDiagnosticEvent.NotConnected("http://a", "why", IsRepeated: true),
+            new ClientDiagnosticEvent.ClusterChanged("http://a", "new", "old"),
+            new ClientDiagnosticEvent.NotMoved("http://a", "why"),
+            new ClientDiagnosticEvent.SessionOpened(7, TimeSpan.FromSeconds(1)),
+            new ClientDiagnosticEvent.SessionRejected(ErrorCode.Overloaded, "why"),
+            new ClientDiagnosticEvent.SessionLost(7, "why", IsStopping: false),
+            new ClientDiagnosticEvent.SessionLost(7, "why", IsStopping: true),
+            new ClientDiagnosticEvent.SessionNotObserved(7, ErrorCode.TooManyWatches, "why"),
+            new ClientDiagnosticEvent.SessionDoubted(7, "why"),
+            new ClientDiagnosticEvent.HoldingLost("a", 8, "why"),
+            new ClientDiagnosticEvent.ReleaseRequested("a", 8, "why"),
+            new ClientDiagnosticEvent.ReleaseRefused(ErrorCode.Internal, "why"),
+            new ClientDiagnosticEvent.OwnHoldingAwaited("a", 8, "why"),
+            new ClientDiagnosticEvent.CycleFound("a", "why"),
+            new ClientDiagnosticEvent.ClusterAwaited("a", "why"),
+            new ClientDiagnosticEvent.LeaseLost("a", 8, "why", IsStopping: false),
         ];
         Assert.Equal(
-            typeof(ClientEvent).GetNestedTypes().Length, events.Select(happened => happened.GetType()).Distinct().Count());
+            typeof(ClientDiagnosticEvent).GetNestedTypes().Length, events.Select(happened => happened.GetType()).Distinct().Count());
 
-        foreach (ClientEvent happened in events)
+        foreach (ClientDiagnosticEvent happened in events)
             ClientLog.Write(log, 0, happened);
 
         Assert.Equal(

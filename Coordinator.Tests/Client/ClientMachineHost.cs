@@ -33,7 +33,7 @@ internal sealed class ClientMachineHost
         int group, int groups, string[]? endpoints = null, bool isSingleSession = false, int maxOpenRequests = 1024, int seed = 1,
         bool followsLeader = false, ILocalServer? localServer = null)
     {
-        Options = new ClientMachineOptions
+        Options = new ClientStateMachineOptions
         {
             Group = group,
             Groups = groups,
@@ -47,7 +47,7 @@ internal sealed class ClientMachineHost
             LocalServer = localServer,
             NextNonce = () => [++_nonce, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0],
         };
-        Machine = new ClientMachine(Options, Now);
+        Machine = new ClientStateMachine(Options, Now);
     }
 
     /// <summary>
@@ -55,9 +55,9 @@ internal sealed class ClientMachineHost
     /// </summary>
     public byte FirstNonce { init => _nonce = value; }
 
-    public ClientMachineOptions Options { get; }
+    public ClientStateMachineOptions Options { get; }
 
-    public ClientMachine Machine { get; }
+    public ClientStateMachine Machine { get; }
 
     public DualClockTimestamp Now { get; private set; } =
         new(TimeSpan.FromSeconds(1000), TimeSpan.FromSeconds(1_700_000_000));
@@ -103,7 +103,7 @@ internal sealed class ClientMachineHost
 
     public List<Lease> LostLeases { get; } = [];
 
-    public List<ClientEvent> Logged { get; } = [];
+    public List<ClientDiagnosticEvent> Logged { get; } = [];
 
     /// <summary>The type names of the effects that the state machine produced, in order.</summary>
     public List<string> Order { get; } = [];

@@ -42,8 +42,8 @@ public sealed class ClockJumpTests
         Assert.Empty(_host.Lost);
         _host.PassTicking(Instant);
         Assert.Single(_host.Lost);
-        Assert.Single(_host.Logged.OfType<ClientEvent.SessionDoubted>());
-        Assert.Contains("wall clock", _host.Logged.OfType<ClientEvent.SessionLost>().Single().Reason, StringComparison.Ordinal);
+        Assert.Single(_host.Logged.OfType<ClientDiagnosticEvent.SessionDoubted>());
+        Assert.Contains("wall clock", _host.Logged.OfType<ClientDiagnosticEvent.SessionLost>().Single().Reason, StringComparison.Ordinal);
     }
 
     [Fact]

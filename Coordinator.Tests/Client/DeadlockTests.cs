@@ -35,7 +35,7 @@ public sealed class DeadlockTests
         Hold(_c, "z");
         object[] waiting = [Acquire(_a, "y"), Acquire(_b, "z"), Acquire(_c, "x")];
         PassLong(_c);
-        ClientEvent.CycleFound found = Assert.Single(_c.Logged.OfType<ClientEvent.CycleFound>());
+        ClientDiagnosticEvent.CycleFound found = Assert.Single(_c.Logged.OfType<ClientDiagnosticEvent.CycleFound>());
         long a = _a.Opened[0].Id;
         long b = _b.Opened[0].Id;
         Assert.Equal(
@@ -52,8 +52,8 @@ public sealed class DeadlockTests
         Hold(_b, "y");
         Acquire(_b, "x");
         PassLong(_b);
-        Assert.Empty(_b.Logged.OfType<ClientEvent.CycleFound>());
-        Assert.Empty(_b.Logged.OfType<ClientEvent.OwnHoldingAwaited>());
+        Assert.Empty(_b.Logged.OfType<ClientDiagnosticEvent.CycleFound>());
+        Assert.Empty(_b.Logged.OfType<ClientDiagnosticEvent.OwnHoldingAwaited>());
     }
 
     [Fact]
@@ -67,7 +67,7 @@ public sealed class DeadlockTests
         Acquire(_a, "x");
         PassLong(_a);
         PassLong(_b);
-        Assert.Empty(_a.Logged.Concat(_b.Logged).OfType<ClientEvent.CycleFound>());
+        Assert.Empty(_a.Logged.Concat(_b.Logged).OfType<ClientDiagnosticEvent.CycleFound>());
     }
 
     [Fact]
@@ -80,7 +80,7 @@ public sealed class DeadlockTests
         Pass(_b, _b.Options.LongWait);
         Assert.Equal(ErrorCode.Ok, _group.End(_a.Opened[0].Id).Result.Error);
         PassLong(_b);
-        Assert.Empty(_b.Logged.OfType<ClientEvent.CycleFound>());
+        Assert.Empty(_b.Logged.OfType<ClientDiagnosticEvent.CycleFound>());
     }
 
     [Fact]
@@ -92,7 +92,7 @@ public sealed class DeadlockTests
         Acquire(_b, "x");
         Acquire(_a, "x");
         PassLong(_a);
-        Assert.Empty(_a.Logged.OfType<ClientEvent.CycleFound>());
+        Assert.Empty(_a.Logged.OfType<ClientDiagnosticEvent.CycleFound>());
     }
 
     [Theory]
@@ -108,7 +108,7 @@ public sealed class DeadlockTests
         Acquire(_a, "x");
         PassLong(_a);
         PassLong(_b);
-        Assert.All([_a, _b], host => Assert.Equal(isCycle, host.Logged.OfType<ClientEvent.CycleFound>().Any()));
+        Assert.All([_a, _b], host => Assert.Equal(isCycle, host.Logged.OfType<ClientDiagnosticEvent.CycleFound>().Any()));
     }
 
     [Fact]
@@ -117,7 +117,7 @@ public sealed class DeadlockTests
         Hold(_a, "x");
         object nested = Acquire(_a, "x");
         PassLong(_a);
-        Assert.Equal("x", Assert.Single(_a.Logged.OfType<ClientEvent.OwnHoldingAwaited>()).Name);
+        Assert.Equal("x", Assert.Single(_a.Logged.OfType<ClientDiagnosticEvent.OwnHoldingAwaited>()).Name);
         Assert.False(_a.Completed.ContainsKey(nested));
         _a.Cancel(_last!);
 

@@ -75,7 +75,7 @@ internal sealed class FaultyNetworkSimulation
 internal sealed class FaultyClient
 {
     private readonly FaultyNetworkSimulation _world;
-    private readonly ClientMachine _machine;
+    private readonly ClientStateMachine _machine;
     private readonly Random _nonces;
     private readonly HashSet<Session> _lost = [];
     private TimeSpan _wallAhead;
@@ -88,7 +88,7 @@ internal sealed class FaultyClient
     {
         _world = world;
         _nonces = new Random(seed);
-        _machine = new ClientMachine(new ClientMachineOptions
+        _machine = new ClientStateMachine(new ClientStateMachineOptions
         {
             Endpoints = ["http://one", "http://two"],
             SessionTtl = TimeSpan.FromSeconds(3),

@@ -184,7 +184,7 @@ public sealed class GrantKindTests
         var (write, _) = _host.AcquireNow("a", 42);
         _host.Submit(new AcquireOperation(Read("a"), FiveSeconds));
         Assert.Empty(_host.Sent);
-        _host.Submit(new HolderOperation(write, new Command { DowngradeLock = new DowngradeLock { Name = "a" } }));
+        _host.Submit(new GrantUpdateOperation(write, new Command { DowngradeLock = new DowngradeLock { Name = "a" } }));
         _host.Respond(_host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done, 42);
 
         Assert.True(_host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Shared);
@@ -262,7 +262,7 @@ public sealed class GrantKindTests
     public void Canceling_a_handover_ends_the_leadership()
     {
         HeldGrant leads = GrantNow(new AcquireRequest { Kind = HoldingKind.Election, Names = ["e"], Value = "me" }, 42);
-        HolderOperation handOver = new(leads, new Command { HandOver = new HandOver { Name = "e", ToSessionId = 8 } });
+        GrantUpdateOperation handOver = new(leads, new Command { HandOver = new HandOver { Name = "e", ToSessionId = 8 } });
         _host.Submit(handOver);
         _host.Take(Command.OperationOneofCase.HandOver);
 
@@ -277,7 +277,7 @@ public sealed class GrantKindTests
     public void A_leader_loses_leadership_when_the_cluster_reports_LockNotHeld()
     {
         HeldGrant leads = GrantNow(new AcquireRequest { Kind = HoldingKind.Election, Names = ["e"], Value = "me" }, 42);
-        _host.Submit(new HolderOperation(leads, new Command { Proclaim = new Proclaim { Name = "e", Value = "again" } }));
+        _host.Submit(new GrantUpdateOperation(leads, new Command { Proclaim = new Proclaim { Name = "e", Value = "again" } }));
         _host.Respond(_host.Take(Command.OperationOneofCase.Proclaim), ErrorCode.LockNotHeld);
 
         Assert.Equal([leads], _host.LostHoldings);

@@ -68,7 +68,7 @@ public sealed class LateRequestTests
     {
         (ClientsOnReplicatedState cluster, ClientMachineHost client) = StartWithStandby(FeatureLevels.Known);
         HeldGrant holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
-        HolderOperation downgrade = Downgrade(holding);
+        GrantUpdateOperation downgrade = Downgrade(holding);
 
         client.Submit(downgrade);
         client.Cancel(downgrade);
@@ -227,7 +227,7 @@ public sealed class LateRequestTests
         QueryAnswer election = cluster.Group.State.Query(new Query { GetLock = new GetLock { Kind = HoldingKind.Election, Name = "e" } });
         Assert.Equal("new", election.Locks[0].Holders[0].Value);
 
-        HolderOperation Proclaim(string value) => new(leader, new Command { Proclaim = new Proclaim { Name = "e", Token = leader.Token, Value = value } });
+        GrantUpdateOperation Proclaim(string value) => new(leader, new Command { Proclaim = new Proclaim { Name = "e", Token = leader.Token, Value = value } });
     }
 
     [Theory]
@@ -354,7 +354,7 @@ public sealed class LateRequestTests
     private static string ValueOf(ClientsOnReplicatedState cluster) =>
         cluster.Group.State.Query(new Query { GetConfig = new GetConfig { Key = "k" } }).Entries[0].Value.ToStringUtf8();
 
-    private static HolderOperation Downgrade(HeldGrant holding) => new(holding, new Command { DowngradeLock = holding.ToDowngradeLock() });
+    private static GrantUpdateOperation Downgrade(HeldGrant holding) => new(holding, new Command { DowngradeLock = holding.ToDowngradeLock() });
 
     private static WriteOperation Put(string value, string key = "k") =>
         new(new Command { PutConfig = new PutConfig { Key = key, Value = Google.Protobuf.ByteString.CopyFromUtf8(value) } });

@@ -113,7 +113,7 @@ public sealed class LeaderMoveTests
     {
         _host.AcquireNow();
         PutUntilItConnects(_host);
-        _host.Submit(new ClusterOperation(new ClusterRequest { RemovePeer = new RemovePeer() }));
+        _host.Submit(new ClusterAdminOperation(new ClusterRequest { RemovePeer = new RemovePeer() }));
         _host.Machine.Connected(_host.ConnectsBeside[0].Link, _host.Now);
         _host.Pass(TimeSpan.Zero);
         Assert.Equal([_host.ConnectsBeside[0].Link], _host.Disconnects);
@@ -157,7 +157,7 @@ public sealed class LeaderMoveTests
     {
         _host.AcquireNow();
         long waiting = _host.StartAcquire(Timeout.InfiniteTimeSpan, "other").Frame.Command.RequestId;
-        _host.Submit(new ElectionStream("leader"));
+        _host.Submit(new ElectionWatchOperation("leader"));
         _host.Sent.Clear();
 
         PutUntilItConnects(_host);

@@ -20,7 +20,7 @@ public sealed class MachineGroupTests
         ClientMachineHost host = new(group: 1, groups: 3) { ShowsObservers = true };
         host.Submit(new AcquireOperation(OfGroup1, Wait));
         host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = OfGroup1 } }));
-        host.Submit(new ElectionStream(OfGroup1));
+        host.Submit(new ElectionWatchOperation(OfGroup1));
         host.Submit(new ReleaseLeaseOperation(OfGroup1, 5, null));
         host.Connect();
         ClientFrame create = host.TakeNext(frame => frame.Command?.CreateSession is not null);
@@ -105,7 +105,7 @@ public sealed class MachineGroupTests
         AcquireOperation first = At(new AcquireOperation(OfGroup1, Wait), GroupRoutingKey.Of(OfGroup1));
         AcquireOperation second = At(new AcquireOperation(OfGroup1, Wait), GroupRoutingKey.Of(OfGroup1));
         object[] elsewhere = [host.Submit(first), host.Submit(second)];
-        object watch = host.Submit(At(new ElectionStream(OfGroup2), GroupRoutingKey.Of(OfGroup2)));
+        object watch = host.Submit(At(new ElectionWatchOperation(OfGroup2), GroupRoutingKey.Of(OfGroup2)));
         object spanning = host.Submit(At(new AcquireOperation(OfGroup0, Wait), GroupRoutingKey.Of([OfGroup0, OfGroup1])));
         host.Submit(At(new AcquireOperation(OfGroup0, Wait), GroupRoutingKey.Of(OfGroup0)));
         object greet = host.Submit(new GroupCountOperation());
@@ -119,7 +119,7 @@ public sealed class MachineGroupTests
             new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         Assert.Equal(OfGroup0, host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
         Assert.Empty(host.Sent);
-        Assert.IsType<CallResult.Elsewhere>(host.Completed[host.Submit(At(new ElectionStream(OfGroup1), GroupRoutingKey.Of(OfGroup1)))]);
+        Assert.IsType<CallResult.Elsewhere>(host.Completed[host.Submit(At(new ElectionWatchOperation(OfGroup1), GroupRoutingKey.Of(OfGroup1)))]);
     }
 
     [Fact]

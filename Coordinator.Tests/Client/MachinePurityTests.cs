@@ -16,8 +16,8 @@ public sealed class MachinePurityTests
     {
         const BindingFlags all = BindingFlags.Instance | BindingFlags.Static | BindingFlags.Public
             | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
-        Type[] machine = [.. typeof(ClientMachine).Assembly.GetTypes()
-            .Where(type => type.Namespace == typeof(ClientMachine).Namespace)];
+        Type[] machine = [.. typeof(ClientStateMachine).Assembly.GetTypes()
+            .Where(type => type.Namespace == typeof(ClientStateMachine).Namespace)];
         Assert.NotEmpty(machine);
         foreach (Type type in machine)
         {

@@ -65,7 +65,7 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
     [Fact]
     public void A_new_name_rewrites_a_long_member_record_only_alongside_a_member_of_an_earlier_version()
     {
-        PartitionMemberMachine machine = new(Service, "a", "a", Settings);
+        PartitionMemberStateMachine machine = new(Service, "a", "a", Settings);
         int revision = 0;
         machine.Load([], TimeSpan.Zero);
         ConfigEntry whole = Publish(1000), added = Publish(1001);
@@ -76,7 +76,7 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
         Assert.Equal(900, PartitionRecordCodec.DecodeMember(Publish(900), added)!.Known.Names.Count);
         Assert.Equal(added.Key, Publish(901).Key);
 
-        Store(PartitionKeys.MembersOf(Service) + "b", EarlierMemberRecord());
+        Store(PartitionedServiceKeyNames.MembersOf(Service) + "b", EarlierMemberRecord());
         Assert.Equal((whole.Key, whole.Key), (Publish(901).Key, Publish(902).Key));
 
         ConfigEntry Publish(int count)
@@ -109,11 +109,11 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
             Assert.Equal(revision, (await ReadPlanAsync()).ModifyRevision);
         }
 
-        await keys.PutAsync(PartitionKeys.MembersOf(Service) + "b", EarlierMemberRecord(), new PutOptions { BindToSession = true });
+        await keys.PutAsync(PartitionedServiceKeyNames.MembersOf(Service) + "b", EarlierMemberRecord(), new PutOptions { BindToSession = true });
         Assert.Equal([199, 199], await CountsAsync(members, 5));
         Assert.Equal(PartitionSet.OfCount(398).Ids.Order(), PartitionRecordCodec.DecodePlan((await ReadPlanAsync()).Value).Keys.Order());
 
-        async Task<ConfigEntry> ReadPlanAsync() => (await keys.GetAsync(PartitionKeys.PlanOf(Service)))!;
+        async Task<ConfigEntry> ReadPlanAsync() => (await keys.GetAsync(PartitionedServiceKeyNames.PlanOf(Service)))!;
     }
 
     [Theory]
@@ -175,7 +175,7 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
     {
         PartitionMember[] members = await StartAsync(4, "a");
         CoordinatorClient client = _cluster.CreateClient();
-        string key = PartitionKeys.MembersOf(Service) + "copy";
+        string key = PartitionedServiceKeyNames.MembersOf(Service) + "copy";
         await client.Configuration.PutAsync(
             key, PartitionRecordCodec.Encode(new PartitionMemberRecord("copy", "", 9, PartitionSet.OfCount(4), new HashSet<ulong>())));
         Assert.Equal(4, Assert.Single(await CountsAsync(members, 5)));
@@ -223,7 +223,7 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
     [Fact]
     public void A_member_that_cannot_read_the_plan_reports_all_partitions_as_unassigned()
     {
-        PartitionMemberMachine machine = new(Service, "a", "a", Settings);
+        PartitionMemberStateMachine machine = new(Service, "a", "a", Settings);
         machine.SetPartitions(PartitionSet.OfCount(3));
         machine.Advance(TimeSpan.Zero);
         Assert.Equal(new PartitionStatus(0, 3, TimeSpan.FromMinutes(1), 0, 0), machine.StatusAt(TimeSpan.FromMinutes(1)));
@@ -232,7 +232,7 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
     [Fact]
     public void A_stopping_partition_counts_toward_the_maximum_and_a_denied_partition_is_given_up()
     {
-        PartitionOwner owner = new(new PartitionSettings { MaxPartitions = 1 });
+        PartitionOwnershipStateMachine owner = new(new PartitionSettings { MaxPartitions = 1 });
         PartitionSet known = PartitionSet.OfCount(2);
         List<PartitionMemberAction> steps = [];
         owner.Assign(known, ["0"]);

@@ -119,7 +119,7 @@ public sealed class PartitionTests
     public void Work_that_ignores_cancellation_keeps_its_lock_and_blocks_only_itself()
     {
         PartitionSettings settings = new() { MaxConcurrentMoves = 1 };
-        PartitionOwner owner = new(settings);
+        PartitionOwnershipStateMachine owner = new(settings);
         PartitionSet known = PartitionSet.OfCount(2);
         List<PartitionMemberAction> steps = [];
         owner.Assign(known, known.Names);

@@ -130,7 +130,7 @@ public sealed class RetryTests
         host.Take(Command.OperationOneofCase.PutConfig);
         Assert.IsType<CallResult.Rejected>(host.Completed[host.Submit(Put())]);
 
-        host.Submit(new HolderOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }));
+        host.Submit(new GrantUpdateOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }));
         host.Respond(host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done);
         host.Submit(new ReleaseOperation(holding));
         host.Take(Command.OperationOneofCase.ReleaseLock);

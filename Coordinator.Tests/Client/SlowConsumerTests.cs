@@ -53,7 +53,7 @@ public sealed class SlowConsumerTests
     public void A_suspended_watch_is_not_resent_on_a_new_connection()
     {
         WatchStreamHost watch = PutOff();
-        watch.Host.Submit(new SessionStream(7));
+        watch.Host.Submit(new SessionGrantsWatchOperation(7));
         Assert.NotNull(watch.Host.Take().Watch.Session);
         watch.Host.Disconnect();
         watch.Host.Connect();

@@ -46,7 +46,7 @@ public sealed class SocketStreamTests
     public async Task Both_ends_limit_unsent_data_so_that_keep_alives_are_not_delayed()
     {
         // On other platforms, the operating system decides how much unsent data a socket buffers.
-        using Socket listener = ListeningSocket.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        using Socket listener = ListeningSocketFactory.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         listener.Listen();
         using Socket client = new(SocketType.Stream, ProtocolType.Tcp);
         await client.ConnectAsync(listener.LocalEndPoint!);

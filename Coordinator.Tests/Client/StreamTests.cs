@@ -291,7 +291,7 @@ public sealed class StreamTests
     public void Several_watches_share_a_connection_and_all_resume_after_a_reconnect()
     {
         WatchStreamHost watch = new();
-        ElectionStream election = new("leader");
+        ElectionWatchOperation election = new("leader");
         object observer = watch.Host.Submit(election);
         long id = watch.Host.Take().CorrelationId;
         ElectionState state = new() { Token = 7, SessionId = 3, Value = "a" };
@@ -312,7 +312,7 @@ public sealed class StreamTests
     public void A_session_watch_ignores_outdated_notifications_after_a_reconnect()
     {
         ClientMachineHost host = new() { ShowsObservers = true };
-        host.Submit(new SessionStream(7));
+        host.Submit(new SessionGrantsWatchOperation(7));
         host.Connect();
         Report(host, host.Take(), 20);
         host.Disconnect();

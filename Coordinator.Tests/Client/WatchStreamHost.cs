@@ -14,7 +14,7 @@ internal sealed class WatchStreamHost
     public WatchStreamHost(long from = 5, bool reportProgress = false, params string[] endpoints)
     {
         Host = new ClientMachineHost(1024, endpoints) { ShowsObservers = true };
-        Stream = new ConfigStream(
+        Stream = new ConfigWatchOperation(
             new WatchConfig { Key = "app/", IsPrefix = true, FromRevision = from }, reportProgress);
         _caller = Host.Submit(Stream);
         Host.Connect();
@@ -23,7 +23,7 @@ internal sealed class WatchStreamHost
 
     public ClientMachineHost Host { get; }
 
-    public ConfigStream Stream { get; }
+    public ConfigWatchOperation Stream { get; }
 
     /// <summary>The most recently sent watch request.</summary>
     public ClientFrame Asked { get; private set; }

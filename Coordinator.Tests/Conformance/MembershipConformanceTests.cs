@@ -32,8 +32,8 @@ public sealed class MembershipConformanceTests
 
             // Restoring from the ConfState must produce the same configuration.
             ProgressTracker restored = new(10, 0);
-            MembershipOutcome again = new MembershipChanger(restored, 1).Restore(tracker.Configuration.ToConfState());
-            Assert.Equal(tracker.Configuration, Assert.IsType<MembershipOutcome.Changed>(again).Configuration);
+            MembershipChangeResult again = new MembershipChanger(restored, 1).Restore(tracker.Configuration.ToConfState());
+            Assert.Equal(tracker.Configuration, Assert.IsType<MembershipChangeResult.Changed>(again).Configuration);
         }
 
         Assert.Empty(wrong);
@@ -43,19 +43,19 @@ public sealed class MembershipConformanceTests
     {
         MembershipChanger changer = new(tracker, lastIndex);
         ConfChangeSingle[] changes = ConfChangeText.Parse(directive.Input);
-        MembershipOutcome outcome = directive.Command switch
+        MembershipChangeResult outcome = directive.Command switch
         {
             "simple" => changer.Simple(changes),
             "enter-joint" => changer.EnterJoint(directive.Find("autoleave")?.Value == "true", changes),
             "leave-joint" => changer.LeaveJoint(),
             _ => throw new FormatException($"Line {directive.Line}: unknown command {directive.Command}."),
         };
-        if (outcome is MembershipOutcome.Rejected rejected)
+        if (outcome is MembershipChangeResult.Rejected rejected)
         {
             return Text(rejected.Reason);
         }
 
-        MembershipOutcome.Changed changed = (MembershipOutcome.Changed)outcome;
+        MembershipChangeResult.Changed changed = (MembershipChangeResult.Changed)outcome;
         tracker.Switch(changed.Configuration, changed.Peers);
         StringBuilder text = new StringBuilder().Append(TranscriptText.Of(changed.Configuration)).Append('\n');
         for (int i = 0; i < changed.Peers.Count; i++)
@@ -67,14 +67,14 @@ public sealed class MembershipConformanceTests
         return text.ToString();
     }
 
-    private static string Text(MembershipRejection reason) => reason switch
+    private static string Text(MembershipChangeRejectionReason reason) => reason switch
     {
-        MembershipRejection.AlreadyJoint => "config is already joint",
-        MembershipRejection.NotJoint => "can't leave a non-joint config",
-        MembershipRejection.SimpleWhileJoint => "can't apply simple config change in joint config",
-        MembershipRejection.NoVoterToJoin => "can't make a zero-voter config joint",
-        MembershipRejection.RemovesAllVoters => "removed all voters",
-        MembershipRejection.SeveralVotersAtOnce => "more than one voter changed without entering joint config",
+        MembershipChangeRejectionReason.AlreadyJoint => "config is already joint",
+        MembershipChangeRejectionReason.NotJoint => "can't leave a non-joint config",
+        MembershipChangeRejectionReason.SimpleWhileJoint => "can't apply simple config change in joint config",
+        MembershipChangeRejectionReason.NoVoterToJoin => "can't make a zero-voter config joint",
+        MembershipChangeRejectionReason.RemovesAllVoters => "removed all voters",
+        MembershipChangeRejectionReason.SeveralVotersAtOnce => "more than one voter changed without entering joint config",
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, null),
     };
 }

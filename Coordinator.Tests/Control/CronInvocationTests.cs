@@ -70,9 +70,9 @@ public sealed class CronInvocationTests : IAsyncLifetime
         TaskCompletionSource<CronAttemptResult> never = new();
         Do = (run, _) => run.Attempt == 1 ? never.Task : Task.FromResult(Succeeded);
         CoordinatorClient first = _cluster.CreateClient("first"), second = _cluster.CreateClient("second");
-        _ = CallAsync(first, "@daily", options: new CrontabOptions(isAgain));
+        _ = CallAsync(first, "@daily", options: new JobRunCommandOptions(isAgain));
         await _cluster.AdvanceAsync(Minute);
-        Task<int> other = CallAsync(second, "@daily", options: new CrontabOptions(isAgain));
+        Task<int> other = CallAsync(second, "@daily", options: new JobRunCommandOptions(isAgain));
         await _cluster.AdvanceAsync(Minute);
         Assert.Equal(!isAgain, other.IsCompleted);
         _cluster.Disconnect(first);
@@ -119,7 +119,7 @@ public sealed class CronInvocationTests : IAsyncLifetime
     {
         TaskCompletionSource<CronAttemptResult> end = new();
         Do = (_, _) => end.Task;
-        CrontabOptions again = new(IsAgainIfLost: true);
+        JobRunCommandOptions again = new(IsAgainIfLost: true);
         Task<int> first = CallAndExitAsync("first", again);
         await _cluster.AdvanceAsync(Minute);
         Task<int> second = CallAndExitAsync("second", again);
@@ -163,7 +163,7 @@ public sealed class CronInvocationTests : IAsyncLifetime
         CoordinatorException rejected = await Assert.ThrowsAsync<CoordinatorException>(() => CallAsync(machine, "0 2 * * *"));
         Assert.Contains("from \"0 2 * * *\" to \"0 3 * * *\"", rejected.Message, StringComparison.Ordinal);
         Assert.Contains("--restore", rejected.Message, StringComparison.Ordinal);
-        Assert.Equal(0, await CallAsync(machine, "0 2 * * *", options: new CrontabOptions(Restore: true)));
+        Assert.Equal(0, await CallAsync(machine, "0 2 * * *", options: new JobRunCommandOptions(Restore: true)));
         Assert.Equal("0 2 * * *", (await machine.Jobs.GetAsync(Job))!.Schedule);
     }
 
@@ -174,11 +174,11 @@ public sealed class CronInvocationTests : IAsyncLifetime
         Assert.Equal(0, await CallAsync(machine, "@hourly"));
         await machine.Jobs.PauseAsync(Job);
         await _cluster.SkipAsync(TimeSpan.FromHours(1));
-        Assert.Equal(0, await CallAsync(machine, "@hourly", options: new CrontabOptions()));
+        Assert.Equal(0, await CallAsync(machine, "@hourly", options: new JobRunCommandOptions()));
         Assert.Empty(_reported);
         Assert.Equal(0, await CallAsync(machine, "@hourly"));
         Assert.Contains("paused", Assert.Single(_reported), StringComparison.Ordinal);
-        Assert.Equal(0, await CallAsync(machine, "@hourly", options: new CrontabOptions(Now: true)));
+        Assert.Equal(0, await CallAsync(machine, "@hourly", options: new JobRunCommandOptions(Now: true)));
         Assert.Equal(2, _runs.Count);
     }
 
@@ -194,8 +194,8 @@ public sealed class CronInvocationTests : IAsyncLifetime
     {
         for (int hour = 0; hour < 3; hour++)
         {
-            await CallAsync(_cluster.CreateClient("one"), "01:00", options: new CrontabOptions());
-            await CallAsync(_cluster.CreateClient("two"), "01:00", options: new CrontabOptions());
+            await CallAsync(_cluster.CreateClient("one"), "01:00", options: new JobRunCommandOptions());
+            await CallAsync(_cluster.CreateClient("two"), "01:00", options: new JobRunCommandOptions());
             await _cluster.SkipAsync(TimeSpan.FromHours(1));
         }
         Assert.Equal(3, _runs.Count);
@@ -233,7 +233,7 @@ public sealed class CronInvocationTests : IAsyncLifetime
     {
         CoordinatorClient machine = _cluster.CreateClient("one");
         await Assert.ThrowsAsync<ArgumentException>(() => CallAsync(machine, "@manual"));
-        Assert.Equal(0, await CallAsync(machine, "@manual", options: new CrontabOptions(Now: true)));
+        Assert.Equal(0, await CallAsync(machine, "@manual", options: new JobRunCommandOptions(Now: true)));
         Assert.Single(_runs);
     }
 
@@ -253,7 +253,7 @@ public sealed class CronInvocationTests : IAsyncLifetime
     }
 
     /// <summary>Runs the crontab command and then disposes its client, as the coordctl process does on exit.</summary>
-    private async Task<int> CallAndExitAsync(string machine, CrontabOptions options)
+    private async Task<int> CallAndExitAsync(string machine, JobRunCommandOptions options)
     {
         await using CoordinatorClient client = _cluster.CreateClient(machine);
         return await CallAsync(client, "@daily", options: options);
@@ -261,8 +261,9 @@ public sealed class CronInvocationTests : IAsyncLifetime
 
     private Task<int> CallAsync(
         CoordinatorClient machine, string schedule,
-        TimeSpan ahead = default, CrontabOptions? options = null, CancellationToken signal = default) => new CronInvocation(
-        machine, Job, JobSchedule.ParseCrontab(schedule, null, "UTC", Job), options ?? new CrontabOptions(IsVerbose: true), _cluster.TimeOf(machine, ahead),
+        TimeSpan ahead = default, JobRunCommandOptions? options = null, CancellationToken signal = default) => new CronInvocation(
+        machine, Job, JobSchedule.ParseCrontab(schedule, null, "UTC", Job), options ?? new JobRunCommandOptions(IsVerbose: true),
+        _cluster.TimeOf(machine, ahead),
         (run, failures) =>
         {
             lock (_lock)

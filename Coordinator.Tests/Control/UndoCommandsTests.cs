@@ -40,7 +40,7 @@ public sealed class UndoCommandsTests : IAsyncLifetime
         Assert.Equal("90d\n", await RunAsync(0, "config", "retention", "90d"));
         Assert.Equal(["secrets/"], Group.Log.State.Config.Archive.Secrets.All);
         Group.Log.State.Config.Archive.MaxBytes = 10_000;
-        string plan = PartitionKeys.PlanOf("shop/tenants");
+        string plan = PartitionedServiceKeyNames.PlanOf("shop/tenants");
         await Stored.PutAsync(plan, "old");
         await Stored.PutAsync("shop-admin/big", new string('x', 20_000));
         long good = (await Stored.PutAsync("shop/a", "good")).Revision;

@@ -24,7 +24,7 @@ public sealed class LockRunTests(ITestOutputHelper output)
     private static readonly TimeSpan KillInterval = TimeSpan.FromSeconds(TestRunSize.Find("COORDINATOR_LOCK_RUN_SECONDS") is null ? 2 : 5);
     private static readonly TimeSpan HangAfter = TimeSpan.FromSeconds(60);
 
-    private readonly OperationRecorder<LockInput, LockOutput> _recorder = new(TimeProvider.System);
+    private readonly OperationRecorder<LockOperationInput, LockOperationOutput> _recorder = new(TimeProvider.System);
     private readonly FencedResource[] _resources =
         [.. Enumerable.Range(0, Names).Select(name => new FencedResource($"run/{name}"))];
 
@@ -116,7 +116,7 @@ public sealed class LockRunTests(ITestOutputHelper output)
 
     private void Report(TimeSpan length, int kills, int seed)
     {
-        CheckResult locks = HistoryAssert.IsLinearizable(new LockModel(), _recorder);
+        LinearizabilityResult locks = HistoryAssert.IsLinearizable(new LockModel(), _recorder);
         output.WriteLine(
             $"{Clients * WorkersPerClient} workers, {Names} names, {length.TotalSeconds:F0} s, {kills} kills (seed {seed}): "
             + $"{_grants.Sum()} grants, {_resources.Sum(resource => resource.Updates)} updates, 0 lost, "

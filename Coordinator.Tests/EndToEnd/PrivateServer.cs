@@ -13,7 +13,7 @@ internal static class PrivateServer
 {
     public static PrivatePostgres Of(TestSiloFolder home, ILogger? logger = null)
     {
-        PostgresOptions options = OptionsReader.Read(SiloConfiguration.Load(["--data", home.DataFolder])).Postgres;
+        PostgresOptions options = OptionsReader.Read(SiloConfigurationLoader.Load(["--data", home.DataFolder])).Postgres;
         return new PrivatePostgres(home.DataFolder, options, logger ?? NullLogger.Instance, TimeProvider.System);
     }
 }

@@ -64,7 +64,7 @@ public sealed class CommandLineTests
 
     [Fact]
     public void An_empty_config_argument_is_rejected() =>
-        Assert.Equal(ExitCode.BadOptions, Assert.Throws<StartupException>(() => SiloConfiguration.Load(["--config="])).ExitCode);
+        Assert.Equal(ExitCode.BadOptions, Assert.Throws<StartupException>(() => SiloConfigurationLoader.Load(["--config="])).ExitCode);
 
     [Theory]
     [InlineData(true, "--version")]

@@ -58,10 +58,10 @@ public sealed class CopiedFolderDetectorTests : IDisposable
     {
         Use(First);
         SiloAddress first = SiloAddress.New(new IPEndPoint(IPAddress.Loopback, 11111), 1), next = SiloAddress.New(first.Endpoint, 2);
-        new PreviousSiloFile(First).Replace(first);
+        new PreviousSiloAddressFile(First).Replace(first);
         MakeCopy();
-        Assert.Null(new PreviousSiloFile(Copy).Find(next));
-        Assert.Equal(first, new PreviousSiloFile(First).Find(next));
+        Assert.Null(new PreviousSiloAddressFile(Copy).Find(next));
+        Assert.Equal(first, new PreviousSiloAddressFile(First).Find(next));
     }
 
     private static void Use(string folder)

@@ -75,9 +75,9 @@ public sealed class CoordinatorSectionBinderTests(PostgresServer server) : InApp
         Directory.CreateDirectory(Path.Combine(previous, "witness"));
         using NotedLogs logs = new();
 
-        Assert.Equal(previous, InstanceFolder.Choose(new(), [previous, chosen], logs));
+        Assert.Equal(previous, InstanceFolderResolver.Choose(new(), [previous, chosen], logs));
         Assert.Equal(0, logs.CountOf(4526));
-        Assert.Equal(chosen, InstanceFolder.Choose(new(), [chosen, previous], logs));
+        Assert.Equal(chosen, InstanceFolderResolver.Choose(new(), [chosen, previous], logs));
         Assert.Equal(1, logs.CountOf(4526));
     }
 
@@ -104,14 +104,14 @@ public sealed class CoordinatorSectionBinderTests(PostgresServer server) : InApp
         File.WriteAllText(file, "");
         using NotedLogs logs = new();
         string? Choose(string configured, string fallback) =>
-            InstanceFolder.Choose(new() { DataFolder = configured, IsDataFolderFromConfiguration = true }, [fallback], logs);
+            InstanceFolderResolver.Choose(new() { DataFolder = configured, IsDataFolderFromConfiguration = true }, [fallback], logs);
 
         Assert.Equal(wanted, Choose(wanted, standard));
         Assert.Equal(standard, Choose(file, standard));
         Assert.Null(Choose(file, file));
         Directory.CreateDirectory(Path.Combine(standard, "witness"));
         Assert.Equal(standard, Choose(wanted, standard));
-        Assert.Equal(wanted, InstanceFolder.Choose(new() { DataFolder = wanted }, [standard], logs));
+        Assert.Equal(wanted, InstanceFolderResolver.Choose(new() { DataFolder = wanted }, [standard], logs));
         Directory.Move(Path.Combine(standard, "witness"), Path.Combine(wanted, "witness"));
         Assert.Equal(wanted, Choose(wanted, standard));
         Assert.Equal(3, logs.CountOf(Ignored));

@@ -62,9 +62,10 @@ public sealed class InApplicationFootprintTests(PostgresServer server) : InAppli
     [Fact]
     public async Task The_statement_of_the_takeover_warm_up_needs_no_table()
     {
-        await using DatabaseConnections database = new(new PeerDatabaseOptions { ConnectionString = ConnectionString, IsCompact = true }, TimeProvider.System);
+        await using DatabaseConnectionPool database =
+            new(new PeerDatabaseOptions { ConnectionString = ConnectionString, IsCompact = true }, TimeProvider.System);
 
-        Assert.True(await TakeoverWarmUp.TrySendParametersAsync(database, NullLogger.Instance));
+        Assert.True(await FailoverJitWarmUp.TrySendParametersAsync(database, NullLogger.Instance));
     }
 
     private string Named(string name) => $"{ConnectionString};Application Name={name}";

@@ -165,7 +165,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
         builder.UseSslClientAuthenticationOptionsCallback(options => options.ClientCertificates = [shown]);
         await using NpgsqlDataSource application = builder.Build();
 
-        await using NpgsqlDataSource source = ConnectionSettings.Source(application.ConnectionString, application);
+        await using NpgsqlDataSource source = DataSourceFactory.Source(application.ConnectionString, application);
         await Assert.ThrowsAnyAsync<NpgsqlException>(async () => await source.OpenConnectionAsync());
 
         Assert.Equal(isTrusted ? "CN=shop" : null, await seen);

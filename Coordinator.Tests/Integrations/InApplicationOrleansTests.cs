@@ -24,7 +24,7 @@ public sealed class InApplicationOrleansTests(PostgresServer server) : InApplica
         IHost instance = await StartAsync(builder);
         await PutAsync(instance, "1");
 
-        var ours = (OrleansHost)instance.Services.GetRequiredService<InstanceSilo>().Running!;
+        var ours = (OrleansHost)instance.Services.GetRequiredService<InApplicationSiloHost>().Running!;
         string[] coordinators = [.. new[] { typeof(RaftPeerGrain), typeof(GroupCatalogueGrain), typeof(ConnectionGrain) }.Select(type => type.FullName!)];
         string[] application = GrainClassesOf(instance.Services), coordinator = GrainClassesOf(ours.Services);
         Assert.Contains(typeof(OrderGrain).FullName, application);

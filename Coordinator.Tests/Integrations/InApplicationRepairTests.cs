@@ -17,7 +17,7 @@ namespace Coordinator.Tests.Integrations;
 [Trait("Category", "Processes")]
 public sealed class InApplicationRepairTests(PostgresServer server) : InApplicationTest(server)
 {
-    private static readonly OfflineSecretPolicy NoKeys = new([], CopiesCiphertext: false);
+    private static readonly CoordctlOfflineSecretPolicy NoKeys = new([], CopiesCiphertext: false);
 
     [Fact]
     [Trait("Category", "Long")]

@@ -184,7 +184,7 @@ public sealed class InApplicationResetTests(PostgresServer server) : InApplicati
     public async Task An_emptied_schema_of_every_version_is_rejected_until_it_is_repaired()
     {
         Assert.Equal(SchemaMigrations.Version, EmptiedSchemaDetector.ColumnOfStep.Length);
-        SchemaStep[] steps = [.. SchemaMigrations.Steps.Select(step => new SchemaStep(step.Sql))];
+        SchemaMigrationStep[] steps = [.. SchemaMigrations.Steps.Select(step => new SchemaMigrationStep(step.Sql))];
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
         for (int version = 1; version <= steps.Length; version++)
         {

@@ -195,7 +195,7 @@ public sealed class InApplicationStartTests(PostgresServer server) : InApplicati
         Task reading = Of(instance).Configuration.GetAsync("a");
         using TcpClient probe = await unresponsive.AcceptTcpClientAsync().WaitAsync(WaitTimeout);
 
-        await instance.Services.GetRequiredService<InstanceSilo>().StoppedAsync(CancellationToken.None);
+        await instance.Services.GetRequiredService<InApplicationSiloHost>().StoppedAsync(CancellationToken.None);
         await Assert.ThrowsAsync<ObjectDisposedException>(() => reading);
         Assert.False(logs.FirstAsync(Unavailable).IsCompleted || logs.FirstAsync(HostFailed).IsCompleted);
     }

@@ -60,7 +60,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         IHost other = await StartAsync(connections);
         await Of(other).Locks.AcquireAsync("orders", WaitTimeout);
         await connections.WaitForAsync("the primary instance at ");
-        InstanceSilo silo = other.Services.GetRequiredService<InstanceSilo>();
+        InApplicationSiloHost silo = other.Services.GetRequiredService<InApplicationSiloHost>();
         OrleansHost first = (OrleansHost)silo.Running!;
         PrimaryStreamConnector route = first.Services.GetRequiredService<PrimaryStreamConnector>();
         SiloAddress primary = route.Primary!;
@@ -94,7 +94,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         Assert.True(await Record.ExceptionAsync(() => ConnectAsync(port, listed, different)) is IOException or SocketException);
         Assert.True(await Record.ExceptionAsync(() => ConnectAsync(port, unlisted, new HttpInterfaceOptions()))
             is IOException or SocketException or AuthenticationException);
-        await SendUntilClosedAsync(port, [StreamProtocol.Preamble, .. "This is not a TLS handshake."u8]);
+        await SendUntilClosedAsync(port, [InstanceStreamProtocol.Preamble, .. "This is not a TLS handshake."u8]);
         await SendUntilClosedAsync(port, [.. "This is not a TLS handshake either."u8]);
 
         HostApplicationBuilder builder = Builder();
@@ -137,8 +137,8 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         CoordinatorClientOptions options = new() { Endpoints = ["http://unused"], SessionTtl = WaitTimeout, RequestTimeout = WaitTimeout };
         options.OpenRoute = (_, maxStall, stalled, aborted) =>
         {
-            ClientStream stream = new(maxStall, stalled, _ => { });
-            stream.Connect(port, keys, StreamProtocol.Greeting(new HttpInterfaceOptions()).Span, aborted);
+            StreamToPrimaryInstance stream = new(maxStall, stalled, _ => { });
+            stream.Connect(port, keys, InstanceStreamProtocol.Greeting(new HttpInterfaceOptions()).Span, aborted);
             return stream;
         };
         await using CoordinatorClient first = new(options), second = new(options);
@@ -172,8 +172,8 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
     private static Task ConnectAsync(IPEndPoint port, SiloTlsKeys keys, HttpInterfaceOptions options) => Task.Factory.StartNew(
         () =>
         {
-            using ClientStream stream = new(WaitTimeout, () => { }, _ => { });
-            stream.Connect(port, keys, StreamProtocol.Greeting(options).Span, CancellationToken.None);
+            using StreamToPrimaryInstance stream = new(WaitTimeout, () => { }, _ => { });
+            stream.Connect(port, keys, InstanceStreamProtocol.Greeting(options).Span, CancellationToken.None);
         },
         CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).WaitAsync(WaitTimeout);
 

@@ -175,7 +175,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         await using (NpgsqlDataSource tables = database.OpenTables())
             await OrleansTables.InstallAsync(tables, CancellationToken.None);
         TaskCompletionSource<MessageTableSocket> accepted = new();
-        await using MessageTable here = await MessageTable.OpenAsync(database, accepted.SetResult, CancellationToken.None);
+        await using MessageTableTransport here = await MessageTableTransport.OpenAsync(database, accepted.SetResult, CancellationToken.None);
         using CancellationTokenSource timeout = new(WaitTimeout);
         Guid conversation = Guid.NewGuid();
         byte[] buffer = new byte[8];
@@ -219,8 +219,8 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         InstanceDatabase database = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString });
         await using (NpgsqlDataSource tables = database.OpenTables())
             await OrleansTables.InstallAsync(tables, CancellationToken.None);
-        await using MessageTable here = await MessageTable.OpenAsync(database, _ => { }, CancellationToken.None);
-        await using MessageTable paused = await MessageTable.OpenAsync(database, _ => { }, CancellationToken.None);
+        await using MessageTableTransport here = await MessageTableTransport.OpenAsync(database, _ => { }, CancellationToken.None);
+        await using MessageTableTransport paused = await MessageTableTransport.OpenAsync(database, _ => { }, CancellationToken.None);
         using CancellationTokenSource timeout = new(WaitTimeout);
         MessageTableSocket socket = paused.Connect(here.Address);
         // Send messages 7 and 8 without the earlier ones. To the receiver, this looks like a conversation that ended

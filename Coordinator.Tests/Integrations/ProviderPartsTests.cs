@@ -35,7 +35,7 @@ public sealed class ProviderPartsTests
     {
         MergedSettings settings = new();
         settings.Set("Flag:EnabledFor:0:Name", "Percentage");
-        settings.Take(new StoredSetting("Flag", [new("Flag", "true"), new("List:10", "b"), new("list:9", "a")], ["Flag:EnabledFor"], IsDocument: false));
+        settings.Take(new ParsedConfigEntry("Flag", [new("Flag", "true"), new("List:10", "b"), new("list:9", "a")], ["Flag:EnabledFor"], IsDocument: false));
         settings.Set("Code", "1");
         ScopedSettingsView view = new(() => settings);
 

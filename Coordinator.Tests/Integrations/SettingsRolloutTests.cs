@@ -290,7 +290,8 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
         Task<StoredRollout> ReleaseAsync(string prefix, Func<Task> meanwhile) => Begin(new BusyStore(new ClientRolloutStore(Stored), meanwhile), prefix);
         async Task<StoredRollout> Begin(IRolloutStore store, string prefix)
         {
-            RolloutChange change = RolloutChange.Of("race/Shop/Items", await Stored.GetAsync("race/Shop/Items"), new StoredValue("text/plain", "6"));
+            RolloutSettingChange change =
+                RolloutSettingChange.Of("race/Shop/Items", await Stored.GetAsync("race/Shop/Items"), new RolloutSettingValue("text/plain", "6"));
             return await new RolloutWorkflow(store, TimeProvider.System).BeginAsync(prefix, [change], "canary", timeout: null, CancellationToken.None);
         }
 

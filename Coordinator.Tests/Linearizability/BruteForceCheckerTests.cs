@@ -13,32 +13,32 @@ public sealed class BruteForceCheckerTests(ITestOutputHelper output)
     public void On_register_histories_the_checker_agrees_with_brute_force() => Compare(new RegisterModel(), random =>
     {
         int? value = null;
-        return RandomHistory.Create<RegisterInput, RegisterOutput>(random,
+        return RandomHistory.Create<RegisterOperationInput, RegisterOperationOutput>(random,
             () => random.Next(3) switch
             {
-                0 => new RegisterInput.Read(),
-                1 => new RegisterInput.Write(random.Next(3)),
-                _ => new RegisterInput.CompareAndSet(random.Next(3), random.Next(3)),
+                0 => new RegisterOperationInput.Read(),
+                1 => new RegisterOperationInput.Write(random.Next(3)),
+                _ => new RegisterOperationInput.CompareAndSet(random.Next(3), random.Next(3)),
             },
             input =>
             {
                 switch (input)
                 {
-                    case RegisterInput.Write write:
+                    case RegisterOperationInput.Write write:
                         value = write.Value;
-                        return new RegisterOutput.Written();
-                    case RegisterInput.CompareAndSet cas:
+                        return new RegisterOperationOutput.Written();
+                    case RegisterOperationInput.CompareAndSet cas:
                         bool swapped = value == cas.Expected;
                         value = swapped ? cas.Value : value;
-                        return new RegisterOutput.Compared(swapped);
+                        return new RegisterOperationOutput.Compared(swapped);
                     default:
-                        return new RegisterOutput.Value(value);
+                        return new RegisterOperationOutput.Value(value);
                 }
             },
             (_, right) => right switch
             {
-                RegisterOutput.Compared compared => new RegisterOutput.Compared(!compared.Swapped),
-                RegisterOutput.Value => new RegisterOutput.Value(random.Next(3)),
+                RegisterOperationOutput.Compared compared => new RegisterOperationOutput.Compared(!compared.Swapped),
+                RegisterOperationOutput.Value => new RegisterOperationOutput.Value(random.Next(3)),
                 _ => right,
             });
     });
@@ -47,39 +47,39 @@ public sealed class BruteForceCheckerTests(ITestOutputHelper output)
     public void On_key_value_histories_the_checker_agrees_with_brute_force() => Compare(new KeyValueModel(), random =>
     {
         string value = "";
-        return RandomHistory.Create<KeyValueInput, KeyValueOutput>(random,
+        return RandomHistory.Create<KeyValueOperationInput, KeyValueOperationOutput>(random,
             () => random.Next(5) switch
             {
-                0 or 1 => new KeyValueInput.Get("k"),
-                2 => new KeyValueInput.Put("k", "p"),
-                _ => new KeyValueInput.Append("k", random.Next(2) == 0 ? "a" : "b"),
+                0 or 1 => new KeyValueOperationInput.Get("k"),
+                2 => new KeyValueOperationInput.Put("k", "p"),
+                _ => new KeyValueOperationInput.Append("k", random.Next(2) == 0 ? "a" : "b"),
             },
             input =>
             {
                 value = input switch
                 {
-                    KeyValueInput.Put put => put.Value,
-                    KeyValueInput.Append append => value + append.Value,
+                    KeyValueOperationInput.Put put => put.Value,
+                    KeyValueOperationInput.Append append => value + append.Value,
                     _ => value,
                 };
-                return input is KeyValueInput.Get ? new KeyValueOutput.Value(value) : new KeyValueOutput.Done();
+                return input is KeyValueOperationInput.Get ? new KeyValueOperationOutput.Value(value) : new KeyValueOperationOutput.Done();
             },
-            (_, right) => right is KeyValueOutput.Value seen ? new KeyValueOutput.Value(seen.Found + "a") : right);
+            (_, right) => right is KeyValueOperationOutput.Value seen ? new KeyValueOperationOutput.Value(seen.Found + "a") : right);
     });
 
     [Fact]
-    public void On_configuration_histories_the_checker_agrees_with_brute_force() => Compare(new ConfigModel(), random =>
+    public void On_configuration_histories_the_checker_agrees_with_brute_force() => Compare(new ConfigKeySequentialModel(), random =>
     {
         ReferenceConfigKey truth = new(random);
-        return RandomHistory.Create<ConfigInput, ConfigOutput>(random,
+        return RandomHistory.Create<ConfigOperationInput, ConfigOperationOutput>(random,
             truth.Ask, truth.Apply, (_, right) => right switch
             {
-                ConfigOutput.Found found => found with { Revision = found.Revision + random.Next(-1, 2) },
-                ConfigOutput.Stored stored => stored with { Version = stored.Version + 1 },
-                ConfigOutput.Deleted deleted => new ConfigOutput.Deleted(deleted.Revision - 1),
-                ConfigOutput.Transacted transacted when random.Next(2) == 0 =>
+                ConfigOperationOutput.Found found => found with { Revision = found.Revision + random.Next(-1, 2) },
+                ConfigOperationOutput.Stored stored => stored with { Version = stored.Version + 1 },
+                ConfigOperationOutput.Deleted deleted => new ConfigOperationOutput.Deleted(deleted.Revision - 1),
+                ConfigOperationOutput.Transacted transacted when random.Next(2) == 0 =>
                     transacted with { IsThen = !transacted.IsThen, Reported = null },
-                ConfigOutput.Transacted transacted => transacted with { Revision = transacted.Revision - 1 },
+                ConfigOperationOutput.Transacted transacted => transacted with { Revision = transacted.Revision - 1 },
                 _ => right,
             });
     });
@@ -88,13 +88,13 @@ public sealed class BruteForceCheckerTests(ITestOutputHelper output)
     public void On_lock_histories_the_checker_agrees_with_brute_force() => Compare(new LockModel(), random =>
     {
         ReferenceLock truth = new(random);
-        return RandomHistory.Create<LockInput, LockOutput>(random,
+        return RandomHistory.Create<LockOperationInput, LockOperationOutput>(random,
             truth.Ask, truth.Apply, (_, right) => right switch
             {
-                LockOutput.Granted granted => new LockOutput.Granted(granted.Token - random.Next(2)),
-                LockOutput.NotAcquired => new LockOutput.Granted(random.Next(1, 9)),
-                LockOutput.Released => new LockOutput.NotHeld(),
-                LockOutput.Free => new LockOutput.Holder(random.Next(1, 4), random.Next(1, 9)),
+                LockOperationOutput.Granted granted => new LockOperationOutput.Granted(granted.Token - random.Next(2)),
+                LockOperationOutput.NotAcquired => new LockOperationOutput.Granted(random.Next(1, 9)),
+                LockOperationOutput.Released => new LockOperationOutput.NotHeld(),
+                LockOperationOutput.Free => new LockOperationOutput.Holder(random.Next(1, 4), random.Next(1, 9)),
                 _ => right,
             });
     });
@@ -109,7 +109,7 @@ public sealed class BruteForceCheckerTests(ITestOutputHelper output)
         {
             IReadOnlyList<HistoryEvent<TInput, TOutput>> history = make(new Random(seed));
             List<HistoryOperation<TInput, TOutput>> operations = HistoryOperation<TInput, TOutput>.FromHistory(history);
-            CheckResult result = LinearizabilityChecker.Check(model, history);
+            LinearizabilityResult result = LinearizabilityChecker.Check(model, history);
             bool expected = BruteForceChecker.IsLinearizable(model, operations);
             Assert.True(expected == (result.Verdict == LinearizabilityVerdict.Linearizable), $"seed {seed}: {result.Verdict}");
             if (!expected)

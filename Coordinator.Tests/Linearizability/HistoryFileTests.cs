@@ -9,13 +9,13 @@ public sealed class HistoryFileTests
     [Fact]
     public void A_history_round_trips_through_the_file_format()
     {
-        ConfigModel model = new();
+        ConfigKeySequentialModel model = new();
         for (int seed = 0; seed < 200; seed++)
         {
             ReferenceConfigKey truth = new(new Random(seed));
-            IReadOnlyList<HistoryEvent<ConfigInput, ConfigOutput>> history =
-                RandomHistory.Create<ConfigInput, ConfigOutput>(
-                    new Random(seed), truth.Ask, truth.Apply, (_, _) => new ConfigOutput.NotFound());
+            IReadOnlyList<HistoryEvent<ConfigOperationInput, ConfigOperationOutput>> history =
+                RandomHistory.Create<ConfigOperationInput, ConfigOperationOutput>(
+                    new Random(seed), truth.Ask, truth.Apply, (_, _) => new ConfigOperationOutput.NotFound());
             string text = Write(model, history);
             Assert.True(history.SequenceEqual(HistoryFile.Read(new StringReader(text), model)), $"seed {seed}");
         }
@@ -25,30 +25,30 @@ public sealed class HistoryFileTests
     public void Every_lock_operation_and_result_round_trips_through_the_file_format()
     {
         LockModel model = new();
-        LockInput[] inputs =
+        LockOperationInput[] inputs =
         [
-            new LockInput.Acquire("ключ \"q\"\n", 1), new LockInput.Release("l", 1, 4), new LockInput.Look("l"),
-            new LockInput.EndSession(1), new LockInput.EndSession(1, "l"), new LockInput.Acquire("l", 1, 7),
-            new LockInput.Withdraw("l", 1, 7),
+            new LockOperationInput.Acquire("ключ \"q\"\n", 1), new LockOperationInput.Release("l", 1, 4), new LockOperationInput.Look("l"),
+            new LockOperationInput.EndSession(1), new LockOperationInput.EndSession(1, "l"), new LockOperationInput.Acquire("l", 1, 7),
+            new LockOperationInput.Withdraw("l", 1, 7),
         ];
-        LockOutput[] outputs =
+        LockOperationOutput[] outputs =
         [
-            new LockOutput.Granted(4), new LockOutput.NotAcquired(), new LockOutput.AlreadyHeld(),
-            new LockOutput.Released(), new LockOutput.NotHeld(), new LockOutput.Holder(1, long.MaxValue),
-            new LockOutput.Free(), new LockOutput.Ended(),
-            new LockOutput.AlreadyHeld(4), new LockOutput.Released(4),
+            new LockOperationOutput.Granted(4), new LockOperationOutput.NotAcquired(), new LockOperationOutput.AlreadyHeld(),
+            new LockOperationOutput.Released(), new LockOperationOutput.NotHeld(), new LockOperationOutput.Holder(1, long.MaxValue),
+            new LockOperationOutput.Free(), new LockOperationOutput.Ended(),
+            new LockOperationOutput.AlreadyHeld(4), new LockOperationOutput.Released(4),
         ];
-        List<HistoryEvent<LockInput, LockOutput>> history = [];
-        foreach (LockOutput output in outputs)
+        List<HistoryEvent<LockOperationInput, LockOperationOutput>> history = [];
+        foreach (LockOperationOutput output in outputs)
         {
             int id = history.Count;
-            history.Add(new HistoryEvent<LockInput, LockOutput>.Invoked(id, id, 3, inputs[id % inputs.Length]));
-            history.Add(new HistoryEvent<LockInput, LockOutput>.Returned(id, id + 1, output));
+            history.Add(new HistoryEvent<LockOperationInput, LockOperationOutput>.Invoked(id, id, 3, inputs[id % inputs.Length]));
+            history.Add(new HistoryEvent<LockOperationInput, LockOperationOutput>.Returned(id, id + 1, output));
         }
         for (int i = 0; i < inputs.Length; i++)
-            history.Add(new HistoryEvent<LockInput, LockOutput>.Invoked(100 + i, 100, 4, inputs[i]));
-        history.Add(new HistoryEvent<LockInput, LockOutput>.GaveUp(100, 120));
-        history.Add(new HistoryEvent<LockInput, LockOutput>.HadNoEffect(101, 121));
+            history.Add(new HistoryEvent<LockOperationInput, LockOperationOutput>.Invoked(100 + i, 100, 4, inputs[i]));
+        history.Add(new HistoryEvent<LockOperationInput, LockOperationOutput>.GaveUp(100, 120));
+        history.Add(new HistoryEvent<LockOperationInput, LockOperationOutput>.HadNoEffect(101, 121));
         string text = Write(model, history);
         Assert.Equal(history, HistoryFile.Read(new StringReader(text), model));
         Assert.Equal(history.Count + 1, text.Count(c => c == '\n'));
@@ -65,9 +65,9 @@ public sealed class HistoryFileTests
             """;
         Assert.Equal(LinearizabilityVerdict.NotLinearizable, HistoryFile.Check(new StringReader(Text)).Verdict);
         Assert.Equal(LinearizabilityVerdict.Undecided, HistoryFile.Check(new StringReader(Text), maxSteps: 1).Verdict);
-        OperationRecorder<ConfigInput, ConfigOutput> config = new(new ManualTime());
-        config.Return(config.Invoke(1, new ConfigInput.Get("k")), new ConfigOutput.NotFound());
-        string dumped = Write(new ConfigModel(), config.History());
+        OperationRecorder<ConfigOperationInput, ConfigOperationOutput> config = new(new ManualTime());
+        config.Return(config.Invoke(1, new ConfigOperationInput.Get("k")), new ConfigOperationOutput.NotFound());
+        string dumped = Write(new ConfigKeySequentialModel(), config.History());
         Assert.Equal(LinearizabilityVerdict.Linearizable, HistoryFile.Check(new StringReader(dumped)).Verdict);
     }
 

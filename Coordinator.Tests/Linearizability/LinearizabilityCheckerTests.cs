@@ -5,7 +5,7 @@ namespace Coordinator.Tests.Linearizability;
 public sealed class LinearizabilityCheckerTests
 {
     private readonly ManualTime time = new();
-    private readonly OperationRecorder<RegisterInput, RegisterOutput> recorder;
+    private readonly OperationRecorder<RegisterOperationInput, RegisterOperationOutput> recorder;
 
     public LinearizabilityCheckerTests() => recorder = new(time);
 
@@ -36,10 +36,10 @@ public sealed class LinearizabilityCheckerTests
     [InlineData(1, null, false)]
     public void Reads_during_a_write_cannot_see_the_old_value_after_seeing_the_new_value(int? first, int? second, bool legal)
     {
-        int write = recorder.Invoke(1, new RegisterInput.Write(1));
+        int write = recorder.Invoke(1, new RegisterOperationInput.Write(1));
         Read(first);
         Read(second);
-        recorder.Return(write, new RegisterOutput.Written());
+        recorder.Return(write, new RegisterOperationOutput.Written());
         Assert.Equal(legal ? LinearizabilityVerdict.Linearizable : LinearizabilityVerdict.NotLinearizable, Check().Verdict);
     }
 
@@ -47,17 +47,17 @@ public sealed class LinearizabilityCheckerTests
     public void Two_compare_and_set_operations_that_expect_the_same_value_cannot_both_succeed()
     {
         Write(1);
-        int first = recorder.Invoke(1, new RegisterInput.CompareAndSet(1, 2));
-        int second = recorder.Invoke(2, new RegisterInput.CompareAndSet(1, 3));
-        recorder.Return(first, new RegisterOutput.Compared(true));
-        recorder.Return(second, new RegisterOutput.Compared(true));
+        int first = recorder.Invoke(1, new RegisterOperationInput.CompareAndSet(1, 2));
+        int second = recorder.Invoke(2, new RegisterOperationInput.CompareAndSet(1, 3));
+        recorder.Return(first, new RegisterOperationOutput.Compared(true));
+        recorder.Return(second, new RegisterOperationOutput.Compared(true));
         Assert.Equal(LinearizabilityVerdict.NotLinearizable, Check().Verdict);
     }
 
     [Fact]
     public void A_write_of_unknown_outcome_may_take_effect_long_after_its_client_gave_up()
     {
-        recorder.GiveUp(recorder.Invoke(1, new RegisterInput.Write(7)));
+        recorder.GiveUp(recorder.Invoke(1, new RegisterOperationInput.Write(7)));
         Write(1);
         Read(1);
         Read(7);
@@ -68,7 +68,7 @@ public sealed class LinearizabilityCheckerTests
     public void A_write_of_unknown_outcome_may_never_take_effect()
     {
         Write(1);
-        recorder.GiveUp(recorder.Invoke(1, new RegisterInput.Write(7)));
+        recorder.GiveUp(recorder.Invoke(1, new RegisterOperationInput.Write(7)));
         Read(1);
         Assert.Equal(LinearizabilityVerdict.Linearizable, Check().Verdict);
     }
@@ -76,7 +76,7 @@ public sealed class LinearizabilityCheckerTests
     [Fact]
     public void A_write_of_unknown_outcome_takes_effect_at_most_once()
     {
-        recorder.GiveUp(recorder.Invoke(1, new RegisterInput.Write(7)));
+        recorder.GiveUp(recorder.Invoke(1, new RegisterOperationInput.Write(7)));
         Read(7);
         Write(1);
         Read(7);
@@ -86,8 +86,8 @@ public sealed class LinearizabilityCheckerTests
     [Fact]
     public void Two_identical_writes_of_unknown_outcome_may_both_take_effect()
     {
-        recorder.GiveUp(recorder.Invoke(1, new RegisterInput.Write(7)));
-        recorder.GiveUp(recorder.Invoke(2, new RegisterInput.Write(7)));
+        recorder.GiveUp(recorder.Invoke(1, new RegisterOperationInput.Write(7)));
+        recorder.GiveUp(recorder.Invoke(2, new RegisterOperationInput.Write(7)));
         Read(7);
         Write(1);
         Read(7);
@@ -98,14 +98,14 @@ public sealed class LinearizabilityCheckerTests
     public void A_write_of_unknown_outcome_cannot_take_effect_before_it_was_invoked()
     {
         Read(7);
-        recorder.GiveUp(recorder.Invoke(1, new RegisterInput.Write(7)));
+        recorder.GiveUp(recorder.Invoke(1, new RegisterOperationInput.Write(7)));
         Assert.Equal(LinearizabilityVerdict.NotLinearizable, Check().Verdict);
     }
 
     [Fact]
     public void An_operation_still_running_at_the_end_has_an_unknown_outcome()
     {
-        recorder.Invoke(1, new RegisterInput.Write(7));
+        recorder.Invoke(1, new RegisterOperationInput.Write(7));
         Read(7);
         Assert.Equal(LinearizabilityVerdict.Linearizable, Check().Verdict);
     }
@@ -113,7 +113,7 @@ public sealed class LinearizabilityCheckerTests
     [Fact]
     public void A_write_reported_as_having_no_effect_must_not_be_visible()
     {
-        recorder.HadNoEffect(recorder.Invoke(1, new RegisterInput.Write(7)));
+        recorder.HadNoEffect(recorder.Invoke(1, new RegisterOperationInput.Write(7)));
         Read(7);
         Assert.Equal(LinearizabilityVerdict.NotLinearizable, Check().Verdict);
     }
@@ -122,12 +122,12 @@ public sealed class LinearizabilityCheckerTests
     public void Exceeding_the_step_budget_by_one_step_gives_an_undecided_verdict()
     {
         for (int i = 0; i < 5; i++)
-            recorder.Invoke(i, new RegisterInput.Write(i));
+            recorder.Invoke(i, new RegisterOperationInput.Write(i));
         Read(1);
         Read(9);
         long needed = Check().Steps;
         Assert.Equal(LinearizabilityVerdict.NotLinearizable, Check(needed).Verdict);
-        CheckResult undecided = Check(needed - 1);
+        LinearizabilityResult undecided = Check(needed - 1);
         Assert.Equal(LinearizabilityVerdict.Undecided, undecided.Verdict);
         Assert.Single(undecided.Failing);
         Assert.StartsWith("Undecided", undecided.ToString(), StringComparison.Ordinal);
@@ -140,13 +140,13 @@ public sealed class LinearizabilityCheckerTests
         for (int i = 0; i < Rounds; i++)
         {
             if (i % 25 == 0)
-                recorder.GiveUp(recorder.Invoke(9, new RegisterInput.Write(i)));
-            int write = recorder.Invoke(1, new RegisterInput.Write(i));
-            int read = recorder.Invoke(2, new RegisterInput.Read());
-            recorder.Return(write, new RegisterOutput.Written());
-            recorder.Return(read, new RegisterOutput.Value(i));
+                recorder.GiveUp(recorder.Invoke(9, new RegisterOperationInput.Write(i)));
+            int write = recorder.Invoke(1, new RegisterOperationInput.Write(i));
+            int read = recorder.Invoke(2, new RegisterOperationInput.Read());
+            recorder.Return(write, new RegisterOperationOutput.Written());
+            recorder.Return(read, new RegisterOperationOutput.Value(i));
         }
-        CheckResult result = Check();
+        LinearizabilityResult result = Check();
         Assert.Equal(LinearizabilityVerdict.Linearizable, result.Verdict);
         Assert.InRange(result.Steps, 2 * Rounds, 4 * Rounds);
     }
@@ -156,11 +156,11 @@ public sealed class LinearizabilityCheckerTests
     {
         Write(1);
         Write(2);
-        int during = recorder.Invoke(3, new RegisterInput.Write(3));
+        int during = recorder.Invoke(3, new RegisterOperationInput.Write(3));
         Read(1);
-        recorder.Return(during, new RegisterOutput.Written());
+        recorder.Return(during, new RegisterOperationOutput.Written());
         Read(3);
-        KeyCheckResult failing = Assert.Single(Check().Failing);
+        KeyLinearizabilityResult failing = Assert.Single(Check().Failing);
         Assert.Equal([0, 1], failing.Order.Select(o => o.Id));
         Assert.Equal([3, 2], failing.Stuck.Select(o => o.Id));
         Assert.Equal(
@@ -180,12 +180,12 @@ public sealed class LinearizabilityCheckerTests
     [Fact]
     public void Each_key_is_checked_separately_and_the_failing_key_is_reported()
     {
-        OperationRecorder<KeyValueInput, KeyValueOutput> keys = new(time);
-        keys.Return(keys.Invoke(1, new KeyValueInput.Append("a", "x")), new KeyValueOutput.Done());
-        keys.Return(keys.Invoke(1, new KeyValueInput.Append("b", "y")), new KeyValueOutput.Done());
-        keys.Return(keys.Invoke(1, new KeyValueInput.Get("a")), new KeyValueOutput.Value("x"));
-        keys.Return(keys.Invoke(1, new KeyValueInput.Get("b")), new KeyValueOutput.Value("x"));
-        CheckResult result = LinearizabilityChecker.Check(new KeyValueModel(), keys.History());
+        OperationRecorder<KeyValueOperationInput, KeyValueOperationOutput> keys = new(time);
+        keys.Return(keys.Invoke(1, new KeyValueOperationInput.Append("a", "x")), new KeyValueOperationOutput.Done());
+        keys.Return(keys.Invoke(1, new KeyValueOperationInput.Append("b", "y")), new KeyValueOperationOutput.Done());
+        keys.Return(keys.Invoke(1, new KeyValueOperationInput.Get("a")), new KeyValueOperationOutput.Value("x"));
+        keys.Return(keys.Invoke(1, new KeyValueOperationInput.Get("b")), new KeyValueOperationOutput.Value("x"));
+        LinearizabilityResult result = LinearizabilityChecker.Check(new KeyValueModel(), keys.History());
         Assert.Equal(LinearizabilityVerdict.NotLinearizable, result.Verdict);
         Assert.Equal(["a", "b"], result.Partitions.Select(p => p.Key));
         Assert.Equal("b", Assert.Single(result.Failing).Key);
@@ -194,25 +194,25 @@ public sealed class LinearizabilityCheckerTests
     [Fact]
     public void Event_sequences_that_do_not_form_a_history_are_rejected()
     {
-        HistoryEvent<RegisterInput, RegisterOutput> invoked =
-            new HistoryEvent<RegisterInput, RegisterOutput>.Invoked(0, 0, 1, new RegisterInput.Read());
-        HistoryEvent<RegisterInput, RegisterOutput> ended =
-            new HistoryEvent<RegisterInput, RegisterOutput>.GaveUp(0, 0);
-        foreach (HistoryEvent<RegisterInput, RegisterOutput>[] events in
-            (HistoryEvent<RegisterInput, RegisterOutput>[][])[[ended], [invoked, invoked], [invoked, ended, ended]])
+        HistoryEvent<RegisterOperationInput, RegisterOperationOutput> invoked =
+            new HistoryEvent<RegisterOperationInput, RegisterOperationOutput>.Invoked(0, 0, 1, new RegisterOperationInput.Read());
+        HistoryEvent<RegisterOperationInput, RegisterOperationOutput> ended =
+            new HistoryEvent<RegisterOperationInput, RegisterOperationOutput>.GaveUp(0, 0);
+        foreach (HistoryEvent<RegisterOperationInput, RegisterOperationOutput>[] events in
+            (HistoryEvent<RegisterOperationInput, RegisterOperationOutput>[][])[[ended], [invoked, invoked], [invoked, ended, ended]])
         {
             Assert.Throws<FormatException>(() => LinearizabilityChecker.Check(new RegisterModel(), events));
         }
     }
 
-    private CheckResult Check(long maxSteps = LinearizabilityChecker.StepsMaxDefault) =>
+    private LinearizabilityResult Check(long maxSteps = LinearizabilityChecker.StepsMaxDefault) =>
         LinearizabilityChecker.Check(new RegisterModel(), recorder.History(), maxSteps);
 
-    private void Write(int value) => Run(new RegisterInput.Write(value), new RegisterOutput.Written());
+    private void Write(int value) => Run(new RegisterOperationInput.Write(value), new RegisterOperationOutput.Written());
 
-    private void Read(int? value) => Run(new RegisterInput.Read(), new RegisterOutput.Value(value));
+    private void Read(int? value) => Run(new RegisterOperationInput.Read(), new RegisterOperationOutput.Value(value));
 
-    private void Run(RegisterInput input, RegisterOutput output)
+    private void Run(RegisterOperationInput input, RegisterOperationOutput output)
     {
         int operation = recorder.Invoke(0, input);
         time.Advance(10);

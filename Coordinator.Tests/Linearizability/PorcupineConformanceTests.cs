@@ -26,7 +26,7 @@ public sealed class PorcupineConformanceTests(ITestOutputHelper output)
     [MemberData(nameof(Verdicts))]
     public void The_checker_returns_the_expected_verdict_for_a_Porcupine_history(string history, string verdict)
     {
-        CheckResult result = Check(history);
+        LinearizabilityResult result = Check(history);
         output.WriteLine(result.ToString());
         Assert.Equal(verdict, Word(result.Verdict));
     }
@@ -49,7 +49,7 @@ public sealed class PorcupineConformanceTests(ITestOutputHelper output)
         Assert.True(keyValue >= MinKeyValueHistories, $"{keyValue} kv histories, fewer than {MinKeyValueHistories}");
     }
 
-    private static CheckResult Check(string history)
+    private static LinearizabilityResult Check(string history)
     {
         string path = Path.Combine(ConformanceFolder.Of(Folder), history);
         return history.Split('/')[0] switch

@@ -2,9 +2,9 @@ using System.Globalization;
 using System.Text.RegularExpressions;
 using Coordinator.Simulation.Linearizability;
 using KeyValueEvent = Coordinator.Simulation.Linearizability.HistoryEvent<
-    Coordinator.Simulation.Linearizability.KeyValueInput, Coordinator.Simulation.Linearizability.KeyValueOutput>;
+    Coordinator.Simulation.Linearizability.KeyValueOperationInput, Coordinator.Simulation.Linearizability.KeyValueOperationOutput>;
 using RegisterEvent = Coordinator.Simulation.Linearizability.HistoryEvent<
-    Coordinator.Simulation.Linearizability.RegisterInput, Coordinator.Simulation.Linearizability.RegisterOutput>;
+    Coordinator.Simulation.Linearizability.RegisterOperationInput, Coordinator.Simulation.Linearizability.RegisterOperationOutput>;
 
 namespace Coordinator.Tests.Linearizability;
 
@@ -44,11 +44,11 @@ internal static partial class PorcupineHistories
             {
                 ("info", _, ":timed-out") => new RegisterEvent.GaveUp(operation, at),
                 ("fail", "read", ":timed-out") => new RegisterEvent.HadNoEffect(operation, at),
-                ("ok", "read", _) => new RegisterEvent.Returned(operation, at, new RegisterOutput.Value(
+                ("ok", "read", _) => new RegisterEvent.Returned(operation, at, new RegisterOperationOutput.Value(
                     value == "nil" ? null : Number(value))),
-                ("ok", "write", _) => new RegisterEvent.Returned(operation, at, new RegisterOutput.Written()),
+                ("ok", "write", _) => new RegisterEvent.Returned(operation, at, new RegisterOperationOutput.Written()),
                 ("ok" or "fail", "cas", not ":timed-out") =>
-                    new RegisterEvent.Returned(operation, at, new RegisterOutput.Compared(type == "ok")),
+                    new RegisterEvent.Returned(operation, at, new RegisterOperationOutput.Compared(type == "ok")),
                 _ => throw new FormatException($"{path}: {line}"),
             });
         }
@@ -74,25 +74,25 @@ internal static partial class PorcupineHistories
                 running.Add(process, at);
                 history.Add(new KeyValueEvent.Invoked(at, at, process, f switch
                 {
-                    "get" => new KeyValueInput.Get(key),
-                    "put" => new KeyValueInput.Put(key, value),
-                    _ => new KeyValueInput.Append(key, value),
+                    "get" => new KeyValueOperationInput.Get(key),
+                    "put" => new KeyValueOperationInput.Put(key, value),
+                    _ => new KeyValueOperationInput.Append(key, value),
                 }));
                 continue;
             }
             running.Remove(process, out int operation);
             history.Add(new KeyValueEvent.Returned(operation, at,
-                f == "get" ? new KeyValueOutput.Value(value) : new KeyValueOutput.Done()));
+                f == "get" ? new KeyValueOperationOutput.Value(value) : new KeyValueOperationOutput.Done()));
         }
         return history;
     }
 
-    private static RegisterInput EtcdInput(string f, string value)
+    private static RegisterOperationInput EtcdInput(string f, string value)
     {
         if (f != "cas")
-            return f == "read" ? new RegisterInput.Read() : new RegisterInput.Write(Number(value));
+            return f == "read" ? new RegisterOperationInput.Read() : new RegisterOperationInput.Write(Number(value));
         string[] pair = value.Trim('[', ']').Split(' ');
-        return new RegisterInput.CompareAndSet(Number(pair[0]), Number(pair[1]));
+        return new RegisterOperationInput.CompareAndSet(Number(pair[0]), Number(pair[1]));
     }
 
     private static int Number(string text) => int.Parse(text, CultureInfo.InvariantCulture);

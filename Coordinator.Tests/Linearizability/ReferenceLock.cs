@@ -12,47 +12,47 @@ internal sealed class ReferenceLock(Random random)
     private long heldBy;
     private long token;
 
-    public LockInput Ask() => random.Next(9) switch
+    public LockOperationInput Ask() => random.Next(9) switch
     {
-        0 or 1 or 2 => new LockInput.Acquire("l", Session(), random.Next(2)),
-        3 or 4 => new LockInput.Release("l", holder ?? Session(), 0),
-        5 => new LockInput.Release("l", holder ?? Session(), random.Next(2) == 0 ? Math.Max(token, 1) : 1),
-        6 => new LockInput.Look("l"),
-        7 => new LockInput.Withdraw("l", holder ?? Session(), random.Next(2)),
-        _ => new LockInput.EndSession(Session()),
+        0 or 1 or 2 => new LockOperationInput.Acquire("l", Session(), random.Next(2)),
+        3 or 4 => new LockOperationInput.Release("l", holder ?? Session(), 0),
+        5 => new LockOperationInput.Release("l", holder ?? Session(), random.Next(2) == 0 ? Math.Max(token, 1) : 1),
+        6 => new LockOperationInput.Look("l"),
+        7 => new LockOperationInput.Withdraw("l", holder ?? Session(), random.Next(2)),
+        _ => new LockOperationInput.EndSession(Session()),
     };
 
-    public LockOutput Apply(LockInput input)
+    public LockOperationOutput Apply(LockOperationInput input)
     {
         switch (input)
         {
             // The real service returns an error code for a session that has ended, but the model does not have that
             // code. Record NotAcquired instead, as if another session held the lock.
-            case LockInput.Acquire acquire when ended.Contains(acquire.Session):
-                return new LockOutput.NotAcquired();
-            case LockInput.Acquire acquire when holder is null:
+            case LockOperationInput.Acquire acquire when ended.Contains(acquire.Session):
+                return new LockOperationOutput.NotAcquired();
+            case LockOperationInput.Acquire acquire when holder is null:
                 holder = acquire.Session;
                 heldBy = acquire.Request;
                 token += random.Next(1, 3);
-                return new LockOutput.Granted(token);
-            case LockInput.Acquire acquire:
-                return holder == acquire.Session ? new LockOutput.AlreadyHeld(Reported()) : new LockOutput.NotAcquired();
-            case LockInput.Release release:
+                return new LockOperationOutput.Granted(token);
+            case LockOperationInput.Acquire acquire:
+                return holder == acquire.Session ? new LockOperationOutput.AlreadyHeld(Reported()) : new LockOperationOutput.NotAcquired();
+            case LockOperationInput.Release release:
                 if (holder != release.Session || (release.Token != 0 && release.Token != token))
-                    return new LockOutput.NotHeld();
+                    return new LockOperationOutput.NotHeld();
                 holder = null;
-                return new LockOutput.Released(Reported());
-            case LockInput.Withdraw withdraw:
+                return new LockOperationOutput.Released(Reported());
+            case LockOperationInput.Withdraw withdraw:
                 if (holder != withdraw.Session || heldBy != withdraw.Request)
-                    return new LockOutput.NotHeld();
+                    return new LockOperationOutput.NotHeld();
                 holder = null;
-                return new LockOutput.Released(Reported());
-            case LockInput.EndSession end:
+                return new LockOperationOutput.Released(Reported());
+            case LockOperationInput.EndSession end:
                 ended.Add(end.Session);
                 holder = holder == end.Session ? null : holder;
-                return new LockOutput.Ended();
+                return new LockOperationOutput.Ended();
             default:
-                return holder is { } session ? new LockOutput.Holder(session, token) : new LockOutput.Free();
+                return holder is { } session ? new LockOperationOutput.Holder(session, token) : new LockOperationOutput.Free();
         }
     }
 

@@ -55,7 +55,7 @@ public sealed class LinkHandshakeTests
         LinkedSilo b = await cluster.StartAsync("b");
         foreach ((LinkRefusal rejection, Action<LinkHello> change) in new (LinkRefusal, Action<LinkHello>)[]
         {
-            (LinkRefusal.WrongVersion, hello => hello.ProtocolVersion = LinkLimits.ProtocolVersion + 1),
+            (LinkRefusal.WrongVersion, hello => hello.ProtocolVersion = LinkMessageSizeLimits.ProtocolVersion + 1),
             (LinkRefusal.WrongCluster, hello => hello.ClusterName = "other"),
             (LinkRefusal.WrongSilo, hello => hello.ToSilo = "c"),
             (LinkRefusal.UnknownSilo, hello => hello.FromSilo = "x"),

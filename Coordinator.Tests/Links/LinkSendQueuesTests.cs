@@ -9,7 +9,7 @@ namespace Coordinator.Tests.Links;
 
 public sealed class LinkSendQueuesTests
 {
-    private readonly byte[] _message = new byte[LinkLimits.MaxMessageFramesBytes];
+    private readonly byte[] _message = new byte[LinkMessageSizeLimits.MaxMessageFramesBytes];
     private readonly FrameDecoder<LinkFrame> _decoder = FrameDecoder.ForLink(new ReassemblyLimits(1 << 24, 1 << 25));
     private readonly SnapshotAssembler _assembler = new(1 << 24);
     private readonly List<Envelope> _snapshots = [];
@@ -93,7 +93,7 @@ public sealed class LinkSendQueuesTests
         for (; !_lanes.IsEmpty; messages++)
             Receive(received);
         Assert.Equal(5000, received.Count);
-        Assert.InRange(messages, 1, (bytes / LinkLimits.MaxMessageFramesBytes) + 2);
+        Assert.InRange(messages, 1, (bytes / LinkMessageSizeLimits.MaxMessageFramesBytes) + 2);
     }
 
     [Fact]

@@ -26,13 +26,13 @@ internal sealed class RawLink : IDisposable
 
     public static LinkHello Hello(string from = "a", string to = "b") => new()
     {
-        ProtocolVersion = LinkLimits.ProtocolVersion,
+        ProtocolVersion = LinkMessageSizeLimits.ProtocolVersion,
         Purpose = HandshakeRules.OpensLink(from, to) ? LinkPurpose.OpenLink : LinkPurpose.Knock,
         ClusterName = "test",
         FromSilo = from,
         ToSilo = to,
-        Process = ByteString.CopyFrom(new byte[LinkLimits.ProcessBytes]),
-        Challenge = ByteString.CopyFrom(new byte[LinkLimits.ChallengeBytes]),
+        Process = ByteString.CopyFrom(new byte[LinkMessageSizeLimits.ProcessBytes]),
+        Challenge = ByteString.CopyFrom(new byte[LinkMessageSizeLimits.ChallengeBytes]),
     };
 
     public Task<byte[]> SendAsync(LinkFrame frame) => _handshake.SendAsync(frame, CancellationToken.None);
@@ -89,7 +89,7 @@ internal sealed class RawLink : IDisposable
     /// <summary>Sends the frames in one message with a valid HMAC.</summary>
     public Task SendSealedAsync(LinkHmac seal, params LinkFrame[] frames)
     {
-        byte[] message = new byte[LinkLimits.MaxMessageFramesBytes + LinkHmac.Bytes];
+        byte[] message = new byte[LinkMessageSizeLimits.MaxMessageFramesBytes + LinkHmac.Bytes];
         int count = 0;
         foreach (LinkFrame frame in frames)
             count += FrameSendQueue.WriteFrame(frame, frame.CalculateSize(), message.AsSpan(count));
@@ -104,7 +104,7 @@ internal sealed class RawLink : IDisposable
         using CancellationTokenSource timeout = new(TimeSpan.FromSeconds(60));
         try
         {
-            return (await LinkSocket.ReceiveAsync(new WebSocketChannel(_socket), new byte[Limits.MessageBytesMax], timeout.Token)).Bytes.ToArray();
+            return (await AuthenticatedLinkSocket.ReceiveAsync(new WebSocketChannel(_socket), new byte[Limits.MessageBytesMax], timeout.Token)).Bytes.ToArray();
         }
         catch (WebSocketException)
         {

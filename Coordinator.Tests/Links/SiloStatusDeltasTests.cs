@@ -11,7 +11,7 @@ public sealed class SiloStatusDeltasTests
     {
         SiloFacts facts = Facts(Enumerable.Range(0, 1000).Select(group => Fact(group, 1)));
         IReadOnlyList<SiloFacts> pieces = new SiloStatusDeltas().Next(facts);
-        Assert.All(pieces, piece => Assert.InRange(new LinkFrame { Facts = piece }.CalculateSize(), 1, LinkLimits.MaxSmallFrameBytes));
+        Assert.All(pieces, piece => Assert.InRange(new LinkFrame { Facts = piece }.CalculateSize(), 1, LinkMessageSizeLimits.MaxSmallFrameBytes));
         Assert.Equal([.. Enumerable.Repeat(false, pieces.Count - 1), true], pieces.Select(piece => piece.AllRun));
         Assert.Equal([false, .. Enumerable.Repeat(true, pieces.Count - 1)], pieces.Select(piece => piece.Partial));
         Assert.Equal(facts.Groups, Heard(pieces));

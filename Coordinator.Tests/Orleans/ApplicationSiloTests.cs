@@ -47,7 +47,7 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     public async Task Many_concurrent_directory_lookups_stay_within_the_documented_connection_count()
     {
         await ReadyAsync();
-        PeerDirectory whereabouts = Silo.Get<PeerDirectory>();
+        PeerSiloLocator whereabouts = Silo.Get<PeerSiloLocator>();
         await Task.WhenAll(Enumerable.Range(0, 200).Select(_ => whereabouts.ReadAsync(0))).WaitAsync(WaitTimeout);
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
         await using var count = new NpgsqlCommand(

@@ -9,10 +9,10 @@ namespace Coordinator.Tests.Orleans;
 /// <summary>Tests silos of one application that are configured with different databases.</summary>
 public sealed class ClusterIdentityCheckTests(PostgresServer server) : SiloScenario(server)
 {
-    private static readonly RemoteClusterReport Other = new("S1", IsBefore: false, Responses: true, ClusterId: null);
+    private static readonly SiloClusterIdReport Other = new("S1", IsBefore: false, Responses: true, ClusterId: null);
 
     private readonly FakeTimeProvider _time = new();
-    private IReadOnlyList<RemoteClusterReport> _others = [];
+    private IReadOnlyList<SiloClusterIdReport> _others = [];
     private string? _notice;
 
     [Theory]

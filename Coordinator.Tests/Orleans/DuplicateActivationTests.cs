@@ -24,7 +24,7 @@ public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenar
     private const int Keys = 4;
     private const int ServedBetween = 40;
 
-    private readonly OperationRecorder<ConfigInput, ConfigOutput> _recorder = new(TimeProvider.System);
+    private readonly OperationRecorder<ConfigOperationInput, ConfigOperationOutput> _recorder = new(TimeProvider.System);
     private readonly long[] _writes = new long[Callers];
     private readonly long[] _reads = new long[Callers];
 
@@ -85,7 +85,7 @@ public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenar
         foreach (string name in Enumerable.Range(0, Keys).Select(KeyOf))
             await UntilAsync(() => recorded.ReadAsync(first.Group.Gateway, Callers, name).WaitAsync(WaitTimeout), "it is read");
         Assert.True(await EpochAsync(leader) > epoch);
-        CheckResult result = HistoryAssert.IsLinearizable(new ConfigModel(), _recorder);
+        LinearizabilityResult result = HistoryAssert.IsLinearizable(new ConfigKeySequentialModel(), _recorder);
         Assert.Equal(Keys, result.Partitions.Count);
     }
 

@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Orleans;
 [Trait("Category", "Slow")]
 public sealed class GatheredDatabasesTests
 {
-    private static readonly OrleansBootstrap.Claim Away = new("west", new TaskCompletionSource<StoredSilo>().Task);
+    private static readonly PeerDatabaseBootstrapper.Claim Away = new("west", new TaskCompletionSource<StoredSilo>().Task);
 
     [Fact]
     public async Task A_database_failure_is_propagated_for_a_retry_even_while_another_database_is_unreachable() =>
@@ -27,6 +27,6 @@ public sealed class GatheredDatabasesTests
                 new("east", Task.FromResult(knows)), new("north", Task.FromException<StoredSilo>(new IOException())), Away));
     }
 
-    private static Task<List<StoredSilo>> GatherAsync(params OrleansBootstrap.Claim[] claims) =>
-        OrleansBootstrap.GatherAsync(claims, TimeProvider.System, NullLogger.Instance, CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(30));
+    private static Task<List<StoredSilo>> GatherAsync(params PeerDatabaseBootstrapper.Claim[] claims) =>
+        PeerDatabaseBootstrapper.GatherAsync(claims, TimeProvider.System, NullLogger.Instance, CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(30));
 }

@@ -36,7 +36,7 @@ public sealed class IneligibleSiloTests(PostgresServer server) : SiloScenario(se
         TestSilo earlier = await StartAsync(options with { Replica = options.Replica with { SupportedLevel = FeatureLevels.KnownBefore } });
         await earlier.Groups.Founded.WaitAsync(WaitTimeout);
         await StopAsync(Running[1]);
-        OrleansGroup first = Running[0].Group;
+        OrleansRaftGroup first = Running[0].Group;
         await UntilAsync(() => Task.FromResult(first.Peers.Count == 3 && first.AllRun), "the first silo has all peers");
         // Temporarily block one peer from running on the first silo. The only other silo has an older version and
         // cannot run the peer. The peer must wait for the first silo instead of moving to the older silo.

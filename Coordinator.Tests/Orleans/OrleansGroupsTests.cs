@@ -68,16 +68,16 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
         await UntilApartAsync(silos: 2);
         await UntilLedEvenlyAsync();
         await SleepAsync();
-        SiloFacts all = First.Get<LocalPeerReports>().ChangesSince(since: 0);
+        SiloFacts all = First.Get<LocalPeerReportBuilder>().ChangesSince(since: 0);
         Assert.False(all.Partial);
         Assert.Equal(First.GroupList.Sum(group => group.Peers.Count), all.Groups.Count);
-        SiloFacts nothing = First.Get<LocalPeerReports>().ChangesSince(all.Version);
+        SiloFacts nothing = First.Get<LocalPeerReportBuilder>().ChangesSince(all.Version);
         Assert.True(nothing.Partial);
         Assert.Equal((0, all.Version), (nothing.Groups.Count, nothing.Version));
 
         await PutAsync(Running[1], 2);
-        await UntilAsync(() => Task.FromResult(First.Get<LocalPeerReports>().ChangesSince(all.Version).Groups.Count > 0), "the group reports a change");
-        Assert.All(First.Get<LocalPeerReports>().ChangesSince(all.Version).Groups, fact => Assert.Equal(2, fact.Group));
+        await UntilAsync(() => Task.FromResult(First.Get<LocalPeerReportBuilder>().ChangesSince(all.Version).Groups.Count > 0), "the group reports a change");
+        Assert.All(First.Get<LocalPeerReportBuilder>().ChangesSince(all.Version).Groups, fact => Assert.Equal(2, fact.Group));
         await SleepAsync();
     }
 
@@ -89,7 +89,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
         await UntilApartAsync(silos: 2);
         await UntilLedEvenlyAsync();
         await SleepAsync();
-        OrleansGroup group = First.GroupList.First(one => one.Gateway.Leader() is null);
+        OrleansRaftGroup group = First.GroupList.First(one => one.Gateway.Leader() is null);
         PeerId leader = group.Hosted.View().Leader;
         await UntilAsync(
             () =>
@@ -100,7 +100,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
                 return Task.FromResult(group.Peers.All(peer => !peer.Status.IsQuiesced));
             },
             "the followers are awake");
-        First.Get<RemotePeerReports>().Update(second.Address, second.Get<LocalPeerReports>().ChangesSince(since: 0));
+        First.Get<RemotePeerReports>().Update(second.Address, second.Get<LocalPeerReportBuilder>().ChangesSince(since: 0));
         await PutAsync(Running[0], group.Group);
         await PutAsync(Running[1], group.Group);
         await SleepAsync();
@@ -166,7 +166,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
         return UntilAsync(
             async () =>
             {
-                placed = await Task.WhenAll(Enumerable.Range(0, Count).Select(Running[0].Get<PeerDirectory>().ReadAsync));
+                placed = await Task.WhenAll(Enumerable.Range(0, Count).Select(Running[0].Get<PeerSiloLocator>().ReadAsync));
                 return Running.All(silo => silo.GroupList.All(group => group.AllRun))
                     && placed.All(of => of.Count == 3 && of.Values.Distinct().Count() == silos)
                     && placed.SelectMany(of => of.Values).CountBy(silo => silo).All(one => one.Value == 3 * Count / silos);

@@ -144,10 +144,10 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
         await using (var table = new DurabilityMarkerTable(options.ConnectionString, TimeProvider.System, NullLogger.Instance))
         {
             var databases = new PeerDatabases(options, places, shared: null, TimeProvider.System, NullLoggerFactory.Instance, NullLogger.Instance);
-            Task<IReadOnlyList<RemoteClusterReport>> Alone(CancellationToken _) => Task.FromResult<IReadOnlyList<RemoteClusterReport>>([]);
+            Task<IReadOnlyList<SiloClusterIdReport>> Alone(CancellationToken _) => Task.FromResult<IReadOnlyList<SiloClusterIdReport>>([]);
             var notice = new BootstrapWaitReporter(_ => { }, NullLogger.Instance);
-            var bootstrap = new OrleansBootstrap(
-                databases, places, options, new OrleansRestoreCheck(null, Alone, notice),
+            var bootstrap = new PeerDatabaseBootstrapper(
+                databases, places, options, new RestoreOptionsCheck(null, Alone, notice),
                 new ClusterIdentityCheck(Alone, notice, TimeProvider.System), new WitnessOptions { Rows = table.Of },
                 TimeProvider.System, NullLogger.Instance);
             await bootstrap.SettleAsync(CancellationToken.None).WaitAsync(WaitTimeout);

@@ -63,7 +63,7 @@ public sealed class OrleansRolloutTests(PostgresServer server) : SiloScenario(se
     {
         await ReadyAsync();
         await UntilAsync(
-            async () => (await Running[0].Get<PeerDirectory>().ReadAsync(0)).Values.Distinct().Count() == Silos && Running.All(silo => silo.Group.AllRun),
+            async () => (await Running[0].Get<PeerSiloLocator>().ReadAsync(0)).Values.Distinct().Count() == Silos && Running.All(silo => silo.Group.AllRun),
             "each silo has a peer");
         for (int silo = 0; silo < Silos; silo++)
         {

@@ -17,7 +17,7 @@ namespace Coordinator.Tests.Orleans;
 /// </summary>
 public sealed class ReminderTests(PostgresServer server) : SiloScenario(server)
 {
-    private OrleansGroup Group => Running[0].Group;
+    private OrleansRaftGroup Group => Running[0].Group;
 
     [Fact]
     [Trait("Category", "Slow")]
@@ -49,7 +49,7 @@ public sealed class ReminderTests(PostgresServer server) : SiloScenario(server)
     };
 
     private async Task<ICollection<PeerId>> PlacedAsync() =>
-        [.. (await Running[0].Get<PeerDirectory>().ReadAsync(0)).Keys];
+        [.. (await Running[0].Get<PeerSiloLocator>().ReadAsync(0)).Keys];
 
     private Task<QueryAnswer> ReadAsync() => Group.Gateway.QueryAsync(
         new Query { GetConfig = new GetConfig { Key = "kept" } }, CancellationToken.None).WaitAsync(WaitTimeout);

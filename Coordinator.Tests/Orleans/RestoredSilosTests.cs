@@ -125,20 +125,20 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
     public async Task A_restoring_silo_waits_for_an_unresponsive_silo_that_might_run_the_restored_cluster()
     {
         await using PeerDatabase database = await OpenAsync(Server.ConnectionString(Database));
-        RestoreOrder order = SnapshotBootstrap.OrderOf(Files)!;
-        (Guid clusterId, IReadOnlyList<NewPeer> peers) = GroupBootstrap.Create(
-            Count, _ => GroupBootstrap.LocationsIn("one", 3), Options().State, TimeProvider.System.GetUtcNow(), Files);
+        RestoreOrder order = SnapshotRestoreBootstrapper.OrderOf(Files)!;
+        (Guid clusterId, IReadOnlyList<NewPeer> peers) = GroupBootstrapper.Create(
+            Count, _ => GroupBootstrapper.LocationsIn("one", 3), Options().State, TimeProvider.System.GetUtcNow(), Files);
         await database.BootstrapAsync(clusterId, Count, peers, CancellationToken.None, order.ToByteArray());
         var cluster = new ClusterBootstrap
         {
             ClusterId = ByteString.CopyFrom(clusterId.ToByteArray()),
-            Restore = await OrleansRestoreCheck.ReadAsync(database, CancellationToken.None),
+            Restore = await RestoreOptionsCheck.ReadAsync(database, CancellationToken.None),
         };
         Assert.Equal(order, cluster.Restore);
         List<string?> reported = [];
-        IReadOnlyList<RemoteClusterReport> others = [new("silo 2", IsBefore: true, Responses: false, ClusterId: null)];
-        OrleansRestoreCheck NewStart() => new(Files, _ => Task.FromResult(others), new BootstrapWaitReporter(reported.Add, NullLogger.Instance));
-        Task<bool> AgreesAsync(OrleansRestoreCheck start) => start.AgreesAsync(cluster, [database], lacking: [], CancellationToken.None);
+        IReadOnlyList<SiloClusterIdReport> others = [new("silo 2", IsBefore: true, Responses: false, ClusterId: null)];
+        RestoreOptionsCheck NewStart() => new(Files, _ => Task.FromResult(others), new BootstrapWaitReporter(reported.Add, NullLogger.Instance));
+        Task<bool> AgreesAsync(RestoreOptionsCheck start) => start.AgreesAsync(cluster, [database], lacking: [], CancellationToken.None);
 
         // The restored cluster has never had a leader, so an earlier restore attempt must have crashed. This silo may
         // therefore continue the restore.
@@ -146,7 +146,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
         await using var lead = new NpgsqlCommand("UPDATE coordinator.peer SET term = 2 WHERE peer_id = 3", connection);
         await lead.ExecuteNonQueryAsync();
-        OrleansRestoreCheck start = NewStart();
+        RestoreOptionsCheck start = NewStart();
         Assert.False(await AgreesAsync(start));
         Assert.False(await AgreesAsync(start));
         Assert.Contains("silo 2, which may be running it, is not responding", Assert.Single(reported), StringComparison.Ordinal);
@@ -156,7 +156,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         others = [];
         Assert.True(await AgreesAsync(start));
         await Assert.ThrowsAsync<GroupStartException>(() => AgreesAsync(NewStart()));
-        OrleansRestoreCheck first = NewStart();
+        RestoreOptionsCheck first = NewStart();
         first.RecordNoCluster();
         Assert.True(await AgreesAsync(first));
     }
@@ -258,12 +258,12 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
             await using PeerDatabase database = await OpenAsync(options.Databases[place]);
             claimed.Add((await database.ClaimForSiloAsync(place, CancellationToken.None))!);
         }
-        ClusterBootstrap bootstrap = SnapshotBootstrap.Create(
+        ClusterBootstrap bootstrap = SnapshotRestoreBootstrapper.Create(
             Files, [.. claimed.Select(place => (place.SiloId, place.StorageId))], TimeProvider.System.GetUtcNow());
         var clusterId = new Guid(bootstrap.ClusterId.Span);
         await using PeerDatabase first = await OpenAsync(options.Databases[Places[0]]);
         await first.BootstrapSiloAsync(
-            clusterId, SnapshotBootstrap.PeersOf(bootstrap, claimed[0], Files),
+            clusterId, SnapshotRestoreBootstrapper.PeersOf(bootstrap, claimed[0], Files),
             claimed[0] with { Bootstrap = bootstrap.ToByteArray() }, CancellationToken.None);
         return clusterId;
     }

@@ -28,12 +28,12 @@ internal sealed class TestSilo : IAsyncDisposable
 
     public OrleansGroups Groups => _host.Services.GetRequiredService<OrleansGroups>();
 
-    public OrleansGroupList GroupList => Get<OrleansGroupList>();
+    public OrleansRaftGroupList GroupList => Get<OrleansRaftGroupList>();
 
     public SiloAddress Address => Get<ILocalSiloDetails>().SiloAddress;
 
     /// <summary>Gets the first group.</summary>
-    public OrleansGroup Group => GroupList[0];
+    public OrleansRaftGroup Group => GroupList[0];
 
     public T Get<T>() where T : notnull => _host.Services.GetRequiredService<T>();
 

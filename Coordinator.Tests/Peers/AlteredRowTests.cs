@@ -116,7 +116,7 @@ public sealed class AlteredRowTests(PostgresServer server) : EmbeddedGroupScenar
             (epoch, id, data) = (rows.GetInt64(0), rows.GetInt64(1), rows.GetFieldValue<byte[]>(2));
         }
         var state = CoordinationState.ReadSnapshot(data);
-        RecordTamperer.Put(state, "key-7", ByteString.CopyFromUtf8("key-8"));
+        ConfigValueTamperer.Put(state, "key-7", ByteString.CopyFromUtf8("key-8"));
         var altered = new ArrayBufferWriter<byte>();
         state.WriteSnapshot(altered);
         await using var update = new NpgsqlCommand(

@@ -29,7 +29,7 @@ public sealed class BootstrapTimeTests(PostgresServer server) : IClassFixture<Po
             SiloId = "test",
         };
         await using (PeerDatabase database = await PeerDatabase.OpenAsync(options.Database, time, NullLoggerFactory.Instance, CancellationToken.None))
-            await EmbeddedBootstrap.ReadOrBootstrapAsync(options, database, NullLogger.Instance, CancellationToken.None);
+            await EmbeddedHostBootstrapper.ReadOrBootstrapAsync(options, database, NullLogger.Instance, CancellationToken.None);
         await using (NpgsqlConnection connection = await server.ConnectAsync(name))
         {
             await using var command = new NpgsqlCommand("SELECT min(snapshot_index) FROM coordinator.peer", connection);

@@ -87,7 +87,7 @@ public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixtu
     private protected void StopLeader() => Stop(Leader());
 
     private protected static void Stop(PeerLoop peer) =>
-        peer.Post(new PeerInput.Halt(ServiceState.Stopped, "stopped by the test"));
+        peer.Post(new PeerLoopInput.Halt(ServiceState.Stopped, "stopped by the test"));
 
     /// <summary>Creates the storage rows of a peer that is not yet a member, and starts the peer.</summary>
     private protected async Task CreateAsync(PeerId peer, Guid storageId, PeerAddition? addition)

@@ -21,7 +21,7 @@ public sealed class EmbeddedHistoryTests(PostgresServer server) : IClassFixture<
     private const int WritesPerHost = 60;
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
-    private readonly OperationRecorder<ConfigInput, ConfigOutput> _recorder = new(TimeProvider.System);
+    private readonly OperationRecorder<ConfigOperationInput, ConfigOperationOutput> _recorder = new(TimeProvider.System);
     private readonly List<SiloGroups> _groups = [];
     private volatile GroupGateway[] _gateways = [];
     private string _database = "";
@@ -54,7 +54,7 @@ public sealed class EmbeddedHistoryTests(PostgresServer server) : IClassFixture<
         await stopping.CancelAsync();
         await Task.WhenAll(callers).WaitAsync(WaitTimeout);
 
-        CheckResult result = HistoryAssert.IsLinearizable(new ConfigModel(), _recorder);
+        LinearizabilityResult result = HistoryAssert.IsLinearizable(new ConfigKeySequentialModel(), _recorder);
         Assert.Equal(Keys, result.Partitions.Count);
     }
 
@@ -95,7 +95,7 @@ public sealed class EmbeddedHistoryTests(PostgresServer server) : IClassFixture<
     private static void StopLeader(SiloGroup group)
     {
         foreach (PeerLoop leader in group.Peers.Where(peer => peer.Peer.Value == group.Gateway.GetStatus().LeaderId))
-            leader.Post(new PeerInput.Halt(ServiceState.Stopped, "stopped by the test"));
+            leader.Post(new PeerLoopInput.Halt(ServiceState.Stopped, "stopped by the test"));
     }
 
     private async Task WritesAsync(Task[] callers)

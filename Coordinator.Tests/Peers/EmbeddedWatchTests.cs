@@ -207,7 +207,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
         Task<ErrorCode> begun = EndOfAsync(pages);
 
         foreach (PeerLoop peer in Group.Peers.Take(2))
-            peer.Post(new PeerInput.Halt(ServiceState.Stopped, "stopped by the test"));
+            peer.Post(new PeerLoopInput.Halt(ServiceState.Stopped, "stopped by the test"));
 
         Assert.Equal(ErrorCode.NoQuorum, await EndOfAsync(Config("a", 0)));
         Assert.False(begun.IsCompleted);

@@ -82,11 +82,11 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     [Fact]
     public async Task Transfer_succeeds_if_the_target_is_elected_just_after_the_view_was_read()
     {
-        Queue<GroupView> stale = new([Group.Hosted.View()]);
+        Queue<GroupStatusView> stale = new([Group.Hosted.View()]);
         PeerId target = Follower().Peer;
         await RequestAsync(Transfer(target.Value));
-        LeaderTransfer transfer = new(
-            Group.Gateway, () => stale.TryDequeue(out GroupView? view) ? view : Group.Hosted.View(), null, TimeSpan.FromSeconds(30), TimeProvider.System);
+        LeaderTransferRequester transfer = new(
+            Group.Gateway, () => stale.TryDequeue(out GroupStatusView? view) ? view : Group.Hosted.View(), null, TimeSpan.FromSeconds(30), TimeProvider.System);
 
         Assert.Null(await transfer.ToAsync(target, CancellationToken.None));
     }

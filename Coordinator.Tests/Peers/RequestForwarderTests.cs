@@ -17,7 +17,7 @@ public sealed class RequestForwarderTests
 
     public RequestForwarderTests()
     {
-        RemoteSiloReports others = new("a", [new ClusterMember("a", ""), new ClusterMember("b", "")], group: 0, new ClusterTransport
+        RemoteSiloStatusCache others = new("a", [new ClusterMember("a", ""), new ClusterMember("b", "")], group: 0, new ClusterTransport
         {
             Send = (_, _) => { },
             IsUp = _ => true,

@@ -203,6 +203,6 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
 
     private string Describe() => string.Join("; ", Five.Where(Silos.IsUp).Select(silo =>
         $"{silo}: " + string.Join(", ", Silos[silo].Peers.Select(peer =>
-            $"{peer.Peer} {GroupDescriptions.StateOf(peer.Status)} of {string.Join(' ', peer.Status.Membership.Peers.Select(one => one.Id))} "
+            $"{peer.Peer} {GroupStatusBuilder.StateOf(peer.Status)} of {string.Join(' ', peer.Status.Membership.Peers.Select(one => one.Id))} "
             + $"applied {peer.Status.AppliedIndex} {peer.Status.Detail}"))));
 }

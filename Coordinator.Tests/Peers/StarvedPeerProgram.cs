@@ -39,7 +39,7 @@ internal static class StarvedPeerProgram
         Get(peer, "opens the connection for epoch reads");
         using var sleeper = new NpgsqlConnection(connectionString);
         sleeper.Open();
-        BlockingConnection.Begin(sleeper);
+        NpgsqlBlockingIoExtensions.Begin(sleeper);
         BlockThreadPool();
 
         int served = Enumerable.Range(0, Keys).Select(number => $"key/{number}").Count(key =>

@@ -68,7 +68,7 @@ public sealed class UpgradeReadinessTests
         new() { Group = group, Peers = [], FeatureLevel = level, PossibleFeatureLevel = possible };
 
     /// <summary>Creates a view of group 1, with leader peer 1 on silo b and peer 2 on silo c.</summary>
-    private static GroupView Group(int possible, int level = FeatureLevels.Known, bool unresponsive = false, string state = "leader")
+    private static GroupStatusView Group(int possible, int level = FeatureLevels.Known, bool unresponsive = false, string state = "leader")
     {
         ClusterTransport transport = new()
         {
@@ -78,14 +78,14 @@ public sealed class UpgradeReadinessTests
             Tell = _ => { },
             ClusterKnown = _ => { },
         };
-        var others = new RemoteSiloReports("a", [new ClusterMember("a", ""), new ClusterMember("b", ""), new ClusterMember("c", "")], group: 1, transport);
+        var others = new RemoteSiloStatusCache("a", [new ClusterMember("a", ""), new ClusterMember("b", ""), new ClusterMember("c", "")], group: 1, transport);
         GroupFact leader = Fact(1, state, level);
         (leader.LeaderPeerId, leader.PossibleLevel) = (state == "leader" ? 1 : 0, possible);
         leader.Members.Add(new MemberFact { PeerId = 1, StorageId = leader.StorageId, Silo = "b", Voter = true });
         leader.Members.Add(new MemberFact { PeerId = 2, StorageId = StorageOf(2), Silo = "c", Voter = true });
         others.Update("b", new SiloFacts(), [leader]);
         others.Update("c", new SiloFacts(), unresponsive ? [] : [Fact(2, "follower", level)]);
-        return GroupView.Of(1, [], others);
+        return GroupStatusView.Of(1, [], others);
     }
 
     private static GroupFact Fact(long peer, string state, int level) =>

@@ -83,8 +83,8 @@ internal sealed class HttpTestSilo : IAsyncDisposable
         ValidatingGateway gateway = new([new HttpMemoryGateway()], new(), NullLogger.Instance);
         HttpInterfaceOptions options = new();
         return new HttpRouter(gateway, options,
-            new EventStreams(gateway, options, TimeProvider.System, NullLogger.Instance, CancellationToken.None),
-            new SnapshotSender(options, TimeProvider.System, NullLogger.Instance), new AccessRejections());
+            new EventStreamServer(gateway, options, TimeProvider.System, NullLogger.Instance, CancellationToken.None),
+            new SnapshotResponseWriter(options, TimeProvider.System, NullLogger.Instance), new AccessRejectionTracker());
     }
 
     public Task StopAsync() => _app.StopAsync();

@@ -117,7 +117,7 @@ public sealed class SeedTests
         }
         catch (InvariantViolation violation)
         {
-            throw new XunitException($"{violation.Message}\n{FailureReport.ReplayCommand(seed, PlantedBug.None, ShrinkSelection.None)}\n{violation}");
+            throw new XunitException($"{violation.Message}\n{FailureReport.ReplayCommand(seed, PlantedBug.None, RetainedFaultsAndClients.None)}\n{violation}");
         }
     }
 

@@ -24,7 +24,7 @@ public sealed class SimulatedDatabaseTests
         {
             Rejecting = InvariantSet.Rejecting,
         };
-        var row = new SimulatedRow
+        var row = new SimulatedPeerRow
         {
             Key = Key,
             StorageId = Guid.Empty,
@@ -69,10 +69,10 @@ public sealed class SimulatedDatabaseTests
         _database.Faults = new StorageFaults { UnknownLateChance = 1 };
         Assert.Equal(WriteOutcome.Unknown, Write(Entries(1, 1, 11), waitUs: 400));
         _database.Faults = StorageFaults.None;
-        ActivationResponse? response = null;
+        StorageActivationResult? response = null;
         _database.Reactivate(Key, 1, 0, _database.NewMark(), [], given => response = given);
         _events.RunUntil(_events.NowUs + 10_000_000);
-        LoadedPeer loaded = Assert.IsType<ActivationResponse.Activated>(response).Peer;
+        LoadedPeer loaded = Assert.IsType<StorageActivationResult.Activated>(response).Peer;
         bool landedFirst = loaded.Entries.Count == 1;
         Assert.Equal(landedFirst ? 11 : 10, _database.Find(Key)!.LastIndex);
         Assert.Equal(1, _happenings[CoverageEvent.LateWriteLanded] + _happenings[CoverageEvent.LateWriteFenced]);
@@ -92,13 +92,13 @@ public sealed class SimulatedDatabaseTests
     {
         Activate();
         WriteOutcome? outcome = null;
-        ActivationResponse? response = null;
+        StorageActivationResult? response = null;
         _database.Write(Entries(1, 1, 11), given => outcome = given);
         _events.RunUntil(_events.NowUs + 400);
         _database.Activate(Key, given => response = given);
         _events.RunUntil(_events.NowUs + 1_000_000);
         Assert.Equal(WriteOutcome.Committed, outcome);
-        Assert.Single(Assert.IsType<ActivationResponse.Activated>(response).Peer.Entries);
+        Assert.Single(Assert.IsType<StorageActivationResult.Activated>(response).Peer.Entries);
     }
 
     [Fact]
@@ -106,10 +106,10 @@ public sealed class SimulatedDatabaseTests
     {
         Activate();
         long mark = _database.NewMark();
-        Assert.IsType<ActivationResponse.Activated>(Reactivate(1, mark, []));
-        Assert.IsType<ActivationResponse.Activated>(Reactivate(1, _database.NewMark(), [mark]));
+        Assert.IsType<StorageActivationResult.Activated>(Reactivate(1, mark, []));
+        Assert.IsType<StorageActivationResult.Activated>(Reactivate(1, _database.NewMark(), [mark]));
         Activate();
-        Assert.Equal(4, Assert.IsType<ActivationResponse.Superseded>(Reactivate(1, _database.NewMark(), [mark])).Epoch);
+        Assert.Equal(4, Assert.IsType<StorageActivationResult.Superseded>(Reactivate(1, _database.NewMark(), [mark])).Epoch);
     }
 
     [Fact]
@@ -119,9 +119,9 @@ public sealed class SimulatedDatabaseTests
         _database.TakeBackup();
         Assert.Equal(WriteOutcome.Committed, Write(Entries(1, 1, 11)));
         _database.Restore();
-        Assert.IsType<ActivationResponse.RolledBack>(Reactivate(1, _database.NewMark(), [], acknowledged: 1));
+        Assert.IsType<StorageActivationResult.RolledBack>(Reactivate(1, _database.NewMark(), [], acknowledged: 1));
         _database.Empty();
-        Assert.IsType<ActivationResponse.Missing>(Reactivate(1, _database.NewMark(), []));
+        Assert.IsType<StorageActivationResult.Missing>(Reactivate(1, _database.NewMark(), []));
         Assert.Equal(WriteOutcome.Missing, Write(Entries(1, 2, 12)));
     }
 
@@ -151,15 +151,15 @@ public sealed class SimulatedDatabaseTests
 
     private void Activate()
     {
-        ActivationResponse? response = null;
+        StorageActivationResult? response = null;
         _database.Activate(Key, given => response = given);
         _events.RunUntil(_events.NowUs + 1_000_000);
-        Assert.IsType<ActivationResponse.Activated>(response);
+        Assert.IsType<StorageActivationResult.Activated>(response);
     }
 
-    private ActivationResponse? Reactivate(long epoch, long mark, long[] earlier, long acknowledged = 0)
+    private StorageActivationResult? Reactivate(long epoch, long mark, long[] earlier, long acknowledged = 0)
     {
-        ActivationResponse? response = null;
+        StorageActivationResult? response = null;
         _database.Reactivate(Key, epoch, acknowledged, mark, earlier, given => response = given);
         _events.RunUntil(_events.NowUs + 1_000_000);
         return response;

@@ -92,7 +92,7 @@ public sealed class ArchiveTests
     public void A_rollback_skips_partition_records_after_the_upgrade(int level, int days, string expected)
     {
         _group = new(CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: level).WithDefaultRetention());
-        string member = PartitionKeys.MembersOf("shop") + "~source", plan = PartitionKeys.PlanOf("shop");
+        string member = PartitionedServiceKeyNames.MembersOf("shop") + "~source", plan = PartitionedServiceKeyNames.PlanOf("shop");
         Put(member, "old");
         long first = Put(plan, "old");
         Put(member, "new");

@@ -45,7 +45,7 @@ internal static class ConfigRevisionChecker
     {
         bool isPrefix = key.Length == 0 || random.Next(2) == 0;
         bool withPrevious = random.Next(2) == 0;
-        var read = new List<RevisionEvents>();
+        var read = new List<ConfigRevisionEvents>();
         long next = from;
         do
         {
@@ -78,7 +78,7 @@ internal static class ConfigRevisionChecker
         }
     }
 
-    private static IEnumerable<(long, string, ConfigEntry?, ConfigEntry?)> Flat(RevisionEvents events) =>
+    private static IEnumerable<(long, string, ConfigEntry?, ConfigEntry?)> Flat(ConfigRevisionEvents events) =>
         events.Events.Select(e => (events.Revision, e.Key, Describe(e.Key, e.Current), Describe(e.Key, e.Previous)));
 
     private static ConfigEntry? EntryOf(string key, ModelRecord? record) =>

@@ -25,8 +25,9 @@ internal sealed class GuaranteeObserver
         _inTime = new GrantsExpireOnTime(_ledger);
         Invariant[] promises =
         [
-            new MutualExclusion(), new AtMostOneUpgradeableReader(), new TokensIncrease(), new FifoGrants(_ledger), new NoGrantToEndedSession(_ledger),
-            new LockDelays(_ledger), new NoDeadlock(_ledger), new NoLeakedGrant(_ledger), _inTime,
+            new MutualExclusion(), new AtMostOneUpgradeableReader(), new FencingTokensIncrease(), new GrantsFollowQueueOrder(_ledger),
+            new NoGrantToEndedSession(_ledger),
+            new LockDelaysAreEnforced(_ledger), new NoDeadlock(_ledger), new NoLeakedGrant(_ledger), _inTime,
         ];
         _ledger.Granting = claim =>
         {
@@ -57,7 +58,7 @@ internal sealed class GuaranteeObserver
             SeeChange(command, result);
     }
 
-    private void See(LockClaimModel claim)
+    private void See(AcquireRequestModel claim)
     {
         Count(claim.IsUpgradeable ? "grant Upgradeable"
             : claim.View.Kind == HoldingKind.Lock && claim.IsShared ? "grant Shared"

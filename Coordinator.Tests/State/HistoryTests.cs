@@ -210,7 +210,7 @@ public sealed class HistoryTests
         _group.Advance(StateGroup.Second + 1);
         copy.Advance(StateGroup.Second + 1);
 
-        RevisionEvents ended = Assert.Single(_group.State.ReadEvents("", true, 5, 1000, withPrevious: true).Revisions);
+        ConfigRevisionEvents ended = Assert.Single(_group.State.ReadEvents("", true, 5, 1000, withPrevious: true).Revisions);
         Assert.Equal(["a", "b"], ended.Events.Select(e => e.Key));
         Assert.All(ended.Events, e => Assert.Equal((null, session), (e.Current, e.Previous!.SessionId)));
         Assert.Equal("kept", ValueAt("c", 5));

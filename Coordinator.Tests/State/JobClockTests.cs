@@ -129,7 +129,7 @@ public sealed class JobClockTests
     [Fact]
     public void Merging_ranges_in_StartedTimes_loses_no_recorded_time()
     {
-        var started = new StartedDueTimeRanges();
+        var started = new StartedJobRunDueTimes();
         var added = new HashSet<long>();
         var random = new Random(1);
         for (int i = 0; i < 1_000; i++)
@@ -137,7 +137,7 @@ public sealed class JobClockTests
             long ms = (random.Next(1, 4) * 1_000_000) + random.Next(1_000);
             started.Add(ms);
             added.Add(ms);
-            Assert.InRange(started.Ranges.Count, 1, StartedDueTimeRanges.MaxRanges);
+            Assert.InRange(started.Ranges.Count, 1, StartedJobRunDueTimes.MaxRanges);
             Assert.All(added, one => Assert.Equal(one, started.LastUpTo(one)));
             Assert.DoesNotContain(started.FirstFree(ms), added);
         }

@@ -124,7 +124,7 @@ public sealed class QuotaPropertyTests
                 Add(NameOf(session.Owner), null, QuotaKind.Sessions, 1);
             foreach (LockClaim claim in state.Holdings.Claims().Where(claim => claim.IsHolding || !claim.IsUpgrade))
             {
-                foreach (LockClaimPart part in claim.Parts)
+                foreach (PerResourceLockClaim part in claim.Parts)
                 {
                     string? owner = NameOf(claim.Session?.Owner ?? claim.Lease!.Owner);
                     if (!claim.IsHolding)

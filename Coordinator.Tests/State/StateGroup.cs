@@ -54,7 +54,7 @@ internal sealed class StateGroup(CoordinationState state)
     public ApplyResult ChangePeers(params PeerChange[] changes)
     {
         var command = new Command { ChangePeers = new ChangePeers { Changes = { changes } } };
-        ConfChangeV2 change = PeerChanges.ToConfChange(command.ChangePeers, command.ToByteArray());
+        ConfChangeV2 change = MembershipChangeApplier.ToConfChange(command.ChangePeers, command.ToByteArray());
         Effects.Clear();
         return State.Apply(State.AppliedIndex + 1, State.AppliedTerm, 0, command, change, Effects);
     }

@@ -18,7 +18,7 @@ public sealed class SummaryTests
         long holder = _group.Create(Hour), waiter = _group.Create(Hour), crashed = _group.Create(StateGroup.Second);
         AcquireLock[] acquires =
         [
-            StateGroup.Exclusive("a/1", Hour), StateGroup.Exclusive(PartitionKeys.LockOf("a/views", "1"), Hour),
+            StateGroup.Exclusive("a/1", Hour), StateGroup.Exclusive(PartitionedServiceKeyNames.LockOf("a/views", "1"), Hour),
             StateGroup.Exclusive("a/views/~partitions0", Hour),
             StateGroup.Permits("pool", 1, of: 1, Hour), new() { Kind = HoldingKind.Election, Name = "leader", WaitUs = Hour },
         ];
@@ -104,7 +104,7 @@ public sealed class SummaryTests
         long stopped = jobs.Follow(), running = jobs.Create();
         jobs.Put(stopped, job: "tenants/billing/eu/removed");
         jobs.Put(running, job: "tenants/billing/kept");
-        _group.Apply(new Command { PutConfig = new PutConfig { Key = PartitionKeys.JobSourceOf("tenants/billing") } });
+        _group.Apply(new Command { PutConfig = new PutConfig { Key = PartitionedServiceKeyNames.JobSourceOf("tenants/billing") } });
         _group.End(stopped);
         Assert.Equal(1, Summarize(_group).UnregisteredJobs);
         jobs.Change(JobChange.Pause);
@@ -120,7 +120,7 @@ public sealed class SummaryTests
         SetClock(Noon);
         AcquireLock campaign = new() { Kind = HoldingKind.Election, Name = "leader", WaitUs = Hour };
         _group.Acquire(holder, "a");
-        _group.Acquire(holder, PartitionKeys.LockOf("views", "1"));
+        _group.Acquire(holder, PartitionedServiceKeyNames.LockOf("views", "1"));
         _group.Acquire(holder, campaign);
         _group.Acquire(waiter, campaign);
         _group.Acquire(waiter, "a", wait: Hour);

@@ -78,21 +78,21 @@ public sealed class CompactConnectionsTests(PostgresServer server) : StorageTest
         await QueryThroughNewSourceAsync();
         Assert.Empty(spans);
 
-        AppContext.SetSwitch(ConnectionSettings.TracingSwitch, true);
+        AppContext.SetSwitch(DataSourceFactory.TracingSwitch, true);
         try
         {
             await QueryThroughNewSourceAsync();
         }
         finally
         {
-            AppContext.SetSwitch(ConnectionSettings.TracingSwitch, false);
+            AppContext.SetSwitch(DataSourceFactory.TracingSwitch, false);
         }
         Assert.NotEmpty(spans);
     }
 
     private async Task QueryThroughNewSourceAsync()
     {
-        await using NpgsqlDataSource source = ConnectionSettings.Source(Server.ConnectionString(Database), application: null);
+        await using NpgsqlDataSource source = DataSourceFactory.Source(Server.ConnectionString(Database), application: null);
         await using NpgsqlCommand command = source.CreateCommand("SELECT 1");
         await command.ExecuteNonQueryAsync();
         await using NpgsqlBatch batch = source.CreateBatch();

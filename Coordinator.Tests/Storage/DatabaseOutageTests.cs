@@ -14,7 +14,7 @@ public sealed class DatabaseOutageTests
     public void An_outage_is_logged_once_when_it_starts_and_once_when_it_ends()
     {
         using RecordedLog log = new();
-        DatabaseOutage outage = new("Host=db2;Port=5433;Database=shop;Password=secret", TimeProvider.System);
+        DatabaseOutageTracker outage = new("Host=db2;Port=5433;Database=shop;Password=secret", TimeProvider.System);
         Assert.False(outage.Report(log, new PostgresException("disk full", "ERROR", "ERROR", PostgresErrorCodes.DiskFull)));
         Assert.True(outage.Report(log, new NpgsqlException("Connection lost")));
         Assert.True(outage.Report(log, new TimeoutException("No response.")));
@@ -28,7 +28,7 @@ public sealed class DatabaseOutageTests
     [Fact]
     public void A_stall_is_logged_by_one_group_only()
     {
-        DatabaseOutage outage = new(Tables, TimeProvider.System);
+        DatabaseOutageTracker outage = new(Tables, TimeProvider.System);
         Assert.True(outage.ShouldLogStall());
         Assert.False(outage.ShouldLogStall());
     }
@@ -36,7 +36,7 @@ public sealed class DatabaseOutageTests
     [Fact]
     public void Only_one_group_warns_of_each_unresponsive_follower()
     {
-        DatabaseOutage outage = new(Tables, TimeProvider.System);
+        DatabaseOutageTracker outage = new(Tables, TimeProvider.System);
         Assert.True(outage.ShouldWarnOfSilence(1));
         Assert.False(outage.ShouldWarnOfSilence(1));
         Assert.True(outage.ShouldWarnOfSilence(2));
@@ -49,7 +49,7 @@ public sealed class DatabaseOutageTests
         using RecordedLog log = new();
         using OutageLoggers loggers = new(log, Tables);
         ILogger peerLog = loggers.CreateLogger("Coordinator.Peer");
-        DatabaseOutage peer = new(Tables, TimeProvider.System);
+        DatabaseOutageTracker peer = new(Tables, TimeProvider.System);
         for (int round = 0; round < 2; round++)
         {
             Fail(loggers, "Orleans.Runtime.MembershipService.MembershipAgent", 100659, new NpgsqlException("Connection lost"));

@@ -35,8 +35,8 @@ public sealed class DroppedConnectionTests(PostgresServer server) : StorageTest(
     public async Task A_command_that_times_out_opens_no_connection_for_a_cancel_request()
     {
         PostgresProxy proxy = StartProxy();
-        await using NpgsqlDataSource source = ConnectionSettings.Source(
-            ConnectionSettings.Build(Options(proxy.Port)), application: null, PostgresSessionSettings.InitializeAsync);
+        await using NpgsqlDataSource source = DataSourceFactory.Source(
+            DataSourceFactory.Build(Options(proxy.Port)), application: null, PostgresSessionSettings.InitializeAsync);
         await using NpgsqlConnection connection = await source.OpenConnectionAsync();
         await using NpgsqlCommand command = new("SELECT 1", connection) { CommandTimeout = 1 };
         proxy.HoldRequests();

@@ -234,7 +234,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     [Fact]
     public async Task Connection_that_breaks_between_two_commands_counts_as_a_database_failure()
     {
-        await using var connections = new DatabaseConnections(Options(), TimeProvider.System);
+        await using var connections = new DatabaseConnectionPool(Options(), TimeProvider.System);
 
         Exception? broken = await Record.ExceptionAsync(() => connections.UseAsync(
             async connection =>
@@ -246,7 +246,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
             },
             CancellationToken.None));
 
-        Assert.True(DatabaseConnections.IsFault(broken!), $"{broken}");
+        Assert.True(DatabaseConnectionPool.IsFault(broken!), $"{broken}");
     }
 
     /// <summary>

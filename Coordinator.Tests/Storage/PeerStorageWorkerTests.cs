@@ -12,12 +12,12 @@ namespace Coordinator.Tests.Storage;
 /// <summary>Tests that every storage request of a replica gets a result.</summary>
 public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(server)
 {
-    private readonly Channel<PeerInput> _posted = Channel.CreateUnbounded<PeerInput>();
+    private readonly Channel<PeerLoopInput> _posted = Channel.CreateUnbounded<PeerLoopInput>();
 
     private PeerStorageWorker Worker(PeerDatabase database, TimeProvider time, IDurabilityMarker? marker = null) =>
         new(Key(1), database, marker, "test", input => _posted.Writer.TryWrite(input), time, NullLogger.Instance);
 
-    private Task<PeerInput> PostedAsync() => _posted.Reader.ReadAsync().AsTask().WaitAsync(WaitTimeout);
+    private Task<PeerLoopInput> PostedAsync() => _posted.Reader.ReadAsync().AsTask().WaitAsync(WaitTimeout);
 
     [Fact]
     public async Task An_inconsistent_write_stops_the_peer_instead_of_leaving_it_waiting()
@@ -28,7 +28,7 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
 
         worker.Begin(new ReplicaEffects { Persist = Write(peer, 1, null, Entry(11), Entry(13)) });
 
-        PeerInput.Halt halt = Assert.IsType<PeerInput.Halt>(await PostedAsync());
+        PeerLoopInput.Halt halt = Assert.IsType<PeerLoopInput.Halt>(await PostedAsync());
         Assert.Equal(ServiceState.Stopped, halt.State);
         Assert.Contains("entry 13 follows entry 11", halt.Why, StringComparison.Ordinal);
     }
@@ -43,7 +43,7 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
 
         worker.Begin(new ReplicaEffects { ReadEpoch = 1 });
 
-        Assert.False(Assert.IsType<PeerInput.EpochRead>(await PostedAsync()).Available);
+        Assert.False(Assert.IsType<PeerLoopInput.EpochRead>(await PostedAsync()).Available);
         Assert.NotEqual(TimeSpan.Zero, Assert.Single(time.Pauses));
     }
 
@@ -67,16 +67,16 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
 
         string why = await PostedAsync() switch
         {
-            PeerInput.RolledBack found => found.Why,
-            PeerInput.Halt { State: ServiceState.Stopped } stopped => stopped.Why,
+            PeerLoopInput.RolledBack found => found.Why,
+            PeerLoopInput.Halt { State: ServiceState.Stopped } stopped => stopped.Why,
             var other => $"{other}",
         };
         Assert.StartsWith(saying, why, StringComparison.Ordinal);
-        Assert.Equal(own, Assert.IsType<PeerInput.DurabilityMarkerRecorded>(await PostedAsync()).Mark);
+        Assert.Equal(own, Assert.IsType<PeerLoopInput.DurabilityMarkerRecorded>(await PostedAsync()).Mark);
 
         // A report of data loss is recorded in the durability marker even if another activation wrote the marker last.
         worker.Begin(new ReplicaEffects { RecordWitness = new StorageWitness(own, default, why) });
-        Assert.IsType<PeerInput.DurabilityMarkerRecorded>(await PostedAsync());
+        Assert.IsType<PeerLoopInput.DurabilityMarkerRecorded>(await PostedAsync());
     }
 
     /// <summary>A fake durability marker that always reports the storage position of another activation.</summary>

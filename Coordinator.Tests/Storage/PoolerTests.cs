@@ -23,7 +23,7 @@ public sealed class PoolerTests(PostgresServer server) : StorageTest(server)
     public async Task A_direct_connection_sends_only_the_prepared_write()
     {
         await OpenBootstrappedAsync(DirectOptions());
-        await using var connections = new DatabaseConnections(DirectOptions(), TimeProvider.System);
+        await using var connections = new DatabaseConnectionPool(DirectOptions(), TimeProvider.System);
         using MultiPeerWriteStatement statement = await MultiPeerWriteStatement.PrepareAsync(connections);
 
         await using NpgsqlBatch write = statement.Connection.CreateWrite("SELECT 1");

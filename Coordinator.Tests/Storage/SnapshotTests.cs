@@ -218,7 +218,7 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
         for (int chunk = 0; chunk < chunks; chunk++)
         {
             Assert.True(await database.WriteSnapshotChunkAsync(
-                peer.Key, peer.Epoch, id, chunk, SnapshotChunks.Slice(data, chunk), CancellationToken.None));
+                peer.Key, peer.Epoch, id, chunk, SnapshotChunkStore.Slice(data, chunk), CancellationToken.None));
         }
 
         return new SnapshotPointer(peer.Epoch, id, index, new Term(1), chunks, data.Length);

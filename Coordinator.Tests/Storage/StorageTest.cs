@@ -105,7 +105,7 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
     /// Applies all schema migration steps regardless of the feature level that they require, because the snapshots in
     /// these tests have no feature level.
     /// </summary>
-    protected Task TakeAllStepsAsync() => SchemaMigrator.MigrateAsync(Admin, [.. SchemaMigrations.Steps.Select(step => new SchemaStep(step.Sql))]);
+    protected Task TakeAllStepsAsync() => SchemaMigrator.MigrateAsync(Admin, [.. SchemaMigrations.Steps.Select(step => new SchemaMigrationStep(step.Sql))]);
 
     protected static NewPeer NewPeer(long peer) =>
         new(Key(peer), Guid.NewGuid(), Hard(), SnapshotIndex, new Term(1), SnapshotData);

@@ -57,7 +57,7 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
     }
 
     private async Task<IReadOnlyList<PeerSighting>> StoredSightingsAsync(PeerKey key) =>
-        ObservedPositionsCodec.Decode(
+        ObservedPeerPositionsCodec.Decode(
             key, await QueryAsync<byte[]>($"SELECT sightings FROM coordinator.peer WHERE group_id = {key.Group} AND peer_id = {key.Peer}"));
 
     [Fact]

@@ -18,7 +18,7 @@ public sealed class SpansTests : IDisposable
     {
         _listener = new ActivityListener
         {
-            ShouldListenTo = source => source == _callers || source.Name is ClientMetrics.Name or RequestSpans.SourceName or HttpTelemetryEnricher.SourceName,
+            ShouldListenTo = source => source == _callers || source.Name is ClientMetrics.Name or RequestTracer.SourceName or HttpTelemetryEnricher.SourceName,
             Sample = (ref ActivityCreationOptions<ActivityContext> _) => ActivitySamplingResult.AllDataAndRecorded,
             ActivityStopped = _ended.Enqueue,
         };
@@ -41,7 +41,7 @@ public sealed class SpansTests : IDisposable
 
         Activity[] spans = await EndedAsync(caller, 2);
         Activity ofClient = Assert.Single(spans, span => span.Source.Name == ClientMetrics.Name);
-        Activity ofSilo = Assert.Single(spans, span => span.Source.Name == RequestSpans.SourceName);
+        Activity ofSilo = Assert.Single(spans, span => span.Source.Name == RequestTracer.SourceName);
         Assert.Equal((caller.SpanId, ActivityKind.Client, "GetConfig"), (ofClient.ParentSpanId, ofClient.Kind, ofClient.OperationName));
         Assert.Equal((ofClient.SpanId, ActivityKind.Server, "GetConfig"), (ofSilo.ParentSpanId, ofSilo.Kind, ofSilo.OperationName));
         Assert.All(spans, span => Assert.Equal("KeyNotFound", span.GetTagItem("error.type")));

@@ -46,11 +46,11 @@ public sealed record ConfState
     {
         ArgumentNullException.ThrowIfNull(change);
         var tracker = new ProgressTracker(maxInflightMessages: 1, maxInflightBytes: 0);
-        if (new MembershipChanger(tracker, lastIndex: 0).Restore(this) is MembershipOutcome.Changed present)
+        if (new MembershipChanger(tracker, lastIndex: 0).Restore(this) is MembershipChangeResult.Changed present)
             tracker.Switch(present.Configuration, present.Peers);
-        MembershipOutcome outcome = new MembershipChanger(tracker, lastIndex: 0).Apply(change);
-        refusal = (outcome as MembershipOutcome.Rejected)?.Reason.ToString();
-        return (outcome as MembershipOutcome.Changed)?.Configuration.ToConfState();
+        MembershipChangeResult outcome = new MembershipChanger(tracker, lastIndex: 0).Apply(change);
+        refusal = (outcome as MembershipChangeResult.Rejected)?.Reason.ToString();
+        return (outcome as MembershipChangeResult.Changed)?.Configuration.ToConfState();
     }
 
     public bool Equals(ConfState? other) =>

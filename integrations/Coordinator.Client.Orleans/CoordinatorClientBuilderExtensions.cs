@@ -16,7 +16,7 @@ public static class CoordinatorClientBuilderExtensions
     public static IClientBuilder UseCoordinator(this IClientBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        SharedClientOptions.AddTo(builder.Services);
+        SharedClientOptionsResolver.AddTo(builder.Services);
         builder.Services.AddSingleton(services => services.GetRequiredService<IClusterClient>().GetCoordinator());
         builder.Services.AddSingleton<ILifecycleParticipant<IClusterClientLifecycle>, OrleansClientSessionCloser>();
         return builder;

@@ -28,7 +28,7 @@ public static class CoordinatorGrainExtensions
     public static CoordinatorClient GetCoordinator(this IGrainFactory grains)
     {
         ArgumentNullException.ThrowIfNull(grains);
-        return Clients.GetValue(grains, made => made.CreateCoordinator(SharedClientOptions.Of(made)));
+        return Clients.GetValue(grains, made => made.CreateCoordinator(SharedClientOptionsResolver.Of(made)));
     }
 
     /// <summary>Creates a separate Coordinator client that communicates through grain calls.</summary>
@@ -88,7 +88,7 @@ public static class CoordinatorGrainExtensions
     {
         // Create the socket before checking whether a silo is reachable. Creating the socket registers it as open, so a
         // silo that begins to stop at this moment waits for the socket to close.
-        GrainChannel socket = new(grains, Calls.GetOrCreateValue(grains));
+        GrainCallMessageChannel socket = new(grains, Calls.GetOrCreateValue(grains));
         if (grains.ReachesOthers())
             return Task.FromResult<IMessageChannel>(socket);
         socket.Dispose();

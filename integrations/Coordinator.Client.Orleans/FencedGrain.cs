@@ -17,10 +17,10 @@ namespace Coordinator.Client.Orleans;
 [Immovable]
 public abstract class FencedGrain : Grain
 {
-    private readonly GrainFence _fence;
+    private readonly GrainActivationLock _fence;
 
     /// <summary>Initializes a new instance of the <see cref="FencedGrain"/> class.</summary>
-    protected FencedGrain() => _fence = new GrainFence(this, () => GrainFactory, () => FenceName, () => FenceTimeout);
+    protected FencedGrain() => _fence = new GrainActivationLock(this, () => GrainFactory, () => FenceName, () => FenceTimeout);
 
     /// <summary>
     /// Gets the fencing token, which increases with each activation. Pass it to any other resource that the grain

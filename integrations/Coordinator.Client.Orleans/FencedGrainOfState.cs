@@ -15,10 +15,10 @@ namespace Coordinator.Client.Orleans;
 [Immovable]
 public abstract class FencedGrain<T> : Grain<FencedState<T>>
 {
-    private readonly GrainFence _fence;
+    private readonly GrainActivationLock _fence;
 
     /// <summary>Initializes a new instance of the <see cref="FencedGrain{T}"/> class.</summary>
-    protected FencedGrain() => _fence = new GrainFence(this, () => GrainFactory, () => FenceName, () => FenceTimeout);
+    protected FencedGrain() => _fence = new GrainActivationLock(this, () => GrainFactory, () => FenceName, () => FenceTimeout);
 
     /// <inheritdoc cref="FencedGrain.FencingToken"/>
     protected long FencingToken => _fence.Token;

@@ -86,11 +86,11 @@ internal static class CommandTree
             (ExitCode.Unreachable, $"{e.Message} Run \"coordctl status\" to see which peers are unavailable."),
         CoordinatorTimeoutException { Refusal: not null } e => (ExitCode.Unreachable, e.Message),
         CoordinatorTimeoutException e => (ExitCode.Unreachable,
-            $"{e.Message.TrimEnd('.')}. If the cluster has a different address, set it with --endpoint or {ClientEnvironment.EndpointsVariable}."),
+            $"{e.Message.TrimEnd('.')}. If the cluster has a different address, set it with --endpoint or {EnvironmentOptionsReader.EndpointsVariable}."),
         CoordinatorOutcomeUnknownException or CoordinatorException { Code: ErrorCode.OutcomeUnknown } => (ExitCode.Unknown, exception.Message),
         RevisionCompactedException { CompactedRevision: > 0 } e => (ExitCode.No, $"{e.Message} The oldest available revision is {e.CompactedRevision}."),
         CoordinatorException { Code: ErrorCode.Unauthenticated } e =>
-            (ExitCode.No, $"{e.Message} Provide an access token with --token-file or {ClientEnvironment.TokenVariable}."),
+            (ExitCode.No, $"{e.Message} Provide an access token with --token-file or {EnvironmentOptionsReader.TokenVariable}."),
         CoordinatorException e => (ExitCode.No, e.Message),
         StartupException e => (e.ExitCode == Coordinator.Peers.Startup.ExitCode.BadOptions ? ExitCode.Usage : ExitCode.No, e.Message),
         ArgumentException or FormatException or IOException or UnauthorizedAccessException => (ExitCode.Usage, exception.Message),

@@ -16,7 +16,7 @@ internal static class GlobalOptions
     private static readonly Option<string[]> Endpoints = new("--endpoint", "-e", "--url")
     {
         Description =
-            $"A server address. Repeat the option for several servers. The default is {ClientEnvironment.EndpointsVariable} "
+            $"A server address. Repeat the option for several servers. The default is {EnvironmentOptionsReader.EndpointsVariable} "
             + $"(comma-separated), or {CoordinatorClientOptions.DefaultEndpoint}.",
         HelpName = "url",
         Recursive = true,
@@ -26,7 +26,7 @@ internal static class GlobalOptions
     // other users of the machine.
     private static readonly Option<string?> TokenFile = new("--token-file")
     {
-        Description = $"A file that contains the access token, read for each connection. The default is the token in {ClientEnvironment.TokenVariable}.",
+        Description = $"A file that contains the access token, read for each connection. The default is the token in {EnvironmentOptionsReader.TokenVariable}.",
         HelpName = "file",
         Recursive = true,
     };
@@ -35,12 +35,12 @@ internal static class GlobalOptions
     {
         Description =
             $"The PEM file of the authority that signed the servers' certificates. "
-            + $"The default is {ClientEnvironment.AuthorityVariable}, or the system trust store.",
+            + $"The default is {EnvironmentOptionsReader.AuthorityVariable}, or the system trust store.",
         HelpName = "file",
         Recursive = true,
     };
 
-    private static readonly Option<TimeSpan?> WaitTimeout = Durations.Option(
+    private static readonly Option<TimeSpan?> WaitTimeout = CommandLineDurationFormat.Option(
         "--timeout", "How long to wait for a response. The default is 10 seconds, or 5 minutes with --database while no instance runs.");
 
     /// <summary>Without a running instance, the first change waits until this process has started a peer.</summary>
@@ -76,7 +76,8 @@ internal static class GlobalOptions
         if (parsed.GetValue(Endpoints) is { Length: > 0 })
             throw new ArgumentException("--database and --endpoint cannot be combined.");
         string command = parsed.CommandResult.Command.Name;
-        OfflineSecretPolicy secrets = new(ReadKeys(parsed), CopiesCiphertext: command is "ls" or "history" or "diff" or "rollback" or "retention" or "drop")
+        CoordctlOfflineSecretPolicy secrets =
+            new(ReadKeys(parsed), CopiesCiphertext: command is "ls" or "history" or "diff" or "rollback" or "retention" or "drop")
         {
             ReadsRollouts = command == "drop",
         };
@@ -115,7 +116,7 @@ internal static class GlobalOptions
 
     public static CoordinatorClientOptions OptionsOf(ParseResult parsed)
     {
-        CoordinatorClientOptions options = ClientEnvironment.Read();
+        CoordinatorClientOptions options = EnvironmentOptionsReader.Read();
         if (parsed.GetValue(Endpoints) is { Length: > 0 } given)
         {
             options.Endpoints.Clear();
@@ -129,7 +130,7 @@ internal static class GlobalOptions
         {
             // Read the token file now to report an invalid token immediately. The file is read again for each
             // connection, because the token may be rotated while a long-running command is active.
-            if (AccessToken.Problem(File.ReadAllText(file)) is { } problem)
+            if (AccessTokenResolver.Problem(File.ReadAllText(file)) is { } problem)
                 throw new ArgumentException($"{file}: {problem}");
             options.Token = null;
             options.TokenProvider = cancelled => File.ReadAllTextAsync(file, cancelled);

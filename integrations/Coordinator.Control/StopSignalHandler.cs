@@ -24,7 +24,7 @@ internal sealed class StopSignalHandler : IDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly PosixSignalRegistration[] _registrations;
     private readonly Lock _lock = new();
-    private readonly HashSet<StartedProcess> _reported = [];
+    private readonly HashSet<ProcessIdAndStartTime> _reported = [];
     private ChildProcessTree? _family;
     private int _process;
     private bool _hasEnded;
@@ -70,7 +70,7 @@ internal sealed class StopSignalHandler : IDisposable
     /// Returns the descendants of the child process that were sent a signal and are still running. Call this method
     /// after the child process has exited.
     /// </summary>
-    public IReadOnlyList<StartedProcess> FindLeft()
+    public IReadOnlyList<ProcessIdAndStartTime> FindLeft()
     {
         lock (_lock)
         {

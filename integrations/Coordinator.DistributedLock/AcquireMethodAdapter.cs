@@ -18,17 +18,17 @@ internal sealed class AcquireMethodAdapter<THolding, THandle>(
     where THandle : class
 {
     public THandle Acquire(TimeSpan? timeout, CancellationToken cancellationToken) =>
-        toHandle(ClientCallTranslator.Result(acquire(OptionsOf(timeout), cancellationToken)));
+        toHandle(AcquireResultTranslator.Result(acquire(OptionsOf(timeout), cancellationToken)));
 
     public THandle? TryAcquire(TimeSpan timeout, CancellationToken cancellationToken) =>
-        ClientCallTranslator.Result(tryAcquire(TimeoutConverter.ToWait(timeout), cancellationToken)) is { } holding ? toHandle(holding) : null;
+        AcquireResultTranslator.Result(tryAcquire(TimeoutConverter.ToWait(timeout), cancellationToken)) is { } holding ? toHandle(holding) : null;
 
     public ValueTask<THandle> AcquireAsync(TimeSpan? timeout, CancellationToken cancellationToken)
     {
         return new(WaitAsync(OptionsOf(timeout)));
 
         async Task<THandle> WaitAsync(AcquireOptions options) =>
-            toHandle(await ClientCallTranslator.ResultAsync(acquire(options, cancellationToken)).ConfigureAwait(false));
+            toHandle(await AcquireResultTranslator.ResultAsync(acquire(options, cancellationToken)).ConfigureAwait(false));
     }
 
     public ValueTask<THandle?> TryAcquireAsync(TimeSpan timeout, CancellationToken cancellationToken)
@@ -36,7 +36,7 @@ internal sealed class AcquireMethodAdapter<THolding, THandle>(
         return new(WaitAsync(TimeoutConverter.ToWait(timeout)));
 
         async Task<THandle?> WaitAsync(TimeSpan wait) =>
-            await ClientCallTranslator.ResultAsync(tryAcquire(wait, cancellationToken)).ConfigureAwait(false) is { } holding ? toHandle(holding) : null;
+            await AcquireResultTranslator.ResultAsync(tryAcquire(wait, cancellationToken)).ConfigureAwait(false) is { } holding ? toHandle(holding) : null;
     }
 
     private static AcquireOptions OptionsOf(TimeSpan? timeout) => new() { Wait = timeout is null ? null : TimeoutConverter.ToWait(timeout) };

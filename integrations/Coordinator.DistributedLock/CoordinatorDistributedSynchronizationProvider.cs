@@ -18,7 +18,7 @@ public sealed class CoordinatorDistributedSynchronizationProvider :
     IDistributedLockProvider, IDistributedUpgradeableReaderWriterLockProvider, IDistributedSemaphoreProvider, IAsyncDisposable, IDisposable
 {
     private readonly CoordinatorClient _client;
-    private SharedClient? _shared;
+    private RefCountedClient? _shared;
 
     /// <summary>
     /// Initializes a new instance of the <see cref="CoordinatorDistributedSynchronizationProvider"/> class that
@@ -31,7 +31,7 @@ public sealed class CoordinatorDistributedSynchronizationProvider :
     /// <param name="endpoint">The HTTP or HTTPS address of a server.</param>
     public CoordinatorDistributedSynchronizationProvider(string endpoint)
     {
-        _shared = SharedClient.Of(endpoint);
+        _shared = RefCountedClient.Of(endpoint);
         _client = _shared.Client;
     }
 

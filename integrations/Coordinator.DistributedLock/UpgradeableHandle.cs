@@ -23,16 +23,16 @@ internal sealed class UpgradeableHandle(ReaderWriterLockHandle holding) : IDistr
         : throw new InvalidOperationException("The lock has already been upgraded to a write lock.");
 
     public void UpgradeToWriteLock(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        ClientCallTranslator.Result(ReadLock.UpgradeAsync(TimeoutConverter.ToWait(timeout), cancellationToken));
+        AcquireResultTranslator.Result(ReadLock.UpgradeAsync(TimeoutConverter.ToWait(timeout), cancellationToken));
 
     public bool TryUpgradeToWriteLock(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        ClientCallTranslator.Result(ReadLock.TryUpgradeAsync(TimeoutConverter.ToWait(timeout), cancellationToken));
+        AcquireResultTranslator.Result(ReadLock.TryUpgradeAsync(TimeoutConverter.ToWait(timeout), cancellationToken));
 
     public ValueTask UpgradeToWriteLockAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        new(ClientCallTranslator.ResultAsync(ReadLock.UpgradeAsync(TimeoutConverter.ToWait(timeout), cancellationToken)));
+        new(AcquireResultTranslator.ResultAsync(ReadLock.UpgradeAsync(TimeoutConverter.ToWait(timeout), cancellationToken)));
 
     public ValueTask<bool> TryUpgradeToWriteLockAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        new(ClientCallTranslator.ResultAsync(ReadLock.TryUpgradeAsync(TimeoutConverter.ToWait(timeout), cancellationToken)));
+        new(AcquireResultTranslator.ResultAsync(ReadLock.TryUpgradeAsync(TimeoutConverter.ToWait(timeout), cancellationToken)));
 
     public void Dispose() => _owned.Dispose();
 

@@ -26,7 +26,7 @@ internal sealed partial class BackgroundWorkFence
     public static void Check<TContext>(IServiceProvider services)
         where TContext : DbContext
     {
-        TenantContextRegistry? tenantContexts = services.GetService<TenantContextRegistry>();
+        TenantDbContextRegistry? tenantContexts = services.GetService<TenantDbContextRegistry>();
         string? problem;
         try
         {
@@ -50,7 +50,7 @@ internal sealed partial class BackgroundWorkFence
     {
         // The scope can outlive the services.
         ILoggerFactory loggers = services.GetService<ILoggerFactory>() ?? NullLoggerFactory.Instance;
-        bool dependsOnTenant = services.GetService<TenantContextRegistry>()?.Contains(_contextType) == true;
+        bool dependsOnTenant = services.GetService<TenantDbContextRegistry>()?.Contains(_contextType) == true;
         return new FenceScope(held, _contextType, context => OnUnfencedWrite(context, dependsOnTenant, held, loggers));
     }
 

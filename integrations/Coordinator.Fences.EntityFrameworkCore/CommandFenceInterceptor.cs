@@ -147,7 +147,7 @@ internal sealed class CommandFenceInterceptor : DbCommandInterceptor
             return result;
 
         FenceAssertion[] assertions = Array.ConvertAll(handles, FenceAssertion.Of);
-        FencedCommandTransaction? own = FenceInterceptor.TransactionOf(context) is null ? FencedCommandTransaction.TryBegin(commands) : null;
+        FencedCommandTransaction? own = SaveChangesFenceInterceptor.TransactionOf(context) is null ? FencedCommandTransaction.TryBegin(commands) : null;
         // From here on, CommandFailed or CommandCanceled rolls back after any exception.
         if (own is not null)
             _transactions.AddOrUpdate(command, own);

@@ -24,9 +24,9 @@ public static class FenceExtensions
     public static DbContextOptionsBuilder UseFences(this DbContextOptionsBuilder options)
     {
         ArgumentNullException.ThrowIfNull(options);
-        return options.Options.FindExtension<CoreOptionsExtension>()?.Interceptors?.Contains(FenceInterceptor.Instance) == true
+        return options.Options.FindExtension<CoreOptionsExtension>()?.Interceptors?.Contains(SaveChangesFenceInterceptor.Instance) == true
             ? options
-            : options.AddInterceptors(FenceInterceptor.Instance, CommandFenceInterceptor.Instance);
+            : options.AddInterceptors(SaveChangesFenceInterceptor.Instance, CommandFenceInterceptor.Instance);
     }
 
     /// <summary>
@@ -165,7 +165,7 @@ public static class FenceExtensions
             work.BeginEachWith(fence.Begin, BackgroundWorkFence.Check<TContext>);
     }
 
-    internal static string? FindProblem(DbContext context) => InterceptorsOf(context).Contains(FenceInterceptor.Instance)
+    internal static string? FindProblem(DbContext context) => InterceptorsOf(context).Contains(SaveChangesFenceInterceptor.Instance)
         ? null
         : $"{context.GetType()} is not configured for fences. Call {nameof(UseFences)} on its options.";
 

@@ -19,7 +19,7 @@ namespace Coordinator.Hosting.Orleans;
 /// Connects the settings, endpoints and health checks to the groups in the application's own silo. This service starts
 /// directly after Orleans, which owns the groups.
 /// </summary>
-internal sealed class ApplicationSiloConnector(IServiceProvider services, InstanceSettings settings, InstanceAvailability availability)
+internal sealed class ApplicationSiloConnector(IServiceProvider services, InApplicationSettingsSource settings, InstanceAvailability availability)
     : ILocalSilo, IHostedLifecycleService
 {
     private volatile RunningHost? _running;

@@ -67,7 +67,7 @@ public static class CoordinatorSiloHostingExtensions
         var environment = services.LastOrDefault(service => service.ServiceType == typeof(IHostEnvironment))?.ImplementationInstance as IHostEnvironment;
         SiloOptionsReader reader = new(connect, configure, environment);
         OrleansGroupOptions ReadOptions() => reader.Read(builder.Configuration, NullLogger.Instance);
-        InstanceSettings settings = new(() => SiloOptionsReader.DatabaseOf(ReadOptions()), services, environment)
+        InApplicationSettingsSource settings = new(() => SiloOptionsReader.DatabaseOf(ReadOptions()), services, environment)
         {
             IsInApplicationSilo = true,
             ReadPeerDatabases = () => ReadOptions().Databases.Values,

@@ -31,7 +31,7 @@ internal sealed class SiloOptionsReader(
             AllowFsyncOff = storage.AllowFsyncOff,
             TrustStorage = storage.TrustStorage,
             AcceptsReset = environment.IsDevelopmentOrTest(),
-            DurabilityMarkerFolder = InstanceFolder.MarkersIn(InstanceFolder.Choose(storage, database.ConnectionString, log)),
+            DurabilityMarkerFolder = InstanceFolderResolver.MarkersIn(InstanceFolderResolver.Choose(storage, database.ConnectionString, log)),
         };
         section.LogProblems(log);
         options = configure?.Invoke(options) ?? options;

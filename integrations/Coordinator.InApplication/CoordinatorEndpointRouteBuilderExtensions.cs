@@ -70,8 +70,8 @@ public static class CoordinatorEndpointRouteBuilderExtensions
         ILocalSilo silo = services.GetService<ILocalSilo>()
             ?? throw new InvalidOperationException(
                 "MapCoordinator requires Coordinator's services. Call builder.AddCoordinator or silo.UseCoordinator with a connection name first.");
-        ILogger log = services.GetRequiredService<ILoggerFactory>().CreateLogger(InstanceLog.Category);
-        InstanceHttpEndpoint pages = new(silo, endpoints, policies, log);
+        ILogger log = services.GetRequiredService<ILoggerFactory>().CreateLogger(InstanceLogMessages.Category);
+        InApplicationHttpEndpoint pages = new(silo, endpoints, policies, log);
         // The endpoint's conventions are complete only after the application has started.
         services.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.Register(
             () => EndpointPolicyWarning.LogAsync(services, pages, log).GetAwaiter().GetResult());

@@ -121,19 +121,19 @@ public static class CoordinatorHostApplicationBuilderExtensions
             .Configure<IServiceProvider>((options, services) => Configure(options, services.GetRequiredService<IConfiguration>(), services))
             .Validate<IServiceProvider>((options, services) => HasDatabase(options) || UsesTestCluster(services) || DesignTimeDetector.IsActive, noDatabase)
             .ValidateOnStart();
-        InstanceSettings settings = new(() =>
+        InApplicationSettingsSource settings = new(() =>
         {
             InstanceOptions options = new();
             Configure(options, builder.Configuration, services: null);
             return HasDatabase(options) ? options : throw new InvalidOperationException(noDatabase);
         }, builder.Services, environment);
-        InApplicationRegistration.Add<InstanceSilo>(builder.Services, builder.Configuration, settings);
+        InApplicationRegistration.Add<InApplicationSiloHost>(builder.Services, builder.Configuration, settings);
         // Insert the silo as the first hosted service, so that it starts first and stops last. Other hosted services
         // may need locks while they start.
         builder.Services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(
-            services => UsesTestCluster(services) ? new NoSilo() : services.GetRequiredService<InstanceSilo>()));
+            services => UsesTestCluster(services) ? new NoSilo() : services.GetRequiredService<InApplicationSiloHost>()));
         builder.Services.AddOptions<CoordinatorClientOptions>()
-            .PostConfigure<InstanceSilo, InstanceAvailability>((options, silo, availability) =>
+            .PostConfigure<InApplicationSiloHost, InstanceAvailability>((options, silo, availability) =>
             {
                 InApplicationCluster.Connect(options, silo.OpenSocketAsync);
                 options.LocalServer = availability;

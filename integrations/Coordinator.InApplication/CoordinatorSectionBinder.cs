@@ -59,12 +59,12 @@ internal sealed class CoordinatorSectionBinder(IConfiguration configuration)
         if (options.DriftMargin == configured.DriftMargin && configured.DriftMargin != defaults.DriftMargin)
         {
             options.DriftMargin = defaults.DriftMargin;
-            InstanceLog.SettingIgnored(log, $"{Name}:DriftMargin must be at most a quarter of the SessionTtl that is set in code.");
+            InstanceLogMessages.SettingIgnored(log, $"{Name}:DriftMargin must be at most a quarter of the SessionTtl that is set in code.");
         }
         else if (options.SessionTtl == configured.SessionTtl && configured.SessionTtl != defaults.SessionTtl)
         {
             options.SessionTtl = defaults.SessionTtl;
-            InstanceLog.SettingIgnored(log, $"{Name}:SessionTtl must be at least four times the DriftMargin that is set in code.");
+            InstanceLogMessages.SettingIgnored(log, $"{Name}:SessionTtl must be at least four times the DriftMargin that is set in code.");
         }
     }
 
@@ -97,7 +97,7 @@ internal sealed class CoordinatorSectionBinder(IConfiguration configuration)
         BindClient(new());
         Reader.CheckForUnknownKeys();
         foreach (string problem in Reader.Problems)
-            InstanceLog.SettingIgnored(log, problem);
+            InstanceLogMessages.SettingIgnored(log, problem);
     }
 
     private static bool IsOwnNetworkAddress(IPAddress address)

@@ -22,7 +22,7 @@ internal static class EndpointPolicyWarning
         foreach (RouteEndpoint endpoint in services.GetRequiredService<EndpointDataSource>().Endpoints.OfType<RouteEndpoint>())
         {
             if (endpoint.Metadata.Contains(marker) && await FindGeneralPolicyAsync(endpoint.Metadata, policies) is { } policy)
-                InstanceLog.EveryUserAdministers(log, endpoint.RoutePattern.RawText, policy);
+                InstanceLogMessages.EveryUserAdministers(log, endpoint.RoutePattern.RawText, policy);
         }
     }
 

@@ -14,7 +14,7 @@ namespace Coordinator.InApplication;
 internal static class InApplicationRegistration
 {
     /// <summary>Registers the client, its options, the settings and the services of <c>MapCoordinator</c>.</summary>
-    public static void Add<TSilo>(IServiceCollection services, IConfiguration configuration, InstanceSettings settings)
+    public static void Add<TSilo>(IServiceCollection services, IConfiguration configuration, InApplicationSettingsSource settings)
         where TSilo : class, ILocalSilo
     {
         if (services.Any(service => service.ServiceType == typeof(ILocalSilo)))
@@ -43,7 +43,7 @@ internal static class InApplicationRegistration
             (options, built, provider) => new CoordinatorSectionBinder(built).ResolveConflicts(options, LogOf(provider)));
     }
 
-    public static ILogger LogOf(IServiceProvider services) => services.GetRequiredService<ILoggerFactory>().CreateLogger(InstanceLog.Category);
+    public static ILogger LogOf(IServiceProvider services) => services.GetRequiredService<ILoggerFactory>().CreateLogger(InstanceLogMessages.Category);
 
     public static void ReadConnectionString(InstanceOptions options, IConfiguration configuration, string name)
     {

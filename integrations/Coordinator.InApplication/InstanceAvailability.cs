@@ -84,7 +84,7 @@ internal sealed class InstanceAvailability(OutageSignal outage, bool isResettabl
         }
         catch (TimeoutException)
         {
-            InstanceLog.IsNotReady(log, DurationFormat.Of(MaxStart));
+            InstanceLogMessages.IsNotReady(log, DurationFormat.Of(MaxStart));
         }
     }
 
@@ -110,7 +110,7 @@ internal sealed class InstanceAvailability(OutageSignal outage, bool isResettabl
                     (hasJoined, readyAt) = (true, Stopwatch.GetTimestamp());
                     EndOutage();
                     if (_level is null && (_level = running.Host.FeatureLevel) < FeatureLevels.Known)
-                        InstanceLog.UpgradeIsUnconfirmed(log, _level.Value, FeatureLevels.Known);
+                        InstanceLogMessages.UpgradeIsUnconfirmed(log, _level.Value, FeatureLevels.Known);
                     _settled.TrySetResult();
                 }
                 else if (Stopwatch.GetElapsedTime(readyAt) >= CheckInterval)
@@ -160,7 +160,7 @@ internal sealed class InstanceAvailability(OutageSignal outage, bool isResettabl
             }
         }
         if (before is null || (logsChange && before != failure.Message))
-            InstanceLog.TakesNoPart(log, failure.Message);
+            InstanceLogMessages.TakesNoPart(log, failure.Message);
         if (failure.Kind == InstanceFailureKind.DatabaseRejected)
             _settled.TrySetResult();
     }
@@ -170,9 +170,9 @@ internal sealed class InstanceAvailability(OutageSignal outage, bool isResettabl
         if (IsStarting)
             LimitStart(FirstResponseTimeout);
         if (running.Address is { } address)
-            InstanceLog.TakesPart(log, address.ToString());
+            InstanceLogMessages.TakesPart(log, address.ToString());
         else
-            InstanceLog.TakesPartThroughDatabase(log);
+            InstanceLogMessages.TakesPartThroughDatabase(log);
     }
 
     private void EndOutage()
@@ -184,7 +184,7 @@ internal sealed class InstanceAvailability(OutageSignal outage, bool isResettabl
                 return;
             outage.End();
         }
-        InstanceLog.ServesAgain(log);
+        InstanceLogMessages.ServesAgain(log);
     }
 
     private void LimitStart(TimeSpan time)

@@ -16,8 +16,8 @@ namespace Coordinator.InApplication;
 /// <param name="policies">The authorization policies that the user must continue to satisfy.</param>
 internal sealed class SignInRevalidator(HttpContext request, string[] schemes, DateTimeOffset? expires, string[] policies, ILogger log)
 {
-    private readonly TimeProvider _time = ClientInterfaceServices.TimeOf(request);
-    private readonly long _begunAt = ClientInterfaceServices.TimeOf(request).GetTimestamp();
+    private readonly TimeProvider _time = ClientApiServiceResolver.TimeOf(request);
+    private readonly long _begunAt = ClientApiServiceResolver.TimeOf(request).GetTimestamp();
     private TimeSpan _checkedAfter;
     private bool _isValid = true;
     private bool _hasFailed;
@@ -66,7 +66,7 @@ internal sealed class SignInRevalidator(HttpContext request, string[] schemes, D
         {
             // An outage of the user store is no sign-out, and closing the connection could cost the client its locks.
             if (!_hasFailed)
-                InstanceLog.SignInNotChecked(log, e);
+                InstanceLogMessages.SignInNotChecked(log, e);
             _hasFailed = true;
         }
         return expires is not { } end || _time.GetUtcNow() < end;

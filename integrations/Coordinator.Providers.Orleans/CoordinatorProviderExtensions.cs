@@ -185,14 +185,14 @@ public static class CoordinatorProviderExtensions
         }
         if (configure is not null)
             options.Configure(configure);
-        SharedClient.Add(services, provider);
+        SharedClientRegistration.Add(services, provider);
         services.AddSingleton<IConfigurationValidator>(built => new ProviderValidator(services, built, provider));
     }
 
     private static CoordinatorClient ClientOf(IServiceProvider services, string provider) =>
         services.GetCoordinatorClient(OptionsOf(services, provider));
 
-    private static ApplicationKeys KeysOf(IServiceProvider services, string provider) =>
+    private static OrleansKeyLayout KeysOf(IServiceProvider services, string provider) =>
         new(OptionsOf(services, provider).KeyPrefix, services.GetRequiredService<IOptions<ClusterOptions>>().Value);
 
     private static CoordinatorProviderOptions OptionsOf(IServiceProvider services, string provider) =>

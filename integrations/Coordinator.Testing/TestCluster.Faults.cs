@@ -80,7 +80,7 @@ public sealed partial class TestCluster
     /// <param name="client">The client.</param>
     /// <param name="ahead">The offset of the machine's clock, which is negative if the clock is behind.</param>
     /// <returns>The time provider.</returns>
-    public TimeProvider TimeOf(CoordinatorClient client, TimeSpan ahead) => new SimulatedClientTime(PlatformOf(client), ahead);
+    public TimeProvider TimeOf(CoordinatorClient client, TimeSpan ahead) => new SimulatedClientTimeProvider(PlatformOf(client), ahead);
 
     /// <summary>
     /// Gets a time provider for application code on a client's machine. Its timers stop while the client is paused.
@@ -215,7 +215,7 @@ public sealed partial class TestCluster
         return PlatformOf(client.Platform);
     }
 
-    private SimulatedClientPlatform PlatformOf(IClientPlatform? platform) => platform is SimulatedClientPlatform known && known.Group == _group
+    private SimulatedClientPlatform PlatformOf(ISimulatedClientPlatform? platform) => platform is SimulatedClientPlatform known && known.Group == _group
         ? known
         : throw new ArgumentException(
             $"The client or handle does not belong to this cluster. Create the client with {nameof(CreateClient)}, or pass its options to {nameof(Connect)}.");

@@ -29,9 +29,9 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     private const int MaxSilos = 7;
 
     private readonly TestActivityTracker _activity;
-    private readonly TestTime _time;
+    private readonly SimulatedTimeProvider _time;
     private readonly SimulatedTimeDriver _driver;
-    private readonly TestGroup _group;
+    private readonly SimulatedRaftGroup _group;
     private readonly StallDetector _watch;
     private readonly string _id = Guid.NewGuid().ToString("N");
     private readonly Lock _gate = new();
@@ -55,14 +55,14 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
                 $"{nameof(options.InactivityTimeout)} must be greater than 0 or infinite.");
         }
         _activity = TestActivityTracker.Join();
-        _time = new TestTime(options.StartTime, _activity);
+        _time = new SimulatedTimeProvider(options.StartTime, _activity);
         _driver = new SimulatedTimeDriver(_time, _activity);
         if (options.MaxAutoAdvance < TimeSpan.Zero)
         {
             throw new ArgumentOutOfRangeException(nameof(options), DurationFormat.Of(options.MaxAutoAdvance),
                 $"{nameof(options.MaxAutoAdvance)} must not be negative.");
         }
-        _group = new TestGroup(_time, options.Silos);
+        _group = new SimulatedRaftGroup(_time, options.Silos);
         _watch = new StallDetector(_activity, _driver, options.InactivityTimeout, () => ReportStall(options.InactivityTimeout));
         if (options.MaxAutoAdvance > TimeSpan.Zero)
             _driver.StartAutoAdvance(options.MaxAutoAdvance);
@@ -148,7 +148,7 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
             _platforms.Add(platform);
         options.Endpoints.Clear();
         foreach (TestSilo silo in _group.Silos)
-            options.Endpoints.Add(TestGroup.EndpointOf(silo.Number));
+            options.Endpoints.Add(SimulatedRaftGroup.EndpointOf(silo.Number));
         options.TimeProvider = platform;
         options.Platform = platform;
         (options.OpenSocket, options.IsWithinProcess) = (null, false);

@@ -30,7 +30,7 @@ internal static class RaftBenchmark
 
     private static (double EntriesPerSecond, double BytesPerEntry) Measure(int batch, TimeSpan duration)
     {
-        var cluster = new MemoryCluster(nodes: 3);
+        var cluster = new InMemoryRaftCluster(nodes: 3);
         var proposals = new Proposal[batch];
         Array.Fill(proposals, new Proposal(new byte[EntryBytes], 0));
         long entries = 0;

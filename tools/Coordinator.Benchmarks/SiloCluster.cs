@@ -14,10 +14,10 @@ internal sealed class SiloCluster : IFailoverCluster
 
     private readonly List<SiloUnderTest> _silos = [];
     private readonly bool _isOrleans;
-    private readonly ClusterSecurity _security;
+    private readonly BenchmarkSecurityOptions _security;
     private readonly HttpClient _http;
 
-    private SiloCluster(bool isOrleans, ClusterSecurity security)
+    private SiloCluster(bool isOrleans, BenchmarkSecurityOptions security)
     {
         _isOrleans = isOrleans;
         _security = security;
@@ -31,14 +31,14 @@ internal sealed class SiloCluster : IFailoverCluster
     /// <summary>The PostgreSQL servers that store the peers.</summary>
     public PostgresServer[] PeerServers => _isOrleans ? Servers[1..] : Servers;
 
-    /// <inheritdoc cref="StartAsync(bool, ClusterSecurity, CancellationToken)"/>
+    /// <inheritdoc cref="StartAsync(bool, BenchmarkSecurityOptions, CancellationToken)"/>
     public static Task<SiloCluster> StartAsync(bool isOrleans, CancellationToken cancellationToken) =>
-        StartAsync(isOrleans, ClusterSecurity.None, cancellationToken);
+        StartAsync(isOrleans, BenchmarkSecurityOptions.None, cancellationToken);
 
     /// <summary>
     /// Starts a cluster, and waits until each silo has a peer, all peers have caught up, and there is a leader.
     /// </summary>
-    public static async Task<SiloCluster> StartAsync(bool isOrleans, ClusterSecurity security, CancellationToken cancellationToken)
+    public static async Task<SiloCluster> StartAsync(bool isOrleans, BenchmarkSecurityOptions security, CancellationToken cancellationToken)
     {
         SiloCluster cluster = new(isOrleans, security);
         try
@@ -63,10 +63,10 @@ internal sealed class SiloCluster : IFailoverCluster
     /// <summary>
     /// Starts three silos with <c>Coordinator:Host</c> set to <c>Cluster</c>, without waiting for them to become ready.
     /// </summary>
-    public static SiloUnderTest[] BeginLinked(int groups) => BeginLinked(groups, ClusterSecurity.None, new HttpClient());
+    public static SiloUnderTest[] BeginLinked(int groups) => BeginLinked(groups, BenchmarkSecurityOptions.None, new HttpClient());
 
     /// <inheritdoc cref="BeginLinked(int)"/>
-    private static SiloUnderTest[] BeginLinked(int groups, ClusterSecurity security, HttpClient http)
+    private static SiloUnderTest[] BeginLinked(int groups, BenchmarkSecurityOptions security, HttpClient http)
     {
         string s = security.IsEncrypted ? "s" : "";
         (string Url, string Link)[] addresses = [.. Enumerable.Range(0, Silos).Select(_ =>
@@ -106,14 +106,14 @@ internal sealed class SiloCluster : IFailoverCluster
     {
         Endpoints = await AddressesAsync(cancellationToken),
         CertificateAuthority = _security.Authority,
-        Token = _security.RequiresAuthentication ? await BenchmarkPolicy.NewTokenAsync(_http, _silos[0].Address, identity, cancellationToken) : null,
+        Token = _security.RequiresAuthentication ? await BenchmarkAccessPolicy.NewTokenAsync(_http, _silos[0].Address, identity, cancellationToken) : null,
     };
 
     /// <summary>
     /// Installs a realistic access policy for a few dozen services. This also enables auditing of changes.
     /// </summary>
     public Task PutPolicyAsync(CancellationToken cancellationToken) =>
-        BenchmarkPolicy.PutAsync(_http, _silos[0].Address, cancellationToken);
+        BenchmarkAccessPolicy.PutAsync(_http, _silos[0].Address, cancellationToken);
 
     /// <summary>Returns the index of the leader's silo according to the cluster status.</summary>
     public async Task<int> LeaderAsync(CancellationToken cancellationToken = default)

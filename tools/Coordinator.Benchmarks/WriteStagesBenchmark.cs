@@ -29,7 +29,7 @@ internal static class WriteStagesBenchmark
         Console.WriteLine(MachineDescription.Description);
         using HttpClient http = new();
         await using SiloCluster cluster = await SiloCluster.StartAsync(isOrleans: true, stopped);
-        CoordinatorTarget silos = new(cluster, "orleans");
+        CoordinatorBenchmarkTarget silos = new(cluster, "orleans");
         foreach (BenchmarkCase row in Rows)
             await WorkloadRunner.WarmUpAsync(silos, row, WarmUp / Rows.Length, stopped);
         foreach (BenchmarkCase row in Rows.Reverse())
@@ -63,7 +63,8 @@ internal static class WriteStagesBenchmark
               {inbox,6:F2} ms  queued in the inbox of the leader's loop
               {commit,6:F2} ms  commit by a majority and apply on the leader
               {whole,6:F2} ms  total
-              leader's write to PostgreSQL: {1000 * Mean(0, "coordinator_storage_write_duration_seconds"):F2} ms, {Mean(0, "coordinator_storage_write_entries"):F1} entries
+              leader's write to PostgreSQL: {1000 * Mean(0, "coordinator_storage_write_duration_seconds"):F2} ms,
+              {Mean(0, "coordinator_storage_write_entries"):F1} entries
               messages sent: {Each("coordinator_peer_messages_total")}
               thread pool work items: {Each("dotnet_thread_pool_work_item_count_total")}
               context switches of silo threads: {switches / puts:F1}

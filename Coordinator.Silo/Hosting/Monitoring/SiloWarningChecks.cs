@@ -48,7 +48,7 @@ internal sealed class SiloWarningChecks(
     public SiloHost? Host { get; set; }
 
     /// <summary>The backup schedule, or null if automatic backups are disabled.</summary>
-    public BackupSchedule? Backups { get; set; }
+    public BackupScheduler? Backups { get; set; }
 
     /// <summary>
     /// The folder of the silo's private PostgreSQL server. Null if there is no such server, if the folder is not known

@@ -30,7 +30,7 @@ internal sealed class WindowsService(string[] args, IHostApplicationLifetime lif
         // A service has no console, so capture standard error for the event log.
         await using StringWriter problem = new();
         Console.SetError(problem);
-        ExitCode code = await SiloLifetime.RunAsync(args, stoppingToken);
+        ExitCode code = await ServerProcessRunner.RunAsync(args, stoppingToken);
         if (code != ExitCode.Stopped)
         {
             logger.ServiceEnded((int)code, problem.ToString());

@@ -41,7 +41,7 @@ internal sealed record ClusterOptions
     public string? CertificateAuthority { get; init; }
 
     /// <summary>All silos of the cluster, including this silo.</summary>
-    public required IReadOnlyList<ClusterSilo> Silos { get; init; }
+    public required IReadOnlyList<ConfiguredSilo> Silos { get; init; }
 
     /// <summary>
     /// The delay after which a lost Raft peer is replaced automatically, or null if automatic replacement is disabled.
@@ -52,4 +52,4 @@ internal sealed record ClusterOptions
 /// <summary>A configured silo of the cluster.</summary>
 /// <param name="Link">The ws or wss address at which other silos connect to this silo.</param>
 /// <param name="Url">The address at which clients connect to this silo.</param>
-internal sealed record ClusterSilo(string Id, Uri Link, Uri Url);
+internal sealed record ConfiguredSilo(string Id, Uri Link, Uri Url);

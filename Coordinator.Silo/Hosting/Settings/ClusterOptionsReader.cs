@@ -18,11 +18,11 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
     public ClusterOptions? Read(HostKind host)
     {
         bool isCluster = host == HostKind.Cluster;
-        List<ClusterSilo> silos = ReadSilos();
+        List<ConfiguredSilo> silos = ReadSilos();
         string? siloId = settings.ExactText("Cluster:SiloId");
         if (silos.All(silo => silo.Id != siloId))
             siloId = settings.OptionalText("Cluster:SiloId");
-        ClusterSilo? own = silos.FirstOrDefault(silo => silo.Id == siloId);
+        ConfiguredSilo? own = silos.FirstOrDefault(silo => silo.Id == siloId);
         // By default, a silo listens for other silos on the address in its Link setting. The LinkListen setting
         // overrides that address. The override is needed when Link contains a DNS name or a mapped port.
         IPEndPoint? listen = settings.OptionalText("Cluster:LinkListen") is { } text
@@ -56,7 +56,7 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
         return isCluster ? options : null;
     }
 
-    private void Check(ClusterOptions options, ClusterSilo? own, IPEndPoint? listen)
+    private void Check(ClusterOptions options, ConfiguredSilo? own, IPEndPoint? listen)
     {
         if (options.Silos.Count is 0 or > MaxSilos)
         {
@@ -79,13 +79,13 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
         }
     }
 
-    private List<ClusterSilo> ReadSilos()
+    private List<ConfiguredSilo> ReadSilos()
     {
-        List<ClusterSilo> silos = [];
+        List<ConfiguredSilo> silos = [];
         foreach (string index in settings.ChildrenOf("Cluster:Silos"))
         {
             string key = $"Cluster:Silos:{index}";
-            silos.Add(new ClusterSilo(
+            silos.Add(new ConfiguredSilo(
                 settings.ExactName($"{key}:Id", $"silo{index}"),
                 settings.Read($"{key}:Link", "ws://127.0.0.1:1", text => Parse(text, "ws", "wss"), LinkAllowed),
                 settings.Read($"{key}:Url", "http://127.0.0.1:1", text => Parse(text, "http", "https"), UrlAllowed)));

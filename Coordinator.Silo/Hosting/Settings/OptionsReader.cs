@@ -296,7 +296,7 @@ internal static class OptionsReader
         }
 
         if (orleans is { Tls: not OrleansTlsMode.None, CertificateNames.Count: 0, CertificateAuthority: { } authority }
-            && !OrleansTls.IsDedicatedAuthority(authority))
+            && !OrleansTlsConfigurator.IsDedicatedAuthority(authority))
         {
             settings.AddNote(
                 $"Anyone with a server certificate from an authority in {authority} is accepted as a cluster member with full permissions. "

@@ -116,7 +116,7 @@ internal sealed partial class UnusedSettingsDetector
 
     private bool IsHarmless(string meant, string value, bool isEnvironment) =>
         value.Length == 0
-        || SiloConfiguration.IsSet(_configuration, meant)
+        || SiloConfigurationLoader.IsSet(_configuration, meant)
         || _configuration[meant] == value
         // Ignore "AllowedHosts": "*", which the default appsettings.json of ASP.NET Core has at the top level.
         || (IsSame(meant, $"{Section}:AllowedHosts") && value == "*")

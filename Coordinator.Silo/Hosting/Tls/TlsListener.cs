@@ -32,10 +32,10 @@ internal static class TlsListener
                 CertificateChainPolicy = clientAuthority is null ? null : TrustedCertificateAuthority.CreateOfflinePolicy(),
                 RemoteCertificateValidationCallback = clientAuthority is null
                     ? null
-                    : (_, client, chain, _) => client is null || ClientCertificates.IsSignedBy(clientAuthority, client, chain),
+                    : (_, client, chain, _) => client is null || ClientCertificateAuthenticator.IsSignedBy(clientAuthority, client, chain),
             }),
         });
         if (clientAuthority is not null)
-            listen.Use(ClientCertificates.Believe);
+            listen.Use(ClientCertificateAuthenticator.Believe);
     }
 }

@@ -35,7 +35,7 @@ internal abstract record ConnectOutcome
 /// and is the first to prove that it knows the cluster secret. The listening silo sends its own proof afterward. An
 /// unauthenticated caller therefore receives no data that could help it guess the secret.
 /// </summary>
-internal sealed class HandshakeInitiator(LinkContext context, LinkPeer peer)
+internal sealed class HandshakeInitiator(SharedSiloLinkContext context, LinkPeer peer)
 {
     private const string Path = "/v1/link";
 
@@ -147,14 +147,14 @@ internal sealed class HandshakeInitiator(LinkContext context, LinkPeer peer)
 
     private LinkHello NewHello() => new()
     {
-        ProtocolVersion = LinkLimits.ProtocolVersion,
+        ProtocolVersion = LinkMessageSizeLimits.ProtocolVersion,
         Purpose = HandshakeRules.OpensLink(context.Options.SiloId, peer.SiloId) ? LinkPurpose.OpenLink : LinkPurpose.Knock,
         ClusterName = context.Options.ClusterName,
         ClusterId = context.ClusterId,
         FromSilo = context.Options.SiloId,
         ToSilo = peer.SiloId,
         Process = context.Process,
-        Challenge = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(LinkLimits.ChallengeBytes)),
+        Challenge = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(LinkMessageSizeLimits.ChallengeBytes)),
     };
 
     private static ConnectOutcome.Rejected Reject(LinkRefusal rejection, string message) => new(rejection, message, Proved: false);

@@ -9,7 +9,7 @@ namespace Coordinator.Silo.Links;
 /// The listening side of the handshake between two silos. It authenticates the connecting silo. <see cref="SiloLink"/>
 /// then decides whether to accept the connection, and that decision is called the verdict.
 /// </summary>
-internal sealed class HandshakeListener(LinkContext context)
+internal sealed class HandshakeListener(SharedSiloLinkContext context)
 {
     /// <summary>Authenticates the connecting silo.</summary>
     /// <returns>
@@ -89,12 +89,12 @@ internal sealed class HandshakeListener(LinkContext context)
 
     private LinkChallenge NewChallenge() => new()
     {
-        ProtocolVersion = LinkLimits.ProtocolVersion,
+        ProtocolVersion = LinkMessageSizeLimits.ProtocolVersion,
         ClusterName = context.Options.ClusterName,
         ClusterId = context.ClusterId,
         Silo = context.Options.SiloId,
         Process = context.Process,
-        Challenge = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(LinkLimits.ChallengeBytes)),
+        Challenge = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(LinkMessageSizeLimits.ChallengeBytes)),
     };
 
     private async Task<HandshakeResult?> RejectAsync(HandshakeSocket socket, string remote, string? silo,

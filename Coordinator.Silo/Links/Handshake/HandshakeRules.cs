@@ -18,10 +18,10 @@ internal static class HandshakeRules
     /// </summary>
     public static bool OpensLink(string silo, string other) => string.CompareOrdinal(silo, other) < 0;
 
-    public static (LinkRefusal Rejection, string Message) Check(LinkHello hello, LinkContext context)
+    public static (LinkRefusal Rejection, string Message) Check(LinkHello hello, SharedSiloLinkContext context)
     {
         LinkOptions own = context.Options;
-        if (hello.ProtocolVersion != LinkLimits.ProtocolVersion)
+        if (hello.ProtocolVersion != LinkMessageSizeLimits.ProtocolVersion)
             return WrongVersion(own.SiloId, hello.ProtocolVersion);
         if (!IsWellFormed(hello.Process, hello.Challenge, hello.ClusterId))
             return (LinkRefusal.BadHandshake, "The hello has a missing or malformed process id, challenge or cluster id.");
@@ -37,9 +37,9 @@ internal static class HandshakeRules
             : (LinkRefusal.BadHandshake, $"A connection from {hello.FromSilo} to {own.SiloId} must have the purpose {expected}.");
     }
 
-    public static (LinkRefusal Refusal, string Message) Check(LinkChallenge challenge, string expectedSilo, LinkContext context)
+    public static (LinkRefusal Refusal, string Message) Check(LinkChallenge challenge, string expectedSilo, SharedSiloLinkContext context)
     {
-        if (challenge.ProtocolVersion != LinkLimits.ProtocolVersion)
+        if (challenge.ProtocolVersion != LinkMessageSizeLimits.ProtocolVersion)
             return WrongVersion(context.Options.SiloId, challenge.ProtocolVersion);
         if (!IsWellFormed(challenge.Process, challenge.Challenge, challenge.ClusterId))
             return (LinkRefusal.BadHandshake, "The challenge message has a missing or malformed process id, challenge or cluster id.");
@@ -52,15 +52,15 @@ internal static class HandshakeRules
 
     private static (LinkRefusal, string) WrongVersion(string silo, int version) =>
         (LinkRefusal.WrongVersion,
-            $"Server {silo} uses link protocol version {LinkLimits.ProtocolVersion}, but the other server uses version {version}.");
+            $"Server {silo} uses link protocol version {LinkMessageSizeLimits.ProtocolVersion}, but the other server uses version {version}.");
 
     private static bool IsWellFormed(ByteString process, ByteString challenge, ByteString clusterId) =>
-        process.Length == LinkLimits.ProcessBytes && challenge.Length == LinkLimits.ChallengeBytes
+        process.Length == LinkMessageSizeLimits.ProcessBytes && challenge.Length == LinkMessageSizeLimits.ChallengeBytes
         && clusterId.Length is 0 or ClusterIdBytes;
 
     // An empty cluster id is accepted. A silo has no cluster id until the cluster is bootstrapped, and bootstrapping
     // needs working links (safety rule 1).
-    private static string? ClusterProblem(string name, ByteString id, LinkContext context)
+    private static string? ClusterProblem(string name, ByteString id, SharedSiloLinkContext context)
     {
         if (name != context.Options.ClusterName)
             return $"Server {context.Options.SiloId} belongs to cluster {context.Options.ClusterName}, but the other server does not.";

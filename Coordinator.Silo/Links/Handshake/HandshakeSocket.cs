@@ -12,7 +12,7 @@ namespace Coordinator.Silo.Links;
 /// </summary>
 internal sealed class HandshakeSocket(IMessageChannel socket)
 {
-    private readonly byte[] _incoming = new byte[LinkLimits.MaxHandshakeMessageBytes];
+    private readonly byte[] _incoming = new byte[LinkMessageSizeLimits.MaxHandshakeMessageBytes];
 
     public HandshakeSocket(WebSocket socket)
         : this(new WebSocketChannel(socket))
@@ -36,7 +36,7 @@ internal sealed class HandshakeSocket(IMessageChannel socket)
     /// <returns>The frame and the bytes of its message, or an error.</returns>
     public async Task<(LinkFrame? Frame, byte[] Message, string? Problem)> ReceiveAsync(CancellationToken deadline)
     {
-        LinkReadResult read = await LinkSocket.ReceiveAsync(socket, _incoming, deadline);
+        LinkReadResult read = await AuthenticatedLinkSocket.ReceiveAsync(socket, _incoming, deadline);
         if (read.Problem is not null)
             return (null, [], read.Problem);
         if (read.Bytes.IsEmpty)

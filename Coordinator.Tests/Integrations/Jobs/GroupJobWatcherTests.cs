@@ -37,7 +37,7 @@ public sealed class GroupJobWatcherTests : JobTest
     [Fact]
     public void A_job_update_batch_is_delivered_even_if_it_reports_only_lost_registrations()
     {
-        StreamItem item = Assert.Single(new JobStream(1).Take(new WatchPage { JobsIndex = 5, JobsLost = { "x" } }));
+        StreamItem item = Assert.Single(new JobWatchOperation(1).Take(new WatchPage { JobsIndex = 5, JobsLost = { "x" } }));
         Assert.Equal(["x"], ((StreamItem.Jobs)item).Lost);
     }
 

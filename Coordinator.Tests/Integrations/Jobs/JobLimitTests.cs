@@ -75,7 +75,7 @@ public sealed class JobLimitTests : JobTest
     [Fact]
     public async Task A_concurrency_limit_admits_callers_in_order_and_follows_changes_of_the_limit()
     {
-        ConcurrencyLimit limit = new(1);
+        FairConcurrencyLimiter limit = new(1);
         using CancellationTokenSource abandon = new();
         IDisposable first = await limit.EnterAsync(CancellationToken.None);
         Task<IDisposable> abandoned = limit.EnterAsync(abandon.Token), second = limit.EnterAsync(default), third = limit.EnterAsync(default);

@@ -219,7 +219,7 @@ public sealed class PartitionedJobTests : JobTest
     public void Retired_jobs_make_room_in_their_session()
     {
         CoordinatorJobs first = Cluster.CreateClient().Jobs;
-        JobSessions sessions = new();
+        JobSessionAllocator sessions = new();
         ScheduledJobOptions options = new() { Schedule = "1h" };
         JobState[] jobs =
             [.. NamesOf(CoordinatorJobs.MaxJobsPerSession + 2).Select(name => new JobState(name, options, JobSchedule.Parse("1h", "", name)))];

@@ -89,7 +89,8 @@ public sealed class AccessHttpTests : IAsyncLifetime
     [Fact]
     public async Task In_a_new_cluster_without_a_policy_a_token_can_do_everything_except_administer()
     {
-        NewPeer bootstrapped = GroupBootstrap.Create(1, _ => GroupBootstrap.LocationsIn("a", 1), StateSettings.Default, DateTimeOffset.UnixEpoch).Peers[0];
+        NewPeer bootstrapped =
+            GroupBootstrapper.Create(1, _ => GroupBootstrapper.LocationsIn("a", 1), StateSettings.Default, DateTimeOffset.UnixEpoch).Peers[0];
         await using StateMachineGateway group = new(CoordinationState.ReadSnapshot(bootstrapped.SnapshotData).Settings);
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group, options =>
         {

@@ -71,7 +71,7 @@ public sealed class IntermediateAuthorityTests : IDisposable
         using SignedCertificate silo = _between.Silo("silo.example");
         string certificate = Write("silo.pem", silo.Pem + _between.Pem + silo.KeyPem);
         SiloConnectionOptions connections = new();
-        OrleansTls.Use(
+        OrleansTlsConfigurator.Use(
             connections, OrleansTlsMode.Require,
             new ServerCertificate(new CertificateOptions(certificate, null, null), NullLogger.Instance, TimeProvider.System),
             Write("ca.pem", _root.Pem), name is null ? [] : ["another.example", name]);

@@ -60,12 +60,12 @@ public sealed partial class HttpPageTablesTests : IAsyncLifetime
     [Fact]
     public void The_OpenAPI_description_has_the_documented_fields_and_errors() => Assert.All(OpenApiSchema.Routes, route =>
     {
-        ApiOperation operation = route.Operation;
+        OpenApiRouteDescription operation = route.Operation;
         var rows = Rows.Where(row => row.Route == $"{route.Method} {route.Template}").ToList();
         Assert.Equal(
             rows.SelectMany(row => row.Query.Length > 0 ? [row.Query[1..].Split('=')[0], .. row.Fields] : row.Fields).Distinct().Order(StringComparer.Ordinal),
             operation.Fields.Where(field => !field.IsHeader).Select(field => field.Name).Order(StringComparer.Ordinal));
-        IEnumerable<ErrorCode> described = [.. ApiErrors.General, .. operation.Errors, .. operation.Fields.SelectMany(field => field.Errors)];
+        IEnumerable<ErrorCode> described = [.. OpenApiErrorResponses.General, .. operation.Errors, .. operation.Fields.SelectMany(field => field.Errors)];
         Assert.Empty(rows.SelectMany(row => row.Codes).Except(described.Select(code => code.ToString()).Append("Starting")));
     });
 

@@ -8,7 +8,7 @@ namespace Coordinator.Tests.Silo;
 
 /// <summary>
 /// Asserts that HTTP traffic matches the OpenAPI description. <see cref="HttpTestSilo"/> and <see cref="EventReader"/>
-/// apply it to the traffic of all tests. After a failure, update the route's <see cref="ApiOperation"/>.
+/// apply it to the traffic of all tests. After a failure, update the route's <see cref="OpenApiRouteDescription"/>.
 /// </summary>
 internal static class OpenApiCheck
 {
@@ -59,7 +59,7 @@ internal static class OpenApiCheck
     private static void AssertContent(string method, string target, JsonElement response, string mediaType, HttpReply reply)
     {
         JsonElement content = response.GetProperty("content");
-        if (content.TryGetProperty(ApiBody.RawMediaType, out _)
+        if (content.TryGetProperty(OpenApiResponseBody.RawMediaType, out _)
             || (mediaType == "text/event-stream" && reply.Text.StartsWith("retry:", StringComparison.Ordinal)))
         {
             return;
@@ -95,6 +95,6 @@ internal static class OpenApiCheck
     private static void AssertNone(string method, string target, List<string> mismatches)
     {
         if (mismatches.Count > 0)
-            Assert.Fail($"{method} {target} does not match its ApiOperation: {string.Join(' ', mismatches.Distinct())}");
+            Assert.Fail($"{method} {target} does not match its OpenApiRouteDescription: {string.Join(' ', mismatches.Distinct())}");
     }
 }

@@ -34,7 +34,7 @@ internal static class OpenApiSchema
     private static void Check(JsonElement schema, JsonElement value, string path, bool isRequest, List<string> found)
     {
         schema = Resolve(schema);
-        if (isRequest && Items(schema, ApiField.AlsoAccepts).Any(other => Mismatches(other, value, isRequest).Count == 0))
+        if (isRequest && Items(schema, OpenApiRequestField.AlsoAccepts).Any(other => Mismatches(other, value, isRequest).Count == 0))
             return;
         if (schema.TryGetProperty("oneOf", out JsonElement alternatives) || schema.TryGetProperty("x-any-of", out alternatives))
         {

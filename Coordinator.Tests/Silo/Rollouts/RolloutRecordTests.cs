@@ -86,7 +86,7 @@ public sealed class RolloutRecordTests : IAsyncLifetime
         // A writer that alters the values of another identity's rollout becomes its creator.
         await alice.ReleaseAsync("app/", [new("Items", "7")], "canary", RolloutServer.Unchecked);
         StoredRollout active = StoredRollout.Read((await bob.GetAsync(RecordKey))!)!;
-        RolloutChange altered = active.Changes[0] with { After = new StoredValue("text/plain", "8") };
+        RolloutSettingChange altered = active.Changes[0] with { After = new RolloutSettingValue("text/plain", "8") };
         await bob.PutAsync(RecordKey, (active with { State = RolloutState.Published, Changes = [altered] }).ToBytes());
         Assert.Equal("bob", (await Stored.FindRolloutAsync("app/"))!.By);
     }

@@ -13,7 +13,7 @@ namespace Coordinator.Tests.Silo;
 /// <summary>Tests many clients that watch the same key, which the silo serves from one shared watch.</summary>
 public sealed class SharedWatchTests(InProcessGroupFixture served) : IClassFixture<InProcessGroupFixture>
 {
-    private const int Many = 3 * SharedWatches.MinWatchers;
+    private const int Many = 3 * WatchMultiplexer.MinWatchers;
 
     /// <summary>
     /// In the test case with the smaller buffer, only a few batches of events fit. Most watchers therefore repeatedly
@@ -124,10 +124,10 @@ public sealed class SharedWatchTests(InProcessGroupFixture served) : IClassFixtu
     /// </summary>
     private sealed class Audience : IDisposable
     {
-        private readonly SharedWatches _shared;
-        private readonly WireOutbox _outbox = new(null!, new HttpInterfaceOptions());
+        private readonly WatchMultiplexer _shared;
+        private readonly WireSendQueue _outbox = new(null!, new HttpInterfaceOptions());
 
-        public Audience() => _shared = new SharedWatches(
+        public Audience() => _shared = new WatchMultiplexer(
             new ValidatingGateway([new HttpMemoryGateway { Watching = (_, abandoned) => YieldAsync(abandoned) }], new(), NullLogger.Instance));
 
         public System.Collections.Concurrent.ConcurrentQueue<(ChannelWriter<WatchPage> Pages, CancellationToken Abandoned)> Asked { get; } = [];
@@ -141,7 +141,7 @@ public sealed class SharedWatchTests(InProcessGroupFixture served) : IClassFixtu
         public async Task<(Watch Next, WatchPage[] Owed)> FollowAsync(Identity who)
         {
             Watch watch = new() { Config = new WatchConfig { Key = "k", FromRevision = 5 } };
-            SharedWatches.Watcher watcher = _shared.Add(0, watch, new Caller(who), _outbox, correlationId: 1);
+            WatchMultiplexer.Watcher watcher = _shared.Add(0, watch, new Caller(who), _outbox, correlationId: 1);
             WatchPage[] owed = [.. await watcher.FollowAsync(Abandoned.Token)];
             return (watcher.Next, owed);
         }

@@ -35,7 +35,7 @@ internal sealed partial class ModelStorage : IScriptedStorage
         };
         foreach (PeerKey key in peers)
         {
-            var row = new SimulatedRow
+            var row = new SimulatedPeerRow
             {
                 Key = key,
                 StorageId = Guid.Empty,
@@ -57,7 +57,7 @@ internal sealed partial class ModelStorage : IScriptedStorage
     public Task<IReadOnlyList<string>> ReadAllAsync()
     {
         var lines = new List<string>();
-        foreach (SimulatedRow row in _peers.Select(_database.Find).OfType<SimulatedRow>())
+        foreach (SimulatedPeerRow row in _peers.Select(_database.Find).OfType<SimulatedPeerRow>())
         {
             lines.Add($"{StorageFormatter.Row(row.Key, row.Epoch, row.WriteSeq, row.HardState, row.Pointer)}, last {row.LastIndex}");
             lines.AddRange(row.Log.Select(entry => StorageFormatter.Stored(row.Key, entry)));
@@ -139,7 +139,7 @@ internal sealed partial class ModelStorage : IScriptedStorage
         return new StepResult(isAvailable ? $"epoch {epoch}" : "unavailable");
     }
 
-    private Pending<ActivationResponse> Begin(ScriptActivation taking) => Begin<ActivationResponse>(response =>
+    private Pending<StorageActivationResult> Begin(ScriptActivation taking) => Begin<StorageActivationResult>(response =>
     {
         if (taking.From is not { } from)
         {
@@ -154,18 +154,18 @@ internal sealed partial class ModelStorage : IScriptedStorage
         doubt.Marks.Add(mark);
         _database.Reactivate(taking.Key, from.Epoch, from.WriteSeq, mark, earlier, result =>
         {
-            if (result is not ActivationResponse.Unavailable)
+            if (result is not StorageActivationResult.Unavailable)
                 _inDoubt.Remove(doubted);
             response(result);
         });
     });
 
-    private StepResult Settle(Pending<ActivationResponse> pending) => Settle<ActivationResponse>(pending) switch
+    private StepResult Settle(Pending<StorageActivationResult> pending) => Settle<StorageActivationResult>(pending) switch
     {
-        ActivationResponse.Activated { Peer: var peer } => new StepResult(StorageFormatter.Of(peer)) { Loaded = peer },
-        ActivationResponse.Missing => new StepResult("missing"),
-        ActivationResponse.Superseded { Epoch: var epoch } => new StepResult($"superseded by {epoch}"),
-        ActivationResponse.RolledBack => new StepResult("went back"),
+        StorageActivationResult.Activated { Peer: var peer } => new StepResult(StorageFormatter.Of(peer)) { Loaded = peer },
+        StorageActivationResult.Missing => new StepResult("missing"),
+        StorageActivationResult.Superseded { Epoch: var epoch } => new StepResult($"superseded by {epoch}"),
+        StorageActivationResult.RolledBack => new StepResult("went back"),
         _ => new StepResult("unavailable"),
     };
 

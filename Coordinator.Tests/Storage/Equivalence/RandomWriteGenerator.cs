@@ -19,7 +19,7 @@ internal sealed class RandomWriteGenerator(Prng random)
     /// <summary>Returns a unique string to use as the data of an entry or snapshot chunk.</summary>
     public string Text() => (++_texts).ToString("'t'0", CultureInfo.InvariantCulture);
 
-    public PeerWrite Write(SimulatedRow view)
+    public PeerWrite Write(SimulatedPeerRow view)
     {
         var write = new PeerWrite
         {
@@ -43,7 +43,7 @@ internal sealed class RandomWriteGenerator(Prng random)
         return random.Chance(0.3) ? Compact(view, write) : write;
     }
 
-    public PeerWrite Nonsense(SimulatedRow view)
+    public PeerWrite Nonsense(SimulatedPeerRow view)
     {
         long first = view.LastIndex + 1;
         var write = new PeerWrite
@@ -76,7 +76,7 @@ internal sealed class RandomWriteGenerator(Prng random)
         return state.Vote.IsNone || random.Chance(0.04) ? state with { Vote = new PeerId(random.Below(4)) } : state;
     }
 
-    private PeerWrite Append(SimulatedRow view, PeerWrite write)
+    private PeerWrite Append(SimulatedPeerRow view, PeerWrite write)
     {
         long commit = view.HardState.Commit;
         long first = random.Below(20) switch
@@ -96,7 +96,7 @@ internal sealed class RandomWriteGenerator(Prng random)
     /// <summary>
     /// Generates the installation of a leader's snapshot, which replaces the log and can include new entries.
     /// </summary>
-    private PeerWrite Replace(SimulatedRow view, PeerWrite write)
+    private PeerWrite Replace(SimulatedPeerRow view, PeerWrite write)
     {
         long index = write.Snapshot!.Index;
         Entry[] entries = [.. Enumerable.Range(1, random.Below(3)).Select(i => DrawEntry(index + i, write.HardState.Term))];
@@ -106,7 +106,7 @@ internal sealed class RandomWriteGenerator(Prng random)
         return write with { ReplaceLog = true, Entries = entries, HardState = write.HardState with { Commit = commit } };
     }
 
-    private long DrawCommit(SimulatedRow view, long last)
+    private long DrawCommit(SimulatedPeerRow view, long last)
     {
         long commit = view.HardState.Commit;
         return random.Below(20) switch
@@ -121,7 +121,7 @@ internal sealed class RandomWriteGenerator(Prng random)
     /// Returns a pointer to the newest snapshot that this activation has written, if that snapshot is not yet the
     /// peer's current snapshot.
     /// </summary>
-    private static SnapshotPointer? DrawPointer(SimulatedRow view, long epoch)
+    private static SnapshotPointer? DrawPointer(SimulatedPeerRow view, long epoch)
     {
         ((long Epoch, long Id) id, ReadOnlyMemory<byte> data) = view.Chunks.LastOrDefault();
         return id.Epoch == epoch && id.CompareTo((view.Pointer.Epoch, view.Pointer.Id)) > 0
@@ -133,14 +133,14 @@ internal sealed class RandomWriteGenerator(Prng random)
     /// Picks a random snapshot index. It is usually a committed index, but sometimes an invalid one before the current
     /// snapshot or past the end of the log.
     /// </summary>
-    private long DrawSnapshotIndex(SimulatedRow view, long commit, long last) => random.Below(10) switch
+    private long DrawSnapshotIndex(SimulatedPeerRow view, long commit, long last) => random.Below(10) switch
     {
         0 => view.Pointer.Index - 1,
         1 => last + 1,
         _ => random.Between(view.Pointer.Index, Math.Max(view.Pointer.Index, commit)),
     };
 
-    private PeerWrite Compact(SimulatedRow view, PeerWrite write)
+    private PeerWrite Compact(SimulatedPeerRow view, PeerWrite write)
     {
         long snapshot = write.Snapshot?.Index ?? view.Pointer.Index;
         long through = random.Chance(0.1) ? snapshot + 1 : Math.Max(0, random.Between(snapshot - 2, snapshot));

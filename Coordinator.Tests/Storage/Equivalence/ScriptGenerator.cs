@@ -14,7 +14,7 @@ internal sealed class ScriptGenerator(Prng random, IReadOnlyList<PeerKey> peers)
     private const int Clients = 2;
 
     private readonly RandomWriteGenerator _draws = new(random);
-    private readonly Dictionary<(int Client, PeerKey Key), SimulatedRow> _views = [];
+    private readonly Dictionary<(int Client, PeerKey Key), SimulatedPeerRow> _views = [];
     private readonly Dictionary<(int Client, PeerKey Key), ScriptActivation> _pending = [];
     private PeerKey? _locked;
     private int? _late;
@@ -87,7 +87,7 @@ internal sealed class ScriptGenerator(Prng random, IReadOnlyList<PeerKey> peers)
                 Learn(taking, result);
                 break;
             case ScriptStep.WritesChunk { PendingIsExecuted: null } chunk when !IsDown:
-                if (_views.TryGetValue((chunk.Client, chunk.Key), out SimulatedRow? view))
+                if (_views.TryGetValue((chunk.Client, chunk.Key), out SimulatedPeerRow? view))
                     view.Chunks[(chunk.Epoch, chunk.Id)] = Encoding.UTF8.GetBytes(chunk.Data);
                 break;
             case ScriptStep.LocksRow { Key: var key }:
@@ -103,7 +103,7 @@ internal sealed class ScriptGenerator(Prng random, IReadOnlyList<PeerKey> peers)
                 (_late, _isRestored) = (null, true);
                 // The restore removed chunks that were written after the backup, so no snapshot pointer may refer to
                 // them.
-                foreach (SimulatedRow row in _views.Values)
+                foreach (SimulatedPeerRow row in _views.Values)
                     row.Chunks.Clear();
                 break;
             case ScriptStep.GoesDown:
@@ -200,7 +200,7 @@ internal sealed class ScriptGenerator(Prng random, IReadOnlyList<PeerKey> peers)
             : new ScriptActivation(client, key, null);
     }
 
-    private ScriptActivation TakeBack(int client, PeerKey key, SimulatedRow view) => new(client, key, new AcknowledgedPosition(
+    private ScriptActivation TakeBack(int client, PeerKey key, SimulatedPeerRow view) => new(client, key, new AcknowledgedPosition(
         view.Epoch + (random.Chance(0.1) ? random.Between(-1, 1) : 0),
         view.WriteSeq + (random.Chance(0.1) ? random.Between(-1, 1) : 0)));
 
@@ -221,11 +221,11 @@ internal sealed class ScriptGenerator(Prng random, IReadOnlyList<PeerKey> peers)
     {
         if (random.Chance(0.7))
             return One(client, key);
-        PeerWrite[] writes = [.. peers.Select(peer => View(client, peer)).OfType<SimulatedRow>().Select(_draws.Write)];
+        PeerWrite[] writes = [.. peers.Select(peer => View(client, peer)).OfType<SimulatedPeerRow>().Select(_draws.Write)];
         return writes.Length > 0 ? new ScriptWrites(client, writes) : null;
     }
 
-    private SimulatedRow? View(int client, PeerKey key) => _views.GetValueOrDefault((client, key));
+    private SimulatedPeerRow? View(int client, PeerKey key) => _views.GetValueOrDefault((client, key));
 
     private void Learn(ScriptActivation taking, StepResult result)
     {
@@ -234,7 +234,7 @@ internal sealed class ScriptGenerator(Prng random, IReadOnlyList<PeerKey> peers)
         _pending.Remove((taking.Client, taking.Key));
         if (result.Loaded is not { } peer)
             return;
-        var view = new SimulatedRow
+        var view = new SimulatedPeerRow
         {
             Key = peer.Key,
             StorageId = peer.StorageId,

@@ -54,7 +54,7 @@ internal static class HealthCommand
     /// </summary>
     private static (Uri Address, RemoteCertificateValidationCallback? Trust) OwnSilo(string[] args)
     {
-        string folder = StorageOptionsReader.ReadDataFolder(SiloConfiguration.Load(args));
+        string folder = StorageOptionsReader.ReadDataFolder(SiloConfigurationLoader.Load(args));
         (Uri address, string? fingerprint) = SiloAddressFile.Read(folder) ?? throw new StartupException(
             ExitCode.Failed,
             $"No server has run from the data folder {folder} yet. Specify another data folder with --data or the environment "

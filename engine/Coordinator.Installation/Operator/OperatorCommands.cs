@@ -104,7 +104,7 @@ internal static class OperatorCommands
         {
             "save" when !Target().StartsWith("--", StringComparison.Ordinal) => SnapshotSaveCommand.SaveAsync(
                 Target(), GroupOf(Last(group), parsed.GetValue(all)) ?? (parsed.GetValue(all) ? null : 0), Last(url) ?? ListenAddress.Default,
-                ClientEnvironment.Read(), stopping),
+                EnvironmentOptionsReader.Read(), stopping),
             "show" => SnapshotShowCommand.RunAsync(Target()),
             "plan" => recover.CreateCommand(parsed, Last(group), Console.Out).PlanAsync(stopping),
             // The output path must be the first argument after "rebuild". A later argument could be part of an unquoted

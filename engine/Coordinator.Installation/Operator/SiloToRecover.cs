@@ -23,7 +23,7 @@ internal sealed record SiloToRecover(string Option, string Value)
         {
             if (Option == "--database")
                 return await ReadAsync(Value, stopping);
-            IConfiguration configuration = SiloConfiguration.Load([Option, Value]);
+            IConfiguration configuration = SiloConfigurationLoader.Load([Option, Value]);
             SettingReader settings = new(configuration.GetSection(StorageOptions.SectionName));
             StorageOptions options = StorageOptionsReader.Read(configuration, settings);
             bool hasDatabaseForEachPeer = HasDatabaseForEachPeer(settings);

@@ -22,11 +22,11 @@ internal static class SiloUrl
     {
         try
         {
-            return ServerCertificateValidator.Of(ClientEnvironment.Read());
+            return ServerCertificateValidator.Of(EnvironmentOptionsReader.Read());
         }
         catch (IOException e)
         {
-            throw new StartupException(ExitCode.BadOptions, $"{ClientEnvironment.AuthorityVariable}: {e.Message}", e);
+            throw new StartupException(ExitCode.BadOptions, $"{EnvironmentOptionsReader.AuthorityVariable}: {e.Message}", e);
         }
     }
 }

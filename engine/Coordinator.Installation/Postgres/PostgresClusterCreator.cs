@@ -40,7 +40,7 @@ internal static class PostgresClusterCreator
                     "--encoding=UTF8", "--no-locale", "--data-checksums",
                 ],
                 home.Folder);
-            await NamelessUserWorkaround.ProvideNameAsync(initdb, Path.Combine(home.Folder, name), cancellationToken);
+            await InitdbUserNameWorkaround.ProvideNameAsync(initdb, Path.Combine(home.Folder, name), cancellationToken);
             ChildProcessResult result = await ChildProcessRunner.RunAsync(initdb, cancellationToken);
             if (result.ExitCode != 0)
             {

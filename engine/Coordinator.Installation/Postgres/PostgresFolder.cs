@@ -225,7 +225,7 @@ internal sealed class PostgresFolder
         // Take the folder lock too, because older versions of Coordinator hold it while they use the PostgreSQL
         // cluster.
         using (FolderLock.Take(parent))
-        using (IDisposable? unused = SharedPostgresLock.TryKeepUnused(parent))
+        using (IDisposable? unused = PostgresUsageFileLock.TryKeepUnused(parent))
         {
             if (unused is null)
             {

@@ -25,7 +25,7 @@ internal sealed class PostgresLauncher(
     private static readonly (string Mode, TimeSpan Timeout)[] StopModes =
         [("fast", TimeSpan.FromSeconds(3)), ("immediate", TimeSpan.FromSeconds(0.5))];
 
-    private readonly PostgresProcessLock _processes = new(home.Parent);
+    private readonly PostgresLivenessFileLock _processes = new(home.Parent);
     private volatile bool _isStarting;
 
     /// <summary>

@@ -20,7 +20,7 @@ internal sealed class PrivatePostgres : IDisposable
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
     private readonly CancellationTokenSource _stopping = new();
-    private SharedPostgresLock? _use;
+    private PostgresUsageFileLock? _use;
     private PostgresLauncher? _launcher;
     private Task _watch = Task.CompletedTask;
 
@@ -63,7 +63,7 @@ internal sealed class PrivatePostgres : IDisposable
 
         // Register this silo as a user of PostgreSQL. From now on, other silos leave PostgreSQL running when they exit.
         // Create the launcher immediately, because this silo may have to stop PostgreSQL.
-        _use = await SharedPostgresLock.BeginAsync(home.Parent, cancellationToken);
+        _use = await PostgresUsageFileLock.BeginAsync(home.Parent, cancellationToken);
         _launcher = new PostgresLauncher(home, programs, user, _options, _logger);
         home.ClaimFor(_dataFolder, _use.IsOnly);
         string password = PostgresPassword.ReadOrCreate(_dataFolder, home.HasCluster);

@@ -97,5 +97,5 @@ internal sealed class ContainerImageDefaults
 
     /// <summary>Returns an explicitly set option, ignoring the shipped defaults.</summary>
     private static string GetExplicit(IConfigurationRoot given, string option) =>
-        SiloConfiguration.IsExplicit(given, option) ? given[$"{StorageOptions.SectionName}:{option}"] ?? "" : "";
+        SiloConfigurationLoader.IsExplicit(given, option) ? given[$"{StorageOptions.SectionName}:{option}"] ?? "" : "";
 }

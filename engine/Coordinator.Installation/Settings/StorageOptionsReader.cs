@@ -31,7 +31,7 @@ internal static class StorageOptionsReader
     private static string ReadDataFolder(IConfiguration configuration, SettingReader settings)
     {
         string folder = settings.Path("DataFolder") ?? Path.GetFullPath(settings.Text("DataFolder", DefaultDataFolder));
-        if (Environment.GetEnvironmentVariable("DOTNET_RUNNING_IN_CONTAINER") != "true" || SiloConfiguration.IsExplicit(configuration, "DataFolder"))
+        if (Environment.GetEnvironmentVariable("DOTNET_RUNNING_IN_CONTAINER") != "true" || SiloConfigurationLoader.IsExplicit(configuration, "DataFolder"))
             return folder;
         string found = DataFolder.InContainer(folder, AppContext.BaseDirectory);
         if (found != folder)

@@ -48,7 +48,7 @@ public partial class GroupGateway
         while (!origin.IsForwarded && await ShouldRerouteAsync(leader, response.Error, LocateLeader, abandoned));
         // A silo that received a forwarded request and has no local leader cannot conclude that the quorum is lost.
         // Return NotLeader, so that the forwarding silo keeps looking for the leader.
-        return origin.IsForwarded && leader is null && response.Error == ErrorCode.NoQuorum ? PeerAdministrator.Rejected(ErrorCode.NotLeader) : response;
+        return origin.IsForwarded && leader is null && response.Error == ErrorCode.NoQuorum ? GroupAdminRequestHandler.Rejected(ErrorCode.NotLeader) : response;
     }
 
     private async Task<ClusterAnswer> AdministerLocallyAsync(ClusterRequest request, CancellationToken abandoned)

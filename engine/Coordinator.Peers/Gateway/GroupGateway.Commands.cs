@@ -65,8 +65,8 @@ public partial class GroupGateway
         return response;
     }
 
-    /// <inheritdoc cref="DatabaseOutage.Summarize"/>
-    internal string? FindOutage() => DatabaseOutage.Summarize(GetStatus());
+    /// <inheritdoc cref="DatabaseOutageTracker.Summarize"/>
+    internal string? FindOutage() => DatabaseOutageTracker.Summarize(GetStatus());
 
     /// <summary>Appends the unavailable databases, if there are any, to an error message.</summary>
     private string WithOutage(string message) => FindOutage() is { } outage ? $"{message} {outage}" : message;

@@ -11,7 +11,7 @@ namespace Coordinator.Grains;
 /// </remarks>
 public partial class GroupGateway
 {
-    private readonly RemoteSiloReports? _others;
+    private readonly RemoteSiloStatusCache? _others;
     private readonly RequestForwarder? _forwarder;
 
     /// <summary>

@@ -59,7 +59,7 @@ public partial class GroupGateway
                 return target;
             if (left <= TimeSpan.Zero)
                 return null;
-            if (!await SingleThreadTasks.WaitAsync(changed.Task, left, _time, abandoned))
+            if (!await SingleThreadTaskCombinators.WaitAsync(changed.Task, left, _time, abandoned))
                 return null;
         }
         return null;
@@ -87,7 +87,7 @@ public partial class GroupGateway
 
     // The wait is limited, because a peer can become ready to serve requests without a leadership change.
     private Task<bool> ChangedAsync(TaskCompletionSource changed, CancellationToken abandoned) =>
-        SingleThreadTasks.WaitAsync(changed.Task, RouteRetry, _time, abandoned);
+        SingleThreadTaskCombinators.WaitAsync(changed.Task, RouteRetry, _time, abandoned);
 
     /// <summary>Returns the currently known leader, or <see langword="null"/> if there is none.</summary>
     private ServingPeer? LocateLeader(bool isForwarded)
@@ -134,7 +134,7 @@ public partial class GroupGateway
         foreach (PeerLoop peer in _peers)
         {
             ReplicaStatus status = peer.Status;
-            if (best is null || GroupView.Rank(status).CompareTo(GroupView.Rank(best)) > 0)
+            if (best is null || GroupStatusView.Rank(status).CompareTo(GroupStatusView.Rank(best)) > 0)
                 best = status;
         }
         return best;

@@ -34,13 +34,13 @@ public partial class GroupGateway : IAsyncDisposable
     internal Func<Durability?>? Durability { get; set; }
 
     /// <inheritdoc cref="IPeerHost.GetTolerance"/>
-    internal Func<GroupView, FailureTolerance> Tolerance { get; set; } = view => FailureTolerance.Of(view, _ => [PeerFailureDomain.SharedDatabase]);
+    internal Func<GroupStatusView, FailureTolerance> Tolerance { get; set; } = view => FailureTolerance.Of(view, _ => [PeerFailureDomain.SharedDatabase]);
 
     /// <inheritdoc cref="IPeerHost.GetSupportedLevels"/>
     internal Func<IReadOnlyList<SiloFeatureLevel>> SupportedLevels { get; set; } = () => [];
 
     /// <inheritdoc cref="IPeerHost.GetSecretKeys"/>
-    internal Func<IReadOnlyList<SiloSecretKey>> SecretKeys { get; set; } = () => [];
+    internal Func<IReadOnlyList<SiloEncryptionKeyId>> SecretKeys { get; set; } = () => [];
 
     /// <summary>
     /// Returns whether this silo has started all of its peers, so that another silo can be stopped safely.
@@ -71,7 +71,7 @@ public partial class GroupGateway : IAsyncDisposable
     }
 
     /// <param name="others">The other silos, or <see langword="null"/> if all peers run in this process.</param>
-    internal GroupGateway(int group, TimeSpan leaderTimeout, TimeProvider time, RemoteSiloReports? others = null)
+    internal GroupGateway(int group, TimeSpan leaderTimeout, TimeProvider time, RemoteSiloStatusCache? others = null)
     {
         _group = group;
         _leaderTimeout = leaderTimeout;
@@ -100,10 +100,10 @@ public partial class GroupGateway : IAsyncDisposable
         GetUncertainty() is null && (_peers.Any(peer => peer.Status.IsReady) || IsLeaderServing());
 
     /// <summary>The feature level, or null if unknown. Reading it costs less than <see cref="GetStatus"/>.</summary>
-    internal virtual int? KnownFeatureLevel => GroupView.Of(_group, _peers, _others).FeatureLevel is > 0 and var level ? level : null;
+    internal virtual int? KnownFeatureLevel => GroupStatusView.Of(_group, _peers, _others).FeatureLevel is > 0 and var level ? level : null;
 
     // A caller on a dedicated thread must not wait for requests that need the thread pool.
-    private bool QueuesBursts => _others is not null && !SingleThreadTasks.IsDedicated;
+    private bool QueuesBursts => _others is not null && !SingleThreadTaskCombinators.IsDedicated;
 
     /// <summary>
     /// Proposes <paramref name="command"/> and returns its result. The result is never <see cref="Outcome.Queued"/>,
@@ -175,9 +175,9 @@ public partial class GroupGateway : IAsyncDisposable
     /// <summary>Returns this silo's view of the group and its peers, for the status page.</summary>
     public virtual GroupStatus GetStatus()
     {
-        GroupView view = GroupView.Of(_group, _peers, _others);
+        GroupStatusView view = GroupStatusView.Of(_group, _peers, _others);
         FailureTolerance tolerance = Tolerance(view);
-        GroupStatus status = GroupDescriptions.StatusOf(view, _others, SupportedLevels(), DescribeAbsent, GetUncertainty() ?? Notice) with
+        GroupStatus status = GroupStatusBuilder.StatusOf(view, _others, SupportedLevels(), DescribeAbsent, GetUncertainty() ?? Notice) with
         {
             FailuresTolerated = tolerance.Failures,
             LimitedBy = tolerance.LimitedBy,

@@ -11,7 +11,7 @@ namespace Coordinator.Peers;
 /// that callers can use the new leader.
 /// </remarks>
 /// <param name="isSuperseded">Returns true if the leader is known to have moved away from the given silo.</param>
-internal sealed class RequestForwarder(RemoteSiloReports others, Func<string, bool> isSuperseded, TimeProvider time)
+internal sealed class RequestForwarder(RemoteSiloStatusCache others, Func<string, bool> isSuperseded, TimeProvider time)
 {
     /// <summary>
     /// The timeout for a liveness probe. A healthy silo responds within this time, because the probe does not wait for

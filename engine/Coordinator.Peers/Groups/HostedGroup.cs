@@ -22,7 +22,7 @@ internal sealed class HostedGroup : IAsyncDisposable
 
     private readonly HostedGroups _all;
     private readonly TimeProvider _time;
-    private readonly PeerAdministrator _administrator;
+    private readonly GroupAdminRequestHandler _administrator;
     private readonly MembershipReconciler _reconciler;
     private readonly LeaderStatisticCache<int> _lateJobs;
     private readonly LeaderStatisticCache<int> _unregisteredJobs;
@@ -35,7 +35,7 @@ internal sealed class HostedGroup : IAsyncDisposable
     private volatile bool _hasTakenPart;
 
     /// <param name="others">The other silos, or <see langword="null"/> if all peers run in this process.</param>
-    public HostedGroup(int number, HostedGroups all, IPeerHost host, RemoteSiloReports? others, TimeProvider time, ILogger log)
+    public HostedGroup(int number, HostedGroups all, IPeerHost host, RemoteSiloStatusCache? others, TimeProvider time, ILogger log)
     {
         Number = number;
         Host = host;
@@ -57,7 +57,7 @@ internal sealed class HostedGroup : IAsyncDisposable
             LongWaits = LongWaits,
             DescribeAbsent = host.DescribeAbsent,
         };
-        _administrator = new PeerAdministrator(this, time, log);
+        _administrator = new GroupAdminRequestHandler(this, time, log);
         _reconciler = new MembershipReconciler(this, time, log);
         Gateway.Attach(_administrator.ExecuteAsync);
     }
@@ -69,7 +69,7 @@ internal sealed class HostedGroup : IAsyncDisposable
     public GroupGateway Gateway { get; }
 
     /// <summary>The other silos, or <see langword="null"/> if all peers run in this process.</summary>
-    public RemoteSiloReports? Others { get; }
+    public RemoteSiloStatusCache? Others { get; }
 
     /// <summary>
     /// The local peers, sorted by ID. The list instance is replaced only when the set of peers changes.
@@ -114,7 +114,7 @@ internal sealed class HostedGroup : IAsyncDisposable
     /// <see langword="null"/> otherwise. A leader that is still applying entries may not know of a member that has just
     /// joined.
     /// </summary>
-    public ReplicaStatus? SettledLeader() => GroupView.SettledOf(Peers.Select(peer => peer.Status));
+    public ReplicaStatus? SettledLeader() => GroupStatusView.SettledOf(Peers.Select(peer => peer.Status));
 
     /// <summary>
     /// Waits up to the leader timeout for a newly elected leader to become the <see cref="SettledLeader"/>. Returns
@@ -159,12 +159,12 @@ internal sealed class HostedGroup : IAsyncDisposable
     /// </summary>
     private bool HasTakenPart() => _hasTakenPart || (_hasTakenPart = !Host.AwaitsPeers(View()));
 
-    public GroupView View() => GroupView.Of(Number, Peers, Others);
+    public GroupStatusView View() => GroupStatusView.Of(Number, Peers, Others);
 
     /// <summary>Returns the views of the cluster's other groups.</summary>
-    public IEnumerable<GroupView> ViewOthers() => _all.Groups.Where(other => other != this).Select(other => other.View());
+    public IEnumerable<GroupStatusView> ViewOthers() => _all.Groups.Where(other => other != this).Select(other => other.View());
 
-    public LeaderTransfer TransferLeader(TimeSpan limit) => new(Gateway, View, Others, limit, _time);
+    public LeaderTransferRequester TransferLeader(TimeSpan limit) => new(Gateway, View, Others, limit, _time);
 
     /// <summary>
     /// Transfers leadership to another peer if the leader is local. Call this method while the other peers are still
@@ -188,7 +188,7 @@ internal sealed class HostedGroup : IAsyncDisposable
     {
         var future = new AwaitableCommand(new Command { AdvanceTime = new AdvanceTime() });
         if (Gateway.Leader() is { Status.IsReady: true } leader && leader.TryPost(future))
-            await SingleThreadTasks.WhenAny(future.Response, Task.Delay(limit, SingleThreadTimeProvider.For(_time)));
+            await SingleThreadTaskCombinators.WhenAny(future.Response, Task.Delay(limit, SingleThreadTimeProvider.For(_time)));
     }
 
     /// <summary>

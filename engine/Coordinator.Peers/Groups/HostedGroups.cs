@@ -43,7 +43,7 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
     }
 
     /// <summary>Starts the loop that performs membership changes and logs quorum loss.</summary>
-    public void StartReconciling() => _reconciling = SingleThreadTasks.Run(ReconcileAsync);
+    public void StartReconciling() => _reconciling = SingleThreadTaskCombinators.Run(ReconcileAsync);
 
     /// <summary>Starts balancing leaders across the silos if there is more than one group.</summary>
     public void StartBalancing(LeaderBalancerContext own)

@@ -36,7 +36,7 @@ internal interface IPeerHost
     /// Returns whether this silo still has to resume a peer that it ran before its restart. If another silo is stopped
     /// during this time, the group can lose its quorum.
     /// </summary>
-    bool AwaitsPeers(GroupView view);
+    bool AwaitsPeers(GroupStatusView view);
 
     /// <summary>
     /// Returns how many failures an acknowledged write can survive, or <see langword="null"/> if this is currently
@@ -45,7 +45,7 @@ internal interface IPeerHost
     Durability? GetDurability();
 
     /// <summary>Returns how many failures the group survives, considering all of its dependencies.</summary>
-    FailureTolerance GetTolerance(GroupView view);
+    FailureTolerance GetTolerance(GroupStatusView view);
 
     /// <summary>Returns the result of the last database health check.</summary>
     DatabaseHealth GetDatabaseHealth();
@@ -56,7 +56,7 @@ internal interface IPeerHost
     IReadOnlyList<SiloFeatureLevel> GetSupportedLevels();
 
     /// <summary>Returns the IDs of the keys that the other reachable silos use to encrypt secret values.</summary>
-    IReadOnlyList<SiloSecretKey> GetSecretKeys();
+    IReadOnlyList<SiloEncryptionKeyId> GetSecretKeys();
 
     /// <summary>Returns the location of a peer that runs locally or that another silo has reported.</summary>
     string LocationOf(PeerId peer);
@@ -96,9 +96,9 @@ internal interface IPeerHost
     Task ReleasePeerAsync(PeerLoop peer, CancellationToken cancellationToken);
 
     /// <summary>Called at the start of each pass of the <see cref="MembershipReconciler"/>.</summary>
-    void BeforeReconciling(GroupView view);
+    void BeforeReconciling(GroupStatusView view);
 }
 
 /// <summary>Identifies the key with which a silo encrypts secret values.</summary>
 /// <param name="Key">The key ID.</param>
-internal readonly record struct SiloSecretKey(string Silo, uint Key);
+internal readonly record struct SiloEncryptionKeyId(string Silo, uint Key);

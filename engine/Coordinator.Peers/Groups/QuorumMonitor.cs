@@ -37,7 +37,7 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
         }
         _since.Remove(group);
         if (_reported.Remove(group) && _reported.Count == 0)
-            HostLog.QuorumRegained(log, DurationFormat.Of(time.GetElapsedTime(_begun)));
+            PeerHostLogMessages.QuorumRegained(log, DurationFormat.Of(time.GetElapsedTime(_begun)));
         return false;
     }
 
@@ -57,7 +57,7 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
             _begun = lost.Min(group => _since[group]);
         _reported.UnionWith(lost);
         string[] missing = [.. lost.SelectMany(group => FindMissing(group.View())).Distinct().Order(StringComparer.Ordinal)];
-        HostLog.QuorumLost(
+        PeerHostLogMessages.QuorumLost(
             log, lost.Length, groups,
             missing.Length == 0
                 ? "none, but the peers do not agree on a leader"
@@ -71,7 +71,7 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
     private static bool IsQuiescedWithoutQuorum(HostedGroup group) => group.Gateway.Leader()?.Status.IsQuiesced == true
         && group.View().Voters() is var (voters, caughtUp) && caughtUp * 2 <= voters;
 
-    private static IEnumerable<string> FindMissing(GroupView view) =>
+    private static IEnumerable<string> FindMissing(GroupStatusView view) =>
         from member in view.Members
         let fact = view.FactOf(member)
         where (member.Voter || member.Outgoing) && (fact is null || !PeerStatusReport.Runs(fact))

@@ -101,7 +101,7 @@ internal sealed class LeaderBalancer : IAsyncDisposable
             return false;
         }
 
-        HostLog.LeaderSpread(_log, step.Group, step.Silo, step.Difference);
+        PeerHostLogMessages.LeaderSpread(_log, step.Group, step.Silo, step.Difference);
         return true;
     }
 }

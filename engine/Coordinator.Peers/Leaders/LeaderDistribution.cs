@@ -22,7 +22,7 @@ internal sealed record LeaderDistribution(LeaderBalancePlan Plan, IReadOnlyDicti
         int first = Random.Shared.Next(groups.Count);
         foreach (HostedGroup group in groups.Skip(first).Concat(groups.Take(first)))
         {
-            GroupView view = group.View();
+            GroupStatusView view = group.View();
             if (!view.AllCaughtUp)
                 return null;
             if (LeaderOf(silo, group, view) is not { } leader)
@@ -53,7 +53,7 @@ internal sealed record LeaderDistribution(LeaderBalancePlan Plan, IReadOnlyDicti
     /// Returns the silo that hosts the group's leader, or <see langword="null"/> if the latest leader has not yet
     /// reported that it leads.
     /// </summary>
-    private static string? LeaderOf(LeaderBalancerContext silo, HostedGroup group, GroupView view) =>
+    private static string? LeaderOf(LeaderBalancerContext silo, HostedGroup group, GroupStatusView view) =>
         view.Members.FirstOrDefault(member => member.PeerId == view.Leader.Value) is { } leader
             && view.FactOf(leader) is { } fact && PeerStatusReport.Leads(fact) ? silo.SiloOf(group, leader) : null;
 }

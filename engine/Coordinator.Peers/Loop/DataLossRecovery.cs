@@ -100,7 +100,7 @@ internal static class DataLossRecovery
         long start = Math.Max(now.ToUnixTimeMilliseconds() * 1000, Math.Max(state.AppliedIndex, state.Revision) + MaxLostEntries);
         Term term = new(loaded.HardState.Term.Value + MaxLostTerms);
         // Use a new storage ID, so that the durability markers of the old storage no longer apply.
-        Guid storageId = GroupBootstrap.RandomId();
+        Guid storageId = GroupBootstrapper.RandomId();
         long holdBackUs = Math.Max(
             isUpgrade ? StateContents.Of(state).RemainingHoldUs : LongestHoldUs(state, loaded.Entries), (long)MinHoldBack.TotalMicroseconds);
         membership = membership with { Peers = [peer with { StorageId = storageId }] };

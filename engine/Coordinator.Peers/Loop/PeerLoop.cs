@@ -53,7 +53,7 @@ public sealed class PeerLoop : IAsyncDisposable
 
     private static readonly TimeSpan RollbackLogInterval = TimeSpan.FromMinutes(1);
 
-    private readonly WorkQueue<PeerInput> _inbox;
+    private readonly WorkQueue<PeerLoopInput> _inbox;
     private readonly ReplicaMachine _replica;
     private readonly PeerStorageWorker _storage;
     private readonly Action<Envelope> _send;
@@ -92,13 +92,13 @@ public sealed class PeerLoop : IAsyncDisposable
         StorageId = activated.Loaded.StorageId;
         Database = database;
         DatabaseStart = activated.Loaded.DatabaseStart;
-        _inbox = new WorkQueue<PeerInput>(database.Threads, RunTurn);
+        _inbox = new WorkQueue<PeerLoopInput>(database.Threads, RunTurn);
         _replica = new ReplicaMachine(options, activated.Loaded, NowUs(), activated.Evidence);
         _storage = new PeerStorageWorker(
             activated.Loaded.Key, database, activated.DurabilityMarker, owner, Post, time, log, activated.Committed);
         _status = _replica.GetStatus();
         if (_status.Service is ServiceState.Stopped or ServiceState.Quarantined)
-            HostLog.PeerHalted(log, Key, _status.Service, _status.Detail ?? "");
+            PeerHostLogMessages.PeerHalted(log, Key, _status.Service, _status.Detail ?? "");
         _outgoing = new MessageCoalescer(Send, PostTick, time);
         _ticks = new PeerTickSubscription(options, PostTick, time);
         // Opening a connection can need the thread pool, which might be starved by the time of the first read.
@@ -159,7 +159,7 @@ public sealed class PeerLoop : IAsyncDisposable
     /// </summary>
     internal bool TryPost(Envelope envelope)
     {
-        if (Interlocked.Increment(ref _messages) <= MaxMessages && _inbox.TryAdd(new PeerInput.FromPeer(envelope)))
+        if (Interlocked.Increment(ref _messages) <= MaxMessages && _inbox.TryAdd(new PeerLoopInput.FromPeer(envelope)))
             return true;
         Interlocked.Decrement(ref _messages);
         return false;
@@ -178,17 +178,17 @@ public sealed class PeerLoop : IAsyncDisposable
 
     internal bool TryPost(AwaitableWatchRequest future) => TryPostRequest(future, static (replica, ticket) => replica.Submit(ticket));
 
-    internal void Post(PeerInput input) => _inbox.TryAdd(input);
+    internal void Post(PeerLoopInput input) => _inbox.TryAdd(input);
 
     /// <summary>
     /// Queues a call on the replica, which only the loop may access. The call is ignored if the peer has stopped.
     /// </summary>
-    internal void Post(Action<ReplicaMachine> call) => Post(new PeerInput.Call(call));
+    internal void Post(Action<ReplicaMachine> call) => Post(new PeerLoopInput.Call(call));
 
     /// <summary>
     /// Stops the peer before its rows are deleted, so that the missing rows are not reported as data loss.
     /// </summary>
-    internal void Retire() => _inbox.TryAdd(new PeerInput.Halt(ServiceState.Stopped, HasLeft));
+    internal void Retire() => _inbox.TryAdd(new PeerLoopInput.Halt(ServiceState.Stopped, HasLeft));
 
     /// <summary>
     /// Stops the loop and waits for the write in flight. Pending requests complete with the outcome that is known so
@@ -197,7 +197,7 @@ public sealed class PeerLoop : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         Database.Outage.Changed -= PostTick;
-        _inbox.TryAdd(new PeerInput.Halt(ServiceState.Stopped, OrderlyStop));
+        _inbox.TryAdd(new PeerLoopInput.Halt(ServiceState.Stopped, OrderlyStop));
         await _inbox.CloseAsync();
         _outgoing.Dispose();
         _ticks.Stop();
@@ -207,7 +207,7 @@ public sealed class PeerLoop : IAsyncDisposable
     private bool TryPostRequest<TFuture>(TFuture future, Action<ReplicaMachine, TFuture> submit)
     {
         if (Interlocked.Increment(ref _requests) <= MaxRequests
-            && _inbox.TryAdd(new PeerInput.Request<TFuture>(future, submit), afterPoolWork: BatchesOnPool))
+            && _inbox.TryAdd(new PeerLoopInput.Request<TFuture>(future, submit), afterPoolWork: BatchesOnPool))
         {
             return true;
         }
@@ -220,7 +220,7 @@ public sealed class PeerLoop : IAsyncDisposable
     {
         // Queue at most one tick, so that a slow loop does not build up a backlog.
         if (Interlocked.Exchange(ref _tickQueued, 1) == 0)
-            _inbox.TryAdd(PeerInput.Tick.Instance);
+            _inbox.TryAdd(PeerLoopInput.Tick.Instance);
     }
 
     private void RunTurn()
@@ -233,7 +233,7 @@ public sealed class PeerLoop : IAsyncDisposable
         {
             // An invariant was violated or a command could not be parsed, so the peer must stop (safety rule 4). The
             // loop keeps draining the inbox, so that pending and new requests get a response.
-            HostLog.PeerBroken(_log, Key.ToString(), broken);
+            PeerHostLogMessages.PeerBroken(_log, Key.ToString(), broken);
             Execute(_replica.Break($"{broken.GetType().Name}: {broken.Message}"));
         }
     }
@@ -242,60 +242,60 @@ public sealed class PeerLoop : IAsyncDisposable
     {
         _replica.BeginTurn(NowUs(), _time.GetUtcNow().ToUnixTimeMilliseconds());
         bool hasTicked = false;
-        for (int count = 0; count < MaxBatch && _inbox.TryTake(out PeerInput? input); count++)
+        for (int count = 0; count < MaxBatch && _inbox.TryTake(out PeerLoopInput? input); count++)
         {
-            hasTicked |= input is PeerInput.Tick;
+            hasTicked |= input is PeerLoopInput.Tick;
             Feed(input);
         }
         Execute(_replica.EndTurn());
         _ticks.Follow(_replica, IsAlone, hasTicked);
     }
 
-    private void Feed(PeerInput input)
+    private void Feed(PeerLoopInput input)
     {
         switch (input)
         {
-            case PeerInput.FromPeer message:
+            case PeerLoopInput.FromPeer message:
                 Interlocked.Decrement(ref _messages);
                 _replica.Receive(message.Envelope);
                 break;
-            case PeerInput.Request request:
+            case PeerLoopInput.Request request:
                 Interlocked.Decrement(ref _requests);
                 request.SubmitTo(_replica);
                 break;
-            case PeerInput.Call call:
+            case PeerLoopInput.Call call:
                 call.Create(_replica);
                 break;
-            case PeerInput.WriteEnded write:
+            case PeerLoopInput.WriteEnded write:
                 _replica.WriteEnded(write.Epoch, write.Outcome);
                 if (_replica.Service == ServiceState.Suspended)
                     _replica.RejectWaitingReads();
                 break;
-            case PeerInput.EpochRead { Available: true } read:
+            case PeerLoopInput.EpochRead { Available: true } read:
                 _replica.EpochRead(read.Asked, read.Stored);
                 break;
-            case PeerInput.EpochRead read:
+            case PeerLoopInput.EpochRead read:
                 _replica.EpochUnavailable(read.Asked);
                 break;
-            case PeerInput.SnapshotWritten snapshot:
+            case PeerLoopInput.SnapshotWritten snapshot:
                 _replica.SnapshotWritten(snapshot.Epoch, snapshot.Id, snapshot.Bytes);
                 break;
-            case PeerInput.Reactivated reactivated:
+            case PeerLoopInput.Reactivated reactivated:
                 _replica.Reactivated(reactivated.Loaded);
                 DatabaseStart = reactivated.Loaded.DatabaseStart;
                 if (IsAlone)
                     _replica.Campaign();
                 break;
-            case PeerInput.DurabilityMarkerRecorded recorded:
+            case PeerLoopInput.DurabilityMarkerRecorded recorded:
                 _replica.WitnessRecorded(recorded.Mark);
                 break;
-            case PeerInput.RolledBack rolledBack:
+            case PeerLoopInput.RolledBack rolledBack:
                 _replica.WentBack(rolledBack.Why);
                 break;
-            case PeerInput.Halt halt:
+            case PeerLoopInput.Halt halt:
                 _replica.Halt(halt.State, halt.Why);
                 break;
-            case PeerInput.Tick:
+            case PeerLoopInput.Tick:
                 Volatile.Write(ref _tickQueued, 0);
                 break;
         }
@@ -330,21 +330,21 @@ public sealed class PeerLoop : IAsyncDisposable
         foreach (EndedSession session in effects.SessionsEnded)
             _sessionEnded(session);
         foreach (ReplicaWarning warning in effects.Warnings)
-            HostLog.Warn(_log, Key.ToString(), warning, Database.Outage);
+            PeerHostLogMessages.Warn(_log, Key.ToString(), warning, Database.Outage);
         if (effects.WitnessedIndex != 0 && (_rollbackLoggedAt is not { } reported || _time.GetElapsedTime(reported) > RollbackLogInterval))
         {
             _rollbackLoggedAt = _time.GetTimestamp();
-            HostLog.CallerHasSeenMore(_log, Key.Group, effects.WitnessedIndex, _status.AppliedIndex);
+            PeerHostLogMessages.CallerHasSeenMore(_log, Key.Group, effects.WitnessedIndex, _status.AppliedIndex);
         }
         if (effects.WentBack is { } why && !IsToBeRenewed)
-            HostLog.StorageWentBack(_log, Key, why);
+            PeerHostLogMessages.StorageWentBack(_log, Key, why);
         if (effects.LeadershipChanged)
         {
-            HostLog.PeerChanged(_log, before, _status);
+            PeerHostLogMessages.PeerChanged(_log, before, _status);
             _leadershipChanged();
         }
         if (_status.StateDisputed && !before.StateDisputed)
-            HostLog.StateDisputed(_log, Key);
+            PeerHostLogMessages.StateDisputed(_log, Key);
         TurnEnded?.Invoke();
     }
 

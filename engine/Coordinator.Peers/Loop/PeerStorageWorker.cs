@@ -17,7 +17,7 @@ namespace Coordinator.Peers;
 /// the peers' threads first, because they can open a connection, which calls application code.
 /// </remarks>
 internal sealed class PeerStorageWorker(
-    PeerKey key, PeerDatabase database, IDurabilityMarker? marker, string owner, Action<PeerInput> post, TimeProvider time,
+    PeerKey key, PeerDatabase database, IDurabilityMarker? marker, string owner, Action<PeerLoopInput> post, TimeProvider time,
     ILogger log, Action<PeerWrite>? committed = null)
     : IAsyncDisposable
 {
@@ -57,7 +57,7 @@ internal sealed class PeerStorageWorker(
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelInCallerContextAsync();
-        await SingleThreadTasks.WhenAll(_write, _epochRead, _snapshot, _reactivation, _cleaning, _recording, _lateCopies ?? Task.CompletedTask);
+        await SingleThreadTaskCombinators.WhenAll(_write, _epochRead, _snapshot, _reactivation, _cleaning, _recording, _lateCopies ?? Task.CompletedTask);
         await _epochFailure;
         _stopping.Dispose();
     }
@@ -91,8 +91,8 @@ internal sealed class PeerStorageWorker(
 
     private void Halt(Exception broken)
     {
-        HostLog.PeerBroken(log, key.ToString(), broken);
-        post(new PeerInput.Halt(ServiceState.Stopped, $"{broken.GetType().Name}: {broken.Message}"));
+        PeerHostLogMessages.PeerBroken(log, key.ToString(), broken);
+        post(new PeerLoopInput.Halt(ServiceState.Stopped, $"{broken.GetType().Name}: {broken.Message}"));
     }
 
     private void BeginWrite(PeerWrite write)
@@ -116,8 +116,8 @@ internal sealed class PeerStorageWorker(
                 committed?.Invoke(write);
             WriteLatencyMetrics.WriteEnded(begunAt, write.Entries.Count);
             if (outcome != WriteOutcome.Committed && database.Outage.Description is null)
-                HostLog.WriteInDoubt(log, key.ToString(), write.Epoch, write.WriteSeq, outcome);
-            post(new PeerInput.WriteEnded(write.Epoch, outcome));
+                PeerHostLogMessages.WriteInDoubt(log, key.ToString(), write.Epoch, write.WriteSeq, outcome);
+            post(new PeerLoopInput.WriteEnded(write.Epoch, outcome));
         }
         catch (Exception broken)
         {
@@ -130,7 +130,7 @@ internal sealed class PeerStorageWorker(
         if (reading is null)
             _epochFailure = StartAfter(Task.CompletedTask, ReportEpochFailureAsync, epoch);
         else
-            post(new PeerInput.EpochRead(epoch, Available: true, reading.EpochOf(key)));
+            post(new PeerLoopInput.EpochRead(epoch, Available: true, reading.EpochOf(key)));
     });
 
     private async Task ReportEpochFailureAsync(long epoch)
@@ -138,13 +138,13 @@ internal sealed class PeerStorageWorker(
         // The replica retries a failed epoch read immediately, and the read fails immediately if the database did not
         // pass its health check. The delay prevents a busy loop.
         await Task.Delay(MinRetry, _time, _stopping.Token).WhenEnded();
-        post(new PeerInput.EpochRead(epoch, Available: false, Stored: null));
+        post(new PeerLoopInput.EpochRead(epoch, Available: false, Stored: null));
     }
 
     private async Task WriteSnapshotAsync(SnapshotBytes snapshot)
     {
         long? bytes = await Snapshots.WriteAsync(snapshot, _stopping.Token);
-        post(new PeerInput.SnapshotWritten(snapshot.Epoch, snapshot.Id, bytes));
+        post(new PeerLoopInput.SnapshotWritten(snapshot.Epoch, snapshot.Id, bytes));
     }
 
     private async Task ReadLateCopiesAsync()
@@ -152,7 +152,7 @@ internal sealed class PeerStorageWorker(
         try
         {
             while (marker is not null && await marker.ReadLateCopyAsync(_stopping.Token) is { } late)
-                post(new PeerInput.Call(replica => replica.WitnessRead(late)));
+                post(new PeerLoopInput.Call(replica => replica.WitnessRead(late)));
         }
         catch (OperationCanceledException)
         {
@@ -177,7 +177,7 @@ internal sealed class PeerStorageWorker(
                 // the marker was written.
                 if (record.Verdict is null && !record.Mark.Covers(held))
                     post(await ContradictedAsync(record.Mark, held));
-                post(new PeerInput.DurabilityMarkerRecorded(record.Mark));
+                post(new PeerLoopInput.DurabilityMarkerRecorded(record.Mark));
                 return;
             }
             catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
@@ -186,7 +186,7 @@ internal sealed class PeerStorageWorker(
             }
             catch (Exception problem) when (problem is IOException or UnauthorizedAccessException)
             {
-                HostLog.WitnessNotWritten(log, key.ToString(), problem);
+                PeerHostLogMessages.WitnessNotWritten(log, key.ToString(), problem);
                 await Task.Delay(backoff.NextDelay(), _time, _stopping.Token).WhenEnded();
             }
         }
@@ -200,7 +200,7 @@ internal sealed class PeerStorageWorker(
     /// An activation commits its epoch to the database before it writes the marker. After a takeover, the epoch in the
     /// database is therefore higher than this activation's epoch and at least as high as the marker's epoch.
     /// </remarks>
-    private async Task<PeerInput> ContradictedAsync(StorageMark own, StorageMark held)
+    private async Task<PeerLoopInput> ContradictedAsync(StorageMark own, StorageMark held)
     {
         EpochReading? reading;
         while ((reading = await database.ReadEpochsAsync()) is null)
@@ -209,7 +209,7 @@ internal sealed class PeerStorageWorker(
         {
             null => Missing(),
             { } stored when stored > own.Epoch && stored >= held.Epoch => TakenOver(stored),
-            { } stored => new PeerInput.RolledBack(StorageWitness.Against(own with { Epoch = stored }, held)),
+            { } stored => new PeerLoopInput.RolledBack(StorageWitness.Against(own with { Epoch = stored }, held)),
         };
     }
 
@@ -247,34 +247,34 @@ internal sealed class PeerStorageWorker(
     /// Converts an activation result to an item for the peer's inbox, or returns <see langword="null"/> if the
     /// activation must be retried.
     /// </summary>
-    private PeerInput? Outcome(ActivationResult result)
+    private PeerLoopInput? Outcome(ActivationResult result)
     {
         switch (result)
         {
             case ActivationResult.Activated activated:
-                HostLog.Reactivated(log, key.ToString(), activated.Peer.Epoch);
-                return new PeerInput.Reactivated(activated.Peer);
+                PeerHostLogMessages.Reactivated(log, key.ToString(), activated.Peer.Epoch);
+                return new PeerLoopInput.Reactivated(activated.Peer);
             case ActivationResult.Superseded superseded:
                 return TakenOver(superseded.Epoch);
             case ActivationResult.Missing:
                 return Missing();
             case ActivationResult.WentBack wentBack:
-                return new PeerInput.RolledBack($"The database was rolled back: {wentBack.Detail}.");
+                return new PeerLoopInput.RolledBack($"The database was rolled back: {wentBack.Detail}.");
             case ActivationResult.Corrupt corrupt:
-                return new PeerInput.Halt(ServiceState.Quarantined, corrupt.Row);
+                return new PeerLoopInput.Halt(ServiceState.Quarantined, corrupt.Row);
             case ActivationResult.Unavailable unavailable:
-                HostLog.ReactivationWaits(log, key.ToString(), unavailable.Reason.Message);
+                PeerHostLogMessages.ReactivationWaits(log, key.ToString(), unavailable.Reason.Message);
                 return null;
             default:
                 throw new InvalidOperationException($"Unknown activation result {result}.");
         }
     }
 
-    private static PeerInput.Halt TakenOver(long epoch) => new(
+    private static PeerLoopInput.Halt TakenOver(long epoch) => new(
         ServiceState.Stopped,
         $"Activation {epoch} has taken over this peer, which means that another server uses the same database. Stop one of the two servers.");
 
-    private static PeerInput.Halt Missing() => new(
+    private static PeerLoopInput.Halt Missing() => new(
         ServiceState.Quarantined, "The peer's row is missing from the database. The peer must be replaced by one with a new ID.");
 
     public static ExponentialBackoff CreateBackoff() => new(MinRetry, TimeSpan.FromSeconds(2));

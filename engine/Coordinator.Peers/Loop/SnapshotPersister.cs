@@ -60,7 +60,7 @@ internal sealed class SnapshotPersister(PeerKey key, PeerDatabase database, Time
         catch (Exception problem)
         {
             // Leftover chunks only waste space. They are deleted when the next snapshot takes effect.
-            HostLog.SnapshotGarbageKept(log, key.ToString(), problem);
+            PeerHostLogMessages.SnapshotGarbageKept(log, key.ToString(), problem);
         }
     }
 }

@@ -22,7 +22,7 @@ internal sealed class LostPeerTracker(HostedGroup group, TimeProvider time)
     public bool Any { get; private set; }
 
     /// <summary>Updates the set of lost members. Called on each reconciliation pass.</summary>
-    public async Task UpdateAsync(GroupMembership membership, GroupView view, CancellationToken cancellationToken)
+    public async Task UpdateAsync(GroupMembership membership, GroupStatusView view, CancellationToken cancellationToken)
     {
         List<PeerId> lost = [];
         bool isUnsure = false;
@@ -46,7 +46,7 @@ internal sealed class LostPeerTracker(HostedGroup group, TimeProvider time)
     public bool IsLost(PeerId peer) => IsLostFor(peer, group.Host.IsAlone ? TimeSpan.Zero : MinSeen);
 
     /// <summary>Returns the peer to replace now, or <see langword="null"/> if there is none.</summary>
-    public PeerRecord? Next(GroupMembership membership, GroupView view)
+    public PeerRecord? Next(GroupMembership membership, GroupStatusView view)
     {
         // Replace one peer at a time. An existing learner may be about to replace a lost peer, so wait until that
         // change has finished.

@@ -51,7 +51,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
         {
             if (_stopping.IsCancellationRequested || !(_changes.DetectChange() | _isUnfinished))
                 return false;
-            _pass = SingleThreadTasks.Run(TryReconcileAsync);
+            _pass = SingleThreadTaskCombinators.Run(TryReconcileAsync);
         }
         return true;
     }
@@ -77,7 +77,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
         catch (Exception problem)
         {
             // The database is unavailable, or the group has lost its leader. The next pass retries the step.
-            HostLog.ReplacementWaits(_log, _group.Number, problem);
+            PeerHostLogMessages.ReplacementWaits(_log, _group.Number, problem);
         }
     }
 
@@ -88,7 +88,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
         await _group.Changing.WaitAsync(_stopping.Token);
         try
         {
-            GroupView view = _group.View();
+            GroupStatusView view = _group.View();
             _group.Host.BeforeReconciling(view);
             PeerLoop[] departed = [.. _group.Peers.Where(peer => view.HasLeft(peer.Peer, peer.StorageId))];
             foreach (PeerLoop left in departed)
@@ -112,7 +112,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
     /// <returns><see langword="true"/> if such a voter exists, whose storage must be checked again.</returns>
     private async Task<bool> CheckAbsentVotersAsync()
     {
-        GroupView view = _group.View();
+        GroupStatusView view = _group.View();
         // Without a leader, the check could delay the activation of a peer that needs the same connection.
         if (view.Leader.IsNone || _group.SettledLeader() is not null)
             return false;
@@ -129,7 +129,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
     /// </summary>
     private async Task RemoveDepartedAsync(PeerLoop left)
     {
-        HostLog.PeerLeft(_log, left.Key);
+        PeerHostLogMessages.PeerLeft(_log, left.Key);
         left.Retire();
         try
         {
@@ -137,9 +137,9 @@ internal sealed class MembershipReconciler : IAsyncDisposable
             await left.Database.RemovePeerAsync(left.Key, left.StorageId, _stopping.Token);
             await _group.Host.ReleasePeerAsync(left, _stopping.Token);
         }
-        catch (Exception problem) when (DatabaseConnections.IsFault(problem))
+        catch (Exception problem) when (DatabaseConnectionPool.IsFault(problem))
         {
-            HostLog.ReplacementWaits(_log, _group.Number, problem);
+            PeerHostLogMessages.ReplacementWaits(_log, _group.Number, problem);
         }
     }
 
@@ -148,7 +148,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
     /// <see langword="true"/> if work remains. Work remains while the group has a learner or a lost peer, because the
     /// next step may only be waiting for a delay to elapse.
     /// </returns>
-    private async Task<bool> TakeStepAsync(ReplicaStatus leader, GroupView view)
+    private async Task<bool> TakeStepAsync(ReplicaStatus leader, GroupStatusView view)
     {
         GroupMembership membership = leader.Membership;
         await _lost.UpdateAsync(membership, view, _stopping.Token);
@@ -172,7 +172,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
     /// <summary>
     /// Returns a peer that was created for the group but is not a member yet, or <see langword="null"/>.
     /// </summary>
-    private PeerRecord? Unproposed(GroupMembership membership, GroupView view)
+    private PeerRecord? Unproposed(GroupMembership membership, GroupStatusView view)
     {
         GroupFact? made = membership.Peers.Count >= Limits.PeersPerGroupMax
             ? null
@@ -185,7 +185,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
 
     /// <summary>Performs the next step for a member that is joining or replacing another member.</summary>
     /// <returns><see langword="true"/> if a step was performed.</returns>
-    private async Task<bool> TryFinishAsync(ReplicaStatus leader, PeerRecord peer, GroupView view)
+    private async Task<bool> TryFinishAsync(ReplicaStatus leader, PeerRecord peer, GroupStatusView view)
     {
         GroupMembership membership = leader.Membership;
         bool learns = membership.ConfState.Learners.Contains(peer.Id);
@@ -207,14 +207,14 @@ internal sealed class MembershipReconciler : IAsyncDisposable
     /// is the leader, leadership is transferred first.
     /// </summary>
     private async Task<bool> ReplaceAsync(
-        ReplicaStatus leader, PeerRecord peer, PeerId replaced, bool learns, GroupView view)
+        ReplicaStatus leader, PeerRecord peer, PeerId replaced, bool learns, GroupStatusView view)
     {
         PeerId[] rest = [.. leader.Membership.ConfState.Voters.Where(voter => voter != replaced && voter != peer.Id)];
         if (!view.WouldServe([.. rest, peer.Id]))
             return false;
         if (replaced == leader.Peer)
         {
-            LeaderTransfer transfer = _group.TransferLeader(_group.Host.LeaderTimeout);
+            LeaderTransferRequester transfer = _group.TransferLeader(_group.Host.LeaderTimeout);
             if (transfer.IsPossible(_group.Find(leader.Peer)!))
                 return await transfer.ToAsync(PeerId.None, _stopping.Token) is null;
             return learns && await PromoteAsync(peer);
@@ -224,7 +224,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
             ? await ChangeAsync(new PeerChange { Promote = peer.Id.Value }, remove)
             : await ChangeAsync(remove);
         if (isDone)
-            HostLog.PeerReplaced(_log, _group.KeyOf(replaced), peer.Id.Value);
+            PeerHostLogMessages.PeerReplaced(_log, _group.KeyOf(replaced), peer.Id.Value);
         return isDone;
     }
 
@@ -232,7 +232,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
     {
         bool isDone = await ChangeAsync(new PeerChange { Promote = peer.Id.Value });
         if (isDone)
-            HostLog.PeerVotes(_log, _group.KeyOf(peer.Id));
+            PeerHostLogMessages.PeerVotes(_log, _group.KeyOf(peer.Id));
         return isDone;
     }
 
@@ -247,7 +247,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
             },
             _stopping.Token);
         if (response.Error == ErrorCode.Ok)
-            HostLog.PeerLost(_log, _group.KeyOf(lost.Id), response.PeerId);
+            PeerHostLogMessages.PeerLost(_log, _group.KeyOf(lost.Id), response.PeerId);
     }
 
     /// <summary>

@@ -20,13 +20,13 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
     public async Task<ClusterAnswer> AddAsync(GrowGroup request, CancellationToken cancellationToken)
     {
         if (await group.SettledLeaderAsync(cancellationToken) is not { } leader)
-            return PeerAdministrator.NoLeaderResponse(group);
+            return GroupAdminRequestHandler.NoLeaderResponse(group);
         GroupMembership membership = leader.Membership;
         string? earlier = LocationOf(request.Nonce, membership);
         string location = request.Silo.Length > 0 ? request.Silo
             : earlier ?? group.Host.DefaultLocation(membership, new PeerId(request.Replaces));
         if (earlier is not null && earlier != location)
-            return PeerAdministrator.Rejected(ErrorCode.RequestMismatch, $"The nonce was already used to add a peer at {earlier}.");
+            return GroupAdminRequestHandler.Rejected(ErrorCode.RequestMismatch, $"The nonce was already used to add a peer at {earlier}.");
         if (location.Length == 0 && request.Replaces > 0)
             return NoVoter(request.Replaces);
         if (group.Host.GetUnusableReason(location) is { } unusable)
@@ -43,7 +43,7 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
         PeerMade made = await group.Host.CreateAsync(
             location, rejection is null ? membership.NextPeerId : PeerId.None, purpose, cancellationToken);
         if (made.Error != ErrorCode.Ok)
-            return PeerAdministrator.Rejected(made.Error, made.Message);
+            return GroupAdminRequestHandler.Rejected(made.Error, made.Message);
         if (made.PeerId == 0)
             return rejection!;
         return await SettleAsync(
@@ -71,8 +71,8 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
         CommandAnswer response = await group.Gateway.ExecuteLocallyAsync(
             new Command { Caller = group.Host.Caller, ChangePeers = change }, cancellationToken);
         if (response.Result.Error != ErrorCode.Ok)
-            return PeerAdministrator.Rejected(response.Result.Error, response.Message);
-        HostLog.PeerJoins(log, group.KeyOf(peer.Id));
+            return GroupAdminRequestHandler.Rejected(response.Result.Error, response.Message);
+        PeerHostLogMessages.PeerJoins(log, group.KeyOf(peer.Id));
         return new ClusterAnswer { PeerId = peer.Id.Value };
     }
 
@@ -88,30 +88,30 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
         return membership.Find(id)?.Silo ?? group.Host.LocationOf(id);
     }
 
-    private static ClusterAnswer NoVoter(long replaced) => PeerAdministrator.Rejected(
+    private static ClusterAnswer NoVoter(long replaced) => GroupAdminRequestHandler.Rejected(
         ErrorCode.PeerNotFound, $"Peer {replaced} cannot be replaced because it is not a voter of the group.");
 
     /// <summary>Returns the reason why the peer cannot be added, or <see langword="null"/> if it can.</summary>
     private ClusterAnswer? Rejection(GrowGroup request, GroupMembership membership, string location)
     {
         if (membership.ConfState.VotersOutgoing.Count > 0)
-            return PeerAdministrator.Rejected(ErrorCode.PeerChangeInProgress);
+            return GroupAdminRequestHandler.Rejected(ErrorCode.PeerChangeInProgress);
         var replaced = new PeerId(request.Replaces);
         if (!replaced.IsNone && !membership.ConfState.Voters.Contains(replaced))
             return NoVoter(request.Replaces);
         if (!replaced.IsNone && group.View().Facts.FirstOrDefault(fact => fact.Purpose?.Replaces == replaced.Value) is { } other)
-            return PeerAdministrator.Rejected(ErrorCode.PeerChangeInProgress, $"Peer {other.PeerId} is already replacing peer {replaced}.");
+            return GroupAdminRequestHandler.Rejected(ErrorCode.PeerChangeInProgress, $"Peer {other.PeerId} is already replacing peer {replaced}.");
         foreach (PeerRecord peer in membership.Peers)
         {
             if (!group.Host.IsAlone && peer.Silo == location && peer.Id != replaced)
             {
-                return PeerAdministrator.Rejected(
+                return GroupAdminRequestHandler.Rejected(
                     ErrorCode.PeerChangeRefused,
                     $"{group.Host.TitleOf(location)} already has peer {peer.Id} and can have only one peer per group. Use \"replaces\" to replace that peer.");
             }
         }
         return membership.Peers.Count >= Limits.PeersPerGroupMax
-            ? PeerAdministrator.Rejected(
+            ? GroupAdminRequestHandler.Rejected(
                 ErrorCode.PeerChangeRefused, $"The group already has the maximum of {membership.Peers.Count} peers.")
             : null;
     }
@@ -125,7 +125,7 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
             return new ClusterAnswer { PeerId = peer.Id.Value };
         if (peer.Id < membership.NextPeerId)
         {
-            return PeerAdministrator.Rejected(
+            return GroupAdminRequestHandler.Rejected(
                 ErrorCode.PeerChangeRefused, $"The nonce was already used for peer {peer.Id}, which is not a member of the group. Use a new nonce.");
         }
         ClusterAnswer response = await ProposeAsync(peer, cancellationToken);
@@ -138,7 +138,7 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
     /// Creates the response for a peer that was created but is not a member yet. The outcome is reported as unknown
     /// instead of rejected, because the leader will try again to add the peer.
     /// </summary>
-    private static ClusterAnswer NotYet(PeerRecord peer, string why) => PeerAdministrator.Rejected(
+    private static ClusterAnswer NotYet(PeerRecord peer, string why) => GroupAdminRequestHandler.Rejected(
         ErrorCode.OutcomeUnknown,
         $"Peer {peer.Id} was created but has not joined the group yet. It may still join automatically. Retry with the same nonce. {why}");
 }

@@ -31,9 +31,9 @@ internal sealed class PeerCreator(IPeerStorageLocation location, ILogger log)
         {
             return await TryCreateAsync(id, purpose, cancellationToken);
         }
-        catch (Exception e) when (DatabaseConnections.IsFault(e))
+        catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
         {
-            HostLog.PeerNotMade(log, new PeerKey(location.Group, id), e);
+            PeerHostLogMessages.PeerNotMade(log, new PeerKey(location.Group, id), e);
             return Rejected(
                 ErrorCode.OutcomeUnknown,
                 $"The database is unavailable ({location.Title}), and the peer may or may not have been created. It is safe to retry.");
@@ -102,7 +102,7 @@ internal sealed class PeerCreator(IPeerStorageLocation location, ILogger log)
     /// </summary>
     private async Task<PeerMade> TakeAsync(PeerAddition addition, CancellationToken cancellationToken)
     {
-        HostLog.PeerIsThere(log, addition.Key, addition.StorageId);
+        PeerHostLogMessages.PeerIsThere(log, addition.Key, addition.StorageId);
         PeerAddition? earlier = (await location.Storage.ReadAdditionsAsync(location.Group, cancellationToken))
             .FirstOrDefault(one => one.Key == addition.Key && one.StorageId == addition.StorageId);
         if (earlier is null)

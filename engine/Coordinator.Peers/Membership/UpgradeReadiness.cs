@@ -19,7 +19,7 @@ internal static class UpgradeReadiness
     private const int UnreportedLevel = FeatureLevels.HoldsApart;
 
     /// <summary>Returns the highest feature level to which an operator can currently upgrade this group.</summary>
-    public static int PossibleLevel(GroupView group, IReadOnlyList<SiloFeatureLevel> silos) => Math.Max(
+    public static int PossibleLevel(GroupStatusView group, IReadOnlyList<SiloFeatureLevel> silos) => Math.Max(
         group.FeatureLevel, Math.Min(group.PossibleLevel, silos.Select(silo => silo.Level).DefaultIfEmpty(int.MaxValue).Min()));
 
     /// <summary>Returns whether a silo can run a peer of a group at the given level.</summary>
@@ -30,7 +30,7 @@ internal static class UpgradeReadiness
     /// <param name="silos">The other reachable silos.</param>
     /// <param name="groups">All groups except the one being upgraded, which its own leader checks.</param>
     /// <returns><see langword="null"/> if this silo knows of no obstacle.</returns>
-    public static string? GetRejectionReason(int level, IReadOnlyList<SiloFeatureLevel> silos, IEnumerable<GroupView> groups)
+    public static string? GetRejectionReason(int level, IReadOnlyList<SiloFeatureLevel> silos, IEnumerable<GroupStatusView> groups)
     {
         foreach (SiloFeatureLevel silo in silos)
         {
@@ -44,7 +44,7 @@ internal static class UpgradeReadiness
         return groups.Select(group => GetRejectionReason(level, group)).FirstOrDefault(why => why is not null);
     }
 
-    private static string? GetRejectionReason(int level, GroupView group)
+    private static string? GetRejectionReason(int level, GroupStatusView group)
     {
         if (group.FeatureLevel >= level)
             return null;

@@ -65,7 +65,7 @@ public static class SurvivorReader
     private static async Task<SurvivingDatabase?> ReadAsync(
         string source, NpgsqlConnection connection, bool verifiesAll, CancellationToken cancellationToken)
     {
-        if (await ClusterStore.ReadAsync(connection) is not { } cluster)
+        if (await ClusterBootstrapStore.ReadAsync(connection) is not { } cluster)
             return null;
         List<Survivor> survivors = [];
         List<DamagedPeer> damaged = [];
@@ -129,16 +129,16 @@ public static class SurvivorReader
     {
         // The row exists, because it is read in the same transaction as the list of peers.
         PeerRow row = (await PeerRow.ReadAsync(connection, key))!;
-        ReadOnlyMemory<byte> snapshot = await SnapshotChunks.ReadAsync(connection, key, row.Snapshot);
+        ReadOnlyMemory<byte> snapshot = await SnapshotChunkStore.ReadAsync(connection, key, row.Snapshot);
         List<Entry> single = [], batched = [], entries = [];
         // Log entries are stored in two tables. Read each table as far as possible, so that corruption in one table
         // does not discard earlier entries in the other.
-        string? damage = await TryAsync(() => LogReader.ReadSingleAsync(connection, key, row.Snapshot.Index, single));
-        string? batchDamage = await TryAsync(() => LogReader.ReadBatchedAsync(connection, key, row.Snapshot.Index, batched));
+        string? damage = await TryAsync(() => StoredRaftLogReader.ReadSingleAsync(connection, key, row.Snapshot.Index, single));
+        string? batchDamage = await TryAsync(() => StoredRaftLogReader.ReadBatchedAsync(connection, key, row.Snapshot.Index, batched));
         damage ??= batchDamage;
         try
         {
-            LogReader.Merge(row, single, batched, entries);
+            StoredRaftLogReader.Merge(row, single, batched, entries);
         }
         catch (CorruptRowException e)
         {

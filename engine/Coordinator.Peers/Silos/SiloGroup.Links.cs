@@ -29,7 +29,7 @@ public sealed partial class SiloGroup
             if ((reportedAt == 0 || _time.GetElapsedTime(reportedAt, now) > ForeignLogInterval)
                 && Interlocked.CompareExchange(ref _foreignLoggedAt, now, reportedAt) == reportedAt)
             {
-                HostLog.ForeignEnvelope(_log, silo, new(Group, envelope.From), sender.Silo);
+                PeerHostLogMessages.ForeignEnvelope(_log, silo, new(Group, envelope.From), sender.Silo);
             }
 
             return;
@@ -133,5 +133,5 @@ public sealed partial class SiloGroup
         .FirstOrDefault(peer => LeaderElectionOrder.Of(peer, Group, membership) == 0);
 
     private static bool IsUntouched(ReplicaStatus status) =>
-        GroupBootstrap.IsUntouched(status.Term, status.LastIndex, status.SnapshotIndex);
+        GroupBootstrapper.IsUntouched(status.Term, status.LastIndex, status.SnapshotIndex);
 }

@@ -34,7 +34,7 @@ public sealed partial class SiloGroup
     /// Returns whether a local peer is still starting. Local peers that will never run again are ignored, because this
     /// silo forwards their requests to the other silos.
     /// </summary>
-    bool IPeerHost.AwaitsPeers(GroupView view) => !AllRun || Peers.Any(peer => peer.Status is
+    bool IPeerHost.AwaitsPeers(GroupStatusView view) => !AllRun || Peers.Any(peer => peer.Status is
     { Service: ServiceState.Comparing or ServiceState.Suspended } or { Service: ServiceState.Running, Leader.IsNone: true } or { IsCatchingUp: true });
 
     Durability? IPeerHost.GetDurability()
@@ -47,7 +47,7 @@ public sealed partial class SiloGroup
                 : Others?.ServerOf(voter));
     }
 
-    FailureTolerance IPeerHost.GetTolerance(GroupView view) => FailureTolerance.Of(view, member =>
+    FailureTolerance IPeerHost.GetTolerance(GroupStatusView view) => FailureTolerance.Of(view, member =>
         Others is not { } others ? [PeerFailureDomain.SharedDatabase]
         : member.Silo == Options.SiloId ? [PeerFailureDomain.PostgreSql(OwnServer()), PeerFailureDomain.Machine(ProcessIdentity.MachineId)]
         : [PeerFailureDomain.PostgreSql(others.ServerOf(new PeerId(member.PeerId))), PeerFailureDomain.Machine(others.MachineOf(member.Silo))]);
@@ -56,7 +56,7 @@ public sealed partial class SiloGroup
 
     IReadOnlyList<SiloFeatureLevel> IPeerHost.GetSupportedLevels() => Others?.SupportedLevels() ?? Options.OtherLevels();
 
-    IReadOnlyList<SiloSecretKey> IPeerHost.GetSecretKeys() => Others?.SecretKeys() ?? [];
+    IReadOnlyList<SiloEncryptionKeyId> IPeerHost.GetSecretKeys() => Others?.SecretKeys() ?? [];
 
     string IPeerHost.LocationOf(PeerId peer) =>
         Find(peer) is null && Others is { } others ? others.SiloOrOwn(peer) : Options.SiloId;
@@ -71,15 +71,15 @@ public sealed partial class SiloGroup
         if (location == Options.SiloId)
             return null;
         if (location.Length == 0)
-            return PeerAdministrator.Rejected(ErrorCode.SiloNotFound, "Specify the server for the new peer in \"silo\".");
+            return GroupAdminRequestHandler.Rejected(ErrorCode.SiloNotFound, "Specify the server for the new peer in \"silo\".");
         if (Others is not { } others || !others.IsListed(location))
         {
-            return PeerAdministrator.Rejected(
+            return GroupAdminRequestHandler.Rejected(
                 ErrorCode.SiloNotFound, $"Server {location} is not listed in Coordinator:Cluster:Silos on the leader's server {Options.SiloId}.");
         }
         return others.RunsAll(location)
             ? null
-            : PeerAdministrator.Rejected(ErrorCode.SiloUnreachable, $"Server {location} is unreachable, starting or stopping.");
+            : GroupAdminRequestHandler.Rejected(ErrorCode.SiloUnreachable, $"Server {location} is unreachable, starting or stopping.");
     }
 
     async Task<PeerMade> IPeerHost.CreateAsync(
@@ -143,17 +143,17 @@ public sealed partial class SiloGroup
             return;
         AttachPeers();
         await peer.DisposeAsync();
-        await PeerActivation.ForgetAsync(peer.Key, peer.StorageId, Options.Witness, _log, cancellationToken);
+        await PeerActivator.ForgetAsync(peer.Key, peer.StorageId, Options.Witness, _log, cancellationToken);
     }
 
-    void IPeerHost.BeforeReconciling(GroupView view)
+    void IPeerHost.BeforeReconciling(GroupStatusView view)
     {
         if (Others is null)
             return;
         PeerId lost = Peers.Count > 0 ? PeerId.None
             : new PeerId(view.Members.FirstOrDefault(member => member.Silo == Options.SiloId)?.PeerId ?? 0);
         if (!lost.IsNone && lost != _lost)
-            HostLog.PeerIsLost(_log, Options.SiloId, new(Group, lost));
+            PeerHostLogMessages.PeerIsLost(_log, Options.SiloId, new(Group, lost));
         _lost = lost;
         Gateway.Notice = Peers.Count > 0 ? null
             : lost.IsNone ? $"Server {Options.SiloId} has no peer of the group and forwards requests to the other servers. You can add a peer to it."
@@ -162,7 +162,7 @@ public sealed partial class SiloGroup
                 + $"This server forwards requests to the other servers until the peer is replaced.";
     }
 
-    private string? OwnServer() => Others is null ? "here" : RemoteSiloReports.NameOf(Storage.Health.System);
+    private string? OwnServer() => Others is null ? "here" : RemoteSiloStatusCache.NameOf(Storage.Health.System);
 
     /// <summary>Creates a peer at the request of the remote silo that hosts the leader.</summary>
     private async Task<PeerMade> CreateForRemoteSiloAsync(MakePeer request, CancellationToken cancellationToken)

@@ -36,7 +36,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
         _transport = transport;
         _time = time;
         _log = log;
-        RemoteSiloReports? others = transport is null ? null : new RemoteSiloReports(Options.SiloId, Options.Silos, group, transport);
+        RemoteSiloStatusCache? others = transport is null ? null : new RemoteSiloStatusCache(Options.SiloId, Options.Silos, group, transport);
         Hosted = new HostedGroup(group, silo.Hosted, this, others, time, log);
         _creator = new PeerCreator(new SiloStorageLocation(this), log);
     }
@@ -56,10 +56,10 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     internal SiloGroupOptions Options => _silo.Options;
 
     /// <summary>The cluster bootstrap logic, or <see langword="null"/> in the embedded host.</summary>
-    internal SiloBootstrap? Bootstrap => _silo.Bootstrap;
+    internal SiloBootstrapper? Bootstrap => _silo.Bootstrap;
 
     /// <summary>The other silos, or <see langword="null"/> if all peers run in this process.</summary>
-    internal RemoteSiloReports? Others => Hosted.Others;
+    internal RemoteSiloStatusCache? Others => Hosted.Others;
 
     internal IReadOnlyList<PeerLoop> Peers => Hosted.Peers;
 
@@ -92,10 +92,10 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
         PeerKey key, Guid storageId, PeerAddition? addition, CancellationToken cancellationToken)
     {
         bool isShared = Others is null;
-        ActivatedPeer activated = await PeerActivation.ActivateAsync(
+        ActivatedPeer activated = await PeerActivator.ActivateAsync(
             key, storageId, Storage, Options.Witness with { IsShared = isShared }, Options.SiloId,
             Options.ActivationTimeout, _time, _log, cancellationToken);
-        PeerLoop peer = Hosted.CreatePeer(PeerActivation.Seeded(Options.Replica, isShared), replica => new PeerLoop(
+        PeerLoop peer = Hosted.CreatePeer(PeerActivator.Seeded(Options.Replica, isShared), replica => new PeerLoop(
             replica, activated, Storage, Options.SiloId, Deliver, Gateway.SessionEnded, Gateway.LeadershipChanged, _time, _log)
         {
             Addition = addition?.StorageId == activated.Loaded.StorageId ? addition : null,

@@ -65,7 +65,7 @@ public sealed partial class SiloGroups
             group.Others!.ClusterId = ClusterId;
         _transport!.ClusterKnown(ClusterId);
         _publisher.PublishNow();
-        RemoteSiloReports others = Groups[0].Others!;
+        RemoteSiloStatusCache others = Groups[0].Others!;
         int needed = peers.Count == 0 ? 0 : Options.Silos.Count / 2;
         while (others.Ids.Count(others.IsUp) < needed)
         {

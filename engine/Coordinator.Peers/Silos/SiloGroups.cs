@@ -40,12 +40,12 @@ public sealed partial class SiloGroups : IAsyncDisposable
         Groups = [.. Enumerable.Range(0, options.Groups).Select(group => new SiloGroup(group, this, transport, time, log))];
         Hosted.SetGroups(Groups.Select(group => group.Hosted));
         if (options.Witness.TrustStorage)
-            HostLog.StorageTrusted(log);
+            PeerHostLogMessages.StorageTrusted(log);
         if (transport is null)
             return;
-        // Bootstrap requests concern the whole cluster, so they can be sent through the RemoteSiloReports instance of
+        // Bootstrap requests concern the whole cluster, so they can be sent through the RemoteSiloStatusCache of
         // any group.
-        Bootstrap = new SiloBootstrap(database, options, Groups[0].Others!, time, log);
+        Bootstrap = new SiloBootstrapper(database, options, Groups[0].Others!, time, log);
         _publisher = new SiloStatusPublisher(this, transport.Tell, time);
         Hosted.OnGroupChanged = _publisher.GroupChanged;
     }
@@ -75,7 +75,7 @@ public sealed partial class SiloGroups : IAsyncDisposable
     internal HostedGroups Hosted { get; }
 
     /// <summary>The cluster bootstrap logic, or <see langword="null"/> in the embedded host.</summary>
-    internal SiloBootstrap? Bootstrap { get; }
+    internal SiloBootstrapper? Bootstrap { get; }
 
     /// <summary>
     /// The information about this silo that is shown to operators. An instance is never modified after it is assigned.
@@ -109,7 +109,7 @@ public sealed partial class SiloGroups : IAsyncDisposable
         var groups = new SiloGroups(database, options, transport: null, time, log);
         try
         {
-            StoredCluster cluster = await EmbeddedBootstrap.ReadOrBootstrapAsync(options, database, log, cancellationToken);
+            StoredCluster cluster = await EmbeddedHostBootstrapper.ReadOrBootstrapAsync(options, database, log, cancellationToken);
             groups.ClusterId = cluster.ClusterId;
             await groups.RunStoredAsync(cluster.Peers, cancellationToken);
             foreach (SiloGroup group in groups.Groups)
@@ -150,7 +150,7 @@ public sealed partial class SiloGroups : IAsyncDisposable
 
     /// <summary>Returns options that limit how many groups are processed concurrently.</summary>
     internal static ParallelOptions Bounded(CancellationToken cancellationToken) =>
-        new() { MaxDegreeOfParallelism = MaxLoads, CancellationToken = cancellationToken, TaskScheduler = SingleThreadTasks.Scheduler };
+        new() { MaxDegreeOfParallelism = MaxLoads, CancellationToken = cancellationToken, TaskScheduler = SingleThreadTaskCombinators.Scheduler };
 
     private async Task RunStoredAsync(IReadOnlyList<StoredPeer> stored, CancellationToken cancellationToken)
     {
@@ -161,7 +161,7 @@ public sealed partial class SiloGroups : IAsyncDisposable
             await group.RunStoredAsync(peers[group.Group], additions[group.Group], cancelled));
         AllRun = true;
         PublishNow();
-        HostLog.Activated(_log, Groups.Count, stored.Count);
+        PeerHostLogMessages.Activated(_log, Groups.Count, stored.Count);
         Hosted.StartReconciling();
     }
 }

@@ -28,7 +28,7 @@ internal sealed class SiloStorageLocation(SiloGroup group) : IPeerStorageLocatio
     {
         if (group.Others is null)
             return null;
-        GroupView view = group.Hosted.View();
+        GroupStatusView view = group.Hosted.View();
         return group.Peers
             .Where(peer => peer.Peer.Value != purpose.Replaces && !view.HasLeft(peer.Peer, peer.StorageId))
             .Select(peer => (PeerId?)peer.Peer)
@@ -36,7 +36,7 @@ internal sealed class SiloStorageLocation(SiloGroup group) : IPeerStorageLocatio
     }
 
     public Task PrepareAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken) =>
-        PeerActivation.PrepareAsync(key, storageId, group.Storage, group.Options.Witness, cancellationToken);
+        PeerActivator.PrepareAsync(key, storageId, group.Storage, group.Options.Witness, cancellationToken);
 
     public Task AddAsync(Func<ClusterJoinRecord?, Task> add, CancellationToken cancellationToken) =>
         group.Bootstrap is { } bootstrap ? bootstrap.TakePartAsync(group.ClusterId, add, cancellationToken) : add(null);

@@ -7,7 +7,7 @@ namespace Coordinator.Peers;
 internal readonly record struct FailureTolerance(int Failures, string? LimitedBy)
 {
     /// <summary>Computes a group's tolerance. During a membership change, both sets of voters need a quorum.</summary>
-    public static FailureTolerance Of(GroupView view, Func<MemberFact, IEnumerable<PeerFailureDomain>> dependenciesOf) =>
+    public static FailureTolerance Of(GroupStatusView view, Func<MemberFact, IEnumerable<PeerFailureDomain>> dependenciesOf) =>
         new[] { view.Members.Where(member => member.Voter).ToArray(), [.. view.Members.Where(member => member.Outgoing)] }
             .Where(voters => voters.Length > 0)
             .Select(voters => Of(voters.Length, voters.Where(view.IsHealthy).ToDictionary(voter => voter.PeerId, dependenciesOf)))
@@ -17,7 +17,7 @@ internal readonly record struct FailureTolerance(int Failures, string? LimitedBy
     /// <param name="healthy">The dependencies of each healthy voter, by peer ID.</param>
     public static FailureTolerance Of(int voters, IReadOnlyDictionary<long, IEnumerable<PeerFailureDomain>> healthy)
     {
-        int spare = GroupView.FailuresTolerated((voters, healthy.Count));
+        int spare = GroupStatusView.FailuresTolerated((voters, healthy.Count));
         IGrouping<PeerFailureDomain, long>[] shared = [.. healthy
             .SelectMany(voter => voter.Value.Where(one => one.Id is not null).Distinct(), (voter, one) => (Peer: voter.Key, Dependency: one))
             .GroupBy(use => use.Dependency, use => use.Peer).Where(users => users.Count() > 1)];

@@ -74,7 +74,7 @@ public sealed record PeerStatus(
         status.Peer.Value,
         status.Service == ServiceState.Running && status.Membership.ConfState.Learners.Contains(status.Peer)
             ? "learner"
-            : GroupDescriptions.StateOf(status),
+            : GroupStatusBuilder.StateOf(status),
         status.Epoch, status.Term.Value, status.LastIndex, status.CommitIndex, status.AppliedIndex,
         status.SnapshotIndex, status.Detail);
 }

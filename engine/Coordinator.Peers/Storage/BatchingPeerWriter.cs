@@ -24,24 +24,24 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
     /// <summary>The generation of an activation whose connection broke between two writes.</summary>
     private const int Broken = -1;
 
-    private readonly DatabaseConnections _connections;
+    private readonly DatabaseConnectionPool _connections;
     private readonly PeerDatabaseOptions _options;
     private readonly ILogger _log;
     private readonly ConcurrentDictionary<PeerKey, bool> _inFlight = new();
     private readonly WorkQueue<PendingWrite> _waiting;
     private readonly Dictionary<PeerKey, (long Epoch, int Generation)> _activations = [];
-    private readonly ReadOnlyCheck _readOnlyCheck;
+    private readonly ReadOnlyDatabaseDetector _readOnlyCheck;
     private readonly Lock _turn = new();
     private MultiPeerWriteStatement? _statement;
     private bool _isDisposed;
     private int _generation;
 
-    public BatchingPeerWriter(DatabaseConnections connections, PeerDatabaseOptions options, PeerThreads threads, ILogger log)
+    public BatchingPeerWriter(DatabaseConnectionPool connections, PeerDatabaseOptions options, PeerThreads threads, ILogger log)
     {
         _connections = connections;
         _options = options;
         _log = log;
-        _readOnlyCheck = new ReadOnlyCheck(connections);
+        _readOnlyCheck = new ReadOnlyDatabaseDetector(connections);
         _waiting = new WorkQueue<PendingWrite>(threads, WriteWaiting);
     }
 
@@ -139,7 +139,7 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
     {
         if (outcome is WriteOutcome.Fenced or WriteOutcome.Busy or WriteOutcome.Missing)
         {
-            StorageLog.WriteDidNotMatch(_log, pending.Write.Key, pending.Write.Epoch, pending.Write.WriteSeq, outcome);
+            StorageLogMessages.WriteDidNotMatch(_log, pending.Write.Key, pending.Write.Epoch, pending.Write.WriteSeq, outcome);
         }
 
         // Allow the peer's next write before reporting the outcome of this one.
@@ -156,7 +156,7 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
             // connection is already open.
             if (_connections.Rejections is { Count: > 0 } rejections)
             {
-                throw DatabaseConnections.Rejected(rejections);
+                throw DatabaseConnectionPool.Rejected(rejections);
             }
 
             Prepare(writes);
@@ -168,7 +168,7 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
                 _connections.Writes.Record(startedAt);
             _connections.CloseAfterTimeout(e);
             if (!_connections.Outage.Report(_log, e))
-                StorageLog.WritesNotSent(_log, writes.Count, e);
+                StorageLogMessages.WritesNotSent(_log, writes.Count, e);
             return All(writes, WriteOutcome.Failed);
         }
 
@@ -188,7 +188,7 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
             _connections.CloseAfterTimeout(e);
             WriteOutcome outcome = IsRolledBack(e) ? WriteOutcome.Failed : WriteOutcome.Unknown;
             if (!_connections.Outage.Report(_log, e))
-                StorageLog.WritesLost(_log, writes.Count, outcome, e);
+                StorageLogMessages.WritesLost(_log, writes.Count, outcome, e);
             return All(writes, outcome);
         }
         finally
@@ -206,7 +206,7 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
             if (_statement is { } prepared && (generation != _generation || prepared.IsOutdated(writes, _connections)))
                 DropStatement();
             _generation = generation;
-            _statement ??= BlockingConnection.Open(() => MultiPeerWriteStatement.PrepareAsync(_connections));
+            _statement ??= NpgsqlBlockingIoExtensions.Open(() => MultiPeerWriteStatement.PrepareAsync(_connections));
             _readOnlyCheck.RunIfDue(_statement.Connection, _connections.WriteTimeout);
         }
         catch
@@ -239,7 +239,7 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
     /// Returns the extra time for the size of the writes. A follower that is catching up writes a lot at once,
     /// and would otherwise retry the same timed-out write forever.
     /// </summary>
-    private static TimeSpan AllowanceFor(IReadOnlyList<PeerWrite> writes) => DatabaseConnections.TimeFor(
+    private static TimeSpan AllowanceFor(IReadOnlyList<PeerWrite> writes) => DatabaseConnectionPool.TimeFor(
         writes.Sum(write => WriteBatch.BytesOf(write) + (write.ReplaceLog ? MaxReplacedBytes : 0)));
 
     // An ERROR aborts the statement and its implicit transaction. FATAL and PANIC end the session, possibly in the
@@ -262,7 +262,7 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
             }
             catch (Exception e)
             {
-                StorageLog.ConnectionNotClosed(_log, e);
+                StorageLogMessages.ConnectionNotClosed(_log, e);
             }
         }
     }

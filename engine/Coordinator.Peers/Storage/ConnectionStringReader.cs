@@ -19,7 +19,7 @@ public static class ConnectionStringReader
     public static NpgsqlConnectionStringBuilder Read(string text)
     {
         ArgumentNullException.ThrowIfNull(text);
-        NpgsqlConnectionStringBuilder settings = ConnectionUri.IsUri(text) ? LibpqSettings.Apply(ConnectionUri.Read(text))
+        NpgsqlConnectionStringBuilder settings = PostgresUriParser.IsUri(text) ? LibpqSettings.Apply(PostgresUriParser.Read(text))
             : LibpqKeywordParser.Read(text) is { } words ? LibpqSettings.Apply(words)
             : ReadNpgsql(text);
         CheckLoggedValues(settings);

@@ -58,8 +58,8 @@ internal static class DataLossRecoveryStore
         }
         for (int chunk = 0; chunk < chunks; chunk++)
         {
-            await SnapshotChunks.WriteAsync(
-                connection, key, pointer.Epoch, pointer.Id, chunk, SnapshotChunks.Slice(renewed.SnapshotData, chunk));
+            await SnapshotChunkStore.WriteAsync(
+                connection, key, pointer.Epoch, pointer.Id, chunk, SnapshotChunkStore.Slice(renewed.SnapshotData, chunk));
         }
         await transaction.CommitAsync();
         return true;

@@ -62,7 +62,7 @@ internal static class DataSourceCredentials
             return;
         builder.ConnectionStringBuilder.Password = null;
         builder.UsePasswordProvider(
-            _ => BlockingConnection.Open(() => password(CancellationToken.None).AsTask().WaitAsync(PasswordTimeout))!,
+            _ => NpgsqlBlockingIoExtensions.Open(() => password(CancellationToken.None).AsTask().WaitAsync(PasswordTimeout))!,
             async (_, cancellationToken) => (await password(cancellationToken))!);
     }
 

@@ -45,6 +45,6 @@ public sealed record DatabaseHealth(
     /// <summary>Describes the slow databases, or is <see langword="null"/> if no database is slow.</summary>
     internal string? Slowness { get; init; }
 
-    /// <inheritdoc cref="Peers.Storage.DatabaseConnections.RecentRejection"/>
+    /// <inheritdoc cref="Peers.Storage.DatabaseConnectionPool.RecentRejection"/>
     internal string? RecentRejection { get; init; }
 }

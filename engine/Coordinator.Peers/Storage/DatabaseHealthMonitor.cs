@@ -21,11 +21,11 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
     /// <summary>The time in which a healthy database responds to the first query of a requested check.</summary>
     private static readonly TimeSpan MaxResponse = TimeSpan.FromMilliseconds(500);
 
-    private readonly DatabaseConnections _connections;
+    private readonly DatabaseConnectionPool _connections;
     private readonly PeerDatabaseOptions _options;
     private readonly Action<DatabaseHealth> _changed;
     private readonly ILogger _log;
-    private readonly StandbySnapshotAge _standbys;
+    private readonly StandbyMvccSnapshotAgeEstimator _standbys;
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _loop;
     private volatile DatabaseHealth _health;
@@ -34,13 +34,13 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
     private bool _hasWarnedOfFsync;
 
     public DatabaseHealthMonitor(
-        DatabaseConnections connections, PeerDatabaseOptions options, Action<DatabaseHealth> changed, ILogger log)
+        DatabaseConnectionPool connections, PeerDatabaseOptions options, Action<DatabaseHealth> changed, ILogger log)
     {
         _connections = connections;
         _options = options;
         _changed = changed;
         _log = log;
-        _standbys = new StandbySnapshotAge(connections.Time);
+        _standbys = new StandbyMvccSnapshotAgeEstimator(connections.Time);
         _health = new DatabaseHealth(connections.Time.GetUtcNow(), true, [], null, false);
         _loop = connections.RunInBackground(RunAsync);
     }
@@ -78,7 +78,7 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
                 timer.Period = !isInOrder && FaultInterval < _options.CheckInterval ? FaultInterval : _options.CheckInterval;
                 if (tick.IsCompleted)
                     tick = TickAsync();
-                await SingleThreadTasks.WhenAny(tick, _requestedAt.Task);
+                await SingleThreadTaskCombinators.WhenAny(tick, _requestedAt.Task);
             }
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
@@ -101,7 +101,7 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
             _connections.Outage.End(_log);
             return _health with { CheckedAt = _connections.Time.GetUtcNow(), Available = true, Refusals = e.Rejections ?? [e.Message] };
         }
-        catch (Exception e) when (DatabaseConnections.IsFault(e))
+        catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
         {
             _connections.Outage.Begin(_log, e);
             // Keep the problems of the last check until a successful check clears them.
@@ -121,7 +121,7 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
         if (_options.AllowFsyncOff && !settings.IsCrashSafe && !_hasWarnedOfFsync)
         {
             _hasWarnedOfFsync = true;
-            StorageLog.FsyncOffAllowed(_log, settings.Fsync, settings.FullPageWrites);
+            StorageLogMessages.FsyncOffAllowed(_log, settings.Fsync, settings.FullPageWrites);
         }
 
         await using var command = new NpgsqlCommand(
@@ -176,7 +176,7 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
         PostgresNotice? warning = _connections.TakeWarning();
         if (warning is not null && warning.Routine != _warnedBy)
         {
-            StorageLog.ServerWarns(_log, warning.MessageText, warning.Hint ?? "");
+            StorageLogMessages.ServerWarns(_log, warning.MessageText, warning.Hint ?? "");
         }
 
         _warnedBy = warning?.Routine;
@@ -192,26 +192,26 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
         bool rejectionsDiffer = !found.Refusals.SequenceEqual(before.Refusals);
         if (rejectionsDiffer && found.Refusals.Count > 0)
         {
-            StorageLog.ServerRefused(_log, string.Join("; ", found.Refusals));
+            StorageLogMessages.ServerRefused(_log, string.Join("; ", found.Refusals));
         }
         else if (rejectionsDiffer)
         {
-            StorageLog.ServerAccepted(_log);
+            StorageLogMessages.ServerAccepted(_log);
         }
 
         if (found.SnapshotAlarm && !before.SnapshotAlarm)
         {
-            StorageLog.OldSnapshot(_log, DurationFormat.Of(found.OldestSnapshotAge!.Value), DurationFormat.Of(_options.SnapshotAgeAlarm));
+            StorageLogMessages.OldSnapshot(_log, DurationFormat.Of(found.OldestSnapshotAge!.Value), DurationFormat.Of(_options.SnapshotAgeAlarm));
         }
 
         if (found.SnapshotsHidden && !before.SnapshotsHidden)
         {
-            StorageLog.SnapshotsHidden(_log);
+            StorageLogMessages.SnapshotsHidden(_log);
         }
 
         if (ClockOffset.IsExcessive(found.ClockOffset) && !ClockOffset.IsExcessive(before.ClockOffset))
         {
-            StorageLog.ClockDiffers(_log, DurationFormat.Of(found.ClockOffset!.Value));
+            StorageLogMessages.ClockDiffers(_log, DurationFormat.Of(found.ClockOffset!.Value));
         }
 
         if (rejectionsDiffer || found.SnapshotAlarm != before.SnapshotAlarm || found.Available != before.Available

@@ -16,20 +16,20 @@ internal static class DatabaseOpener
     /// <summary>Connects to the database and migrates its schema.</summary>
     /// <returns>The schema version.</returns>
     public static async Task<int> MigrateAsync(
-        DatabaseConnections connections, PeerDatabaseOptions options, ILogger log, CancellationToken cancellationToken)
+        DatabaseConnectionPool connections, PeerDatabaseOptions options, ILogger log, CancellationToken cancellationToken)
     {
         int version = 0;
         Task<bool> OpenAsync() => connections.UseAsync(
             async connection =>
             {
                 (int found, version) = await SchemaMigrator.MigrateAsync(connection, SchemaMigrations.Steps);
-                StorageLog.Opened(log, connection.Database, connection.Host!, version, found);
+                StorageLogMessages.Opened(log, connection.Database, connection.Host!, version, found);
                 return true;
             },
             cancellationToken);
         try
         {
-            // Pass no retry delay, because DatabaseConnections applies its own backoff.
+            // Pass no retry delay, because DatabaseConnectionPool applies its own backoff.
             await WaitAsync(OpenAsync, options.OpenTimeout, TimeSpan.Zero, connections.Time, log, cancellationToken);
             return version;
         }
@@ -57,12 +57,12 @@ internal static class DatabaseOpener
             catch (Exception e) when (IsDelay(e) && time.GetElapsedTime(started) < timeout)
             {
                 if (e.Message != reported)
-                    StorageLog.OpenWaits(log, reported = e.Message);
+                    StorageLogMessages.OpenWaits(log, reported = e.Message);
             }
         }
     }
 
     private static bool IsDelay(Exception e) => e is PostgresException reported
         ? reported.SqlState is PostgresErrorCodes.CannotConnectNow or IdleInTransactionTimeout || reported.IsTransient || reported.IsPoolerOutage()
-        : e is not DatabaseRefusedException && DatabaseConnections.IsFault(e);
+        : e is not DatabaseRefusedException && DatabaseConnectionPool.IsFault(e);
 }

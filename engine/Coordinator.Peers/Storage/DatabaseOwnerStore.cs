@@ -69,6 +69,6 @@ internal static class DatabaseOwnerStore
         }
     }
 
-    private static int Checksum(StoredSilo silo) => new RowChecksum(ChecksummedRowKind.Silo)
+    private static int Checksum(StoredSilo silo) => new RowChecksumBuilder(ChecksummedRowKind.Silo)
         .Add(Encoding.UTF8.GetBytes(silo.SiloId)).Add(silo.StorageId).Add(silo.Bootstrap ?? []).Value;
 }

@@ -65,7 +65,8 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
             verdict.Length > 0 ? verdict : null);
     }
 
-    public Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken) => SingleThreadTasks.Run(() => Task.FromResult(Read()), cancellationToken);
+    public Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken) =>
+        SingleThreadTaskCombinators.Run(() => Task.FromResult(Read()), cancellationToken);
 
     /// <summary>
     /// Creates the durability marker with the lowest possible storage position. If an activation has already recorded a
@@ -75,7 +76,7 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
         WriteAsync(new StorageWitness(new StorageMark(_storageId, 0, 0), moment), cancellationToken);
 
     /// <summary>Updates the durability marker. Cancellation has no effect once the file is being written.</summary>
-    public Task<StorageMark> WriteAsync(StorageWitness marker, CancellationToken cancellationToken) => SingleThreadTasks.Run(
+    public Task<StorageMark> WriteAsync(StorageWitness marker, CancellationToken cancellationToken) => SingleThreadTaskCombinators.Run(
         async () =>
         {
             Directory.CreateDirectory(_folder);
@@ -87,7 +88,7 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
     /// <summary>Deletes the marker file. The lock file is kept, because another process may have it open.</summary>
     public Task DeleteAsync(CancellationToken cancellationToken) =>
         Directory.Exists(_folder)
-            ? Task.Factory.StartNew(() => File.Delete(_path), cancellationToken, TaskCreationOptions.None, SingleThreadTasks.Scheduler)
+            ? Task.Factory.StartNew(() => File.Delete(_path), cancellationToken, TaskCreationOptions.None, SingleThreadTaskCombinators.Scheduler)
             : Task.CompletedTask;
 
     /// <summary>Acquires the lock file.</summary>
@@ -155,6 +156,6 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
     private static string Invariant(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 
     private static string Checksum(string[] lines) =>
-        new RowChecksum(ChecksummedRowKind.WitnessFile).Add(Encoding.UTF8.GetBytes(string.Join('\n', lines))).Value
+        new RowChecksumBuilder(ChecksummedRowKind.WitnessFile).Add(Encoding.UTF8.GetBytes(string.Join('\n', lines))).Value
             .ToString(CultureInfo.InvariantCulture);
 }

@@ -123,7 +123,7 @@ internal sealed class MultiPeerWriteStatement : IDisposable
                 WHERE group_id = u.group_id AND peer_id = u.peer_id AND last_index > u.keep_through
                 UNION SELECT ctid, first_index, last_index FROM coordinator.log_batch
                 WHERE group_id = u.group_id AND peer_id = u.peer_id AND first_index <= u.drop_through
-                  AND last_index > u.dropped_before AND last_index <= u.drop_through + {LogBatch.MaxEntries}) b
+                  AND last_index > u.dropped_before AND last_index <= u.drop_through + {LogEntryBatchRow.MaxEntries}) b
         ),
         kept AS MATERIALIZED (SELECT * FROM narrowed WHERE first_index <= last_index),
         dropped_batches AS (
@@ -146,17 +146,17 @@ internal sealed class MultiPeerWriteStatement : IDisposable
     private readonly bool _hasBatches;
     private readonly NpgsqlConnection _connection;
     private readonly NpgsqlBatch _command;
-    private readonly FastAppendCommands _appends;
+    private readonly FastLogAppendStatements _appends;
     private readonly StoredLogRanges _tails = new();
-    private readonly SynchronousStandbyWarning _warnings;
+    private readonly UnconfirmedCommitDetector _warnings;
 
-    private MultiPeerWriteStatement(NpgsqlConnection connection, DatabaseConnections connections, bool hasBatches)
+    private MultiPeerWriteStatement(NpgsqlConnection connection, DatabaseConnectionPool connections, bool hasBatches)
     {
         _hasBatches = hasBatches;
         _connection = connection;
         _command = connection.CreateWrite(SqlOf(hasBatches));
-        _appends = new FastAppendCommands(connection, hasBatches);
-        _warnings = new SynchronousStandbyWarning(connection, connections);
+        _appends = new FastLogAppendStatements(connection, hasBatches);
+        _warnings = new UnconfirmedCommitDetector(connection, connections);
         Bind([]);
     }
 
@@ -165,7 +165,7 @@ internal sealed class MultiPeerWriteStatement : IDisposable
     public static string SqlOf(bool hasBatches) => $"{Changes}\n{(hasBatches ? BatchChanges : "")}\n{Outcomes}";
 
     /// <summary>Opens a connection and prepares the statement. If this method throws, nothing was written.</summary>
-    public static async Task<MultiPeerWriteStatement> PrepareAsync(DatabaseConnections connections)
+    public static async Task<MultiPeerWriteStatement> PrepareAsync(DatabaseConnectionPool connections)
     {
         NpgsqlConnection connection = await connections.OpenAsync(CancellationToken.None);
         try
@@ -175,7 +175,7 @@ internal sealed class MultiPeerWriteStatement : IDisposable
             var statement = new MultiPeerWriteStatement(connection, connections, hasBatches);
             if (connection.IsDirect())
                 await CommandTimeoutWatchdog.RunAsync(connection, statement.PrepareCommandAsync, connections.WriteTimeout, connections.Time);
-            BlockingConnection.Begin(connection);
+            NpgsqlBlockingIoExtensions.Begin(connection);
             return statement;
         }
         catch
@@ -191,7 +191,7 @@ internal sealed class MultiPeerWriteStatement : IDisposable
     /// that peer. An outdated statement would fail to delete those rows when it replaces log entries. If this method
     /// throws, nothing was written.
     /// </summary>
-    public bool IsOutdated(IReadOnlyList<PeerWrite> writes, DatabaseConnections connections) =>
+    public bool IsOutdated(IReadOnlyList<PeerWrite> writes, DatabaseConnectionPool connections) =>
         !_hasBatches && !writes.All(_tails.Knows)
         && CommandTimeoutWatchdog.Run(_connection, () => LogTableSelector.HasBatches(_connection), connections.WriteTimeout, connections.Time);
 
@@ -213,7 +213,7 @@ internal sealed class MultiPeerWriteStatement : IDisposable
     {
         _appends.Dispose();
         _command.Dispose();
-        BlockingConnection.Close(_connection);
+        NpgsqlBlockingIoExtensions.Close(_connection);
     }
 
     private async Task<bool> PrepareCommandAsync()
@@ -226,7 +226,7 @@ internal sealed class MultiPeerWriteStatement : IDisposable
     private WriteOutcome[] Send(IReadOnlyList<PeerWrite> writes)
     {
         WriteOutcome[] outcomes;
-        if (writes.Count <= FastAppendCommands.MaxPeers
+        if (writes.Count <= FastLogAppendStatements.MaxPeers
             && writes.Select(_tails.AfterAppend).OfType<long>().ToArray() is { } lastIndexes && lastIndexes.Length == writes.Count)
         {
             outcomes = [.. _appends.Execute(writes, lastIndexes).Select(OutcomeOf)];

@@ -11,7 +11,7 @@ namespace Coordinator.Peers.Storage;
 /// write (safety rules 2 and 4).
 /// </summary>
 /// <remarks>Invariant: the state is loaded only after the new epoch has committed.</remarks>
-internal sealed class PeerActivationStore(DatabaseConnections connections, PostUpgradeMigrations schema, ILogger log)
+internal sealed class PeerActivationStore(DatabaseConnectionPool connections, PostUpgradeMigrations schema, ILogger log)
 {
     private const int MaxReactivationTries = 3;
 
@@ -61,20 +61,20 @@ internal sealed class PeerActivationStore(DatabaseConnections connections, PostU
             if (result is ActivationResult.Activated { Peer: var peer })
             {
                 connections.Outage.End(log);
-                StorageLog.Activated(log, key, peer.Epoch, owner, peer.HardState.Term.Value, peer.Entries.Count);
+                StorageLogMessages.Activated(log, key, peer.Epoch, owner, peer.HardState.Term.Value, peer.Entries.Count);
                 await schema.TakeAsync(peer).WaitAsync(cancellationToken);
             }
             else
             {
-                StorageLog.NotActivated(log, key, result);
+                StorageLogMessages.NotActivated(log, key, result);
             }
 
             return result;
         }
-        catch (Exception e) when (DatabaseConnections.IsFault(e))
+        catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
         {
             if (!connections.Outage.Report(log, e))
-                StorageLog.ActivationUnavailable(log, key, e.Message);
+                StorageLogMessages.ActivationUnavailable(log, key, e.Message);
             return new ActivationResult.Unavailable(e);
         }
     }

@@ -13,22 +13,22 @@ namespace Coordinator.Grains.Storage;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class PeerDatabase : IAsyncDisposable
 {
-    private readonly DatabaseConnections _connections;
+    private readonly DatabaseConnectionPool _connections;
     private readonly ILogger _log;
     private readonly PeerActivationStore _activations;
     private readonly PeerDatabaseOptions _options;
     private readonly DatabaseHealthMonitor _monitor;
     private BatchingPeerWriter _writer;
-    private EpochReader _epochs;
+    private PeerEpochReader _epochs;
 
-    private PeerDatabase(DatabaseConnections connections, PeerDatabaseOptions options, int schemaVersion, ILogger log)
+    private PeerDatabase(DatabaseConnectionPool connections, PeerDatabaseOptions options, int schemaVersion, ILogger log)
     {
         _connections = connections;
         _options = options;
         _log = log;
         _activations = new PeerActivationStore(connections, new PostUpgradeMigrations(connections, schemaVersion, log), log);
         _writer = new BatchingPeerWriter(connections, options, Threads, log);
-        _epochs = new EpochReader(connections, Threads, log);
+        _epochs = new PeerEpochReader(connections, Threads, log);
         _monitor = new DatabaseHealthMonitor(connections, options, health => HealthChanged?.Invoke(health), log);
     }
 
@@ -47,10 +47,10 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// <summary>Whether the database has no outage, and no requested health check is overdue.</summary>
     internal bool IsResponsive => Outage.Description is null && !_monitor.IsOverdue;
 
-    /// <inheritdoc cref="DatabaseConnections.IsLocal"/>
+    /// <inheritdoc cref="DatabaseConnectionPool.IsLocal"/>
     internal bool? IsLocal => _connections.IsLocal;
 
-    internal DatabaseOutage Outage => _connections.Outage;
+    internal DatabaseOutageTracker Outage => _connections.Outage;
 
     /// <summary>The threads that run this database's writes and epoch reads, and the loops of its peers.</summary>
     internal PeerThreads Threads { get; } = new();
@@ -73,7 +73,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     {
         options.Validate();
         ILogger log = logs.CreateLogger<PeerDatabase>();
-        DatabaseConnections connections = options.Connections ?? new DatabaseConnections(options, time);
+        DatabaseConnectionPool connections = options.Connections ?? new DatabaseConnectionPool(options, time);
         try
         {
             int schemaVersion = await DatabaseOpener.MigrateAsync(connections, options, log, cancellationToken);
@@ -91,7 +91,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// </summary>
     /// <exception cref="CorruptRowException">The cluster row or a peer's identity is corrupt.</exception>
     public Task<StoredCluster?> ReadClusterAsync(CancellationToken cancellationToken) =>
-        _connections.UseAsync(ClusterStore.ReadAsync, cancellationToken);
+        _connections.UseAsync(ClusterBootstrapStore.ReadAsync, cancellationToken);
 
     /// <summary>
     /// Writes the cluster and its peers in one transaction (safety rule 1). After any exception that is not listed
@@ -110,12 +110,12 @@ public sealed class PeerDatabase : IAsyncDisposable
         await _connections.UseAsync(
             async connection =>
             {
-                await ClusterStore.BootstrapAsync(connection, clusterId, groups, peers, silo: null, restored);
+                await ClusterBootstrapStore.BootstrapAsync(connection, clusterId, groups, peers, silo: null, restored);
                 return true;
             },
             cancellationToken,
             peers.Sum(peer => (long)peer.SnapshotData.Length));
-        StorageLog.Bootstrapped(_log, clusterId, peers.Count);
+        StorageLogMessages.Bootstrapped(_log, clusterId, peers.Count);
     }
 
     /// <summary>Returns the later of this machine's time and the PostgreSQL server's time.</summary>
@@ -139,7 +139,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// <summary>Returns a peer's storage ID, or <see langword="null"/> if the peer has no row.</summary>
     /// <exception cref="CorruptRowException">The peer's identity is corrupt.</exception>
     internal Task<Guid?> FindPeerAsync(PeerKey key, CancellationToken cancellationToken) =>
-        _connections.UseAsync(connection => ClusterStore.FindPeerAsync(connection, key), cancellationToken);
+        _connections.UseAsync(connection => ClusterBootstrapStore.FindPeerAsync(connection, key), cancellationToken);
 
     /// <summary>Claims the database for a silo unless it already has an owner.</summary>
     /// <returns>
@@ -157,7 +157,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// Returns whether the database contains peers and no peer has advanced beyond the initial Raft term.
     /// </summary>
     internal Task<bool> IsUntouchedAsync(Term first, CancellationToken cancellationToken) =>
-        _connections.UseAsync(connection => ClusterStore.IsUntouchedAsync(connection, first), cancellationToken);
+        _connections.UseAsync(connection => ClusterBootstrapStore.IsUntouchedAsync(connection, first), cancellationToken);
 
     /// <summary>
     /// Writes a silo's initial peers, one per group, as <see cref="BootstrapAsync"/> does. The silo's bootstrap record
@@ -169,12 +169,12 @@ public sealed class PeerDatabase : IAsyncDisposable
         await _connections.UseAsync(
             async connection =>
             {
-                await ClusterStore.BootstrapAsync(connection, clusterId, groups: peers.Count, peers, silo);
+                await ClusterBootstrapStore.BootstrapAsync(connection, clusterId, groups: peers.Count, peers, silo);
                 return true;
             },
             cancellationToken,
             peers.Sum(peer => (long)peer.SnapshotData.Length));
-        StorageLog.Bootstrapped(_log, clusterId, peers.Count);
+        StorageLogMessages.Bootstrapped(_log, clusterId, peers.Count);
     }
 
     /// <summary>
@@ -200,7 +200,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     {
         var peer = new NewPeer(key, storageId, default, SnapshotIndex: 0, SnapshotTerm: default, blankSnapshot);
         await _connections.UseAsync(connection => PeerRowStore.AddAsync(connection, peer, addition, joins), cancellationToken);
-        StorageLog.PeerAdded(_log, key, storageId);
+        StorageLogMessages.PeerAdded(_log, key, storageId);
     }
 
     /// <summary>Records why a peer was added, for a peer whose rows exist without such a record.</summary>
@@ -242,7 +242,7 @@ public sealed class PeerDatabase : IAsyncDisposable
             bool isRemoved = await _connections.UseAsync(
                 connection => PeerRowStore.RemoveAsync(connection, key, storageId), cancellationToken, bytes);
             if (isRemoved)
-                StorageLog.PeerRemoved(_log, key);
+                StorageLogMessages.PeerRemoved(_log, key);
             return isRemoved;
         }
         catch (Exception e) when (CorruptionDetector.Describe(e) is { } damage)
@@ -250,7 +250,7 @@ public sealed class PeerDatabase : IAsyncDisposable
             bool isRemoved = await _connections.UseAsync(
                 connection => PeerRowStore.RemoveRowAsync(connection, key, storageId), cancellationToken);
             if (isRemoved)
-                StorageLog.PeerRemovedInPart(_log, key, damage);
+                StorageLogMessages.PeerRemovedInPart(_log, key, damage);
             return isRemoved;
         }
     }
@@ -326,13 +326,13 @@ public sealed class PeerDatabase : IAsyncDisposable
         try
         {
             return await _connections.UseAsync(
-                connection => SnapshotChunks.WriteAsync(connection, key, epoch, snapshotId, chunk, data),
+                connection => SnapshotChunkStore.WriteAsync(connection, key, epoch, snapshotId, chunk, data),
                 cancellationToken);
         }
-        catch (Exception e) when (DatabaseConnections.IsFault(e))
+        catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
         {
             if (!_connections.Outage.Report(_log, e))
-                StorageLog.ChunkNotWritten(_log, key, snapshotId, chunk, e.Message);
+                StorageLogMessages.ChunkNotWritten(_log, key, snapshotId, chunk, e.Message);
             return false;
         }
     }
@@ -347,18 +347,18 @@ public sealed class PeerDatabase : IAsyncDisposable
         try
         {
             while (await _connections.UseAsync(
-                connection => SnapshotChunks.DeleteGarbageAsync(connection, key, keep), cancellationToken))
+                connection => SnapshotChunkStore.DeleteGarbageAsync(connection, key, keep), cancellationToken))
             {
             }
 
-            while (await _connections.UseAsync(SnapshotChunks.DeleteOrphanedAsync, cancellationToken))
+            while (await _connections.UseAsync(SnapshotChunkStore.DeleteOrphanedAsync, cancellationToken))
             {
             }
         }
-        catch (Exception e) when (DatabaseConnections.IsFault(e))
+        catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
         {
             if (!_connections.Outage.Report(_log, e))
-                StorageLog.GarbageNotDeleted(_log, key, e.Message);
+                StorageLogMessages.GarbageNotDeleted(_log, key, e.Message);
         }
     }
 
@@ -377,7 +377,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// <inheritdoc cref="DatabaseHealthMonitor.RequestCheck"/>
     internal void RequestCheck() => _monitor.RequestCheck();
 
-    /// <inheritdoc cref="DatabaseConnections.RunInBackground"/>
+    /// <inheritdoc cref="DatabaseConnectionPool.RunInBackground"/>
     internal Task RunInBackground(Func<Task> work) => _connections.RunInBackground(work);
 
     /// <summary>Starts opening the connection for epoch reads, unless it is open.</summary>
@@ -390,7 +390,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     internal async Task CloseIdleAsync()
     {
         await Interlocked.Exchange(ref _writer, new BatchingPeerWriter(_connections, _options, Threads, _log)).DisposeAsync();
-        await Interlocked.Exchange(ref _epochs, new EpochReader(_connections, Threads, _log)).DisposeAsync();
+        await Interlocked.Exchange(ref _epochs, new PeerEpochReader(_connections, Threads, _log)).DisposeAsync();
         _connections.CloseIdle();
     }
 

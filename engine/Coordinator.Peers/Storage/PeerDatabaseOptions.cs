@@ -41,7 +41,7 @@ public sealed record PeerDatabaseOptions
     /// <summary>
     /// An existing pool for the same database, which its owner disposes, or <see langword="null"/> to open a new pool.
     /// </summary>
-    internal DatabaseConnections? Connections { get; init; }
+    internal DatabaseConnectionPool? Connections { get; init; }
 
     /// <summary>Whether to accept a server on which <c>fsync</c> or <c>full_page_writes</c> is off.</summary>
     internal bool AllowFsyncOff { get; init; }

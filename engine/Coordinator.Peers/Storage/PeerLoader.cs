@@ -34,7 +34,7 @@ internal static class PeerLoader
                     : new ActivationResult.WentBack($"the database has epoch {row.Epoch}, but epoch {epoch} was committed");
             }
 
-            ReadOnlyMemory<byte> snapshot = await SnapshotChunks.ReadAsync(connection, key, row.Snapshot);
+            ReadOnlyMemory<byte> snapshot = await SnapshotChunkStore.ReadAsync(connection, key, row.Snapshot);
             IReadOnlyList<Entry> entries = await ReadLogAsync(connection, row);
             return new ActivationResult.Activated(new LoadedPeer(
                 key, row.StorageId, row.Epoch, row.WriteSeq, row.HardState, new StoredSnapshot(row.Snapshot, snapshot),
@@ -56,9 +56,9 @@ internal static class PeerLoader
     public static async Task<IReadOnlyList<Entry>> ReadLogAsync(NpgsqlConnection connection, PeerRow row)
     {
         List<Entry> single = [], batched = [], entries = [];
-        await LogReader.ReadSingleAsync(connection, row.Key, after: 0, single);
-        await LogReader.ReadBatchedAsync(connection, row.Key, after: 0, batched);
-        LogReader.Merge(row, single, batched, entries);
+        await StoredRaftLogReader.ReadSingleAsync(connection, row.Key, after: 0, single);
+        await StoredRaftLogReader.ReadBatchedAsync(connection, row.Key, after: 0, batched);
+        StoredRaftLogReader.Merge(row, single, batched, entries);
         return entries;
     }
 }

@@ -46,7 +46,7 @@ internal sealed record PeerRow(
             new SnapshotPointer(
                 reader.GetInt64(10), reader.GetInt64(11), reader.GetInt64(12), new Term(reader.GetInt64(13)),
                 reader.GetInt32(14), reader.GetInt64(15)),
-            ObservedPositionsCodec.Decode(key, reader.GetFieldValue<byte[]>(17)));
+            ObservedPeerPositionsCodec.Decode(key, reader.GetFieldValue<byte[]>(17)));
         row.Verify(reader.GetInt32(1), reader.GetInt32(7), reader.GetInt32(9), reader.GetInt32(16));
         return row;
     }

@@ -35,7 +35,7 @@ internal static class PeerRowStore
         {
             if (joins is not null)
             {
-                await ClusterStore.InsertAsync(connection, joins.ClusterId, joins.Groups);
+                await ClusterBootstrapStore.InsertAsync(connection, joins.ClusterId, joins.Groups);
                 await DatabaseOwnerStore.WriteBootstrapAsync(connection, joins.Silo);
             }
 
@@ -152,9 +152,9 @@ internal static class PeerRowStore
         batch.BatchCommands.Add(command);
         for (int chunk = 0; chunk < chunks; chunk++)
         {
-            var write = new NpgsqlBatchCommand(SnapshotChunks.WriteSql);
-            SnapshotChunks.AddParameters(
-                write.Parameters, peer.Key, pointer.Epoch, pointer.Id, chunk, SnapshotChunks.Slice(peer.SnapshotData, chunk));
+            var write = new NpgsqlBatchCommand(SnapshotChunkStore.WriteSql);
+            SnapshotChunkStore.AddParameters(
+                write.Parameters, peer.Key, pointer.Epoch, pointer.Id, chunk, SnapshotChunkStore.Slice(peer.SnapshotData, chunk));
             batch.BatchCommands.Add(write);
         }
     }

@@ -12,7 +12,7 @@ namespace Coordinator.Peers.Storage;
 /// Invariant: a failed migration never prevents a peer from starting. The previous schema still works, and a later
 /// activation retries the migration.
 /// </remarks>
-internal sealed class PostUpgradeMigrations(DatabaseConnections connections, int version, ILogger log)
+internal sealed class PostUpgradeMigrations(DatabaseConnectionPool connections, int version, ILogger log)
 {
     /// <summary>
     /// The minimum time between migration attempts. Each attempt reads the feature level of every peer. Without this
@@ -66,11 +66,11 @@ internal sealed class PostUpgradeMigrations(DatabaseConnections connections, int
                 connection => SchemaMigrator.MigrateAsync(connection, SchemaMigrations.Steps, level), CancellationToken.None);
             _version = now;
             if (now != found)
-                StorageLog.SchemaRaised(log, found, now);
+                StorageLogMessages.SchemaRaised(log, found, now);
         }
-        catch (Exception e) when (e is InvalidDataException || DatabaseConnections.IsFault(e))
+        catch (Exception e) when (e is InvalidDataException || DatabaseConnectionPool.IsFault(e))
         {
-            StorageLog.SchemaNotRaised(log, _version, e.Message);
+            StorageLogMessages.SchemaNotRaised(log, _version, e.Message);
         }
     }
 }

@@ -59,7 +59,7 @@ internal static class PostgresSessionSettings
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
         await reader.ReadAsync();
         Sessions.AddOrUpdate(NpgsqlSocketAccessor.Of(connection), reader.GetBoolean(0) ? Direct : Pooled(reader.GetInt64(1)));
-        PoolerErrors.Record(connection.ConnectionString, !connection.IsDirect());
+        ConnectionPoolerErrors.Record(connection.ConnectionString, !connection.IsDirect());
     }
 
     /// <summary>

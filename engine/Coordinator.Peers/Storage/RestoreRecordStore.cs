@@ -34,5 +34,5 @@ internal static class RestoreRecordStore
         await command.ExecuteNonQueryAsync();
     }
 
-    private static int Checksum(byte[] what) => new RowChecksum(ChecksummedRowKind.Restored).Add(what).Value;
+    private static int Checksum(byte[] what) => new RowChecksumBuilder(ChecksummedRowKind.Restored).Add(what).Value;
 }

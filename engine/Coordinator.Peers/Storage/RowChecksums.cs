@@ -10,7 +10,7 @@ namespace Coordinator.Peers.Storage;
 internal static class RowChecksums
 {
     public static int Cluster(Guid clusterId, int groups) =>
-        new RowChecksum(ChecksummedRowKind.Cluster).Add(clusterId).Add(groups).Value;
+        new RowChecksumBuilder(ChecksummedRowKind.Cluster).Add(clusterId).Add(groups).Value;
 
     public static int Identity(PeerKey key, Guid storageId) => Of(ChecksummedRowKind.PeerIdentity, key).Add(storageId).Value;
 
@@ -41,11 +41,11 @@ internal static class RowChecksums
     /// </summary>
     public static int Addition(PeerAddition addition)
     {
-        RowChecksum checksum = Of(ChecksummedRowKind.PeerAddition, addition.Key)
+        RowChecksumBuilder checksum = Of(ChecksummedRowKind.PeerAddition, addition.Key)
             .Add(addition.StorageId).Add(addition.Nonce).Add(addition.StaysLearner ? 1 : 0);
         return addition.Replaces.IsNone ? checksum.Value : checksum.Add(addition.Replaces.Value).Value;
     }
 
-    private static RowChecksum Of(ChecksummedRowKind kind, PeerKey key) =>
-        new RowChecksum(kind).Add(key.Group).Add(key.Peer.Value);
+    private static RowChecksumBuilder Of(ChecksummedRowKind kind, PeerKey key) =>
+        new RowChecksumBuilder(kind).Add(key.Group).Add(key.Peer.Value);
 }

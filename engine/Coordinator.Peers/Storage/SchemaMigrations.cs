@@ -7,7 +7,7 @@ namespace Coordinator.Peers.Storage;
 internal static class SchemaMigrations
 {
     /// <summary>The steps in order. Step <c>i</c> migrates from version <c>i</c> to version <c>i + 1</c>.</summary>
-    public static readonly IReadOnlyList<SchemaStep> Steps =
+    public static readonly IReadOnlyList<SchemaMigrationStep> Steps =
         [new(Version1), new(Version2), new(Version3), new(Version4), new(Version5), new(Version6), new(Version7, FeatureLevels.LogBatches)];
 
     public static int Version => Steps.Count;
@@ -184,4 +184,4 @@ internal static class SchemaMigrations
 /// upgrade to that level, the previous Coordinator version must still be able to open the database (safety rule 25).
 /// This also applies to a new database, whose peers may belong to a cluster that can still be rolled back.
 /// </param>
-internal sealed record SchemaStep(string Sql, int Level = FeatureLevels.First);
+internal sealed record SchemaMigrationStep(string Sql, int Level = FeatureLevels.First);

@@ -25,7 +25,7 @@ internal static class SchemaMigrator
     /// <exception cref="SchemaTooNewException">A newer version wrote the schema.</exception>
     /// <exception cref="InvalidDataException">The feature level of another peer cannot be read.</exception>
     public static async Task<(int Found, int Now)> MigrateAsync(
-        NpgsqlConnection connection, IReadOnlyList<SchemaStep> steps, int level = FeatureLevels.First)
+        NpgsqlConnection connection, IReadOnlyList<SchemaMigrationStep> steps, int level = FeatureLevels.First)
     {
         int found = await ReadVersionAsync(connection, steps.Count);
         int version = found;
@@ -37,7 +37,7 @@ internal static class SchemaMigrator
         return (found, version);
     }
 
-    private static async Task<bool> IsConfirmedAsync(NpgsqlConnection connection, SchemaStep step) =>
+    private static async Task<bool> IsConfirmedAsync(NpgsqlConnection connection, SchemaMigrationStep step) =>
         step.Level == FeatureLevels.First || await ReadLevelAsync(connection) >= step.Level;
 
     /// <summary>
@@ -67,7 +67,7 @@ internal static class SchemaMigrator
         return lowest ?? FeatureLevels.First;
     }
 
-    private static async Task<int> StepAsync(NpgsqlConnection connection, IReadOnlyList<SchemaStep> steps, int from)
+    private static async Task<int> StepAsync(NpgsqlConnection connection, IReadOnlyList<SchemaMigrationStep> steps, int from)
     {
         await using NpgsqlTransaction transaction = await connection.BeginAsync();
         await ExecuteAsync(connection, $"SELECT pg_advisory_xact_lock({AdvisoryLock})");

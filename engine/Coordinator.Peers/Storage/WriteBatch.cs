@@ -9,7 +9,8 @@ namespace Coordinator.Peers.Storage;
 internal sealed class WriteBatch
 {
     /// <param name="isPacked">
-    /// Returns whether a write's entries are stored in <see cref="LogBatch"/> rows instead of one row per entry.
+    /// Returns whether a write's entries are stored in <see cref="LogEntryBatchRow"/> rows instead of one row per
+    /// entry.
     /// </param>
     public WriteBatch(IReadOnlyList<PeerWrite> writes, Func<PeerWrite, bool> isPacked)
     {
@@ -34,10 +35,10 @@ internal sealed class WriteBatch
         SnapshotChunkCounts = Column(w => w.Snapshot?.Chunks);
         SnapshotBytes = Column(w => w.Snapshot?.Bytes);
         SnapshotChecksums = Column(w => w.Snapshot is { } s ? RowChecksums.Snapshot(w.Key, s) : (int?)null);
-        Sightings = Column(w => w.Sightings is { } s ? ObservedPositionsCodec.Encode(w.Key, s) : null);
+        Sightings = Column(w => w.Sightings is { } s ? ObservedPeerPositionsCodec.Encode(w.Key, s) : null);
 
         bool[] packed = Column(isPacked);
-        Packed = [.. writes.SelectMany((write, i) => (packed[i] ? LogBatch.Pack(write) : []).Select(batch => (i + 1, batch)))];
+        Packed = [.. writes.SelectMany((write, i) => (packed[i] ? LogEntryBatchRow.Pack(write) : []).Select(batch => (i + 1, batch)))];
         int rows = writes.Where((_, i) => !packed[i]).Sum(w => w.Entries.Count);
         EntryWrites = new int[rows];
         EntryIndexes = new long[rows];
@@ -93,7 +94,7 @@ internal sealed class WriteBatch
     /// <summary>
     /// The rows for the <c>log_batch</c> table, each with the one-based number of the write that it belongs to.
     /// </summary>
-    public (int Write, LogBatch Row)[] Packed { get; }
+    public (int Write, LogEntryBatchRow Row)[] Packed { get; }
 
     /// <summary>Returns the payload size of a write, which is used to limit the size of a statement.</summary>
     public static long BytesOf(PeerWrite write) => write.Entries.Sum(e => (long)e.Data.Length);

@@ -34,7 +34,7 @@ internal sealed class GroupGauges : IDisposable
             () => _groups.Select(group => new Measurement<int>(group.Gateway.IsReady ? 1 : 0, Of(group))), "{group}",
             "1 if this server can serve linearizable requests for the group, otherwise 0.");
         OfGroups("coordinator.group.failures_tolerated", "{voter}", "The number of caught-up voters that can fail without losing the quorum.",
-            (group, _) => GroupView.FailuresTolerated(group.View().Voters()));
+            (group, _) => GroupStatusView.FailuresTolerated(group.View().Voters()));
         OfGroups("coordinator.group.grants_held_back", "s", "The remaining grace period after a restore, during which the group grants nothing.",
             (_, leader) => Math.Max(0, leader.HeldBackUntilMs - time.GetUtcNow().ToUnixTimeMilliseconds()) / 1000);
         OfGroups("coordinator.group.sessions", "{session}", "The number of client sessions.", (_, leader) => leader.Sessions);

@@ -6,7 +6,7 @@ namespace Coordinator.Peers.Threads;
 /// </summary>
 /// <remarks>
 /// Asynchronous code in this context does not need the thread pool if it awaits tasks directly, combines them with
-/// <see cref="SingleThreadTasks"/> and takes its timers from <see cref="SingleThreadTimeProvider"/>.
+/// <see cref="SingleThreadTaskCombinators"/> and takes its timers from <see cref="SingleThreadTimeProvider"/>.
 /// </remarks>
 internal sealed class SingleThreadContext : SynchronizationContext
 {

@@ -63,9 +63,9 @@ internal sealed partial class RaftCore
         }
     }
 
-    private void SwitchTo(MembershipOutcome outcome)
+    private void SwitchTo(MembershipChangeResult outcome)
     {
-        if (outcome is not MembershipOutcome.Changed changed)
+        if (outcome is not MembershipChangeResult.Changed changed)
         {
             throw new RaftInvariantException(
                 $"{Id} cannot apply a membership change to {_tracker.Configuration}: {outcome}");

@@ -122,7 +122,7 @@ internal sealed partial class RaftCore
 
     private ProgressTracker NewTracker() => new(_options.MaxInflightMessages, _options.MaxInflightBytes);
 
-    private MembershipOutcome Restored(ConfState state) =>
+    private MembershipChangeResult Restored(ConfState state) =>
         new MembershipChanger(_tracker, Log.LastIndex).Restore(state);
 
     private void Load(HardState state)

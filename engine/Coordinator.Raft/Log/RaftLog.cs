@@ -16,12 +16,12 @@ internal sealed partial class RaftLog
         Unstable = new UnstableLog(storage.LastIndex + 1);
         // Compacted entries have already been committed and applied.
         Committed = storage.FirstIndex - 1;
-        Apply = new ApplyProgress(Committed, maxApplyingBytes);
+        Apply = new EntryApplyTracker(Committed, maxApplyingBytes);
     }
 
     public UnstableLog Unstable { get; }
 
-    public ApplyProgress Apply { get; }
+    public EntryApplyTracker Apply { get; }
 
     /// <summary>The highest index that is known to be stored on a quorum (Raft §5.3).</summary>
     public long Committed { get; private set; }

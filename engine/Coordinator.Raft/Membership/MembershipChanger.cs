@@ -13,28 +13,28 @@ internal readonly struct MembershipChanger(ProgressTracker tracker, long lastInd
     /// <summary>
     /// Computes the configuration that results from a membership change, or the reason why the change is rejected.
     /// </summary>
-    public MembershipOutcome Apply(ConfChangeV2 change) =>
+    public MembershipChangeResult Apply(ConfChangeV2 change) =>
         change.LeavesJoint ? LeaveJoint()
         : change.EntersJoint ? EnterJoint(change.AutoLeaves, change.Changes)
         : Simple(change.Changes);
 
     /// <summary>Applies changes directly, without a joint configuration. At most one voter can change.</summary>
-    public MembershipOutcome Simple(IReadOnlyList<ConfChangeSingle> changes)
+    public MembershipChangeResult Simple(IReadOnlyList<ConfChangeSingle> changes)
     {
         if (tracker.Configuration.IsJoint)
         {
-            return MembershipRejection.SimpleWhileJoint;
+            return MembershipChangeRejectionReason.SimpleWhileJoint;
         }
 
         MembershipDraft draft = Changed(changes);
         if (draft.Incoming.IsEmpty)
         {
-            return MembershipRejection.RemovesAllVoters;
+            return MembershipChangeRejectionReason.RemovesAllVoters;
         }
 
         MajorityConfig before = tracker.Configuration.Voters.Incoming;
         return CountMissing(before, draft.Incoming) + CountMissing(draft.Incoming, before) > 1
-            ? MembershipRejection.SeveralVotersAtOnce
+            ? MembershipChangeRejectionReason.SeveralVotersAtOnce
             : Checked(draft);
     }
 
@@ -42,29 +42,29 @@ internal readonly struct MembershipChanger(ProgressTracker tracker, long lastInd
     /// Enters a joint configuration. The current voters become the outgoing voter set. The incoming voter set is the
     /// current voters with <paramref name="changes"/> applied.
     /// </summary>
-    public MembershipOutcome EnterJoint(bool autoLeave, IReadOnlyList<ConfChangeSingle> changes)
+    public MembershipChangeResult EnterJoint(bool autoLeave, IReadOnlyList<ConfChangeSingle> changes)
     {
         if (tracker.Configuration.IsJoint)
         {
-            return MembershipRejection.AlreadyJoint;
+            return MembershipChangeRejectionReason.AlreadyJoint;
         }
 
         if (tracker.Configuration.Voters.Incoming.IsEmpty)
         {
-            return MembershipRejection.NoVoterToJoin;
+            return MembershipChangeRejectionReason.NoVoterToJoin;
         }
 
         MembershipDraft draft = Changed(changes, joint: true);
         draft.AutoLeave = autoLeave;
-        return draft.Incoming.IsEmpty ? MembershipRejection.RemovesAllVoters : Checked(draft);
+        return draft.Incoming.IsEmpty ? MembershipChangeRejectionReason.RemovesAllVoters : Checked(draft);
     }
 
     /// <summary>Leaves a joint configuration, so that only the incoming (new) voters form quorums.</summary>
-    public MembershipOutcome LeaveJoint()
+    public MembershipChangeResult LeaveJoint()
     {
         if (!tracker.Configuration.IsJoint)
         {
-            return MembershipRejection.NotJoint;
+            return MembershipChangeRejectionReason.NotJoint;
         }
 
         MembershipDraft draft = new(tracker, lastIndex);
@@ -76,7 +76,7 @@ internal readonly struct MembershipChanger(ProgressTracker tracker, long lastInd
     /// Builds the configuration that a <see cref="ConfState"/> describes, and creates a new replication progress record
     /// for every peer. The progress tracker must not contain any peers yet.
     /// </summary>
-    public MembershipOutcome Restore(ConfState state)
+    public MembershipChangeResult Restore(ConfState state)
     {
         MembershipDraft draft = new(tracker, lastIndex);
         ApplyAll(draft, state.VotersOutgoing, ConfChangeType.AddNode);
@@ -90,7 +90,7 @@ internal readonly struct MembershipChanger(ProgressTracker tracker, long lastInd
         ApplyAll(draft, state.Learners, ConfChangeType.AddLearnerNode);
         ApplyAll(draft, state.LearnersNext, ConfChangeType.AddLearnerNode);
         draft.AutoLeave = state.AutoLeave;
-        MembershipOutcome.Changed restored = Checked(draft);
+        MembershipChangeResult.Changed restored = Checked(draft);
         Invariant.Require(
             IsSame(restored.Configuration, state), $"the stored membership is inconsistent: {restored.Configuration}");
         return restored;
@@ -121,11 +121,11 @@ internal readonly struct MembershipChanger(ProgressTracker tracker, long lastInd
         return missing;
     }
 
-    private static MembershipOutcome.Changed Checked(MembershipDraft draft)
+    private static MembershipChangeResult.Changed Checked(MembershipDraft draft)
     {
         Configuration configuration = draft.ToConfiguration();
         MembershipRules.Require(configuration, draft.Peers);
-        return new MembershipOutcome.Changed(configuration, draft.Peers);
+        return new MembershipChangeResult.Changed(configuration, draft.Peers);
     }
 
     private MembershipDraft Changed(IReadOnlyList<ConfChangeSingle> changes, bool joint = false)

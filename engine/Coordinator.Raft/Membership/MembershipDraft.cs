@@ -19,7 +19,7 @@ internal sealed class MembershipDraft(ProgressTracker tracker, long lastIndex)
 
     public bool AutoLeave { get; set; } = tracker.Configuration.AutoLeave;
 
-    public ProgressMap Peers { get; } = tracker.Peers.Clone();
+    public FollowerProgressMap Peers { get; } = tracker.Peers.Clone();
 
     public Configuration ToConfiguration() => new()
     {

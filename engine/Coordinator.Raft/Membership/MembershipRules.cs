@@ -5,7 +5,7 @@ namespace Coordinator.Raft.Membership;
 /// <summary>Checks the invariants that every configuration must satisfy.</summary>
 internal static class MembershipRules
 {
-    public static void Require(Configuration configuration, ProgressMap peers)
+    public static void Require(Configuration configuration, FollowerProgressMap peers)
     {
         foreach (PeerId id in configuration.Voters.Ids())
         {

@@ -23,7 +23,7 @@ internal sealed class ProgressTracker
 
     public Configuration Configuration { get; private set; } = Configuration.Empty;
 
-    public ProgressMap Peers { get; private set; } = new();
+    public FollowerProgressMap Peers { get; private set; } = new();
 
     /// <summary>Whether a single voter forms the quorum.</summary>
     public bool IsSingleton => Configuration.Voters.Incoming.Count == 1 && !Configuration.IsJoint;
@@ -34,7 +34,7 @@ internal sealed class ProgressTracker
     public FollowerProgress NewProgress(long match, long next) =>
         new(match, next, new InflightWindow(_maxInflightMessages, _maxInflightBytes));
 
-    public void Switch(Configuration configuration, ProgressMap peers)
+    public void Switch(Configuration configuration, FollowerProgressMap peers)
     {
         Configuration = configuration;
         Peers = peers;

@@ -13,18 +13,18 @@ namespace Coordinator.Replica;
 /// recorded in the durability marker. The activation responds to other peers' queries at any time, so that peers that
 /// start together do not wait for each other.
 /// </remarks>
-internal sealed class StorageRollbackDetector(ReplicaContext replica, PeerContactTracker peers, EnvelopeFactory envelopes, EpochChecks epochs)
+internal sealed class StorageRollbackDetector(ReplicaContext replica, PeerContactTracker peers, EnvelopeFactory envelopes, StorageOwnershipVerifier epochs)
 {
     private const int MaxHeld = 64;
 
-    private readonly DurabilityMarkerRecord _record = new();
+    private readonly DurabilityMarkerTracker _record = new();
 
     /// <summary>
     /// The Raft messages that arrived while this replica was still checking its storage for a rollback. They are
     /// buffered so that the replica does not miss an election that starts during the check.
     /// </summary>
     private List<Envelope> _held = [];
-    private PeerStorageCrossCheck? _comparison;
+    private StorageRollbackCheck? _comparison;
 
     /// <summary>
     /// The description of a detected storage rollback. It is kept here until it is reported to the host.
@@ -54,7 +54,7 @@ internal sealed class StorageRollbackDetector(ReplicaContext replica, PeerContac
     public void Begin(StorageEvidence evidence)
     {
         _record.Load(evidence.File?.Mark ?? default);
-        _comparison = new PeerStorageCrossCheck(replica.Key.Peer, replica.Stored, evidence, replica.Options, replica.NowUs);
+        _comparison = new StorageRollbackCheck(replica.Key.Peer, replica.Stored, evidence, replica.Options, replica.NowUs);
     }
 
     /// <summary>
@@ -85,7 +85,7 @@ internal sealed class StorageRollbackDetector(ReplicaContext replica, PeerContac
         return null;
     }
 
-    /// <inheritdoc cref="PeerStorageCrossCheck.Reconsider"/>
+    /// <inheritdoc cref="StorageRollbackCheck.Reconsider"/>
     public string? Reconsider(StorageWitness marker) => _comparison?.Reconsider(marker);
 
     /// <summary>Records that the storage was rolled back.</summary>

@@ -7,12 +7,12 @@ namespace Coordinator.Replica.Failover;
 /// </param>
 /// <param name="NextRead">The longest time until the next read.</param>
 /// <param name="IsAnyLate">Whether a member has written no heartbeat since the previous read.</param>
-internal sealed record FailoverDecision<TMember>(IReadOnlyList<FailoverVerdict<TMember>> Verdicts, TimeSpan NextRead, bool IsAnyLate);
+internal sealed record FailoverDecision<TMember>(IReadOnlyList<MemberFailureVerdict<TMember>> Verdicts, TimeSpan NextRead, bool IsAnyLate);
 
 /// <summary>The decision that a member has failed.</summary>
-internal sealed record FailoverVerdict<TMember>(MemberLivenessEvidence<TMember> Evidence, FailureCause Cause);
+internal sealed record MemberFailureVerdict<TMember>(MemberLivenessEvidence<TMember> Evidence, MemberFailureCause Cause);
 
-internal enum FailureCause
+internal enum MemberFailureCause
 {
     Exited,
     MissedHeartbeats,

@@ -46,12 +46,12 @@ internal sealed class FailoverPolicy<TMember>(TimeSpan interval, TimeSpan? conne
         _primary = primary ?? _primary;
         bool needsPrimary = !isPrimary && (primary is null || CauseOf(primary, needsPrimary: false) is not null);
 
-        List<FailoverVerdict<TMember>> verdicts = [];
+        List<MemberFailureVerdict<TMember>> verdicts = [];
         TimeSpan nextRead = interval;
         foreach (MemberLivenessEvidence<TMember> other in others.OrderBy(other => other.Role == FailoverRole.Primary))
         {
             if (CauseOf(other, needsPrimary) is { } cause)
-                verdicts.Add(new FailoverVerdict<TMember>(other, cause));
+                verdicts.Add(new MemberFailureVerdict<TMember>(other, cause));
             else
                 nextRead = Min(nextRead, TimeoutOf(other, needsPrimary) - _members[other.Member].Unchanged);
         }
@@ -71,17 +71,17 @@ internal sealed class FailoverPolicy<TMember>(TimeSpan interval, TimeSpan? conne
             other.Contact is MemberProbeResult.Isolated ? (before.Isolated + counted) ?? TimeSpan.Zero : null);
     }
 
-    private FailureCause? CauseOf(MemberLivenessEvidence<TMember> other, bool needsPrimary)
+    private MemberFailureCause? CauseOf(MemberLivenessEvidence<TMember> other, bool needsPrimary)
     {
         Observation seen = _members[other.Member];
         if (other.Contact == MemberProbeResult.Exited)
-            return FailureCause.Exited;
+            return MemberFailureCause.Exited;
         if (seen.Unchanged >= TimeoutOf(other, needsPrimary))
-            return FailureCause.MissedHeartbeats;
+            return MemberFailureCause.MissedHeartbeats;
         TimeSpan maxIsolation = other is { Role: FailoverRole.Primary, Database: DatabaseServerChange.None }
             ? FailoverTimeouts.IsolatedPrimary
             : FailoverTimeouts.Probes;
-        return seen.Isolated >= maxIsolation && IsNeeded(other, needsPrimary) ? FailureCause.Isolated : null;
+        return seen.Isolated >= maxIsolation && IsNeeded(other, needsPrimary) ? MemberFailureCause.Isolated : null;
     }
 
     private TimeSpan TimeoutOf(MemberLivenessEvidence<TMember> other, bool needsPrimary)

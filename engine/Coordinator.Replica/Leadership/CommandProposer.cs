@@ -10,8 +10,8 @@ namespace Coordinator.Replica;
 /// keep-alives are always proposed before any entry whose timestamp could expire their sessions (safety rule 11).
 /// </summary>
 internal sealed class CommandProposer(
-    ReplicaContext replica, LogTime time, CommandResponder responses, CommandPreconditions checks, LeadershipTransfer transfer,
-    PeerChangeRequests peerChanges, FeatureLevelUpgrader raises, EarlyReleaseAcknowledger ordered)
+    ReplicaContext replica, LogTimeTracker time, CommandResponder responses, CommandPreconditions checks, LeadershipTransferHandler transfer,
+    MembershipChangeHandler peerChanges, FeatureLevelUpgrader raises, EarlyLockReleaseAcknowledger ordered)
 {
     /// <summary>
     /// The maximum number of lease renewals in one log entry. With the longest possible lease names, such an entry is

@@ -10,7 +10,7 @@ namespace Coordinator.Replica;
 /// <c>CheckState</c> log entry. Each replica then verifies that its own hash matches the hash that the majority
 /// reported.
 /// </summary>
-internal sealed class StateHashComparison(ReplicaContext replica, PeerContactTracker peers, StateHashSchedule checks, LogTime time)
+internal sealed class StateHashComparison(ReplicaContext replica, PeerContactTracker peers, StateHashSchedule checks, LogTimeTracker time)
 {
     /// <summary>
     /// The log index of the last <c>CheckState</c> entry that this replica proposed. No other state comparison is

@@ -19,7 +19,7 @@ namespace Coordinator.Replica;
 /// </param>
 internal sealed class Quiescence(ReplicaContext replica, PeerContactTracker peers, EnvelopeFactory envelopes, Action woken)
 {
-    private readonly QuiescenceAgreement _agreement = new();
+    private readonly QuiescenceAgreementTracker _agreement = new();
 
     /// <summary>
     /// The messages that wake the other peers from their idle state. These messages are sent even if the current

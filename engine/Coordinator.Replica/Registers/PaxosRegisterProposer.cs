@@ -31,7 +31,7 @@ internal sealed class PaxosRegisterProposer<T>(int copies, Guid id, Func<T?, T?>
 {
     private readonly SortedDictionary<string, PaxosRegisterAcceptor<T>> _responses = new(StringComparer.Ordinal);
     private int _failures;
-    private Ballot _ballot;
+    private PaxosBallot _ballot;
 
     public PaxosRegisterPhase Phase { get; private set; }
 
@@ -83,7 +83,7 @@ internal sealed class PaxosRegisterProposer<T>(int copies, Guid id, Func<T?, T?>
         }
         else if (Phase == PaxosRegisterPhase.Read)
         {
-            Ballot ballot = _ballot = new(_responses.Values.Max(one => one.Promised.Round) + 1, id);
+            PaxosBallot ballot = _ballot = new(_responses.Values.Max(one => one.Promised.Round) + 1, id);
             Begin(PaxosRegisterPhase.Prepare, copy => copy.Promise(ballot));
         }
         else

@@ -10,7 +10,7 @@ namespace Coordinator.Replica;
 /// completes once. A command is reported as not executed only if the log proves that the command was not executed
 /// (safety rule 15).
 /// </summary>
-internal sealed class CommandResponder(ReplicaContext replica, LogTime time)
+internal sealed class CommandResponder(ReplicaContext replica, LogTimeTracker time)
 {
     private readonly PendingCommands _open = new();
     private readonly List<CommandTicket> _taken = [];

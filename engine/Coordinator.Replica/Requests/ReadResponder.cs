@@ -9,7 +9,8 @@ namespace Coordinator.Replica;
 /// seen (safety rule 23).
 /// </summary>
 internal sealed class ReadResponder(
-    ReplicaContext replica, ReadIndexBatcher rounds, EpochChecks epochs, LogTime time, ReplicaSnapshots snapshots, WatchResponder watches)
+    ReplicaContext replica, ReadIndexBatcher rounds, StorageOwnershipVerifier epochs, LogTimeTracker time, ReplicaSnapshotManager snapshots,
+    WatchResponder watches)
 {
     private const int MaxBehind = 4_096;
 

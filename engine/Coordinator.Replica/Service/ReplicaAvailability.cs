@@ -7,7 +7,7 @@ namespace Coordinator.Replica;
 /// Each of those requests completes once, either as rejected or with an unknown outcome.
 /// </summary>
 internal sealed class ReplicaAvailability(
-    ReplicaContext replica, Quiescence quiescence, LogTime time, StorageRollbackDetector history, CommandResponder commands, CommandProposer proposer,
+    ReplicaContext replica, Quiescence quiescence, LogTimeTracker time, StorageRollbackDetector history, CommandResponder commands, CommandProposer proposer,
     ReadResponder reads, WatchResponder watches)
 {
     private bool _isTakenOut;

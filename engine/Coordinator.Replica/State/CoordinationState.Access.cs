@@ -38,11 +38,11 @@ public sealed partial class CoordinationState
             ? Access.PrincipalOf(command.Identity)
             : null;
 
-    private ApplyResult CreateSession(Command command, in ApplyContext context)
+    private ApplyResult CreateSession(Command command, in EntryApplyContext context)
     {
         Principal owner = OwnerOf(command);
         if (Quotas.Binds(context.Caller) && Sessions.FindRepeated(command.CreateSession) is null && FindExceededBySession(owner) is { } exceeded)
-            return StoredResult.Exceeds(exceeded).ToApplyResult();
+            return StoredCommandResult.Exceeds(exceeded).ToApplyResult();
         CommandResult created = Sessions.Create(command, owner, context);
         return created.Error == ErrorCode.Ok ? new ApplyResult(created, 0) : Reject(created.Error);
     }
@@ -57,7 +57,7 @@ public sealed partial class CoordinationState
     private Principal LeaseOwnerOf(Command command) =>
         FeatureLevel >= FeatureLevels.AccessRights ? OwnerOf(command) : Access.PrincipalOf(identity: null);
 
-    private ApplyResult PutAccessPolicy(Command command, in ApplyContext context)
+    private ApplyResult PutAccessPolicy(Command command, in EntryApplyContext context)
     {
         PutAccessPolicy put = command.PutAccessPolicy;
         long before = Access.Policy.Version;
@@ -99,23 +99,23 @@ public sealed partial class CoordinationState
         return new ApplyResult(new CommandResult { Outcome = Outcome.Done, Version = policy.Version }, 0);
     }
 
-    private ApplyResult CreateAccessToken(Command command, in ApplyContext context)
+    private ApplyResult CreateAccessToken(Command command, in EntryApplyContext context)
     {
-        StoredResult result = AccessTokens.Create(command.CreateAccessToken, command.Caller, context);
+        StoredCommandResult result = AccessTokens.Create(command.CreateAccessToken, command.Caller, context);
         if (result.Error == ErrorCode.Ok && result.Token == context.Index)
             Record(command, new AuditedChange("create-token", command.CreateAccessToken.Identity, NewVersion: result.Token), context);
         return result.ToApplyResult();
     }
 
-    private ApplyResult EndAccessToken(Command command, in ApplyContext context)
+    private ApplyResult EndAccessToken(Command command, in EntryApplyContext context)
     {
-        StoredResult result = AccessTokens.End(command.EndAccessToken.TokenId, out AccessToken? ended);
+        StoredCommandResult result = AccessTokens.End(command.EndAccessToken.TokenId, out AccessToken? ended);
         if (ended is not null)
             Record(command, new AuditedChange("end-token", ended.Identity, OldVersion: ended.Id), context);
         return result.ToApplyResult();
     }
 
-    private void RevokeForbiddenItems(in ApplyContext context)
+    private void RevokeForbiddenItems(in EntryApplyContext context)
     {
         var sessions = new List<Session>(Sessions.Count);
         foreach (Session session in Sessions.ById.All())
@@ -130,7 +130,7 @@ public sealed partial class CoordinationState
         Holdings.EndForbiddenLeases(Access, context);
     }
 
-    private void EndForbidden(Session session, in ApplyContext context)
+    private void EndForbidden(Session session, in EntryApplyContext context)
     {
         Holdings.EndForbidden(session, Access, context);
         Jobs.EndForbidden(session, Access, context);

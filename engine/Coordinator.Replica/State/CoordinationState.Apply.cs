@@ -59,8 +59,8 @@ public sealed partial class CoordinationState
             command = FeatureLevels.AsReadAt(FeatureLevel, command);
         long reportedMs = FeatureLevel >= FeatureLevels.TimesOfDay ? unixMs ?? command?.UnixMs ?? 0 : 0;
         NoteTimeOfDay(reportedMs);
-        var context = new ApplyContext(index, LogTimeUs, effects) { Level = FeatureLevel, UnixMs = UnixMs, Caller = CallerOf(command) };
-        ApplyEffectCounts before = ApplyEffectCounts.Of(effects);
+        var context = new EntryApplyContext(index, LogTimeUs, effects) { Level = FeatureLevel, UnixMs = UnixMs, Caller = CallerOf(command) };
+        SideEffectCounts before = SideEffectCounts.Of(effects);
 
         if (stampUs != 0)
             ExpireDueItems(context);
@@ -92,7 +92,7 @@ public sealed partial class CoordinationState
     private ApplyResult? ResumeWait(Command command) =>
         command.AcquireLock is { } acquire && Sessions.Find(command.SessionId)?.FindClaimByRequest(command.RequestId) is { IsHolding: false } wait
         && wait.Parts[0].Resource.Kind == acquire.Kind && wait.Parts[0].Resource.Name == acquire.Name
-            ? StoredResult.Queued.ToApplyResult(wait.Id)
+            ? StoredCommandResult.Queued.ToApplyResult(wait.Id)
             : null;
 
     /// <summary>
@@ -102,7 +102,7 @@ public sealed partial class CoordinationState
     /// </summary>
     private void NoteTimeOfDay(long reportedMs)
     {
-        if (reportedMs is <= 0 or > StateSnapshot.MaxUnixMs || (reportedMs <= UnixMs && UnixMs - reportedMs <= ClocksDifferMs))
+        if (reportedMs is <= 0 or > StateSnapshotSerializer.MaxUnixMs || (reportedMs <= UnixMs && UnixMs - reportedMs <= ClocksDifferMs))
             return;
         UnixMs = reportedMs;
         Config.History.BeginTimes(Revision, reportedMs);
@@ -122,7 +122,7 @@ public sealed partial class CoordinationState
         {
             return false;
         }
-        if (!session.Requests.TryGet(command.RequestId, out StoredRequest stored)
+        if (!session.Requests.TryGet(command.RequestId, out RequestResultEntry stored)
             || !stored.Fingerprint.Matches(RequestFingerprint.Of(command)))
         {
             return false;
@@ -149,7 +149,7 @@ public sealed partial class CoordinationState
 
     // Ends the sessions, waiting requests, leases and other items whose deadlines have passed. The items are processed
     // by deadline and then by ID. Freed resources are granted only after all expired items have ended (safety rule 17).
-    private void ExpireDueItems(in ApplyContext context)
+    private void ExpireDueItems(in EntryApplyContext context)
     {
         while (_due.PeekDue(context.LogTimeUs) is { } item)
         {
@@ -162,7 +162,7 @@ public sealed partial class CoordinationState
         }
     }
 
-    private void EndSession(Session session, SessionEndReason reason, in ApplyContext context)
+    private void EndSession(Session session, SessionEndReason reason, in EntryApplyContext context)
     {
         Holdings.EndAllOf(session, reason, context);
         Jobs.EndAllOf(session, reason, context);
@@ -173,7 +173,7 @@ public sealed partial class CoordinationState
         context.Effects.SessionsEnded.Add(new EndedSession(session.Id, reason));
     }
 
-    private ApplyResult ExpireSession(ExpireSession expire, in ApplyContext context)
+    private ApplyResult ExpireSession(ExpireSession expire, in EntryApplyContext context)
     {
         if (Sessions.Find(expire) is not { } session)
             return Reject(ErrorCode.SessionNotFound);
@@ -181,7 +181,7 @@ public sealed partial class CoordinationState
         return new ApplyResult(new CommandResult { Outcome = Outcome.Done, SessionId = session.Id }, 0);
     }
 
-    private ApplyResult Execute(Command command, in ApplyContext context)
+    private ApplyResult Execute(Command command, in EntryApplyContext context)
     {
         // Validate the command again. The leader has already validated it, but the leader might run a different
         // Coordinator version, and the result must not depend on the leader's version.
@@ -192,9 +192,9 @@ public sealed partial class CoordinationState
         // This rejection is not stored, so that the silo can validate and propose the same request again. A retry of an
         // applied request gets its stored result (safety rule 14).
         if (command.ValidationBasis is { } basis && ConfigCommands.Knows(command.OperationCase) && !KnowsRequestOf(command)
-            && !StaleValidationGuard.IsCurrent(basis, Config))
+            && !StaleSettingsValidationDetector.IsCurrent(basis, Config))
         {
-            return Reject(ErrorCode.ReleaseNotChecked, StaleValidationGuard.Outdated);
+            return Reject(ErrorCode.ReleaseNotChecked, StaleSettingsValidationDetector.Outdated);
         }
         if (command.SessionId != 0)
             return ExecuteInSession(command, context);
@@ -265,7 +265,7 @@ public sealed partial class CoordinationState
     /// Permissions are checked after retry detection, so a caller that has since lost a permission still gets the
     /// original result (safety rule 14).
     /// </summary>
-    private ApplyResult ExecuteInSession(Command command, in ApplyContext context)
+    private ApplyResult ExecuteInSession(Command command, in EntryApplyContext context)
     {
         if (Sessions.Find(command.SessionId) is not { } session || !Access.IsOwn(session.Owner, command.Identity))
             return Reject(ErrorCode.SessionNotFound);
@@ -274,13 +274,13 @@ public sealed partial class CoordinationState
         return WithOperations(ExecuteOnce(session, command, context));
     }
 
-    private ApplyResult ExecuteChange(Command? command, ConfChangeV2 change, in ApplyContext context)
+    private ApplyResult ExecuteChange(Command? command, ConfChangeV2 change, in EntryApplyContext context)
     {
         GroupMembership? next;
         var result = new ApplyResult(Nothing, 0);
         if (command is null)
         {
-            next = PeerChanges.Apply(Membership, change);
+            next = MembershipChangeApplier.Apply(Membership, change);
         }
         else
         {
@@ -288,7 +288,7 @@ public sealed partial class CoordinationState
                 return Reject(rejection.Code, rejection.Message);
             if (command.ChangePeers is null)
                 return Reject(ErrorCode.InvalidRequest, "A membership entry must contain a membership change.");
-            (next, StoredResult changed, string? message) = PeerChanges.Apply(Membership, command.ChangePeers);
+            (next, StoredCommandResult changed, string? message) = MembershipChangeApplier.Apply(Membership, command.ChangePeers);
             result = changed.ToApplyResult();
             if (message is not null)
                 result = result with { Message = message };
@@ -303,7 +303,7 @@ public sealed partial class CoordinationState
 
     // Executes a request only if it is new (safety rule 14). A retry gets its stored result. A request is rejected if
     // the client has already acknowledged its ID, or if the ID was used for a different operation.
-    private ApplyResult ExecuteOnce(Session session, Command command, in ApplyContext context)
+    private ApplyResult ExecuteOnce(Session session, Command command, in EntryApplyContext context)
     {
         RequestResultTable requests = session.Requests;
         requests.Forget(command.AnsweredBelow);
@@ -312,14 +312,14 @@ public sealed partial class CoordinationState
         if (command.RequestId < requests.AnsweredBelow)
             return Reject(ErrorCode.RequestIdStale);
         RequestFingerprint fingerprint = RequestFingerprint.Of(command);
-        if (requests.TryGet(command.RequestId, out StoredRequest stored))
+        if (requests.TryGet(command.RequestId, out RequestResultEntry stored))
         {
             if (!stored.Fingerprint.Matches(fingerprint))
                 return Reject(ErrorCode.RequestMismatch);
             // Some fields of the result are not stored in snapshots. Recompute them from the current state, so that all
             // replicas return the same result.
             bool isKept = session.FindClaimByRequest(command.RequestId) is { IsCacheable: true };
-            LockClaimPart? entered = stored.Result.Holds > 0 ? session.FindReentry(command.RequestId) : null;
+            PerResourceLockClaim? entered = stored.Result.Holds > 0 ? session.FindReentry(command.RequestId) : null;
             return LockTable.WithCurrentState(stored.Result with { IsCacheable = isKept }, entered, command.RequestId).ToApplyResult(stored.WaitIndex);
         }
         // CancelWait and EndSession store no result under their own request IDs, so the limit on open requests does not
@@ -329,26 +329,26 @@ public sealed partial class CoordinationState
         if (isStored && !Holdings.HasRoomFor(command, fingerprint, session, context))
             return Reject(ErrorCode.TooManyOpenRequests);
 
-        StoredResult result = ExecuteInSession(session, command, context);
+        StoredCommandResult result = ExecuteInSession(session, command, context);
         if (isStored)
         {
             long waitIndex = result.Outcome == Outcome.Queued ? context.Index : 0;
-            requests.Add(new StoredRequest(command.RequestId, fingerprint, result, waitIndex));
+            requests.Add(new RequestResultEntry(command.RequestId, fingerprint, result, waitIndex));
         }
         return result.ToApplyResult(context.Index);
     }
 
-    private StoredResult ExecuteInSession(Session session, Command command, in ApplyContext context)
+    private StoredCommandResult ExecuteInSession(Session session, Command command, in EntryApplyContext context)
     {
         // A permission error is stored like any other result. A late retry therefore gets the same error and is not
         // executed, even if the caller has regained the permission (safety rule 14).
         if (FindForbidden(command) is not ErrorCode.Ok and var forbidden)
-            return StoredResult.Rejected(forbidden);
+            return StoredCommandResult.Rejected(forbidden);
         switch (command.OperationCase)
         {
             case Command.OperationOneofCase.EndSession:
                 EndSession(session, SessionEndReason.Closed, context);
-                return new StoredResult(ErrorCode.Ok, Outcome.Done);
+                return new StoredCommandResult(ErrorCode.Ok, Outcome.Done);
             case Command.OperationOneofCase.AcquireLock:
                 return Acquire(session, command, context);
             case Command.OperationOneofCase.ReleaseLock:
@@ -380,12 +380,12 @@ public sealed partial class CoordinationState
         }
     }
 
-    private StoredResult Acquire(Session session, Command command, in ApplyContext context)
+    private StoredCommandResult Acquire(Session session, Command command, in EntryApplyContext context)
     {
         AcquireLock acquire = command.AcquireLock;
         if (acquire.Run is not null && !IsOwnRun(session, acquire) && Jobs.Admit(acquire, context) is not ErrorCode.Ok and var rejected)
-            return StoredResult.Rejected(rejected);
-        StoredResult result = Holdings.Acquire(session, acquire, command.RequestId, context);
+            return StoredCommandResult.Rejected(rejected);
+        StoredCommandResult result = Holdings.Acquire(session, acquire, command.RequestId, context);
         if (acquire.Run is not null && result.Outcome == Outcome.Granted)
             Jobs.Start(acquire, result.Token, context);
         return result;
@@ -398,16 +398,16 @@ public sealed partial class CoordinationState
     private bool IsOwnRun(Session session, AcquireLock acquire) => Jobs.IsRunInProgress(acquire, out long token)
         && Holdings.Find(HoldingKind.Lock, acquire.Name) is { } resource && session.FirstHoldingOf(resource)?.Claim.Token == token;
 
-    private StoredResult PutJob(Session session, Command command, in ApplyContext context)
+    private StoredCommandResult PutJob(Session session, Command command, in EntryApplyContext context)
     {
         long versionBefore = Jobs.Find(command.PutJob.Name)?.Version ?? 0;
-        StoredResult result = Jobs.Put(session, command.PutJob, context);
+        StoredCommandResult result = Jobs.Put(session, command.PutJob, context);
         return result.Token == versionBefore
             ? result
             : Recorded(result, command, new AuditedChange("schedule-job", command.PutJob.Name, versionBefore, result.Token), context);
     }
 
-    private StoredResult ChangeJob(Command command, in ApplyContext context) => Recorded(
+    private StoredCommandResult ChangeJob(Command command, in EntryApplyContext context) => Recorded(
         Jobs.Change(command.ChangeJob, context), command, new AuditedChange(ActionOf(command.ChangeJob.Change), command.ChangeJob.Name), context);
 
     private static string ActionOf(JobChange change) => change switch
@@ -419,9 +419,9 @@ public sealed partial class CoordinationState
         _ => "remove-job",
     };
 
-    private StoredResult ForceRelease(Command command, in ApplyContext context)
+    private StoredCommandResult ForceRelease(Command command, in EntryApplyContext context)
     {
-        StoredResult result = Holdings.ForceRelease(command.ForceRelease, command.Caller, ForcedReleases, context);
+        StoredCommandResult result = Holdings.ForceRelease(command.ForceRelease, command.Caller, ForcedReleases, context);
         if (result.Error != ErrorCode.Ok)
             return result;
         var change = new AuditedChange("force-release", command.ForceRelease.Name);
@@ -434,14 +434,14 @@ public sealed partial class CoordinationState
         return result;
     }
 
-    private StoredResult SetLimit(Command command, in ApplyContext context) => Recorded(
+    private StoredCommandResult SetLimit(Command command, in EntryApplyContext context) => Recorded(
         Holdings.SetLimit(command.SetSemaphoreLimit, context), command,
         new AuditedChange("set-limit", command.SetSemaphoreLimit.Name, NewVersion: command.SetSemaphoreLimit.Limit), context);
 
-    private StoredResult Configure(Command command, Session? session, in ApplyContext context)
+    private StoredCommandResult Configure(Command command, Session? session, in EntryApplyContext context)
     {
         long revisionBefore = Revision;
-        StoredResult result = ConfigCommands.Execute(command, session, context);
+        StoredCommandResult result = ConfigCommands.Execute(command, session, context);
         if (result.Error == ErrorCode.Ok && command.SecretPrefixes is { } secrets && context.Level >= FeatureLevels.SettingsArchive)
             Config.Archive.AddSecretPrefixes(secrets.Prefixes, secrets.KeyId);
         if (result.Error == ErrorCode.Ok && IsRecorded(context))

@@ -7,7 +7,7 @@ public sealed partial class CoordinationState
 {
     internal AuditLog Audit { get; } = new();
 
-    private StoredResult Recorded(StoredResult result, Command command, AuditedChange change, in ApplyContext context)
+    private StoredCommandResult Recorded(StoredCommandResult result, Command command, AuditedChange change, in EntryApplyContext context)
     {
         if (result.Error == ErrorCode.Ok)
             Record(command, change, context);
@@ -17,10 +17,10 @@ public sealed partial class CoordinationState
     /// <summary>
     /// Returns whether changes are audited. Below feature level 10, they are audited only while a policy is enabled.
     /// </summary>
-    private bool IsRecorded(in ApplyContext context) => Access.IsEnabled || context.Level >= FeatureLevels.TimesOfDay;
+    private bool IsRecorded(in EntryApplyContext context) => Access.IsEnabled || context.Level >= FeatureLevels.TimesOfDay;
 
     /// <summary>Audits the deletion of the keys that were bound to an ended session.</summary>
-    private void RecordKeysOf(Session session, long revisionBefore, in ApplyContext context)
+    private void RecordKeysOf(Session session, long revisionBefore, in EntryApplyContext context)
     {
         if (Revision == revisionBefore || !IsRecorded(context))
             return;
@@ -29,7 +29,7 @@ public sealed partial class CoordinationState
     }
 
     /// <summary>Audits a configuration command: first its action, if any, and then each key that it changed.</summary>
-    private void RecordConfiguration(Command command, long revisionBefore, in ApplyContext context)
+    private void RecordConfiguration(Command command, long revisionBefore, in EntryApplyContext context)
     {
         AuditAction action = context.Level >= FeatureLevels.AuditedActions ? command.AuditAction : AuditAction.None;
         string? step = action switch
@@ -65,7 +65,7 @@ public sealed partial class CoordinationState
 
     /// <summary>Adds an audit record for each key that changed after a revision.</summary>
     /// <param name="omitsRollouts">Whether to skip the keys that store rollouts. Settings are always recorded.</param>
-    private void RecordKeys(Identity? who, string client, long revisionBefore, bool omitsRollouts, in ApplyContext context)
+    private void RecordKeys(Identity? who, string client, long revisionBefore, bool omitsRollouts, in EntryApplyContext context)
     {
         for (int i = Config.History.FirstAbove(revisionBefore); i < Config.History.Count; i++)
         {
@@ -79,7 +79,7 @@ public sealed partial class CoordinationState
         }
     }
 
-    private void Record(Command command, AuditedChange change, in ApplyContext context)
+    private void Record(Command command, AuditedChange change, in EntryApplyContext context)
     {
         if (IsRecorded(context))
             Audit.Add(command.Identity, ClientOf(command, context), change, context, Access.Policy.AuditKept);
@@ -89,6 +89,6 @@ public sealed partial class CoordinationState
     /// Returns the metadata of the command's session, or the command's own description of its client. An invalid
     /// description is ignored, because a snapshot that contained it could not be loaded.
     /// </summary>
-    private string ClientOf(Command command, in ApplyContext context) => Sessions.Find(command.SessionId)?.Metadata
+    private string ClientOf(Command command, in EntryApplyContext context) => Sessions.Find(command.SessionId)?.Metadata
         ?? (context.Level >= FeatureLevels.AuditedActions && ResourceName.LabelProblem(command.Client) is null ? command.Client : "");
 }

@@ -244,7 +244,8 @@ public sealed partial class CoordinationState
     public static CoordinationState ReadSnapshot(ReadOnlyMemory<byte> data) => ReadShared(data, pool: null);
 
     /// <summary>Reads a state that shares equal records with the other states of a pool.</summary>
-    internal static CoordinationState ReadShared(ReadOnlyMemory<byte> data, ConfigRecordPool? pool) => StateSnapshot.Read(SnapshotReader.Open(data), pool);
+    internal static CoordinationState ReadShared(ReadOnlyMemory<byte> data, ConfigRecordPool? pool) =>
+        StateSnapshotSerializer.Read(SnapshotReader.Open(data), pool);
 
     /// <summary>Reads only the membership from a snapshot.</summary>
     /// <exception cref="InvalidDataException">The data is not a valid snapshot.</exception>
@@ -279,7 +280,7 @@ public sealed partial class CoordinationState
     {
         var writer = new SnapshotWriter(output: null);
         bool walksOverResults = FeatureLevel < FeatureLevels.ResultsHashedAsStored;
-        StateSnapshot.WriteUpToConfig(
+        StateSnapshotSerializer.WriteUpToConfig(
             this, writer,
             results =>
             {

@@ -41,8 +41,8 @@ internal static class StateQueries
             Query.QueryOneofCase.FindHoldings => LockSearch.Respond(state.Holdings, query.FindHoldings, nowUs, response),
             Query.QueryOneofCase.ListPastHoldings => PastGrantSearch.Respond(state.Holdings, query.ListPastHoldings, response),
             Query.QueryOneofCase.FindRevision => ConfigQueries.FindRevision(state.Config, query.FindRevision, response),
-            Query.QueryOneofCase.GetSummary => SummaryQuery.Respond(state, query, response),
-            Query.QueryOneofCase.FindKeys => KeySearch.Respond(state.Config, query.FindKeys, response),
+            Query.QueryOneofCase.GetSummary => GroupSummaryQuery.Respond(state, query, response),
+            Query.QueryOneofCase.FindKeys => ConfigKeySearch.Respond(state.Config, query.FindKeys, response),
             Query.QueryOneofCase.GetAccessPolicy or Query.QueryOneofCase.ListAccessTokens or Query.QueryOneofCase.FindAccessToken
                 or Query.QueryOneofCase.CheckAccess or Query.QueryOneofCase.ListAudit
                 or Query.QueryOneofCase.ListQuotas =>
@@ -86,7 +86,7 @@ internal static class StateQueries
         if (LockQueries.FindWait(state, query) is not { } claim)
             return Reject(response, ErrorCode.NotWaiting);
         // All resources of the waiting request must fit in one response, so divide the size limit among them.
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
             response.Locks.Add(LockQueries.Describe(part.Resource, nowUs, upTo: claim, LockQueries.MaxBytes / claim.Parts.Count));
         return response;
     }
@@ -161,7 +161,7 @@ internal static class StateQueries
         var names = new List<string>(session.Holdings.Count);
         foreach (LockClaim holding in session.Holdings)
         {
-            foreach (LockClaimPart part in holding.Parts)
+            foreach (PerResourceLockClaim part in holding.Parts)
             {
                 if (part.Resource.Kind == HoldingKind.Lock)
                     names.Add(part.Resource.Name);

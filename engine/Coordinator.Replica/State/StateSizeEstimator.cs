@@ -32,7 +32,7 @@ internal sealed class StateSizeEstimator
     public void Count(LockClaim claim)
     {
         int bytes = ClaimBytes + Of(claim.Label) + Of(claim.TraceId) + Of(claim.Value) + (claim.Lease is { } lease ? Of(lease.Owner) : 0);
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
         {
             bytes += PartBytes + Of(part.Resource.Name) + (ReentryBytes * (part.Reentries?.Count ?? 0)) + Of(part.ReleaseRequest?.Reason ?? "");
         }
@@ -45,7 +45,7 @@ internal sealed class StateSizeEstimator
         int bytes = JobBytes + Of(job.Name) + Of(job.Schedule) + Of(job.Owner ?? "")
             + (sizeof(ulong) * (job.Replaced.Count + (2 * job.Started.Ranges.Count))) + (FollowerBytes * job.Followers.Count)
             + (job.Run is { } run ? RunBytes + Of(run.Instance) : 0) + (RequestedRunBytes * job.Requested.Count);
-        foreach (ReplacedSchedule earlier in job.Earlier)
+        foreach (PreviousJobSchedule earlier in job.Earlier)
             bytes += ReplacedScheduleBytes + Of(earlier.Text);
         foreach (CompletedJobRun past in job.Past)
             bytes += PastRunBytes + Of(past.Run.Instance) + Of(past.Message);

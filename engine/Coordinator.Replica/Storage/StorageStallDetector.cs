@@ -9,7 +9,7 @@ namespace Coordinator.Replica;
 /// However, the leader cannot confirm reads, and its unwritten data keeps growing. This class limits the stall to twice
 /// the time that <c>StorageBudgetElections</c> allows.
 /// </remarks>
-internal sealed class StorageStallDetector(ReplicaContext replica, EpochChecks epochs)
+internal sealed class StorageStallDetector(ReplicaContext replica, StorageOwnershipVerifier epochs)
 {
     private readonly long _budgetUs = replica.Options.StorageBudgetElections * replica.Options.ElectionTimeoutUs;
     private long _writeBegunUs;

@@ -10,26 +10,26 @@ namespace Coordinator.Replica;
 /// </summary>
 internal sealed class WatchIndex
 {
-    private readonly Dictionary<string, WatchBucket> _keys = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, WatchBucket> _prefixes = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, WatchBucket> _elections = new(StringComparer.Ordinal);
-    private readonly Dictionary<long, WatchBucket> _sessions = [];
+    private readonly Dictionary<string, TargetWatchList> _keys = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, TargetWatchList> _prefixes = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, TargetWatchList> _elections = new(StringComparer.Ordinal);
+    private readonly Dictionary<long, TargetWatchList> _sessions = [];
 
     /// <summary>The watches on scheduled jobs, by the ID of the session that registered the jobs.</summary>
-    private readonly Dictionary<long, WatchBucket> _jobs = [];
-    private readonly WatchBucket _audit = new();
-    private readonly Dictionary<string, WatchBucket>.AlternateLookup<ReadOnlySpan<char>> _prefixesBySpan;
+    private readonly Dictionary<long, TargetWatchList> _jobs = [];
+    private readonly TargetWatchList _audit = new();
+    private readonly Dictionary<string, TargetWatchList>.AlternateLookup<ReadOnlySpan<char>> _prefixesBySpan;
 
     /// <summary>The number of watched prefixes of each length.</summary>
     private readonly SortedList<int, int> _prefixLengths = [];
-    private readonly List<WatchBucket> _changed = [];
+    private readonly List<TargetWatchList> _changed = [];
 
     public WatchIndex() => _prefixesBySpan = _prefixes.GetAlternateLookup<ReadOnlySpan<char>>();
 
     public void Add(WatchTicket ticket)
     {
         Watch watch = ticket.Watch;
-        WatchBucket bucket = watch.WatchCase switch
+        TargetWatchList bucket = watch.WatchCase switch
         {
             Watch.WatchOneofCase.Session => GetOrAdd(_sessions, watch.Session.SessionId),
             Watch.WatchOneofCase.Election => GetOrAdd(_elections, watch.Election.Name),
@@ -46,7 +46,7 @@ internal sealed class WatchIndex
 
     public void Remove(WatchTicket ticket)
     {
-        WatchBucket bucket = ticket.Bucket!;
+        TargetWatchList bucket = ticket.Bucket!;
         bucket.Tickets.Remove(ticket.InBucket!);
         (ticket.Bucket, ticket.InBucket) = (null, null);
         if (bucket.Tickets.Count > 0)
@@ -79,24 +79,24 @@ internal sealed class WatchIndex
     public void KeyChanged(ConfigChange change)
     {
         string key = change.Key;
-        if (_keys.TryGetValue(key, out WatchBucket? ofKey))
+        if (_keys.TryGetValue(key, out TargetWatchList? ofKey))
             Changed(ofKey, change);
         for (int i = 0; i < _prefixLengths.Count && _prefixLengths.GetKeyAtIndex(i) <= key.Length; i++)
         {
-            if (_prefixesBySpan.TryGetValue(key.AsSpan(0, _prefixLengths.GetKeyAtIndex(i)), out WatchBucket? ofPrefix))
+            if (_prefixesBySpan.TryGetValue(key.AsSpan(0, _prefixLengths.GetKeyAtIndex(i)), out TargetWatchList? ofPrefix))
                 Changed(ofPrefix, change);
         }
     }
 
     public void ElectionChanged(string name)
     {
-        if (_elections.TryGetValue(name, out WatchBucket? bucket))
+        if (_elections.TryGetValue(name, out TargetWatchList? bucket))
             Changed(bucket);
     }
 
     public void SessionChanged(long sessionId)
     {
-        if (_sessions.TryGetValue(sessionId, out WatchBucket? bucket))
+        if (_sessions.TryGetValue(sessionId, out TargetWatchList? bucket))
             Changed(bucket);
         JobsChanged(sessionId);
     }
@@ -106,19 +106,19 @@ internal sealed class WatchIndex
     /// </summary>
     public void JobsChanged(long sessionId)
     {
-        if (_jobs.TryGetValue(sessionId, out WatchBucket? bucket))
+        if (_jobs.TryGetValue(sessionId, out TargetWatchList? bucket))
             Changed(bucket);
     }
 
     public void AuditLogChanged() => Changed(_audit);
 
-    private void Changed(WatchBucket bucket, ConfigChange change)
+    private void Changed(TargetWatchList bucket, ConfigChange change)
     {
         Changed(bucket);
         (bucket.Changes ??= []).Add(change);
     }
 
-    private void Changed(WatchBucket bucket)
+    private void Changed(TargetWatchList bucket)
     {
         if (bucket.IsChanged)
             return;
@@ -131,7 +131,7 @@ internal sealed class WatchIndex
     /// </summary>
     public void TakeChanged(List<WatchTicket> tickets)
     {
-        foreach (WatchBucket bucket in _changed)
+        foreach (TargetWatchList bucket in _changed)
         {
             foreach (WatchTicket ticket in bucket.Tickets)
             {
@@ -147,11 +147,11 @@ internal sealed class WatchIndex
         _changed.Clear();
     }
 
-    private static WatchBucket GetOrAdd<T>(Dictionary<T, WatchBucket> buckets, T name)
+    private static TargetWatchList GetOrAdd<T>(Dictionary<T, TargetWatchList> buckets, T name)
         where T : notnull
     {
-        if (!buckets.TryGetValue(name, out WatchBucket? bucket))
-            buckets.Add(name, bucket = new WatchBucket());
+        if (!buckets.TryGetValue(name, out TargetWatchList? bucket))
+            buckets.Add(name, bucket = new TargetWatchList());
         return bucket;
     }
 }

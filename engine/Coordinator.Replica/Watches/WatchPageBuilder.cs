@@ -61,15 +61,15 @@ internal static class WatchPageBuilder
         if (read.Revisions.Count == 0 && read.NextRevision > state.Revision)
             return null;
         var page = new WatchPage { NextRevision = read.NextRevision };
-        foreach (RevisionEvents revision in read.Revisions)
+        foreach (ConfigRevisionEvents revision in read.Revisions)
         {
-            foreach (KeyEvent change in revision.Events)
+            foreach (ConfigKeyChangeEvent change in revision.Events)
                 page.Events.Add(Describe(change, revision.Revision));
         }
         return page;
     }
 
-    private static ConfigEvent Describe(KeyEvent change, long revision) => new()
+    private static ConfigEvent Describe(ConfigKeyChangeEvent change, long revision) => new()
     {
         Entry = change.Current is { } current
             ? ConfigQueries.Describe(change.Key, current, keysOnly: false)
@@ -138,7 +138,7 @@ internal static class WatchPageBuilder
         return new WatchPage { Session = notices };
     }
 
-    private static SessionHolding Describe(LockClaimPart part) => new()
+    private static SessionHolding Describe(PerResourceLockClaim part) => new()
     {
         Kind = part.Resource.Kind,
         Name = part.Resource.Name,

@@ -7,7 +7,7 @@ namespace Coordinator.Replica;
 /// Serves watches from the local replicated state, one batch of events per request. A watcher never receives data that
 /// it is not allowed to read, and never misses a change after its position (safety rules 22 and 28).
 /// </summary>
-internal sealed class WatchResponder(ReplicaContext replica, ReadIndexBatcher rounds, Quiescence quiescence, LogTime time)
+internal sealed class WatchResponder(ReplicaContext replica, ReadIndexBatcher rounds, Quiescence quiescence, LogTimeTracker time)
 {
     private readonly PendingWatches _waiting = new(replica.Options);
     private readonly List<WatchTicket> _taken = [];

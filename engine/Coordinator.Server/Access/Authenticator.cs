@@ -16,7 +16,7 @@ namespace Coordinator.Server.Access;
 /// application has authenticated is ignored.
 /// </param>
 internal sealed class Authenticator(
-    HttpInterfaceOptions options, AccessTokenCache tokens, AccessRejections rejections, TimeProvider time, bool trustsApplication = false)
+    HttpInterfaceOptions options, AccessTokenCache tokens, AccessRejectionTracker rejections, TimeProvider time, bool trustsApplication = false)
 {
     private const string Scheme = "Bearer ";
 
@@ -47,7 +47,7 @@ internal sealed class Authenticator(
 
     private async Task<(Caller? Caller, ErrorCode Error, string Message)> AuthenticateAsync(HttpContext context)
     {
-        if (trustsApplication && ClientInterfaceServices.CallerOf(context) is { Identity.Name.Length: > 0 } known)
+        if (trustsApplication && ClientApiServiceResolver.CallerOf(context) is { Identity.Name.Length: > 0 } known)
             return (known, ErrorCode.Ok, "");
         if (context.Request.Headers.Authorization is not { Count: > 0 } header)
         {
@@ -95,5 +95,5 @@ internal sealed class Authenticator(
     /// page, which must load before it can prompt for a token.
     /// </summary>
     private static bool AllowsAnonymous(HttpContext context) =>
-        StatusResource.IsHealth(context) || ConsolePage.Serves(context);
+        StatusEndpoints.IsHealth(context) || ConsolePage.Serves(context);
 }

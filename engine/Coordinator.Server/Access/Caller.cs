@@ -88,8 +88,8 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
     /// Identifies the caller by its client certificate, which was verified during the TLS handshake. If there is no
     /// certificate, this method uses the name and roles of the user that the hosting application has authenticated.
     /// </summary>
-    public static Caller Of(HttpContext context) => ClientCertificates.Of(context) is { } certificate
-        ? new Caller(ClientCertificates.IdentityOf(certificate, AddressOf(context)))
+    public static Caller Of(HttpContext context) => ClientCertificateAuthenticator.Of(context) is { } certificate
+        ? new Caller(ClientCertificateAuthenticator.IdentityOf(certificate, AddressOf(context)))
         : OfUser(context);
 
     private static Caller OfUser(HttpContext context) => context.User.Identity is { IsAuthenticated: true, Name: { Length: > 0 } name }

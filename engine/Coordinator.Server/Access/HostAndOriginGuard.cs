@@ -23,7 +23,7 @@ internal sealed class HostAndOriginGuard(HttpInterfaceOptions options, AllowedOr
         HttpRequest request = context.Request;
         // Health checks are exempt from the host check. Load balancers often send no Host header or an arbitrary one,
         // and the health status is not secret.
-        if (!StatusResource.IsHealth(context) && !IsOwnHost(request.Host, context.Connection.LocalIpAddress))
+        if (!StatusEndpoints.IsHealth(context) && !IsOwnHost(request.Host, context.Connection.LocalIpAddress))
         {
             logger.ForbiddenHost(Printable(request.Host.Value ?? ""));
             // Use Host.Value, because HostString.ToString() throws for an invalid internationalized domain name.

@@ -51,7 +51,7 @@ public sealed class HttpInterfaceOptions
     public IReadOnlyList<string> SecretPrefixes { get; set; } = ["secrets/"];
 
     /// <summary>The secret handling of <c>coordctl</c> when it serves its own requests, or null in a server.</summary>
-    internal Server.Instances.OfflineSecretPolicy? Offline { get; init; }
+    internal Server.Instances.CoordctlOfflineSecretPolicy? Offline { get; init; }
 
     /// <summary>
     /// Gets or sets the prefixes of the configuration keys whose changes must be validated before they are applied. The

@@ -23,11 +23,11 @@ namespace Coordinator.Server.Access;
 /// </param>
 /// <param name="prefixes">The prefixes of secret configuration keys.</param>
 /// <param name="others">Returns the ids of the encryption keys that other silos use.</param>
-internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, IReadOnlyList<string> prefixes, Func<IReadOnlyList<SiloSecretKey>> others)
+internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, IReadOnlyList<string> prefixes, Func<IReadOnlyList<SiloEncryptionKeyId>> others)
 {
     private IReadOnlyList<SecretKey> Keys => keys();
 
-    private OfflineSecretPolicy? Offline { get; init; }
+    private CoordctlOfflineSecretPolicy? Offline { get; init; }
 
     public static SecretValueProtector Of(HttpInterfaceOptions options, IReadOnlyList<GroupGateway> gateways)
     {

@@ -25,7 +25,8 @@ namespace Coordinator.Server.Access;
 /// <param name="quota">The request rate limit, or null for no limit.</param>
 /// <param name="watches">The limit on open watches, or null for no limit.</param>
 internal sealed class ValidatingGateway(
-    IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, ILogger logger, AccessRejections? rejections = null, RequestRateLimiter? quota = null,
+    IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, ILogger logger, AccessRejectionTracker? rejections = null,
+    RequestRateLimiter? quota = null,
     WatchQuota? watches = null)
 {
     private readonly SecretValueProtector _secrets = SecretValueProtector.Of(options, gateways);
@@ -108,7 +109,7 @@ internal sealed class ValidatingGateway(
                     : await group.ExecuteAsync(proposed, abandoned);
                 rejections?.Note(caller, command.OperationCase, response.Result.Error);
                 if (response.Result.Quota is { } quota)
-                    RequestMetrics.RejectedByQuota(QuotaJson.NameOf(quota.Kind));
+                    RequestMetrics.RejectedByQuota(QuotaJsonMapper.NameOf(quota.Kind));
                 if (response.Result.Error == ErrorCode.PermissionDenied)
                     return new CommandAnswer(response) { Message = PermissionDeniedMessage.Of(caller, command) };
                 return _secrets.Reveal(response);
@@ -246,7 +247,7 @@ internal sealed class ValidatingGateway(
         {
             if (await watches!.EnterAsync(group, caller.Identity, watch, abandoned) is not { } exceeded)
                 return null;
-            RequestMetrics.RejectedByQuota(QuotaJson.NameOf(exceeded.Kind));
+            RequestMetrics.RejectedByQuota(QuotaJsonMapper.NameOf(exceeded.Kind));
             return new WatchPage { Error = ErrorCode.QuotaExceeded, Message = QuotaRules.Describe(exceeded), Quota = exceeded };
         }
 

@@ -23,7 +23,7 @@ import { logView } from './views/log.js';
 import { overviewView } from './views/overview.js';
 import { partitionsView } from './views/partitions.js';
 import { policyView } from './views/policy.js';
-import { releasesView } from './views/releases.js';
+import { rolloutsView } from './views/rollouts.js';
 import { serviceView } from './views/service.js';
 import { sessionView } from './views/session.js';
 import { sessionsView } from './views/sessions.js';
@@ -39,7 +39,7 @@ const views = {
   partitions: parts => (parts.length > 1 ? serviceView : partitionsView),
   jobs: parts => (parts.length > 1 ? jobView : jobsView),
   config: () => configView,
-  releases: () => releasesView,
+  releases: () => rolloutsView,
   key: () => keyView,
   log: () => logView,
   group: () => groupView,

@@ -78,7 +78,7 @@ internal sealed class OrleansHost : SiloHost
     public SiloTlsKeys? Keys { get; set; }
 
     /// <summary>The membership store that this host disposes after its keys, or null if it owns none.</summary>
-    public MembershipStore? Membership { get; set; }
+    public MembershipStoreLocator? Membership { get; set; }
 
     public override void RenewSecretKeys(IReadOnlyList<ReadOnlyMemory<byte>> keys)
     {
@@ -287,7 +287,7 @@ internal sealed class OrleansHost : SiloHost
                 }));
             }
             if (orleans.Zone is { } zone)
-                silo.UseSiloMetadata(new Dictionary<string, string> { [PeerDirectory.ZoneKey] = zone });
+                silo.UseSiloMetadata(new Dictionary<string, string> { [PeerSiloLocator.ZoneKey] = zone });
             if (orleans.Secure is { } secure)
                 silo.Configure(secure);
             silo.Services.PostConfigure<GrainTypeOptions>(GrainTypeFilter.RemoveForeign);
@@ -295,8 +295,8 @@ internal sealed class OrleansHost : SiloHost
             // Limit Orleans' own calls to a failed silo. No application grain runs here.
             silo.Configure<SiloMessagingOptions>(messaging => messaging.ResponseTimeout = TimeSpan.FromSeconds(5));
             silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(ports);
-            silo.Services.AddSingleton(new PreviousSiloFile(options.DataFolder));
-            HeartbeatMembership.AddTo(silo, orleans.HeartbeatTimeout);
+            silo.Services.AddSingleton(new PreviousSiloAddressFile(options.DataFolder));
+            HeartbeatMembershipSetup.AddTo(silo, orleans.HeartbeatTimeout);
             silo.UseCoordinator(new OrleansGroupOptions
             {
                 ConnectionString = connectionString,

@@ -40,7 +40,7 @@ public static class CoordinatorHttp
     /// </summary>
     internal static OptionsBuilder<HttpInterfaceOptions> AddInterfaces(this IServiceCollection services)
     {
-        services.AddOptions<SocketTransportOptions>().Configure(sockets => sockets.CreateBoundListenSocket = ListeningSocket.Bind);
+        services.AddOptions<SocketTransportOptions>().Configure(sockets => sockets.CreateBoundListenSocket = ListeningSocketFactory.Bind);
         return services.AddInterfaceServices();
     }
 
@@ -49,10 +49,10 @@ public static class CoordinatorHttp
     /// </summary>
     internal static OptionsBuilder<HttpInterfaceOptions> AddInterfaceServices(this IServiceCollection services)
     {
-        services.AddSingleton<AccessRejections>();
+        services.AddSingleton<AccessRejectionTracker>();
         services.AddSingleton(provider => new WatchQuota(provider.GetService<TimeProvider>()));
         services.AddSingleton(provider => new RequestRateLimiter(provider.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.RequestsPerSecondMax));
-        services.AddSingleton(provider => new LongRunningRequests(provider.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.ConnectionsMax));
+        services.AddSingleton(provider => new LongRunningRequestLimiter(provider.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.ConnectionsMax));
         return services.AddOptions<HttpInterfaceOptions>();
     }
 
@@ -64,9 +64,9 @@ public static class CoordinatorHttp
     public static void UseCoordinatorGuards(this IApplicationBuilder app)
     {
         ArgumentNullException.ThrowIfNull(app);
-        ILogger logger = ClientInterfaceServices.LoggerOf(app);
+        ILogger logger = ClientApiServiceResolver.LoggerOf(app);
         ExceptionMiddleware exceptions = new(logger);
-        HttpInterfaceOptions options = ClientInterfaceServices.OptionsOf(app);
+        HttpInterfaceOptions options = ClientApiServiceResolver.OptionsOf(app);
         AllowedOrigins origins = new(options);
         HostAndOriginGuard guard = new(options, origins, logger);
         CorsHandler corsHandler = new(origins);
@@ -112,19 +112,19 @@ public static class CoordinatorHttp
     internal static void EnsureRequiredMiddleware(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways)
     {
         if (app.Properties.TryAdd(nameof(HostAndOriginGuard), true))
-            ClientInterfaceServices.LoggerOf(app).GuardsMissing();
-        if (ClientInterfaceServices.OptionsOf(app).RequireAuthentication && !app.Properties.ContainsKey(nameof(Authenticator)))
+            ClientApiServiceResolver.LoggerOf(app).GuardsMissing();
+        if (ClientApiServiceResolver.OptionsOf(app).RequireAuthentication && !app.Properties.ContainsKey(nameof(Authenticator)))
             Authenticate(app, gateways, trustsApplication: true);
     }
 
     private static void Authenticate(IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways, bool trustsApplication)
     {
-        TimeProvider time = ClientInterfaceServices.TimeOf(app);
-        HttpInterfaceOptions options = ClientInterfaceServices.OptionsOf(app);
+        TimeProvider time = ClientApiServiceResolver.TimeOf(app);
+        HttpInterfaceOptions options = ClientApiServiceResolver.OptionsOf(app);
         if (options.RequireAuthentication && string.IsNullOrWhiteSpace(options.OperatorToken))
-            ClientInterfaceServices.LoggerOf(app).OperatorMissing();
+            ClientApiServiceResolver.LoggerOf(app).OperatorMissing();
         Authenticator authenticator = new(
-            options, new AccessTokenCache(gateways[0], time), ClientInterfaceServices.RejectionsOf(app), time, trustsApplication);
+            options, new AccessTokenCache(gateways[0], time), ClientApiServiceResolver.RejectionsOf(app), time, trustsApplication);
         app.Use(next => context => authenticator.InvokeAsync(context, next));
         app.Properties[nameof(Authenticator)] = true;
     }
@@ -154,12 +154,12 @@ public static class CoordinatorHttp
     {
         ArgumentNullException.ThrowIfNull(app);
         EnsureRequiredMiddleware(app, gateways);
-        HttpInterfaceOptions options = ClientInterfaceServices.OptionsOf(app);
-        ILogger logger = ClientInterfaceServices.LoggerOf(app);
-        AccessRejections rejections = ClientInterfaceServices.RejectionsOf(app);
-        ValidatingGateway validatingGateway = ClientInterfaceServices.GatewayOf(app, gateways);
-        EventStreams streams = new(validatingGateway, options, ClientInterfaceServices.TimeOf(app), logger, ClientInterfaceServices.StoppingOf(app));
-        SnapshotSender snapshots = new(options, ClientInterfaceServices.TimeOf(app), logger);
+        HttpInterfaceOptions options = ClientApiServiceResolver.OptionsOf(app);
+        ILogger logger = ClientApiServiceResolver.LoggerOf(app);
+        AccessRejectionTracker rejections = ClientApiServiceResolver.RejectionsOf(app);
+        ValidatingGateway validatingGateway = ClientApiServiceResolver.GatewayOf(app, gateways);
+        EventStreamServer streams = new(validatingGateway, options, ClientApiServiceResolver.TimeOf(app), logger, ClientApiServiceResolver.StoppingOf(app));
+        SnapshotResponseWriter snapshots = new(options, ClientApiServiceResolver.TimeOf(app), logger);
         HttpRouter router = new(validatingGateway, options, streams, snapshots, rejections);
         // ASP.NET Core routing is not used, because the router parses the raw request target.
         app.Run(context =>

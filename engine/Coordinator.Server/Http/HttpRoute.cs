@@ -16,7 +16,7 @@ internal delegate Task RouteHandler(HttpContext context, RequestTarget target, s
 /// matches any number of segments and can occur at most once.
 /// </param>
 /// <param name="Operation">The description of the route in the OpenAPI document.</param>
-internal sealed record HttpRoute(string Method, string Template, ApiOperation Operation, RouteHandler Handler)
+internal sealed record HttpRoute(string Method, string Template, OpenApiRouteDescription Operation, RouteHandler Handler)
 {
     public const string NameParameter = "{name}";
 

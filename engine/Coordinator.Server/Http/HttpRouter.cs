@@ -7,33 +7,33 @@ namespace Coordinator.Server.Http;
 
 /// <summary>Routes a request by matching the segments of its raw URL path, before they are percent-decoded.</summary>
 internal sealed class HttpRouter(
-    ValidatingGateway gateway, HttpInterfaceOptions options, EventStreams streams, SnapshotSender snapshots, AccessRejections rejections)
+    ValidatingGateway gateway, HttpInterfaceOptions options, EventStreamServer streams, SnapshotResponseWriter snapshots, AccessRejectionTracker rejections)
 {
     /// <summary>All routes except /v1/connect. The first match handles the request.</summary>
     public IReadOnlyList<HttpRoute> Routes { get; } = WithDescription(
     [
-        .. new SessionResource(gateway, options).Routes,
-        .. new WaitResource(gateway, options).Routes,
-        .. new AcquireReleaseResource(gateway, options, HoldingKind.Lock).Routes,
-        .. new AcquireReleaseResource(gateway, options, HoldingKind.Semaphore).Routes,
-        .. new AcquireReleaseResource(gateway, options, HoldingKind.Election, streams).Routes,
-        .. new LeaseResource(gateway, options).Routes,
-        .. new ForcedReleaseLogResource(gateway).Routes,
-        .. new SearchResource(gateway).Routes,
-        .. new PastGrantResource(gateway).Routes,
-        .. new JobResource(gateway, options).Routes,
-        .. new PartitionResource(gateway).Routes,
-        .. new ConfigResource(gateway, options, streams).Routes,
-        .. new TransactionResource(gateway).Routes,
-        .. new RolloutResource(gateway, options).Routes,
-        .. new AccessResource(gateway).Routes,
-        .. new AccessTokenResource(gateway, options).Routes,
-        .. new AuditResource(gateway, rejections, streams).Routes,
-        .. new GroupResource(gateway, options).Routes,
-        .. new SnapshotResource(gateway, snapshots).Routes,
-        .. new SummaryResource(gateway).Routes,
-        .. new StatusResource(gateway).Routes,
-        .. MetricsResource.Routes,
+        .. new SessionEndpoints(gateway, options).Routes,
+        .. new SessionWaitEndpoints(gateway, options).Routes,
+        .. new AcquireReleaseEndpoints(gateway, options, HoldingKind.Lock).Routes,
+        .. new AcquireReleaseEndpoints(gateway, options, HoldingKind.Semaphore).Routes,
+        .. new AcquireReleaseEndpoints(gateway, options, HoldingKind.Election, streams).Routes,
+        .. new LeaseEndpoints(gateway, options).Routes,
+        .. new ForcedReleaseLogEndpoints(gateway).Routes,
+        .. new SearchEndpoints(gateway).Routes,
+        .. new PastGrantEndpoints(gateway).Routes,
+        .. new JobEndpoints(gateway, options).Routes,
+        .. new PartitionEndpoints(gateway).Routes,
+        .. new ConfigEndpoints(gateway, options, streams).Routes,
+        .. new TransactionEndpoints(gateway).Routes,
+        .. new RolloutEndpoints(gateway, options).Routes,
+        .. new AccessEndpoints(gateway).Routes,
+        .. new AccessTokenEndpoints(gateway, options).Routes,
+        .. new AuditEndpoints(gateway, rejections, streams).Routes,
+        .. new GroupAdminEndpoints(gateway, options).Routes,
+        .. new SnapshotEndpoints(gateway, snapshots).Routes,
+        .. new SummaryEndpoints(gateway).Routes,
+        .. new StatusEndpoints(gateway).Routes,
+        .. MetricsEndpoints.Routes,
     ]);
 
     public Task RouteAsync(HttpContext context)
@@ -57,7 +57,7 @@ internal sealed class HttpRouter(
 
     private static List<HttpRoute> WithDescription(List<HttpRoute> routes)
     {
-        routes.AddRange(new OpenApiResource(routes).Routes);
+        routes.AddRange(new OpenApiEndpoints(routes).Routes);
         return routes;
     }
 

@@ -67,7 +67,7 @@ internal sealed class DirectConnectionModeMonitor(
         {
             await command;
         }
-        catch (Exception e) when (DatabaseConnections.IsFault(e) || e is OperationCanceledException or InvalidOperationException)
+        catch (Exception e) when (DatabaseConnectionPool.IsFault(e) || e is OperationCanceledException or InvalidOperationException)
         {
             // The instance logs each outage once elsewhere. Npgsql throws InvalidOperationException for a connection
             // that broke between two commands.
@@ -97,12 +97,13 @@ internal sealed class DirectConnectionModeMonitor(
 
     // A starved instance responds only to a stream, and an earlier version only to Orleans' handshake.
     private async Task<bool> IsRespondingAsync(IPEndPoint endpoint, CancellationToken cancellationToken) => (await Task.WhenAll(
-        keys.IsRespondingAsync(endpoint, cancellationToken), keys.IsRespondingAsync(endpoint, cancellationToken, [StreamProtocol.Preamble]))).Contains(true);
+        keys.IsRespondingAsync(endpoint, cancellationToken), keys.IsRespondingAsync(endpoint, cancellationToken, [InstanceStreamProtocol.Preamble]))).Contains(
+            true);
 
     private void ReportUnreachable(IPEndPoint unreachable)
     {
         if (!unreachable.Equals(_logged))
-            InstanceLog.DoesNotReach(log, own.ToString(), unreachable.Address.ToString(), unreachable.Port);
+            InstanceLogMessages.DoesNotReach(log, own.ToString(), unreachable.Address.ToString(), unreachable.Port);
         _logged = unreachable;
         report(new InstanceFailure(
             $"This instance cannot reach the running instance at {unreachable.Address}. Allow TCP connections from {own} to its port {unreachable.Port}, "

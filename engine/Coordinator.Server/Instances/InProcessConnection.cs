@@ -46,7 +46,7 @@ internal static class InProcessConnection
             SiloId = id,
             ProtocolVersion = Limits.ProtocolVersion,
         };
-        WireSettings settings = new(gateway, welcome, new HttpInterfaceOptions(), SingleThreadTimeProvider.Instance, log);
+        WireServerContext settings = new(gateway, welcome, new HttpInterfaceOptions(), SingleThreadTimeProvider.Instance, log);
         try
         {
             using WireConnection connection = new(channel, settings, id, Caller.Application);

@@ -21,11 +21,11 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     /// <summary>The instance's single connection to the Orleans tables, or null if no silo is running.</summary>
     public NpgsqlDataSource? Tables { get; set; }
 
-    /// <summary>The connection of the <see cref="MessageTable"/> while it is open, or null.</summary>
+    /// <summary>The connection of the <see cref="MessageTableTransport"/> while it is open, or null.</summary>
     public MessageTableConnection? Messages { get; set; }
 
     /// <summary>Receives the hints that an invitation from <c>coordctl</c> is waiting.</summary>
-    public CoordctlWaitingSignal Invitations { get; } = new();
+    public CoordctlConnectRequestSignal Invitations { get; } = new();
 
     /// <summary>
     /// Creates an <see cref="InstanceDatabase"/> from the connection string or data source in the options.
@@ -81,7 +81,7 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
             {
                 await PingAsync(limit.Token);
             }
-            catch (Exception e) when (!limit.IsCancellationRequested && (DatabaseConnections.IsFault(e) || e is InvalidOperationException))
+            catch (Exception e) when (!limit.IsCancellationRequested && (DatabaseConnectionPool.IsFault(e) || e is InvalidOperationException))
             {
                 // Try again, because a connection that broke earlier says nothing about the database now.
                 await UseTablesAsync(connection => Task.FromResult(true), limit.Token);
@@ -91,7 +91,7 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
         {
             string reason = limit.IsCancellationRequested ? $"The database did not respond within {MaxResponse.TotalSeconds} s" : e.Message;
-            return PoolerErrors.Explain(reason, e, DatabaseOutage.NameOf(ConnectionString));
+            return ConnectionPoolerErrors.Explain(reason, e, DatabaseOutageTracker.NameOf(ConnectionString));
         }
     }
 
@@ -109,7 +109,7 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         NpgsqlConnectionStringBuilder server = new(ConnectionString) { Pooling = false };
         string name = new NpgsqlCommandBuilder().QuoteIdentifier(server.Database ?? server.Username ?? "");
         server.Database = "postgres";
-        await using NpgsqlDataSource source = ConnectionSettings.Source(server.ConnectionString, DataSource);
+        await using NpgsqlDataSource source = DataSourceFactory.Source(server.ConnectionString, DataSource);
         try
         {
             await using NpgsqlCommand create = source.CreateCommand($"CREATE DATABASE {name}");
@@ -159,7 +159,7 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         if (builder.ConnectionStringBuilder.Password is not { Length: > 0 } first || options.ReadAgain is not { } read || read() != options.ConnectionString)
         {
             return DataSourceCredentials.Register(
-                ConnectionSettings.Source(connectionString, application: null), () => builder.ConnectionStringBuilder.Password);
+                DataSourceFactory.Source(connectionString, application: null), () => builder.ConnectionStringBuilder.Password);
         }
         string Password() => read() is { Length: > 0 } now ? ConnectionStringReader.Read(now).Password ?? first : first;
         builder.ConnectionStringBuilder.Password = null;
@@ -177,8 +177,8 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     public NpgsqlDataSource OpenMessages()
     {
         PeerDatabaseOptions database = new() { ConnectionString = ConnectionString, DataSource = DataSource };
-        NpgsqlConnectionStringBuilder messages = ConnectionSettings.Parse(ConnectionSettings.Build(database));
+        NpgsqlConnectionStringBuilder messages = DataSourceFactory.Parse(DataSourceFactory.Build(database));
         messages.Pooling = false;
-        return ConnectionSettings.Source(messages.ConnectionString, DataSource, PostgresSessionSettings.InitializeAsync);
+        return DataSourceFactory.Source(messages.ConnectionString, DataSource, PostgresSessionSettings.InitializeAsync);
     }
 }

@@ -21,7 +21,7 @@ internal sealed record InstanceFailure(string Message, InstanceFailureKind Kind)
         DatabaseRefusedException => new(e.Message, InstanceFailureKind.DatabaseRejected),
         PostgresException { SqlState: PostgresErrorCodes.InvalidPassword or PostgresErrorCodes.InvalidAuthorizationSpecification } =>
             new($"PostgreSQL rejected the login: {e.Message}.", InstanceFailureKind.DatabaseRejected),
-        _ when DatabaseConnections.IsFault(e) && e is not IOException =>
+        _ when DatabaseConnectionPool.IsFault(e) && e is not IOException =>
             new($"The database is unavailable: {e.Message}", InstanceFailureKind.DatabaseUnavailable),
         _ => new(e.Message, InstanceFailureKind.Other),
     };

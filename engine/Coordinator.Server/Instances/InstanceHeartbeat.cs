@@ -20,8 +20,8 @@ namespace Coordinator.Server.Instances;
 /// </summary>
 /// <param name="modeChanged">Called when the instances have switched to communication through the database.</param>
 internal sealed class InstanceHeartbeat(
-    TimeSpan interval, NpgsqlDataSource tables, Action modeChanged, CoordctlWaitingSignal invitations, WriterHeartbeat writer, ILocalSiloDetails own,
-    IClusterMembershipService membership, OrleansGroupList groups, PeerDatabases databases, ILogger log)
+    TimeSpan interval, NpgsqlDataSource tables, Action modeChanged, CoordctlConnectRequestSignal invitations, WriterHeartbeat writer, ILocalSiloDetails own,
+    IClusterMembershipService membership, OrleansRaftGroupList groups, PeerDatabases databases, ILogger log)
     : IHeartbeatStore
 {
     /// <summary>Changes with either heartbeat of the <c>member</c> row <c>m</c>, even if a clock is set back.</summary>
@@ -84,7 +84,8 @@ internal sealed class InstanceHeartbeat(
 
     /// <summary>Replaces the silo's own heartbeats and periodic reads of the membership table.</summary>
     public static void AddTo(
-        ISiloBuilder silo, TimeSpan timeout, TimeSpan connectedAt, NpgsqlDataSource tables, Action modeChanged, CoordctlWaitingSignal invitations, ILogger log)
+        ISiloBuilder silo, TimeSpan timeout, TimeSpan connectedAt, NpgsqlDataSource tables, Action modeChanged, CoordctlConnectRequestSignal invitations,
+        ILogger log)
     {
         TimeSpan interval = FailoverTimeouts.IntervalOf(timeout);
         silo.Configure<ClusterMembershipOptions>(options => options.TableRefreshTimeout = FallbackRefreshInterval);
@@ -124,7 +125,7 @@ internal sealed class InstanceHeartbeat(
         Volatile.Write(ref _completedAt, Stopwatch.GetTimestamp());
         _isAlone = others.Count == 0;
         if (groups.IsReady && others.Exists(other => other.Role == FailoverRole.Primary))
-            _warmUp ??= TakeoverWarmUp.TrySendParametersAsync(databases.SharedConnections!, log);
+            _warmUp ??= FailoverJitWarmUp.TrySendParametersAsync(databases.SharedConnections!, log);
         // Also compare the members, because a restored table can reach the known version again.
         bool isRemoved = status == SiloStatus.Dead || (status is null && known.GetSiloStatus(own.SiloAddress) >= SiloStatus.Joining);
         bool needsRefresh = isRemoved || version != known.Version.Value

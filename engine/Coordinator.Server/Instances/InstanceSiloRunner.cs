@@ -51,11 +51,12 @@ internal sealed class InstanceSiloRunner(
     private const int FirstPort = 17_400;
 
     private readonly CommittedPositionCache _committedPositionCache = new();
-    private readonly ILogger _log = loggers.CreateLogger(InstanceLog.Category);
-    private readonly ConnectionMode _mode = new(options, loggers.CreateLogger(InstanceLog.Category));
+    private readonly ILogger _log = loggers.CreateLogger(InstanceLogMessages.Category);
+    private readonly ConnectionModeStore _mode = new(options, loggers.CreateLogger(InstanceLogMessages.Category));
     private readonly Lazy<string?> _folder = new(
-        () => InstanceFolder.Choose(options, database.ConnectionString, loggers.CreateLogger(InstanceLog.Category)), LazyThreadSafetyMode.PublicationOnly);
-    private ClusterLossGuard? _guard;
+        () => InstanceFolderResolver.Choose(options, database.ConnectionString, loggers.CreateLogger(InstanceLogMessages.Category)),
+        LazyThreadSafetyMode.PublicationOnly);
+    private MissingClusterPolicy? _guard;
     private TimeSpan _admittedAt;
     private volatile RunningHost? _running;
 
@@ -73,7 +74,7 @@ internal sealed class InstanceSiloRunner(
         string? shared = _folder.Value;
         using DataFolder? folder = shared is null ? null : DataFolder.OpenAdditional(shared).Folder;
         ServerOptions silo = ServerOptionsFor(folder, shared);
-        ClusterLossGuard guard = _guard ??= new ClusterLossGuard(database, silo.DurabilityMarker, isResettable, _log);
+        MissingClusterPolicy guard = _guard ??= new MissingClusterPolicy(database, silo.DurabilityMarker, isResettable, _log);
         await using NpgsqlDataSource tables = database.OpenTables();
         await AdmitAsync(guard, tables);
         database.Tables = tables;
@@ -105,7 +106,7 @@ internal sealed class InstanceSiloRunner(
         }
     }
 
-    private async Task AdmitAsync(ClusterLossGuard guard, NpgsqlDataSource tables)
+    private async Task AdmitAsync(MissingClusterPolicy guard, NpgsqlDataSource tables)
     {
         try
         {
@@ -200,7 +201,7 @@ internal sealed class InstanceSiloRunner(
     /// </returns>
     private async Task<Task> RunDirectlyAsync(SiloTlsKeys keys, NpgsqlDataSource tables, ServerOptions silo, ILoggerFactory quiet, CancellationToken lost)
     {
-        IPAddress address = options.Address ?? await InstanceAddress.TowardsAsync(database.ConnectionString, stopping);
+        IPAddress address = options.Address ?? await InstanceAddressResolver.TowardsAsync(database.ConnectionString, stopping);
         DirectConnectionModeMonitor monitor = new(tables, keys, address, () => _running is { IsReady: true }, report, _log);
         OrleansHostOptions orleans = new()
         {
@@ -213,8 +214,8 @@ internal sealed class InstanceSiloRunner(
                 ExceptionSafeLogger log = new(_log);
                 InstanceHeartbeat.AddTo(builder, HeartbeatTimeout, _admittedAt, tables, monitor.ReportSwitch, database.Invitations, log);
                 builder.Services.PostConfigure<EndpointOptions>(endpoints => monitor.OwnEndpoint = new IPEndPoint(address, endpoints.SiloPort));
-                LowFootprintOrleans.Configure(builder);
-                StreamServer.AddTo(builder, keys, interfaces, log);
+                OrleansFootprintTuning.Configure(builder);
+                InstanceStreamServer.AddTo(builder, keys, interfaces, log);
             },
             RenewsStorage = true,
             HeartbeatTimeout = HeartbeatTimeout,
@@ -256,7 +257,7 @@ internal sealed class InstanceSiloRunner(
         DataFolder = folder?.Path,
         DurabilityMarker = new()
         {
-            Folder = InstanceFolder.MarkersIn(shared),
+            Folder = InstanceFolderResolver.MarkersIn(shared),
             TrustStorage = options.TrustStorage,
             AcceptsReset = isResettable,
             Memory = _committedPositionCache,
@@ -277,7 +278,7 @@ internal sealed class InstanceSiloRunner(
             return options.Port;
         if (!options.IsPortFromConfiguration)
             throw new InvalidOperationException($"Port {options.Port} is already in use on this machine. Each instance on a machine needs its own port.");
-        InstanceLog.SettingIgnored(_log, $"Coordinator:Port is {options.Port}, but that port is in use. This instance selects a free port.");
+        InstanceLogMessages.SettingIgnored(_log, $"Coordinator:Port is {options.Port}, but that port is in use. This instance selects a free port.");
         return 0;
     }
 }

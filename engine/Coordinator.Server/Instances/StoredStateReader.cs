@@ -93,7 +93,7 @@ internal static class StoredStateReader
             CancellationTimeout = -1,
         };
         // An initializer suppresses Npgsql's cancel request, which would wait for the unresponsive database again.
-        await using NpgsqlDataSource source = ConnectionSettings.Source(once.ConnectionString, database.DataSource, _ => Task.CompletedTask);
+        await using NpgsqlDataSource source = DataSourceFactory.Source(once.ConnectionString, database.DataSource, _ => Task.CompletedTask);
         try
         {
             await using NpgsqlConnection connection = await source.OpenConnectionAsync(connecting);

@@ -14,7 +14,7 @@ namespace Coordinator.Server.Instances;
 /// primary serves its streams also while the thread pool is starved.
 /// </summary>
 /// <remarks>Invariant: only the activation that has the peer's epoch can write a heartbeat.</remarks>
-internal sealed class WriterHeartbeat(TimeSpan interval, OrleansGroupList groups, ILocalSiloDetails silo, ILoggerFactory loggers)
+internal sealed class WriterHeartbeat(TimeSpan interval, OrleansRaftGroupList groups, ILocalSiloDetails silo, ILoggerFactory loggers)
     : ILifecycleParticipant<ISiloLifecycle>
 {
     private readonly string _key = InstanceKeyTable.WriterHeartbeatKey(silo.SiloAddress);
@@ -57,7 +57,7 @@ internal sealed class WriterHeartbeat(TimeSpan interval, OrleansGroupList groups
             }
             catch (Exception e)
             {
-                InstanceLog.HeartbeatFailed(_log, e.Message);
+                InstanceLogMessages.HeartbeatFailed(_log, e.Message);
             }
         }
     }

@@ -23,9 +23,9 @@ internal sealed class LinkConnection
     private static readonly TimeSpan CloseGrace = TimeSpan.FromMilliseconds(500);
 
     private readonly HandshakeResult _handshake;
-    private readonly LinkContext _context;
-    private readonly LinkCounters _counters;
-    private readonly LinkSocket _socket;
+    private readonly SharedSiloLinkContext _context;
+    private readonly LinkTrafficCounters _counters;
+    private readonly AuthenticatedLinkSocket _socket;
     private readonly LinkOutbox _outbox;
     private readonly IncomingForwardedRequests _calls;
     private readonly FrameDecoder<LinkFrame> _decoder;
@@ -34,7 +34,7 @@ internal sealed class LinkConnection
     private readonly ConcurrentDictionary<long, TaskCompletionSource> _asked = new();
     private readonly CancellationTokenSource _aborted = new();
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly TaskScheduler _scheduler = SingleThreadTasks.Scheduler;
+    private readonly TaskScheduler _scheduler = SingleThreadTaskCombinators.Scheduler;
     private long _heard;
     private int _checks;
     private PingTime? _lastPing;
@@ -42,7 +42,7 @@ internal sealed class LinkConnection
     private (int Silent, int Stuck) _failedChecks;
     private string? _reason;
 
-    public LinkConnection(HandshakeResult handshake, LinkContext context, LinkCounters counters)
+    public LinkConnection(HandshakeResult handshake, SharedSiloLinkContext context, LinkTrafficCounters counters)
     {
         _handshake = handshake;
         _context = context;
@@ -230,7 +230,7 @@ internal sealed class LinkConnection
     {
         if (envelope is not null)
             _context.Handlers.Received(_handshake.Silo, envelope);
-        else if (rejected is not null && _context.LogLimiter.Allows(_handshake.Silo, LinkProblem.BadEnvelope))
+        else if (rejected is not null && _context.LogLimiter.Allows(_handshake.Silo, LinkProblemKind.BadEnvelope))
             _context.Log.BadEnvelope(_handshake.Silo, rejected);
     }
 

@@ -155,7 +155,7 @@ internal sealed class ConnectionGrain(
                 SiloId = id,
                 ProtocolVersion = Limits.ProtocolVersion,
             };
-            WireSettings settings = new(new ValidatingGateway(gateways, options.Value, logger), welcome, options.Value, Time, logger);
+            WireServerContext settings = new(new ValidatingGateway(gateways, options.Value, logger), welcome, options.Value, Time, logger);
             using WireConnection connection = new(_channel.OtherEnd, settings, id, Caller.Orleans);
             await connection.RunAsync(_stopping.Token);
         }

@@ -46,14 +46,14 @@ public static class CoordinatorSiloBuilderExtensions
     /// <param name="bypassesFilters">False for released overloads, whose callers may authorize in a filter.</param>
     internal static ISiloBuilder AddToApplication(ISiloBuilder builder, bool bypassesFilters)
     {
-        SharedClientOptions.AddTo(builder.Services);
+        SharedClientOptionsResolver.AddTo(builder.Services);
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SecretPrefixLifecycle>();
         if (bypassesFilters)
             TransportCallFilterBypass.BypassFilters(builder.Services);
         return AddGrains(builder, tables: null, membership: null);
     }
 
-    private static ISiloBuilder AddGrains(ISiloBuilder builder, NpgsqlDataSource? tables, MembershipStore? membership)
+    private static ISiloBuilder AddGrains(ISiloBuilder builder, NpgsqlDataSource? tables, MembershipStoreLocator? membership)
     {
         builder.Services.AddSingleton<ITypeConverter, LegacyTypeNameResolver>();
         builder.Services.PostConfigureAll<OrleansJsonSerializerOptions>(LegacyTypeNameWriter.Write);
@@ -63,7 +63,7 @@ public static class CoordinatorSiloBuilderExtensions
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<SiloStoppingSignal>());
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, GrainsSessionCloser>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SecretKeyIdPublisher>();
-        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, AbandonedSessionsLifecycle>();
+        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, AbandonedSessionExpirerRunner>();
         builder.Services.AddSingleton<IGrainGateway, GrainGateway>();
         return builder.AddOrleansGroup(tables, membership);
     }

@@ -31,7 +31,7 @@ internal record OrleansHostOptions
     public NpgsqlDataSource? Tables { get; init; }
 
     /// <summary>The open membership store if each peer has its own database, or null. The caller disposes it.</summary>
-    public MembershipStore? Membership { get; init; }
+    public MembershipStoreLocator? Membership { get; init; }
 
     /// <summary>A callback that applies further configuration to the silo, or null if there is none.</summary>
     public Action<ISiloBuilder>? Configure { get; init; }

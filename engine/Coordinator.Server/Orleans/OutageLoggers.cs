@@ -27,7 +27,7 @@ internal sealed class OutageLoggers : ILoggerFactory
 
     private readonly ILoggerFactory _inner;
     private readonly ILogger _log;
-    private readonly Lazy<DatabaseOutage> _outage;
+    private readonly Lazy<DatabaseOutageTracker> _outage;
     private readonly HashSet<string> _unavailable = [];
     private volatile bool _isStopping;
 
@@ -36,7 +36,7 @@ internal sealed class OutageLoggers : ILoggerFactory
     {
         _inner = inner;
         _log = CreateLogger(typeof(OutageLoggers).FullName!);
-        _outage = new(() => new DatabaseOutage(ConnectionStringReader.Read(connectionString).ConnectionString, TimeProvider.System));
+        _outage = new(() => new DatabaseOutageTracker(ConnectionStringReader.Read(connectionString).ConnectionString, TimeProvider.System));
     }
 
     /// <summary>
@@ -66,7 +66,7 @@ internal sealed class OutageLoggers : ILoggerFactory
     private static NpgsqlException? FindOutage(Exception? exception) => exception switch
     {
         null => null,
-        NpgsqlException failure => DatabaseOutage.IsOutage(failure) ? failure : null,
+        NpgsqlException failure => DatabaseOutageTracker.IsOutage(failure) ? failure : null,
         _ => FindOutage(exception.InnerException),
     };
 

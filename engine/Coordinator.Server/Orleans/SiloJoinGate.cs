@@ -14,7 +14,8 @@ namespace Coordinator.Server.Orleans;
 /// of them as dead. A silo that reaches no other silo could take peers that the cluster then cannot reach.
 /// </summary>
 internal sealed class SiloJoinGate(
-    IMembershipTable table, MembershipHeartbeats signs, SiloProbeResults probes, ILocalSiloDetails own, PreviousSiloFile previous, OrleansGroupOptions options,
+    IMembershipTable table, MembershipHeartbeats signs, SiloProbeResults probes, ILocalSiloDetails own, PreviousSiloAddressFile previous,
+    OrleansGroupOptions options,
     ILoggerFactory loggers)
     : ILifecycleParticipant<ISiloLifecycle>
 {

@@ -42,7 +42,7 @@ internal sealed class SiloTlsKeys : IAsyncDisposable
     internal static readonly TimeSpan RejectionPause = TimeSpan.FromMilliseconds(250);
 
     private readonly NpgsqlDataSource _database;
-    private readonly MembershipStore? _copies;
+    private readonly MembershipStoreLocator? _copies;
     private readonly X509Certificate2 _own;
     private readonly Lazy<SslStreamCertificateContext> _context;
     private readonly TimeProvider _time;
@@ -54,7 +54,7 @@ internal sealed class SiloTlsKeys : IAsyncDisposable
     private long? _rejectedAt;
     private bool _ownsDatabase;
 
-    private SiloTlsKeys(NpgsqlDataSource database, X509Certificate2 own, TimeProvider time, MembershipStore? copies = null)
+    private SiloTlsKeys(NpgsqlDataSource database, X509Certificate2 own, TimeProvider time, MembershipStoreLocator? copies = null)
     {
         _copies = copies;
         _database = database;
@@ -110,7 +110,7 @@ internal sealed class SiloTlsKeys : IAsyncDisposable
     /// <summary>Generates this silo's key pair and registers its certificate in a majority of the databases.</summary>
     /// <param name="copies">The databases, which the caller disposes after the keys.</param>
     /// <exception cref="IOException">Too few databases are available.</exception>
-    public static async Task<SiloTlsKeys> OpenAsync(MembershipStore copies, TimeProvider time)
+    public static async Task<SiloTlsKeys> OpenAsync(MembershipStoreLocator copies, TimeProvider time)
     {
         SiloTlsKeys keys = new(copies.Original.Source, Create(time.GetUtcNow()), time, copies);
         try
@@ -149,7 +149,7 @@ internal sealed class SiloTlsKeys : IAsyncDisposable
 
     /// <summary>Performs the blocking handshake of an accepted connection that does not belong to Orleans.</summary>
     /// <exception cref="AuthenticationException">The client has no registered certificate.</exception>
-    public void AuthenticateAsServer(SslStream tls, DatabaseConnections? database) => tls.AuthenticateAsServer(new SslServerAuthenticationOptions
+    public void AuthenticateAsServer(SslStream tls, DatabaseConnectionPool? database) => tls.AuthenticateAsServer(new SslServerAuthenticationOptions
     {
         ServerCertificateContext = _context.Value,
         ClientCertificateRequired = true,
@@ -160,7 +160,7 @@ internal sealed class SiloTlsKeys : IAsyncDisposable
 
     /// <summary>Performs the blocking handshake of an outgoing connection that does not belong to Orleans.</summary>
     /// <exception cref="AuthenticationException">The server has no registered certificate.</exception>
-    public void AuthenticateAsClient(SslStream tls, DatabaseConnections? database) => tls.AuthenticateAsClient(new SslClientAuthenticationOptions
+    public void AuthenticateAsClient(SslStream tls, DatabaseConnectionPool? database) => tls.AuthenticateAsClient(new SslClientAuthenticationOptions
     {
         TargetHost = HostName,
         ClientCertificateContext = _context.Value,
@@ -230,7 +230,7 @@ internal sealed class SiloTlsKeys : IAsyncDisposable
             byte[] hash = HashOf(_own);
             await WriteAsync(database => InstanceKeyTable.UnregisterAsync(database, hash));
         }
-        catch (Exception e) when (DatabaseConnections.IsFault(e))
+        catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
         {
             // Ignore the failure. Other silos delete the leftover row after a week, and it is harmless because the
             // private key exists only in this process.
@@ -245,7 +245,7 @@ internal sealed class SiloTlsKeys : IAsyncDisposable
     private static X509ChainPolicy OfflinePolicy() =>
         new() { TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck, DisableCertificateDownloads = true };
 
-    private RemoteCertificateValidationCallback Validation(DatabaseConnections? database) =>
+    private RemoteCertificateValidationCallback Validation(DatabaseConnectionPool? database) =>
         (_, remote, _, _) => remote is X509Certificate2 certificate && IsListed(certificate, database);
 
     private static void Accept(IConnectionBuilder inbound, TlsOptions tls)
@@ -320,7 +320,7 @@ internal sealed class SiloTlsKeys : IAsyncDisposable
     /// <param name="database">
     /// The compact pool to use instead of the tables' connection, which a command on a starved thread pool can hold.
     /// </param>
-    internal bool IsListed(X509Certificate2 remote, DatabaseConnections? database = null)
+    internal bool IsListed(X509Certificate2 remote, DatabaseConnectionPool? database = null)
     {
         string name = Convert.ToHexString(HashOf(remote));
         if (_listed.ContainsKey(name))
@@ -343,7 +343,7 @@ internal sealed class SiloTlsKeys : IAsyncDisposable
         }
     }
 
-    private static async Task<HashSet<string>> ReadCopiesAsync(MembershipStore copies, string wanted)
+    private static async Task<HashSet<string>> ReadCopiesAsync(MembershipStoreLocator copies, string wanted)
     {
         HashSet<string> registered = new(StringComparer.Ordinal);
         await foreach ((_, List<string>? names) in MembershipDatabase.EachAsync(
@@ -356,7 +356,7 @@ internal sealed class SiloTlsKeys : IAsyncDisposable
         return registered;
     }
 
-    private HashSet<string> ReadRegistered(DatabaseConnections? database)
+    private HashSet<string> ReadRegistered(DatabaseConnectionPool? database)
     {
         if (database is not null)
             return database.UseBlocking(shared => Task.FromResult(InstanceKeyTable.ReadHashes(shared)));
@@ -377,7 +377,7 @@ internal sealed class SiloTlsKeys : IAsyncDisposable
             {
                 return;
             }
-            catch (Exception e) when (DatabaseConnections.IsFault(e))
+            catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
             {
                 // Ignore the database failure. The registration is renewed again long before it expires.
             }

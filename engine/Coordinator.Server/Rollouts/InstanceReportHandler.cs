@@ -13,7 +13,7 @@ namespace Coordinator.Server.Rollouts;
 /// identity, and only with the labels and rollouts that the access policy allows the caller to claim.
 /// </remarks>
 internal sealed class InstanceReportHandler(
-    ValidatingGateway gateway, GroupGateway group, Caller caller, AccessRejections? rejections, CancellationToken abandoned)
+    ValidatingGateway gateway, GroupGateway group, Caller caller, AccessRejectionTracker? rejections, CancellationToken abandoned)
 {
     private const int IgnoredNextMs = 5_000;
 
@@ -37,7 +37,7 @@ internal sealed class InstanceReportHandler(
                 return new ClusterAnswer { Instances = new InstanceReports { NextMs = IgnoredNextMs } };
             request = new ClusterRequest { Group = request.Group, ReportInstance = report };
         }
-        ClusterAnswer response = await new CanaryRegistry(gateway, group, abandoned).ForwardAsync(request);
+        ClusterAnswer response = await new CanaryInstanceRegistry(gateway, group, abandoned).ForwardAsync(request);
         return response.Instances?.Refusal switch
         {
             null or ErrorCode.Ok => response,

@@ -47,10 +47,10 @@ internal sealed class RolloutRecordSanitizer(ValidatingGateway gateway, Caller c
         static RolloutState? StateOf(ConfigOperation operation) => operation.Put is { } put ? StoredRollout.Read(put.Key, put.Value.Span)?.State : null;
     }
 
-    public static bool IsSecret(RolloutChange change, ValidatingGateway gateway) => change.LacksPreviousValue || gateway.HasSecretPrefix(change.Key);
+    public static bool IsSecret(RolloutSettingChange change, ValidatingGateway gateway) => change.LacksPreviousValue || gateway.HasSecretPrefix(change.Key);
 
     /// <summary>Returns a record without the secret values that its state no longer needs.</summary>
-    public static StoredRollout WithoutSecrets(StoredRollout rollout, Func<RolloutChange, bool> isSecret) => rollout.State switch
+    public static StoredRollout WithoutSecrets(StoredRollout rollout, Func<RolloutSettingChange, bool> isSecret) => rollout.State switch
     {
         RolloutState.Published => rollout with
         {
@@ -58,7 +58,7 @@ internal sealed class RolloutRecordSanitizer(ValidatingGateway gateway, Caller c
             Secrets =
             [
                 .. rollout.Secrets ?? [],
-                .. rollout.Changes.Where(isSecret).Select(change => new SecretChange(change.Key, change.Revision == 0, change.After is null)),
+                .. rollout.Changes.Where(isSecret).Select(change => new SecretSettingChange(change.Key, change.Revision == 0, change.After is null)),
             ],
         },
         RolloutState.Dropped => rollout with { Changes = [.. rollout.Changes.Select(change => change with { Before = null, After = null })] },
@@ -99,7 +99,7 @@ internal sealed class RolloutRecordSanitizer(ValidatingGateway gateway, Caller c
         {
             return;
         }
-        IReadOnlyList<RolloutChange> reversal =
+        IReadOnlyList<RolloutSettingChange> reversal =
             await RolloutSettingsReader.FindReversalAsync(new GatewayRolloutStore(gateway, caller), stored, revision, abandoned);
         drop.Compares.AddRange([.. reversal.Select(change => Check.ModifyRevision(change.Key).Is(change.Revision).Compare).Except(drop.Compares)]);
         drop.Then.Clear();
@@ -129,9 +129,9 @@ internal sealed class RolloutRecordSanitizer(ValidatingGateway gateway, Caller c
         && await ReadRecordAsync(key) is { } stored && stored.State < next.State
         && (stored.Id, stored.By, stored.At, stored.First) == (next.Id, next.By, next.At, next.First) && stored.Keys.SequenceEqual(next.Keys)
         && (next.State == RolloutState.Dropped
-            || (next.Secrets is null && stored.Changes.Zip(next.Changes).All(pair => StoredValue.AreEqual(pair.First.After, pair.Second.After))));
+            || (next.Secrets is null && stored.Changes.Zip(next.Changes).All(pair => RolloutSettingValue.AreEqual(pair.First.After, pair.Second.After))));
 
-    private bool IsSecret(RolloutChange change) => IsSecret(change, gateway);
+    private bool IsSecret(RolloutSettingChange change) => IsSecret(change, gateway);
 
     /// <summary>
     /// Returns whether the upgrade is confirmed. Until then, the cluster can return to a version that needs all values

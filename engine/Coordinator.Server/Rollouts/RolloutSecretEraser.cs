@@ -52,6 +52,6 @@ internal static class RolloutSecretEraser
             Then = { Step.Put(entry.Key, erased.ToBytes(), entry.ContentType).Operation },
         };
 
-        bool IsSecret(RolloutChange change) => secrets.HasPrefix(change.Key);
+        bool IsSecret(RolloutSettingChange change) => secrets.HasPrefix(change.Key);
     }
 }

@@ -88,7 +88,7 @@ internal static class SettingsWriteValidator
                     new() { Prefix = key }, abandoned);
                 prefixes = [.. prefixes, .. known.Summaries.Select(same => same.Prefix)];
             }
-            List<(string Prefix, RolloutChange[] Changes)> drafts = [];
+            List<(string Prefix, RolloutSettingChange[] Changes)> drafts = [];
             // Validate both branches of a transaction, because its comparisons are evaluated only when it is applied.
             foreach (IReadOnlyList<ConfigOperation> branch in BranchesOf(command))
             {
@@ -127,7 +127,7 @@ internal static class SettingsWriteValidator
     };
 
     private static async Task<IReadOnlyList<InstanceSummary>> CheckAsync(
-        ValidatingGateway gateway, string prefix, IReadOnlyList<RolloutChange> changes, long began, CancellationToken abandoned)
+        ValidatingGateway gateway, string prefix, IReadOnlyList<RolloutSettingChange> changes, long began, CancellationToken abandoned)
     {
         TimeSpan left = WaitTimeout - Stopwatch.GetElapsedTime(began);
         if (!await Turns.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, abandoned))
@@ -181,27 +181,28 @@ internal static class SettingsWriteValidator
             return branch;
         }
         HashSet<string> keys = [.. rollout.Keys];
-        ILookup<string, StoredValue?> published = rollout.Changes.ToLookup(change => change.Key, change => change.After);
+        ILookup<string, RolloutSettingValue?> published = rollout.Changes.ToLookup(change => change.Key, change => change.After);
         return branch.Where(operation => ChangeOf(operation) is not { } change || !(rollout.State == RolloutState.Dropped
             ? keys.Contains(change.Key)
-            : published[change.Key].Any(value => StoredValue.AreEqual(value, change.After))));
+            : published[change.Key].Any(value => RolloutSettingValue.AreEqual(value, change.After))));
     }
 
     private static bool IsChecked(ConfigOperation operation, IReadOnlyList<string> prefixes) =>
-        TargetOf(operation) is { Length: > 0 } target && !ReleaseNames.IsRelease(target) && !PartitionKeys.IsRecord(target) && prefixes.Any(prefix =>
+        TargetOf(operation) is { Length: > 0 } target && !ReleaseNames.IsRelease(target) && !PartitionedServiceKeyNames.IsRecord(target)
+            && prefixes.Any(prefix =>
             target.StartsWith(prefix, StringComparison.Ordinal) || (operation.DeletePrefix is not null && prefix.StartsWith(target, StringComparison.Ordinal)));
 
     /// <summary>Returns the key or prefix that an operation writes, or an empty string for a read.</summary>
     private static string TargetOf(ConfigOperation operation) => operation.Put?.Key ?? operation.Delete?.Key ?? operation.DeletePrefix?.Prefix ?? "";
 
-    private static RolloutChange? ChangeOf(ConfigOperation operation) =>
-        operation.Put is { } put ? new RolloutChange(put.Key, 0, null, StoredValue.Of(put.ContentType, put.Value.Span))
-        : operation.Delete is { } delete ? new RolloutChange(delete.Key, 0, null, null)
+    private static RolloutSettingChange? ChangeOf(ConfigOperation operation) =>
+        operation.Put is { } put ? new RolloutSettingChange(put.Key, 0, null, RolloutSettingValue.Of(put.ContentType, put.Value.Span))
+        : operation.Delete is { } delete ? new RolloutSettingChange(delete.Key, 0, null, null)
         : null;
 
-    private static async Task<List<RolloutChange>> ChangesOfAsync(GroupGateway group, List<ConfigOperation> operations, CancellationToken abandoned)
+    private static async Task<List<RolloutSettingChange>> ChangesOfAsync(GroupGateway group, List<ConfigOperation> operations, CancellationToken abandoned)
     {
-        List<RolloutChange> changes = [.. operations.Select(ChangeOf).OfType<RolloutChange>()];
+        List<RolloutSettingChange> changes = [.. operations.Select(ChangeOf).OfType<RolloutSettingChange>()];
         foreach (DeletePrefix deletion in operations.Select(operation => operation.DeletePrefix).OfType<DeletePrefix>())
         {
             ListConfig list = new() { Prefix = deletion.Prefix, KeysOnly = true, Limit = Limits.PageItemsMax };
@@ -211,7 +212,7 @@ internal static class SettingsWriteValidator
                 page = await group.QueryAsync(new Query { Identity = FailedRolloutCanceler.Cluster.Identity, ListConfig = list.Clone() }, abandoned);
                 if (page.Error != ErrorCode.Ok)
                     throw ErrorMapper.Of(page.Error, page.Message);
-                changes.AddRange(page.Entries.Select(entry => new RolloutChange(entry.Key, 0, null, null)));
+                changes.AddRange(page.Entries.Select(entry => new RolloutSettingChange(entry.Key, 0, null, null)));
                 list.AfterKey = page.Entries.LastOrDefault()?.Key ?? "";
             }
             // A transaction cannot delete more keys than this, so the rest need not be read.
@@ -225,7 +226,8 @@ internal static class SettingsWriteValidator
     /// namespaces of its checked changes. Each draft has the narrowest prefix that covers its changes, so that an
     /// instance that is allowed to read only its own settings can see the draft.
     /// </summary>
-    private static IEnumerable<(string Prefix, RolloutChange[] Changes)> DraftsOf(List<RolloutChange> changes, IReadOnlyList<string> prefixes, int groups) =>
+    private static IEnumerable<(string Prefix, RolloutSettingChange[] Changes)> DraftsOf(
+        List<RolloutSettingChange> changes, IReadOnlyList<string> prefixes, int groups) =>
         from space in changes.Where(change => !ReleaseNames.IsRelease(change.Key)).GroupBy(change => change.Key[..(change.Key.IndexOf('/') + 1)])
         where space.Any(change => prefixes.Any(prefix => change.Key.StartsWith(prefix, StringComparison.Ordinal)))
         // With several groups, a draft must stay within one namespace. No instance follows a key outside a namespace.

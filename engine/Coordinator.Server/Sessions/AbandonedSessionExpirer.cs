@@ -49,7 +49,7 @@ internal sealed class AbandonedSessionExpirer : IAsyncDisposable
         await ((Task)clusterId).WaitAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!clusterId.IsCompletedSuccessfully)
             return;
-        string prefix = SessionFileName.PrefixOf(await clusterId);
+        string prefix = LivenessFileName.PrefixOf(await clusterId);
         // The time at which each exit was first seen. An entry outlasts its file, which a starting client can delete.
         Dictionary<string, long> pending = [];
         try
@@ -82,7 +82,7 @@ internal sealed class AbandonedSessionExpirer : IAsyncDisposable
     /// <returns>False if the command must be repeated.</returns>
     private async Task<bool> TryExpireAsync(string name, CancellationToken stopping)
     {
-        if (SessionFileName.Parse(name) is not var (group, nonce) || group >= _gateways.Count)
+        if (LivenessFileName.Parse(name) is not var (group, nonce) || group >= _gateways.Count)
             return true;
         Command command = new() { ExpireSession = new ExpireSession { Nonce = ByteString.CopyFrom(nonce) } };
         CommandResult result = (await _gateways[group].ExecuteAsync(command, stopping)).Result;

@@ -44,13 +44,13 @@ public static class CoordinatorWire
         ArgumentNullException.ThrowIfNull(app);
         ArgumentNullException.ThrowIfNull(welcome);
         app.EnsureRequiredMiddleware(gateways);
-        HttpInterfaceOptions options = ClientInterfaceServices.OptionsOf(app);
-        ILogger logger = ClientInterfaceServices.LoggerOf(app);
+        HttpInterfaceOptions options = ClientApiServiceResolver.OptionsOf(app);
+        ILogger logger = ClientApiServiceResolver.LoggerOf(app);
         Welcome reported = welcome.Clone();
         reported.Groups = gateways.Count;
         reported.ProtocolVersion = Limits.ProtocolVersion;
-        WireSettings settings = new(ClientInterfaceServices.GatewayOf(app, gateways), reported, options, ClientInterfaceServices.TimeOf(app), logger);
-        CancellationToken stopping = ClientInterfaceServices.StoppingOf(app);
+        WireServerContext settings = new(ClientApiServiceResolver.GatewayOf(app, gateways), reported, options, ClientApiServiceResolver.TimeOf(app), logger);
+        CancellationToken stopping = ClientApiServiceResolver.StoppingOf(app);
         // WebSocket pings detect a dead connection within PingInterval plus PingTimeout.
         app.UseWebSockets(new WebSocketOptions
         {
@@ -62,7 +62,7 @@ public static class CoordinatorWire
             : next(context));
     }
 
-    private static async Task ConnectAsync(HttpContext context, WireSettings settings, CancellationToken stopping)
+    private static async Task ConnectAsync(HttpContext context, WireServerContext settings, CancellationToken stopping)
     {
         if (!context.WebSockets.IsWebSocketRequest)
         {
@@ -76,7 +76,7 @@ public static class CoordinatorWire
         }
         using WebSocketChannel channel = new(await context.WebSockets.AcceptWebSocketAsync());
         HttpTelemetryEnricher.Leave();
-        using WireConnection connection = new(channel, settings, context.Connection.Id, ClientInterfaceServices.CallerOf(context));
+        using WireConnection connection = new(channel, settings, context.Connection.Id, ClientApiServiceResolver.CallerOf(context));
         try
         {
             await connection.RunAsync(stopping);

@@ -8,10 +8,10 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Server.Wire;
 
 /// <summary>The settings and state that all connections of a silo share.</summary>
-internal sealed record WireSettings(
+internal sealed record WireServerContext(
     ValidatingGateway Gateway, Welcome Welcome, HttpInterfaceOptions Options, TimeProvider Time, ILogger Logger)
 {
-    public SharedWatches Watches { get; } = new(Gateway);
+    public WatchMultiplexer Watches { get; } = new(Gateway);
 }
 
 /// <summary>
@@ -26,22 +26,22 @@ internal sealed class WireConnection : IDisposable
     private static readonly TimeSpan CloseGrace = TimeSpan.FromSeconds(2);
 
     private readonly IMessageChannel _channel;
-    private readonly WireSettings _settings;
+    private readonly WireServerContext _settings;
     private readonly string _id;
     private readonly Caller _caller;
     private readonly WireReader _reader;
-    private readonly WireOutbox _outbox;
+    private readonly WireSendQueue _outbox;
     private readonly SessionEndSubscriptions _watches;
     private readonly WireRequestHandler _requests;
 
-    public WireConnection(IMessageChannel channel, WireSettings settings, string id, Caller caller)
+    public WireConnection(IMessageChannel channel, WireServerContext settings, string id, Caller caller)
     {
         _channel = channel;
         _settings = settings;
         _id = id;
         _caller = caller;
         _reader = new WireReader(channel);
-        _outbox = new WireOutbox(channel, settings.Options);
+        _outbox = new WireSendQueue(channel, settings.Options);
         _watches = new SessionEndSubscriptions(settings.Gateway.Gateways,
             ended => _outbox.Send(new ServerFrame { SessionEnded = ended }), settings.Options.SessionsPerConnectionMax);
         _requests = new WireRequestHandler(settings.Gateway, settings.Watches, _outbox, _watches, settings.Options, caller);

@@ -13,11 +13,11 @@ namespace Coordinator.Server.Wire;
 /// request beyond the limit on pending requests gets an error response and is never executed.
 /// </remarks>
 internal sealed class WireRequestHandler(
-    ValidatingGateway gateway, SharedWatches shared, WireOutbox outbox, SessionEndSubscriptions watches, HttpInterfaceOptions options,
+    ValidatingGateway gateway, WatchMultiplexer shared, WireSendQueue outbox, SessionEndSubscriptions watches, HttpInterfaceOptions options,
     Caller caller)
 {
     private readonly PendingRequests _open = new();
-    private readonly RequestLimits _limits = new(options);
+    private readonly PendingRequestLimiter _limits = new(options);
 
     // Queries and transactions have separate memory budgets for their responses. Without a quorum, transactions are
     // blocked, and a shared budget would make queries wait behind them.
@@ -74,7 +74,7 @@ internal sealed class WireRequestHandler(
     {
         if (frame.CorrelationId <= 0)
             return new FramingError(ErrorCode.InvalidRequest, "A request's correlation id must be positive.");
-        PendingRequestKind kind = RequestLimits.KindOf(frame);
+        PendingRequestKind kind = PendingRequestLimiter.KindOf(frame);
         // Count a transaction before reading _stopping, so that it is either rejected or awaited.
         if (frame.Command?.Transaction is not null)
             Interlocked.Increment(ref _transactions);
@@ -105,7 +105,7 @@ internal sealed class WireRequestHandler(
 
     private async Task RespondAsync(PendingRequest request, ClientFrame frame)
     {
-        using Activity? span = RequestSpans.Begin(frame);
+        using Activity? span = RequestTracer.Begin(frame);
         using ResponseMemoryBudget.Share room = (frame.Command is null ? _readRoom : _transactionRoom).Open();
         try
         {
@@ -117,7 +117,7 @@ internal sealed class WireRequestHandler(
             int bytes = response.CalculateSize();
             // If the memory budget has no room for a query's response, discard the response and repeat the query when
             // there is room.
-            while (frame.Query is not null && bytes > WireOutbox.MaxSmallBytes && !room.TryReserve(bytes))
+            while (frame.Query is not null && bytes > WireSendQueue.MaxSmallBytes && !room.TryReserve(bytes))
             {
                 response = null;
                 await room.ReserveAsync(bytes, request.Token);
@@ -125,9 +125,9 @@ internal sealed class WireRequestHandler(
                 bytes = response.CalculateSize();
             }
             if (frame.Query is not null && bytes > ReassemblyLimits.Answers.FrameBytesMax)
-                bytes = RequestLimits.RejectTooLarge(response, bytes);
-            RequestSpans.End(span, response);
-            if (bytes > WireOutbox.MaxSmallBytes)
+                bytes = PendingRequestLimiter.RejectTooLarge(response, bytes);
+            RequestTracer.End(span, response);
+            if (bytes > WireSendQueue.MaxSmallBytes)
                 await outbox.WhenRoomAsync(() => Send(request, response, bytes), request.Token);
             else
                 Send(request, response, bytes);
@@ -188,7 +188,7 @@ internal sealed class WireRequestHandler(
         {
             // The cancellation has three possible causes: the silo is stopping, the client abandoned the watch, or the
             // connection closed. Only the first case sends a response to the client, so always report Stopping.
-            last = new WatchPage { Error = ErrorCode.Stopping, Message = RequestLimits.Stopping };
+            last = new WatchPage { Error = ErrorCode.Stopping, Message = PendingRequestLimiter.Stopping };
         }
         last ??= new WatchPage { Error = ErrorCode.Internal, Message = ErrorText.Of(ErrorCode.Internal) };
         Send(request, new ServerFrame { CorrelationId = request.CorrelationId, WatchPage = last });
@@ -200,7 +200,7 @@ internal sealed class WireRequestHandler(
     /// </returns>
     private async Task<WatchPage?> SendPagesAsync(PendingRequest request, int group, Watch watch, IAsyncEnumerator<WatchPage> pages)
     {
-        SharedWatches.Watcher? watcher = null;
+        WatchMultiplexer.Watcher? watcher = null;
         try
         {
             while (await pages.MoveNextAsync())
@@ -217,7 +217,7 @@ internal sealed class WireRequestHandler(
                 watcher.Advance(page);
                 // Switch to a shared query only if the last batch of events was small. The enumerator keeps that batch
                 // in memory until the watch ends.
-                if (watcher.IsOneOfMany && !page.Continues && page.CalculateSize() <= WireOutbox.MaxSmallBytes)
+                if (watcher.IsOneOfMany && !page.Continues && page.CalculateSize() <= WireSendQueue.MaxSmallBytes)
                     return await SendSharedPagesAsync(request, watcher);
             }
             return null;
@@ -229,7 +229,7 @@ internal sealed class WireRequestHandler(
     }
 
     /// <inheritdoc cref="SendPagesAsync"/>
-    private async Task<WatchPage?> SendSharedPagesAsync(PendingRequest request, SharedWatches.Watcher watcher)
+    private async Task<WatchPage?> SendSharedPagesAsync(PendingRequest request, WatchMultiplexer.Watcher watcher)
     {
         while (await watcher.FollowAsync(request.Token) is { Count: > 0 } owed)
         {

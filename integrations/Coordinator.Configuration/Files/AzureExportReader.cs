@@ -66,7 +66,7 @@ internal static partial class AzureExportReader
         if (key.StartsWith(FlagPrefix, StringComparison.Ordinal))
             return JsonSettingsFormat.Spread(OfFlag(key, value));
         // Azure's provider also treats invalid JSON as text.
-        return StoredSetting.IsJson(TypeOf(item)) && JsonSettingsFormat.Normalize(key, value) is { } json
+        return ParsedConfigEntry.IsJson(TypeOf(item)) && JsonSettingsFormat.Normalize(key, value) is { } json
             ? JsonSettingsFormat.Spread(new Setting(path, json, IsJson: true))
             : [new Setting(path, value)];
     }

@@ -58,7 +58,7 @@ internal sealed class EnvFileSettings(IList<Setting> settings) : ReadOnlyCollect
 
     private static Setting Join(string list, IEnumerable<Setting> items)
     {
-        SettingsTree tree = new(listsByNumbers: true);
+        SettingsJsonBuilder tree = new(listsByNumbers: true);
         foreach (Setting item in items.OrderBy(item => ItemOf(list, item)))
             tree.Put(SettingPath.Of(item.Path)[(list.Length + 1)..], JsonValue.Create(item.Value));
         return new Setting(list, JsonSettingsFormat.ToText(tree.ToNode()), IsJson: true);

@@ -49,7 +49,7 @@ internal sealed class ImportPlan
         _prefix = prefix;
         _deletesOthers = deletesOthers;
         _present = present.ToDictionary(entry => entry.Key, StringComparer.Ordinal);
-        foreach (ConfigEntry entry in SettingsTable.InOrder(present, prefix))
+        foreach (ConfigEntry entry in SettingsByKeyIndex.InOrder(present, prefix))
         {
             string path = SettingPath.Of(entry.Key, prefix);
             if (!_keys.TryGetValue(path, out List<ConfigEntry>? same))
@@ -59,7 +59,7 @@ internal sealed class ImportPlan
         }
         _inEffect = new Lazy<MergedSettings>(() =>
         {
-            SettingsTable table = new(prefix, NullLogger.Instance);
+            SettingsByKeyIndex table = new(prefix, NullLogger.Instance);
             table.Replace(present);
             return table.Merge();
         });
@@ -175,7 +175,7 @@ internal sealed class ImportPlan
             }
             if (stored is not null)
             {
-                if (SettingsDocument.Merge(stored, members) is not { } merged)
+                if (JsonSettingsEditor.Merge(stored, members) is not { } merged)
                 {
                     _same++;
                     _unchanged.Add(present!);
@@ -234,7 +234,7 @@ internal sealed class ImportPlan
     {
         HashSet<string> flags = new(
             _imported.Select(FeatureFlag.FlagOf).OfType<string>().Where(flag => !_imported.Contains(flag)), StringComparer.OrdinalIgnoreCase);
-        _deleted.UnionWith(flags.SelectMany(flag => _keys.GetValueOrDefault(flag) ?? []).Where(SettingsTable.IsSwitch).Select(entry => entry.Key));
+        _deleted.UnionWith(flags.SelectMany(flag => _keys.GetValueOrDefault(flag) ?? []).Where(SettingsByKeyIndex.IsSwitch).Select(entry => entry.Key));
         foreach (string parent in flags.SelectMany(SettingPath.AncestorsOf).Distinct(StringComparer.OrdinalIgnoreCase))
         {
             foreach (ConfigEntry entry in _keys.GetValueOrDefault(parent)?.Where(entry => !_deleted.Contains(entry.Key)) ?? [])
@@ -242,7 +242,7 @@ internal sealed class ImportPlan
                 JsonObject? document = _written.TryGetValue(entry.Key, out Setting? written)
                     ? JsonSettingsFormat.ToNode(written) as JsonObject
                     : SettingsTransferExtensions.ToObject(entry);
-                if (document is null || !SettingsDocument.RemoveSwitches(document, parent, flags))
+                if (document is null || !JsonSettingsEditor.RemoveSwitches(document, parent, flags))
                     continue;
                 _written[entry.Key] = new Setting(parent, JsonSettingsFormat.ToText(document), IsJson: true);
                 _unchanged.Add(entry);

@@ -91,14 +91,14 @@ internal static class JsonSettingsFormat
     {
         // Flatten each JSON value with .NET's configuration parser, which throws for duplicate names inside a list or
         // an object that was not split.
-        foreach (Setting setting in settings.Where(setting => setting.IsJson && StoredSetting.MayBeJson(setting.Value)))
+        foreach (Setting setting in settings.Where(setting => setting.IsJson && ParsedConfigEntry.MayBeJson(setting.Value)))
             JsonFlattener.Flatten(setting.Path, setting.Value, out _);
         return FirstRepeated(settings) is { } second ? throw Repeated(second.Path) : settings;
     }
 
     public static string Format(IEnumerable<Setting> settings)
     {
-        SettingsTree tree = new();
+        SettingsJsonBuilder tree = new();
         foreach (Setting setting in settings is EnvFileSettings variables ? variables.WithLists(_ => true) : settings)
             tree.Put(setting.Path, ToNode(setting));
         return tree.ToJson().ToJsonString(Indented) + "\n";
@@ -150,7 +150,7 @@ internal static class JsonSettingsFormat
     /// <summary>Merges the sections that a value contains twice.</summary>
     private static string Merge(JsonElement value)
     {
-        SettingsTree tree = new();
+        SettingsJsonBuilder tree = new();
         tree.Add(value);
         return ToText(tree.ToNode());
     }

@@ -110,7 +110,7 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
         if (!requiresValidation)
             return await WriteAsync(batches, checks, basis: null, result, cancellationToken).ConfigureAwait(false);
         RolloutWorkflow flow = new(new ClientRolloutStore(configuration), configuration.Time);
-        RolloutChange[] changes = [.. result.Changes.Select(change => SettingsReleaseExtensions.ToStored(change with { Before = null }))];
+        RolloutSettingChange[] changes = [.. result.Changes.Select(change => SettingsReleaseExtensions.ToStored(change with { Before = null }))];
         // The server then validates each batch on top of the previous batches.
         if (!await flow.FitsInDraftAsync(prefix, changes, cancellationToken).ConfigureAwait(false))
             return await WriteAsync(batches, checks, basis: null, result, cancellationToken).ConfigureAwait(false);

@@ -83,10 +83,10 @@ public static class SettingsRollBackExtensions
         Hidden(now, prefix).Except(Hidden(then, prefix));
 
     private static IEnumerable<string> Hidden(IReadOnlyList<ConfigEntry> entries, string prefix) =>
-        entries.Select(entry => entry.Key).Except(SettingsTable.InEffect(entries, prefix).Select(entry => entry.Key));
+        entries.Select(entry => entry.Key).Except(SettingsByKeyIndex.InEffect(entries, prefix).Select(entry => entry.Key));
 
     /// <summary>Returns the key that is in effect for each setting, by path.</summary>
-    private static Dictionary<string, string> Counting(IReadOnlyList<ConfigEntry> entries, string prefix) => SettingsTable.InOrder(entries, prefix)
+    private static Dictionary<string, string> Counting(IReadOnlyList<ConfigEntry> entries, string prefix) => SettingsByKeyIndex.InOrder(entries, prefix)
         .GroupBy(entry => SettingPath.Of(entry.Key, prefix), StringComparer.OrdinalIgnoreCase)
         .ToDictionary(same => same.Key, same => same.Last().Key, StringComparer.OrdinalIgnoreCase);
 }

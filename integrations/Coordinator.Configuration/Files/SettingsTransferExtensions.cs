@@ -103,8 +103,8 @@ public static class SettingsTransferExtensions
         prefix = SettingPath.ToPrefix(prefix);
         ConfigSnapshot present =
             await configuration.SnapshotAsync(prefix, cancellationToken: cancellationToken).ConfigureAwait(false);
-        SettingsTree tree = new();
-        foreach (ConfigEntry entry in SettingsTable.InEffect(present.Entries, prefix))
+        SettingsJsonBuilder tree = new();
+        foreach (ConfigEntry entry in SettingsByKeyIndex.InEffect(present.Entries, prefix))
         {
             string path = SettingPath.Of(entry.Key, prefix);
             try
@@ -133,7 +133,7 @@ public static class SettingsTransferExtensions
         : Step.Put(key, setting.Value);
 
     internal static bool IsSame(ConfigEntry entry, Setting setting) => ToStored(setting) is var stored
-        && StoredSetting.IsJson(entry.ContentType) == stored.IsJson
+        && ParsedConfigEntry.IsJson(entry.ContentType) == stored.IsJson
         && entry.Value.Span.SequenceEqual(Encoding.UTF8.GetBytes(stored.Value));
 
     /// <summary>Parses the value as a JSON object. Returns null if it is not one.</summary>
@@ -150,7 +150,7 @@ public static class SettingsTransferExtensions
     }
 
     // Store text as a JSON string if it would otherwise be misread, for example as a JSON object.
-    private static Setting ToStored(Setting setting) => setting.IsJson || StoredSetting.IsPlain(setting.Value)
+    private static Setting ToStored(Setting setting) => setting.IsJson || ParsedConfigEntry.IsPlain(setting.Value)
         ? setting
         : setting with { Value = JsonSettingsFormat.Quote(setting.Value), IsJson = true };
 
@@ -158,8 +158,8 @@ public static class SettingsTransferExtensions
     {
         string text = TextDecoder.Decode(entry.Value.Span)
             ?? throw new FormatException($"The value of \"{entry.Key}\" cannot be exported because it is not text.");
-        bool isDeclared = StoredSetting.IsJson(entry.ContentType);
-        if (!isDeclared && !StoredSetting.MayBeJson(text))
+        bool isDeclared = ParsedConfigEntry.IsJson(entry.ContentType);
+        if (!isDeclared && !ParsedConfigEntry.MayBeJson(text))
             return JsonValue.Create(TextDecoder.WithoutLineEnd(text));
         try
         {

@@ -79,7 +79,7 @@ internal static class ThirdPartyExportReader
             if (value.Length == 0 && (key.Length == 0 || key.EndsWith('/')))
                 continue;
             // These stores have no content types. Text such as "{0} items" only resembles JSON.
-            string? json = StoredSetting.MayBeJson(value) ? JsonSettingsFormat.Normalize(key, value) : null;
+            string? json = ParsedConfigEntry.MayBeJson(value) ? JsonSettingsFormat.Normalize(key, value) : null;
             settings.Add(new Setting(SettingPath.Of(key), json ?? value, IsJson: json is not null) { SourceKey = key });
         }
         return settings;

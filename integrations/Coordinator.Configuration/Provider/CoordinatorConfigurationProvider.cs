@@ -35,7 +35,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     private readonly DeferredLoggerFactory _loggers;
     private readonly ILogger _log;
     private readonly HostBuildObserver _host;
-    private readonly SettingsTable _table;
+    private readonly SettingsByKeyIndex _table;
     private readonly SettingsCacheFile? _copy;
     private readonly SettingsChangeNotifier _application;
     private readonly InstanceRolloutDriver _rollouts;
@@ -68,7 +68,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         _endpoints = own is not null ? own.Name : client.Endpoints.Count > 0 ? string.Join(", ", client.Endpoints) : CoordinatorClientOptions.DefaultEndpoint;
         _clientOptions = client;
         _client = new CoordinatorClient(client);
-        _table = new SettingsTable(prefix, _log);
+        _table = new SettingsByKeyIndex(prefix, _log);
         _copy = options.CacheFile is null ? null : new SettingsCacheFile(options.CacheFile, prefix);
         _application = new SettingsChangeNotifier(Notify, _log);
         _rollouts = new InstanceRolloutDriver(_client.Configuration, prefix, client.Labels, this, _log);
@@ -161,7 +161,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             }
             // A different cluster responded and lacks some settings, so start from the locally cached settings. The
             // background read that follows immediately logs a warning.
-            if (copy is not null && _own is not { IsResettable: true } && ClusterChangeCheck.CountMissing(copy.ClusterId, copy.Entries, snapshot) > 0)
+            if (copy is not null && _own is not { IsResettable: true } && ClusterReplacementDetector.CountMissing(copy.ClusterId, copy.Entries, snapshot) > 0)
             {
                 _rollouts.Start(formerRollouts);
                 Use(copy);
@@ -398,7 +398,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     /// </summary>
     private bool IsFromOtherCluster(ConfigSnapshot snapshot)
     {
-        int missing = ClusterChangeCheck.CountMissing(_clusterId, _table.Entries, snapshot);
+        int missing = ClusterReplacementDetector.CountMissing(_clusterId, _table.Entries, snapshot);
         if (missing == 0 || _own is { IsResettable: true })
             return false;
         string restart = _options.CacheFile is { } copy ? $"delete {copy} and restart the application" : "restart the application";
@@ -424,7 +424,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     }
 
     private async Task LogNearbyPrefixesAsync(CoordinatorConfiguration configuration) => SettingsLog.NothingFound(
-        _log, _prefix, _endpoints, await PrefixSuggestions.DescribeAsync(configuration, _prefix, _stopping.Token).ConfigureAwait(false));
+        _log, _prefix, _endpoints, await KeyPrefixSuggester.DescribeAsync(configuration, _prefix, _stopping.Token).ConfigureAwait(false));
 
     /// <returns>Whether the update contains more than the keys of partitioned services.</returns>
     private bool Take(ConfigUpdate update)
@@ -437,7 +437,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             else
                 _table.Remove(change.Key);
         }
-        if (update.Changes.Count > 0 && update.Changes.All(change => PartitionKeys.IsRecord(change.Key)))
+        if (update.Changes.Count > 0 && update.Changes.All(change => PartitionedServiceKeyNames.IsRecord(change.Key)))
             return false;
         SettingsLog.Changed(_log, update.Revision, _prefix, string.Join(", ", update.Changes.Select(change => change.Key)));
         return true;
@@ -494,19 +494,19 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
 
     string IRolloutTarget.ClusterId => _clusterId;
 
-    Task<IEnumerable<RolloutChange>> IRolloutTarget.ReadDraftAsync(string id, CancellationToken stopping) => _rollouts.ReadDraftAsync(id, stopping);
+    Task<IEnumerable<RolloutSettingChange>> IRolloutTarget.ReadDraftAsync(string id, CancellationToken stopping) => _rollouts.ReadDraftAsync(id, stopping);
 
-    async Task<ConfigurationSourcePreview> IRolloutTarget.PreviewAsync(IReadOnlyList<RolloutChange> changes, bool reload, CancellationToken stopping)
+    async Task<ConfigurationSourcePreview> IRolloutTarget.PreviewAsync(IReadOnlyList<RolloutSettingChange> changes, bool reload, CancellationToken stopping)
     {
         ConfigSnapshot? latest = reload ? await _client.Configuration.SnapshotAsync(_prefix, cancellationToken: stopping).ConfigureAwait(false) : null;
         await _turn.WaitAsync(stopping).ConfigureAwait(false);
         try
         {
-            SettingsTable table = _table;
+            SettingsByKeyIndex table = _table;
             if (latest is not null)
             {
                 // Start with the current entries, which replace unreadable values.
-                table = new SettingsTable(_prefix, NullLogger.Instance);
+                table = new SettingsByKeyIndex(_prefix, NullLogger.Instance);
                 table.Replace([.. _table.Entries]);
                 table.Replace(latest.Entries);
             }

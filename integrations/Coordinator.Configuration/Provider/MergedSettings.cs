@@ -15,7 +15,7 @@ internal sealed class MergedSettings() : Dictionary<string, string?>(StringCompa
     // The sections and settings at the top level.
     private readonly HashSet<string> _roots = new(StringComparer.OrdinalIgnoreCase);
 
-    public void Take(StoredSetting setting)
+    public void Take(ParsedConfigEntry setting)
     {
         foreach (string path in setting.Replaced)
         {

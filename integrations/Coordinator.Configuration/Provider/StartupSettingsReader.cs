@@ -79,7 +79,7 @@ internal static class StartupSettingsReader
     /// </remarks>
     /// <returns>False if the reads did not complete in time.</returns>
     public static async Task<bool> ReadFormerAsync(
-        CoordinatorConfiguration configuration, SettingsTable table, TimeSpan timeout, CancellationToken stopping)
+        CoordinatorConfiguration configuration, SettingsByKeyIndex table, TimeSpan timeout, CancellationToken stopping)
     {
         using CancellationTokenSource waitTimeout = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         waitTimeout.CancelAfter(timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero);

@@ -39,12 +39,12 @@ internal static class RolloutPlanner
     {
         SettingChange[] changes =
         [
-            .. SettingsTable.InOrder(present, prefix).Where(entry => deleted.Covers(SettingPath.Of(entry.Key, prefix)))
+            .. SettingsByKeyIndex.InOrder(present, prefix).Where(entry => deleted.Covers(SettingPath.Of(entry.Key, prefix)))
                 .Select(entry => new SettingChange(entry.Key, entry, null))
                 .UnionBy(result.Changes, change => change.Key).OrderBy(change => change.Key, StringComparer.Ordinal),
         ];
         string[] keys = [.. changes.Where(change => change.After is null).Select(change => change.Key)];
-        SettingsTable remaining = new(prefix, NullLogger.Instance);
+        SettingsByKeyIndex remaining = new(prefix, NullLogger.Instance);
         remaining.Replace([.. present.ExceptBy(keys, entry => entry.Key)]);
         return remaining.Merge().Select(setting => setting.Key).FirstOrDefault(deleted.Covers) is { } stuck
             ? throw new ArgumentException(

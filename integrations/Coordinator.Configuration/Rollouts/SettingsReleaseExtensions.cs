@@ -177,9 +177,9 @@ public static class SettingsReleaseExtensions
 
     private static RolloutWorkflow FlowOf(CoordinatorConfiguration configuration) => new(new ClientRolloutStore(configuration), configuration.Time);
 
-    internal static RolloutChange ToStored(SettingChange change)
+    internal static RolloutSettingChange ToStored(SettingChange change)
     {
         PutConfig? put = change.After is { } after ? SettingsTransferExtensions.ToStep(change.Key, after).Operation.Put : null;
-        return RolloutChange.Of(change.Key, change.Before, put is null ? null : StoredValue.Of(put.ContentType, put.Value.Span));
+        return RolloutSettingChange.Of(change.Key, change.Before, put is null ? null : RolloutSettingValue.Of(put.ContentType, put.Value.Span));
     }
 }

@@ -16,8 +16,8 @@ internal static class AuditCommand
         {
             Description = "Lists the requests that the contacted server has rejected since it started, instead of changes.",
         };
-        Option<ParsedTime?> since = TimeOptions.Create("--since", "Shows only changes made at or after this time."),
-            until = TimeOptions.Create("--until", "Shows only changes made up to this time.");
+        Option<ParsedTime?> since = TimeOptionFactory.Create("--since", "Shows only changes made at or after this time."),
+            until = TimeOptionFactory.Create("--until", "Shows only changes made up to this time.");
         Option<string> prefix = new("--prefix")
         {
             Description = "Shows only names that begin with this text.",
@@ -45,7 +45,8 @@ internal static class AuditCommand
                 ? [only]
                 : [.. Enumerable.Range(0, await client.Cluster.CountGroupsAsync(cancelled))];
             List<JsonNode> changes = [];
-            string filter = TimeOptions.Query("from", TimeOptions.Read(parsed, since)) + TimeOptions.Query("to", TimeOptions.Read(parsed, until))
+            string filter =
+                TimeOptionFactory.Query("from", TimeOptionFactory.Read(parsed, since)) + TimeOptionFactory.Query("to", TimeOptionFactory.Read(parsed, until))
                 + $"&prefix={Uri.EscapeDataString(parsed.GetRequiredValue(prefix))}";
             foreach (int group in groups)
             {
@@ -69,7 +70,8 @@ internal static class AuditCommand
         return audit;
     }
 
-    private static bool IsPartitionRecord(JsonNode change) => Text(change, "action") is "put" or "delete" && PartitionKeys.IsRecord(Text(change, "name"));
+    private static bool IsPartitionRecord(JsonNode change) =>
+        Text(change, "action") is "put" or "delete" && PartitionedServiceKeyNames.IsRecord(Text(change, "name"));
 
     private static string VersionsOf(JsonNode change) => (Text(change, "action"), Text(change, "oldVersion"), Text(change, "newVersion")) switch
     {

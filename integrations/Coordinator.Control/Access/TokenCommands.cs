@@ -43,7 +43,7 @@ internal static class TokenCommands
             HelpName = "group",
             AllowMultipleArgumentsPerToken = true,
         };
-        Option<TimeSpan?> expires = Durations.Option("--expires", "The token's lifetime. By default, it never expires.", "90d or 12h");
+        Option<TimeSpan?> expires = CommandLineDurationFormat.Option("--expires", "The token's lifetime. By default, it never expires.", "90d or 12h");
         Option<string?> note = new("--note") { Description = "A note that \"token ls\" displays.", HelpName = "text" };
         Command create = new("create", "Creates a token and prints it. The token cannot be displayed again.") { identity, groups, expires, note };
         create.SetAction(async (parsed, cancelled) =>

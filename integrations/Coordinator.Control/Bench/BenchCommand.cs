@@ -76,7 +76,7 @@ internal static class BenchCommand
         string prefix = $"coordctl-bench-{Guid.NewGuid():N}/";
         byte[] value = new byte[ValueBytes];
         PutOptions bound = new() { BindToSession = true };
-        BenchLoad[] loads =
+        BenchWorkloadRunner[] loads =
         [
             new("lock and release", int.MaxValue, async (client, number, _, stopping) =>
             {
@@ -89,7 +89,7 @@ internal static class BenchCommand
         List<BenchResults> figures = [];
         try
         {
-            foreach (BenchLoad load in loads)
+            foreach (BenchWorkloadRunner load in loads)
             {
                 if (!Console.IsErrorRedirected)
                     await Console.Error.WriteLineAsync($"{load.Name}, {count} clients, {duration.TotalSeconds:0} s …");

@@ -54,11 +54,14 @@ internal static class ClusterCommands
                 all.ForEach(CommandOutput.WriteJson);
                 return ExitCode.Done;
             }
-            SessionWaits? sessionWaits = all.Exists(session => session.Waiting > 0) ? await SessionWaits.ReadAsync(client, [""], cancelled) : null;
+            PendingAcquiresBySession? sessionWaits = all.Exists(session => session.Waiting > 0)
+                ? await PendingAcquiresBySession.ReadAsync(client, [""], cancelled)
+                : null;
             CommandOutput.WriteTable(["session", "group", "who", "age", "expires in", "locks", "waits for"], all.Select(session => (IReadOnlyList<string>)
             [
                 Number(session.Id), Number(session.Group), session.Caller.Length > 0 ? $"{session.Caller}: {session.Metadata}" : session.Metadata,
-                Durations.Format(session.Age), Durations.Format(session.Remaining), string.Join(", ", session.Held), WaitsOf(session, sessionWaits),
+                CommandLineDurationFormat.Format(session.Age), CommandLineDurationFormat.Format(session.Remaining), string.Join(", ", session.Held),
+                WaitsOf(session, sessionWaits),
             ]));
             return ExitCode.Done;
         });
@@ -225,7 +228,7 @@ internal static class ClusterCommands
     /// Returns the names of the resources that the session waits for. If the waits ended before the names could be
     /// read, returns only the number of waits.
     /// </summary>
-    private static string WaitsOf(SessionDescription session, SessionWaits? sessionWaits)
+    private static string WaitsOf(SessionDescription session, PendingAcquiresBySession? sessionWaits)
     {
         string names = string.Join(", ", sessionWaits?.By(session.Group, session.Id).Select(holding => holding.Name).Distinct() ?? []);
         return names.Length > 0 || session.Waiting == 0 ? names : Number(session.Waiting);

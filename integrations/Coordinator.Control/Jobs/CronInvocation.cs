@@ -16,7 +16,7 @@ namespace Coordinator.Control;
 /// <param name="execute">Runs the job's command and returns its result.</param>
 /// <param name="report">Prints a message for the user.</param>
 internal sealed class CronInvocation(
-    CoordinatorClient client, string name, JobSchedule schedule, CrontabOptions options, TimeProvider time,
+    CoordinatorClient client, string name, JobSchedule schedule, JobRunCommandOptions options, TimeProvider time,
     Func<JobRun, int, Task<CronAttemptResult>> execute, Action<string> report)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(2);
@@ -268,7 +268,7 @@ internal sealed class CronInvocation(
 /// Whether to print why the job does not run on this machine. The option is off by default, because cron would mail
 /// that output from every machine that does not run the job.
 /// </param>
-internal sealed record CrontabOptions(bool IsAgainIfLost = false, bool Restore = false, bool Now = false, bool IsVerbose = false);
+internal sealed record JobRunCommandOptions(bool IsAgainIfLost = false, bool Restore = false, bool Now = false, bool IsVerbose = false);
 
 /// <summary>The result of one attempt to run a job's command.</summary>
 /// <param name="Code">The command's exit code.</param>

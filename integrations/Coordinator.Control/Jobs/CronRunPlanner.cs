@@ -33,7 +33,8 @@ internal static class CronRunPlanner
             bool isAskedFor = pending is { AskedFor: true } && pending.DueUnixMs == dueUnixMs;
             return isAskedFor || (stays && run.DueUnixMs == dueUnixMs)
                 ? new CronRunAction.Wait(null)
-                : new CronRunAction.End($"{run.Instance} has been running the job for {Durations.Format(TimeSpan.FromMicroseconds(run.StartedAgoUs))}.");
+                : new CronRunAction.End(
+                    $"{run.Instance} has been running the job for {CommandLineDurationFormat.Format(TimeSpan.FromMicroseconds(run.StartedAgoUs))}.");
         }
         if (!job.Paused && dueUnixMs > job.DueAfterUnixMs)
             return new CronRunAction.Start(dueUnixMs, Attempt: 1, Failures: 0);
@@ -49,7 +50,7 @@ internal static class CronRunPlanner
         TimeSpan wait = TimeSpan.FromMicroseconds(pending.WaitUs);
         return stays && pending.DueUnixMs == dueUnixMs
             ? new CronRunAction.Wait(wait)
-            : new CronRunAction.End($"{Describe(job)} It will be retried in {Durations.Format(wait)}.");
+            : new CronRunAction.End($"{Describe(job)} It will be retried in {CommandLineDurationFormat.Format(wait)}.");
     }
 
     private static string Describe(JobInfo job) => job.Runs is not [var last, ..] ? "The run has already been started."

@@ -145,8 +145,9 @@ internal static class JobCommands
         foreach (PendingRunDescription pending in job.Pending is { } first ? job.AlsoPending.Prepend(first) : [])
             Console.WriteLine($"  waiting: attempt {pending.Attempt} for {HumanTimeFormat.Format(pending.ScheduledFor)}");
         if (job.Run is { } run)
-            Console.WriteLine(CommandOutput.Printable($"  running on {run.Instance} for {Durations.Format(run.Duration)}, token {run.FencingToken}"));
-        Console.WriteLine(job.LastSuccessAgo is { } ago ? $"  last success: {Durations.Format(ago)} ago" : "  last success: never");
+            Console.WriteLine(
+                CommandOutput.Printable($"  running on {run.Instance} for {CommandLineDurationFormat.Format(run.Duration)}, token {run.FencingToken}"));
+        Console.WriteLine(job.LastSuccessAgo is { } ago ? $"  last success: {CommandLineDurationFormat.Format(ago)} ago" : "  last success: never");
         if (job.InstanceCount > 0)
             Console.WriteLine(CommandOutput.Printable($"  instances: {string.Join(", ", job.Instances)}"));
         if (job.Runs.Count > 0)
@@ -154,7 +155,7 @@ internal static class JobCommands
             CommandOutput.WriteTable(["due", "attempt", "outcome", "took", "where", "message"], job.Runs.Select(past => (IReadOnlyList<string>)
             [
                 HumanTimeFormat.Format(past.ScheduledFor), $"{past.Attempt}{(past.IsAskedFor ? ", requested" : "")}",
-                OutcomeOf(past), Durations.Format(past.Duration), past.Instance, past.Message,
+                OutcomeOf(past), CommandLineDurationFormat.Format(past.Duration), past.Instance, past.Message,
             ]));
         }
     }
@@ -162,8 +163,9 @@ internal static class JobCommands
     private static IReadOnlyList<string> RowOf(JobDescription job) =>
     [
         job.Name, job.Schedule, NextOf(job),
-        job.Run is { } run ? $"running for {Durations.Format(run.Duration)}"
-            : job.Runs is [var last, ..] ? $"{OutcomeOf(last)}, {HumanTimeFormat.Format(last.StartedAt)}, took {Durations.Format(last.Duration)}"
+        job.Run is { } run ? $"running for {CommandLineDurationFormat.Format(run.Duration)}"
+            : job.Runs is [var last, ..]
+                ? $"{OutcomeOf(last)}, {HumanTimeFormat.Format(last.StartedAt)}, took {CommandLineDurationFormat.Format(last.Duration)}"
             : "never",
         job.Run?.Instance ?? (job.Runs is [var latest, ..] ? latest.Instance : ""),
     ];
@@ -171,7 +173,7 @@ internal static class JobCommands
     private static string NextOf(JobDescription job) =>
         job.Pending is { } pending && (pending.IsAskedFor || !job.IsPaused)
             ? $"{(pending.IsAskedFor ? "requested" : $"attempt {pending.Attempt}")}"
-                + $"{(pending.Wait > TimeSpan.Zero ? $" in {Durations.Format(pending.Wait)}" : "")}"
+                + $"{(pending.Wait > TimeSpan.Zero ? $" in {CommandLineDurationFormat.Format(pending.Wait)}" : "")}"
         : job.IsPaused ? "paused"
         : job.NextDue is { } next ? HumanTimeFormat.Format(next)
         : "unknown";

@@ -43,7 +43,7 @@ internal sealed class JobProcess(
                 ? new RunResult { Outcome = RunOutcome.HandedOver }
                 : new RunResult { Outcome = RunOutcome.Stopped, Message = "stopped by a signal" }),
             _ when over.IsCancellationRequested =>
-                Fail(code.Value, RunOutcome.Stopped, $"exceeded its time limit of {Durations.Format(limit!.Value)}", failures),
+                Fail(code.Value, RunOutcome.Stopped, $"exceeded its time limit of {CommandLineDurationFormat.Format(limit!.Value)}", failures),
             _ => Fail(code.Value, RunOutcome.Failed, $"exit code {code}", failures),
         };
     }

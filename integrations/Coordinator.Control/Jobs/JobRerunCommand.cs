@@ -9,7 +9,7 @@ internal static class JobRerunCommand
 {
     public static Command Build(Argument<string> name)
     {
-        Argument<ParsedTime?> due = TimeOptions.CreateArgument("due", "The due time as \"job show\" lists it, or a time such as \"yesterday 02:00\".");
+        Argument<ParsedTime?> due = TimeOptionFactory.CreateArgument("due", "The due time as \"job show\" lists it, or a time such as \"yesterday 02:00\".");
         Command rerun = new("rerun", "Runs the job again for a past due time, to repair a failed, lost or skipped run.") { name, due };
         rerun.SetAction(async (parsed, cancelled) =>
         {

@@ -45,10 +45,12 @@ internal static class JobRunCommand
         };
         ifLost.AcceptOnlyFromAmong(GiveUp, StartAgain);
         Option<int> retries = new("--retries") { Description = "The number of retries if the command fails.", HelpName = "number" };
-        Option<TimeSpan?> retryDelay = Durations.Option("--retry-delay",
+        Option<TimeSpan?> retryDelay = CommandLineDurationFormat.Option("--retry-delay",
             "The delay before the first retry. It doubles for each further retry, up to one day. The default is 1 minute.");
-        Option<TimeSpan?> limit = Durations.Option("--time-limit", "The time after which the command receives SIGTERM and counts as failed.", "30m or 2h");
-        Option<TimeSpan?> ttl = Durations.Option("--ttl", "How long this machine keeps the run if it loses its connection. The default is 10 seconds.");
+        Option<TimeSpan?> limit =
+            CommandLineDurationFormat.Option("--time-limit", "The time after which the command receives SIGTERM and counts as failed.", "30m or 2h");
+        Option<TimeSpan?> ttl =
+            CommandLineDurationFormat.Option("--ttl", "How long this machine keeps the run if it loses its connection. The default is 10 seconds.");
         Option<bool> now = new("--now") { Description = "Runs the job once now, outside the schedule." };
         Option<bool> restore = new("--restore") { Description = "Restores this schedule if another schedule has replaced it." };
         Option<bool> verbose = new("--verbose")
@@ -68,7 +70,7 @@ internal static class JobRunCommand
             string job = parsed.GetRequiredValue(name);
             JobSchedule due = JobSchedule.ParseCrontab(parsed.GetRequiredValue(schedule), parsed.GetValue(zone), ZoneOf(TimeZoneInfo.Local), job);
             using LockLossLoggerFactory whyLost = new();
-            CrontabOptions options = new(parsed.GetValue(ifLost) == StartAgain, parsed.GetValue(restore), parsed.GetValue(now), parsed.GetValue(verbose));
+            JobRunCommandOptions options = new(parsed.GetValue(ifLost) == StartAgain, parsed.GetValue(restore), parsed.GetValue(now), parsed.GetValue(verbose));
             JobProcess process = new(
                 parsed.GetRequiredValue(commandLine), signals, whyLost, options.IsAgainIfLost, parsed.GetValue(limit), KillDelay, parsed.GetValue(retries),
                 parsed.GetValue(retryDelay) ?? TimeSpan.FromMinutes(1));

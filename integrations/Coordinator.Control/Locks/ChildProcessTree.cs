@@ -33,9 +33,9 @@ internal abstract class ChildProcessTree : IDisposable
     /// <param name="known">
     /// Descendants that were found earlier. They are included even if their parents have since exited.
     /// </param>
-    public abstract IReadOnlyList<StartedProcess> StartedBy(int command, IReadOnlyCollection<StartedProcess> known);
+    public abstract IReadOnlyList<ProcessIdAndStartTime> StartedBy(int command, IReadOnlyCollection<ProcessIdAndStartTime> known);
 
-    public abstract IReadOnlyList<StartedProcess> GetRunning(IReadOnlyCollection<StartedProcess> processes);
+    public abstract IReadOnlyList<ProcessIdAndStartTime> GetRunning(IReadOnlyCollection<ProcessIdAndStartTime> processes);
 
     /// <summary>
     /// Returns whether coordctl is in the terminal's foreground process group, so that its children also receive
@@ -64,7 +64,7 @@ internal abstract class ChildProcessTree : IDisposable
     /// </summary>
     public void KillAll(int command)
     {
-        HashSet<StartedProcess> killed = [];
+        HashSet<ProcessIdAndStartTime> killed = [];
         while (StartedBy(command, killed).Where(killed.Add).ToList() is { Count: > 0 } found)
             found.ForEach(one => Send(one.Id, KillSignal));
     }
@@ -77,4 +77,4 @@ internal abstract class ChildProcessTree : IDisposable
 /// The start time as the system reports it. The system can reuse a process id, but the combination of id and start time
 /// is unique.
 /// </param>
-internal readonly record struct StartedProcess(int Id, string Started);
+internal readonly record struct ProcessIdAndStartTime(int Id, string Started);

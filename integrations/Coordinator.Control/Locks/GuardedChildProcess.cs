@@ -92,7 +92,7 @@ internal static class GuardedChildProcess
     private static void WaitForOthers(StopSignalHandler signals, ChildProcessTree family, CancellationToken lost)
     {
         int received = signals.Received;
-        IReadOnlyList<StartedProcess> left = signals.FindLeft();
+        IReadOnlyList<ProcessIdAndStartTime> left = signals.FindLeft();
         while (left.Count > 0 && !lost.WaitHandle.WaitOne(family.PollInterval))
         {
             left = family.GetRunning(left);

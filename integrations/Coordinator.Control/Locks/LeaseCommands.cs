@@ -20,7 +20,7 @@ internal static class LeaseCommands
 
     private static Command Acquire()
     {
-        Option<TimeSpan?> ttl = Durations.Option("--ttl", "How long the lease lasts unless it is renewed.");
+        Option<TimeSpan?> ttl = CommandLineDurationFormat.Option("--ttl", "How long the lease lasts unless it is renewed.");
         ttl.Required = true;
         Option<string> owner = new("--owner")
         {
@@ -64,7 +64,7 @@ internal static class LeaseCommands
             TimeSpan ttl = await client.Leases.RenewAsync(parsed.GetRequiredValue(Name), parsed.GetRequiredValue(Token), cancelled);
             Console.WriteLine(CommandOutput.IsJson(parsed)
                 ? string.Create(CultureInfo.InvariantCulture, $"{{\"expiresInSeconds\":{ttl.TotalSeconds}}}")
-                : $"expires in {Durations.Format(ttl)}");
+                : $"expires in {CommandLineDurationFormat.Format(ttl)}");
             return ExitCode.Done;
         });
         return renew;

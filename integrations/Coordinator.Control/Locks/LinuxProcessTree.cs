@@ -21,7 +21,7 @@ internal sealed class LinuxProcessTree : UnixProcessTree
 
     // The child processes that coordctl had before it started the command. These processes do not belong to the
     // command. coordctl inherits such processes when a shell starts coordctl with exec.
-    private readonly HashSet<StartedProcess> _before;
+    private readonly HashSet<ProcessIdAndStartTime> _before;
 
     public LinuxProcessTree()
     {
@@ -29,7 +29,7 @@ internal sealed class LinuxProcessTree : UnixProcessTree
         _ = Control(SetChildSubreaper, 1, 0, 0, 0);
     }
 
-    public override IReadOnlyList<StartedProcess> GetRunning(IReadOnlyCollection<StartedProcess> processes) =>
+    public override IReadOnlyList<ProcessIdAndStartTime> GetRunning(IReadOnlyCollection<ProcessIdAndStartTime> processes) =>
         [.. processes.Where(one => LinuxProcess.StartOf(one.Id) == one.Started)];
 
     public override bool IsInForeground() =>
@@ -51,7 +51,7 @@ internal sealed class LinuxProcessTree : UnixProcessTree
             .Select(id => (Id: id, Fields: LinuxProcess.Stat(id)))
             .Where(one => one.Fields is not null)
             .Select(one => new ListedProcess(
-                new StartedProcess(one.Id, one.Fields![StartField]),
+                new ProcessIdAndStartTime(one.Id, one.Fields![StartField]),
                 int.Parse(one.Fields[ParentField], CultureInfo.InvariantCulture),
                 one.Fields[StateField] is "Z" or "X")),
     ];

@@ -25,7 +25,7 @@ internal static class LockAndElectCommands
             Description = "Uses a semaphore instead of a lock, and allows this many commands at a time.",
             HelpName = "number",
         };
-        Option<TimeSpan?> atLeast = Durations.Option("--at-least",
+        Option<TimeSpan?> atLeast = CommandLineDurationFormat.Option("--at-least",
             "The minimum time to hold the lock, even if the command exits sooner. "
             + "Use it when several machines start a task together and only one should run it. With this option, --wait defaults to 0.");
         Command command = new(
@@ -118,9 +118,9 @@ internal static class LockAndElectCommands
         };
 
         public Option<TimeSpan?> Wait { get; } =
-            Durations.Option("--wait", "How long to wait for the lock or leadership. 0 tries once. By default, there is no limit.");
+            CommandLineDurationFormat.Option("--wait", "How long to wait for the lock or leadership. 0 tries once. By default, there is no limit.");
 
-        public Option<TimeSpan?> Ttl { get; } = Durations.Option("--ttl",
+        public Option<TimeSpan?> Ttl { get; } = CommandLineDurationFormat.Option("--ttl",
             "How long the lock or leadership stays held if this machine loses its connection. The default is 10 seconds.");
 
         public Option<string> Label { get; } = new("--label")

@@ -33,8 +33,8 @@ internal static class LockHistoryCommand
             Description = "The lock, semaphore, election or lease. By default, the past holders of all resources are shown.",
             CompletionSources = { NameCompletion.Holdings },
         };
-        Option<ParsedTime?> at = TimeOptions.Create("--at", "Shows the holders at this time."), since = TimeOptions.Create("--since",
-            "Shows the holders since this time."), until = TimeOptions.Create("--until", "Shows the holders up to this time.");
+        Option<ParsedTime?> at = TimeOptionFactory.Create("--at", "Shows the holders at this time."), since = TimeOptionFactory.Create("--since",
+            "Shows the holders since this time."), until = TimeOptionFactory.Create("--until", "Shows the holders up to this time.");
         Option<HoldingKind?> kind = new("--kind") { Description = "Shows only this kind of resource.", HelpName = "lock|semaphore|election|lease" };
         Command held =
             new("held", "Shows who held a lock or other resource, for which period, and why each hold ended, most recent first. "
@@ -46,8 +46,8 @@ internal static class LockHistoryCommand
             string wanted = parsed.GetRequiredValue(name);
             string filter = (wanted.Length > 0 ? $"&name={Uri.EscapeDataString(wanted)}" : "")
                 + (parsed.GetValue(kind) is { } one ? $"&kind={one.ToString().ToLowerInvariant()}" : "")
-                + TimeOptions.Query("at", TimeOptions.Read(parsed, at)) + TimeOptions.Query("from", TimeOptions.Read(parsed, since))
-                + TimeOptions.Query("to", TimeOptions.Read(parsed, until));
+                + TimeOptionFactory.Query("at", TimeOptionFactory.Read(parsed, at)) + TimeOptionFactory.Query("from", TimeOptionFactory.Read(parsed, since))
+                + TimeOptionFactory.Query("to", TimeOptionFactory.Read(parsed, until));
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             using ServerHttpApi api = GlobalOptions.OpenHttp(parsed);
             int[] groups = wanted.Length > 0 ? [await client.Cluster.GroupOfAsync(wanted, cancelled)]

@@ -56,7 +56,7 @@ internal static class LockInspectionCommands
         holders.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
-            List<HoldingDescription> all = await PermittedLockReader.ReadAsync(
+            List<HoldingDescription> all = await PermissionFilteredLockReader.ReadAsync(
                 client, parsed.GetValue(Kind), async holdings => await holdings.ListAsync(parsed.GetRequiredValue(prefix), cancelled).ToListAsync(cancelled));
             if (CommandOutput.IsJson(parsed))
             {
@@ -124,7 +124,7 @@ internal static class LockInspectionCommands
         }
         else
         {
-            held = await PermittedLockReader.ReadAsync<HoldingKind>(client, null, ReadAsync);
+            held = await PermissionFilteredLockReader.ReadAsync<HoldingKind>(client, null, ReadAsync);
         }
         return held.Count > 1 ? throw new ArgumentException("Several kinds of resource have this name. Choose one with --kind.")
             : held.Count == 1 ? held[0]
@@ -143,10 +143,10 @@ internal static class LockInspectionCommands
     private static async Task<(List<HoldingDescription> Chain, List<string> Semaphores)> ChainAsync(
         ParseResult parsed, CoordinatorClient client, string name, CancellationToken cancelled)
     {
-        List<HoldingDescription> chain = await PermittedLockReader.ReadAsync<HoldingDescription>(
+        List<HoldingDescription> chain = await PermissionFilteredLockReader.ReadAsync<HoldingDescription>(
             client, null, async holdings => await holdings.DescribeAsync(name, cancelled) is { } description ? [description] : []);
         int group = await client.Cluster.GroupOfAsync(name, cancelled);
-        SessionWaits? sessionWaits = null;
+        PendingAcquiresBySession? sessionWaits = null;
         bool isMoreHidden = false;
         HashSet<string> semaphores = [];
         for (int i = 0; i < chain.Count; i++)
@@ -157,7 +157,7 @@ internal static class LockInspectionCommands
                 // may still be allowed to see a resource that the session waits for.
                 if (await client.Sessions.DescribeAsync(holder.SessionId, group, cancelled) is { Waiting: 0 })
                     continue;
-                sessionWaits ??= await SessionWaits.ReadAsync(client, await AccessCommands.GrantedPrefixesAsync(parsed, cancelled), cancelled);
+                sessionWaits ??= await PendingAcquiresBySession.ReadAsync(client, await AccessCommands.GrantedPrefixesAsync(parsed, cancelled), cancelled);
                 HoldingDescription[] next = [.. sessionWaits.By(group, holder.SessionId)];
                 isMoreHidden |= next.Length == 0 && !sessionWaits.IsAll;
                 semaphores.UnionWith(next.Where(other => other.Kind == HoldingKind.Semaphore).Select(other => other.Name));
@@ -197,18 +197,19 @@ internal static class LockInspectionCommands
         foreach (HolderDescription holder in description.Holders)
         {
             Console.WriteLine(CommandOutput.Printable(
-                $"  held by {WhoOf(holder)} for {Durations.Format(holder.Held)}, token {holder.FencingToken}"
-                + (holder.Remaining is { } remaining ? $", {Durations.Format(remaining)} remaining" : "")
+                $"  held by {WhoOf(holder)} for {CommandLineDurationFormat.Format(holder.Held)}, token {holder.FencingToken}"
+                + (holder.Remaining is { } remaining ? $", {CommandLineDurationFormat.Format(remaining)} remaining" : "")
                 + (holder.IsReleaseRequested ? $"; release requested: {holder.ReleaseReason}" : "")));
         }
         if (description.HoldersLeftOut > 0)
             Console.WriteLine($"  and by {description.HoldersLeftOut} others");
         if (description.Delay > TimeSpan.Zero)
-            Console.WriteLine($"  unavailable for {Durations.Format(description.Delay)}: the last holder died or requested a minimum hold time");
+            Console.WriteLine(
+                $"  unavailable for {CommandLineDurationFormat.Format(description.Delay)}: the last holder died or requested a minimum hold time");
         foreach (WaiterDescription waiter in description.Waiters)
         {
             Console.WriteLine(CommandOutput.Printable(
-                $"  {WhoOf(waiter.SessionMetadata, waiter.Label, waiter.SessionId)} has been waiting for {Durations.Format(waiter.Waited)}"));
+                $"  {WhoOf(waiter.SessionMetadata, waiter.Label, waiter.SessionId)} has been waiting for {CommandLineDurationFormat.Format(waiter.Waited)}"));
         }
         if (description.WaitersLeftOut > 0)
             Console.WriteLine($"  {description.WaitersLeftOut} others are waiting");
@@ -231,7 +232,7 @@ internal static class LockInspectionCommands
         [
             // Omit the session id if the session has descriptive metadata. The "why" command shows both.
             description.Name, kind, WhoOf(holder.SessionMetadata, holder.Label, holder.SessionMetadata.Length > 0 ? 0 : holder.SessionId),
-            Durations.Format(holder.Held), holder.FencingToken.ToString(CultureInfo.InvariantCulture),
+            CommandLineDurationFormat.Format(holder.Held), holder.FencingToken.ToString(CultureInfo.InvariantCulture),
             i == 0 ? waiting : "",
         ]);
     }

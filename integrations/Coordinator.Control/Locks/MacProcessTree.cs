@@ -15,14 +15,14 @@ internal sealed class MacProcessTree : UnixProcessTree
     /// <summary>The offset that .NET adds to a signal number to form the exit code of a killed process.</summary>
     private const int EndedBySignal = 128;
 
-    private readonly HashSet<StartedProcess> _before;
+    private readonly HashSet<ProcessIdAndStartTime> _before;
 
     public MacProcessTree() => _before = [.. List().Select(one => one.Process)];
 
     /// <summary>The polling interval. It is longer than the default, because each poll starts a ps process.</summary>
     public override TimeSpan PollInterval => TimeSpan.FromMilliseconds(200);
 
-    public override IReadOnlyList<StartedProcess> GetRunning(IReadOnlyCollection<StartedProcess> processes) =>
+    public override IReadOnlyList<ProcessIdAndStartTime> GetRunning(IReadOnlyCollection<ProcessIdAndStartTime> processes) =>
         processes.Count == 0 ? [] : [.. List().Where(one => !one.HasEnded).Select(one => one.Process).Intersect(processes)];
 
     public override bool IsInForeground() => RunPs("-o", "tpgid=", "-p", $"{Environment.ProcessId}").Trim() == $"{GroupOf(0)}";
@@ -36,7 +36,7 @@ internal sealed class MacProcessTree : UnixProcessTree
         .. RunPs("-A", "-o", "pid=", "-o", "ppid=", "-o", "stat=", "-o", "lstart=").Split('\n', StringSplitOptions.RemoveEmptyEntries)
             .Select(line => line.Split(' ', 4, StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
             .Select(fields => new ListedProcess(
-                new StartedProcess(int.Parse(fields[0], CultureInfo.InvariantCulture), fields[3]),
+                new ProcessIdAndStartTime(int.Parse(fields[0], CultureInfo.InvariantCulture), fields[3]),
                 int.Parse(fields[1], CultureInfo.InvariantCulture),
                 fields[2].StartsWith('Z'))),
     ];

@@ -8,7 +8,7 @@ namespace Coordinator.Control;
 /// </summary>
 internal abstract class UnixProcessTree : ChildProcessTree
 {
-    public sealed override IReadOnlyList<StartedProcess> StartedBy(int command, IReadOnlyCollection<StartedProcess> known)
+    public sealed override IReadOnlyList<ProcessIdAndStartTime> StartedBy(int command, IReadOnlyCollection<ProcessIdAndStartTime> known)
     {
         IReadOnlyList<ListedProcess> all = List();
         ILookup<int, ListedProcess> children = all.ToLookup(one => one.Parent);
@@ -51,5 +51,5 @@ internal abstract class UnixProcessTree : ChildProcessTree
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static extern int Kill(int process, int signal);
 
-    protected sealed record ListedProcess(StartedProcess Process, int Parent, bool HasEnded);
+    protected sealed record ListedProcess(ProcessIdAndStartTime Process, int Parent, bool HasEnded);
 }

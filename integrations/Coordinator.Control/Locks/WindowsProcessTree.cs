@@ -33,10 +33,11 @@ internal sealed class WindowsProcessTree : ChildProcessTree
             Console.Error.WriteLine($"coordctl: cannot wait for processes that the command leaves running: {new Win32Exception().Message}");
     }
 
-    public override IReadOnlyList<StartedProcess> StartedBy(int command, IReadOnlyCollection<StartedProcess> known) =>
+    public override IReadOnlyList<ProcessIdAndStartTime> StartedBy(int command, IReadOnlyCollection<ProcessIdAndStartTime> known) =>
         [.. Members().Where(one => one.Id != command && one.Id != Environment.ProcessId)];
 
-    public override IReadOnlyList<StartedProcess> GetRunning(IReadOnlyCollection<StartedProcess> processes) => [.. Members().Intersect(processes)];
+    public override IReadOnlyList<ProcessIdAndStartTime> GetRunning(IReadOnlyCollection<ProcessIdAndStartTime> processes) =>
+        [.. Members().Intersect(processes)];
 
     /// <summary>
     /// Always true, because the only signals on Windows are those that a console sends to all of its processes.
@@ -70,7 +71,7 @@ internal sealed class WindowsProcessTree : ChildProcessTree
     /// Lists the processes in the Windows job object. Start times are not needed to detect reused process ids, because
     /// every process in the job object is a descendant.
     /// </summary>
-    private IEnumerable<StartedProcess> Members()
+    private IEnumerable<ProcessIdAndStartTime> Members()
     {
         byte[] list = new byte[ListHeader + 64 * nint.Size];
         while (!QueryInformationJobObject(_job, ProcessIdList, list, list.Length, 0))
@@ -80,7 +81,7 @@ internal sealed class WindowsProcessTree : ChildProcessTree
             list = new byte[2 * list.Length];
         }
         int count = BitConverter.ToInt32(list, ListHeader / 2);
-        return MemoryMarshal.Cast<byte, nint>(list.AsSpan(ListHeader))[..count].ToArray().Select(id => new StartedProcess((int)id, ""));
+        return MemoryMarshal.Cast<byte, nint>(list.AsSpan(ListHeader))[..count].ToArray().Select(id => new ProcessIdAndStartTime((int)id, ""));
     }
 
     private void Limit(uint flags)

@@ -67,7 +67,7 @@ internal static class PartitionCommands
         remove.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
-            string service = parsed.GetRequiredValue(name), source = PartitionKeys.SourceOf(service);
+            string service = parsed.GetRequiredValue(name), source = PartitionedServiceKeyNames.SourceOf(service);
             PartitionedServiceDescription? found = await client.Partitions.DescribeAsync(service, cancelled);
             if (found is not { Members.Count: 0 })
             {
@@ -75,7 +75,8 @@ internal static class PartitionCommands
                 await Console.Error.WriteLineAsync(CommandOutput.Printable($"coordctl: partitioned service {service} {problem}."));
                 return ExitCode.No;
             }
-            string[] keys = [source, source + PartitionKeys.ChangesSuffix, PartitionKeys.PlanChangesOf(service), PartitionKeys.PlanOf(service)];
+            string[] keys = [source, source + PartitionedServiceKeyNames.ChangesSuffix, PartitionedServiceKeyNames.PlanChangesOf(service),
+                PartitionedServiceKeyNames.PlanOf(service)];
             foreach (string key in keys)
                 await client.Configuration.DeleteAsync(key, cancellationToken: cancelled);
             return ExitCode.Done;

@@ -24,7 +24,7 @@ internal static class ConfigCommands
         HelpName = "number",
     };
 
-    private static readonly Option<ParsedTime?> At = TimeOptions.Create("--at", "Reads the state at this time.");
+    private static readonly Option<ParsedTime?> At = TimeOptionFactory.Create("--at", "Reads the state at this time.");
 
     private static readonly Option<long?> IfVersion = new("--if-version")
     {
@@ -49,7 +49,7 @@ internal static class ConfigCommands
     {
         if (parsed.GetValue(AtRevision) is not null && parsed.GetValue(At) is not null)
             throw new ArgumentException("--revision and --at cannot be used together.");
-        return TimeOptions.Read(parsed, At) is { } at ? await client.Configuration.FindRevisionAsync(at, name, cancelled) : parsed.GetValue(AtRevision);
+        return TimeOptionFactory.Read(parsed, At) is { } at ? await client.Configuration.FindRevisionAsync(at, name, cancelled) : parsed.GetValue(AtRevision);
     }
 
     private static Command Get()
@@ -221,7 +221,9 @@ internal static class ConfigCommands
             }
             if (entries.Count == 0)
             {
-                string nearby = revision is null ? await PrefixSuggestions.DescribeAsync(client.Configuration, parsed.GetRequiredValue(prefix), cancelled) : "";
+                string nearby = revision is null
+                    ? await KeyPrefixSuggester.DescribeAsync(client.Configuration, parsed.GetRequiredValue(prefix), cancelled)
+                    : "";
                 await Console.Error.WriteLineAsync($"coordctl: no key begins with \"{parsed.GetValue(prefix)}\". {nearby}".TrimEnd());
             }
             CommandOutput.WriteTable(["key", "value", "version", "revision", "changed"], entries.Select(entry => (IReadOnlyList<string>)

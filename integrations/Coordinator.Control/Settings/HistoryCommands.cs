@@ -43,8 +43,8 @@ internal static class HistoryCommands
     public static Command History()
     {
         Argument<string> key = new("key") { CompletionSources = { NameCompletion.Keys } };
-        Option<ParsedTime?> at = TimeOptions.Create("--at", "Shows only the value at this time."),
-            since = TimeOptions.Create("--since", "Shows only changes since this time.");
+        Option<ParsedTime?> at = TimeOptionFactory.Create("--at", "Shows only the value at this time."),
+            since = TimeOptionFactory.Create("--since", "Shows only changes since this time.");
         Command history = new("history", "Shows a key's retained history, oldest first. Exits with code 1 if there is none.") { key, at, since };
         history.SetAction(async (parsed, cancelled) =>
         {
@@ -53,14 +53,14 @@ internal static class HistoryCommands
             // Read the archive last, so that a change that moves there in the meantime is not missed.
             List<ConfigChangeOutput> archived = await ReadArchivedAsync(client.Configuration, parsed.GetRequiredValue(key), cancelled);
             changes = [.. archived.Concat(changes).DistinctBy(change => change.Revision).OrderBy(change => change.Revision)];
-            if (TimeOptions.Read(parsed, at) is { } then)
+            if (TimeOptionFactory.Read(parsed, at) is { } then)
             {
                 long revision = await client.Configuration.FindRevisionAsync(then, parsed.GetRequiredValue(key), cancelled);
                 // This read fails with the reason if the value of that time was discarded.
                 await client.Configuration.GetAsync(parsed.GetRequiredValue(key), new ReadOptions { Revision = revision }, cancelled);
                 changes = [.. changes.Where(change => change.Revision <= revision).TakeLast(1)];
             }
-            if (TimeOptions.Read(parsed, since) is { } from)
+            if (TimeOptionFactory.Read(parsed, since) is { } from)
                 changes.RemoveAll(change => change.At is null || change.At < from);
             if (CommandOutput.IsJson(parsed))
             {
@@ -93,7 +93,7 @@ internal static class HistoryCommands
         };
         Argument<long?> before = new("before") { Description = "The earlier revision. Alternatively, use --at.", Arity = ArgumentArity.ZeroOrOne };
         Argument<long?> after = new("after") { Description = "The later revision. The default is the current revision.", Arity = ArgumentArity.ZeroOrOne };
-        Option<ParsedTime?> at = TimeOptions.Create("--at", "Compares from the revision that was current at this time.");
+        Option<ParsedTime?> at = TimeOptionFactory.Create("--at", "Compares from the revision that was current at this time.");
         Command diff =
             new("diff", "Shows the changes between two revisions, or since a time. Exits with code 1 if there are none.") { prefix, before, after, at };
         diff.SetAction(async (parsed, cancelled) =>
@@ -128,7 +128,7 @@ internal static class HistoryCommands
             CompletionSources = { NameCompletion.Keys },
         };
         Argument<long?> revision = new("revision") { Description = "The revision to restore. Alternatively, use --at.", Arity = ArgumentArity.ZeroOrOne };
-        Option<ParsedTime?> at = TimeOptions.Create("--at", "Restores the revision that was current at this time.");
+        Option<ParsedTime?> at = TimeOptionFactory.Create("--at", "Restores the revision that was current at this time.");
         Option<bool> dryRun = new("--dry-run") { Description = "Shows the changes without applying them." };
         Option<bool> yes = new("--yes", "-y") { Description = "Does not ask for confirmation on a terminal." };
         Command rollBack = new("rollback", "Restores the keys under a prefix to their values at a revision or time, as one new revision.")
@@ -179,7 +179,7 @@ internal static class HistoryCommands
     {
         if ((revision is null) == (parsed.GetValue(at) is null))
             throw new ArgumentException("Specify either a revision (see \"history\") or a time with --at, but not both.");
-        if (TimeOptions.Read(parsed, at) is not { } time)
+        if (TimeOptionFactory.Read(parsed, at) is not { } time)
             return revision!.Value;
         long found = await client.Configuration.FindRevisionAsync(time, name, cancelled);
         await Console.Error.WriteLineAsync($"coordctl: revision {found} was current at that time.");

@@ -46,7 +46,7 @@ internal static class ImportExportCommands
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             string prefix = parsed.GetRequiredValue(Prefix);
             ImportResult result = await client.Configuration.ImportAsync(prefix, settings, options, cancelled);
-            await PlaintextWarning.WriteAsync(client, prefix, secrets, cancelled);
+            await UnencryptedSecretWarning.WriteAsync(client, prefix, secrets, cancelled);
             bool isTrial = parsed.GetValue(trial);
             if (result.Transactions > 1)
             {
@@ -85,7 +85,7 @@ internal static class ImportExportCommands
             if (settings.Count == 0 && leftOut.Count == 0)
             {
                 await Console.Error.WriteLineAsync(
-                    $"coordctl: there are no settings under {prefix}. {await PrefixSuggestions.DescribeAsync(client.Configuration, prefix, cancelled)}");
+                    $"coordctl: there are no settings under {prefix}. {await KeyPrefixSuggester.DescribeAsync(client.Configuration, prefix, cancelled)}");
             }
             // Report an incomplete export with its own exit code, because importing that file with --delete would
             // delete the omitted keys.

@@ -37,7 +37,7 @@ internal static class KeyFolderPrefix
         }
         return found with { Entries = [.. found.Entries.Where(entry => Holds(name, entry.Key) && !IsRecord(entry.Key))] };
 
-        bool IsRecord(string key) => PartitionKeys.IsRecord(key) || (name.Length == 0 && ReleaseNames.IsRelease(key));
+        bool IsRecord(string key) => PartitionedServiceKeyNames.IsRecord(key) || (name.Length == 0 && ReleaseNames.IsRelease(key));
 
         async Task<ConfigSnapshot> ReadSeparatelyAsync(string[] separators)
         {

@@ -29,7 +29,8 @@ internal static class RolloutCommands
             HelpName = "label",
         };
         Option<bool> isWaiting = new("--wait") { Description = "Waits until all targeted instances use the settings and, with --canary, are healthy." };
-        Option<TimeSpan?> waitTimeout = Durations.Option("--wait-timeout", "Like --wait, but exits with code 124 after this time. The rollout is not dropped.");
+        Option<TimeSpan?> waitTimeout =
+            CommandLineDurationFormat.Option("--wait-timeout", "Like --wait, but exits with code 124 after this time. The rollout is not dropped.");
         Option<bool> isUnchecked = new("--unchecked") { Description = "Skips validation by the instances. Use it for an application that is not running yet." };
         Option<string?> encoding = TextInputReader.EncodingOption();
         Command rollout = new(name, "Rolls out a settings change after all instances have validated it.")
@@ -48,7 +49,7 @@ internal static class RolloutCommands
             (IReadOnlyList<Setting> settings, IReadOnlyList<Setting>? secrets) =
                 await ReadAsync(parsed.GetValue(files) ?? [], parsed.GetValue(encoding), options, cancelled);
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
-            await PlaintextWarning.WriteAsync(client, parsed.GetRequiredValue(prefix), secrets, cancelled);
+            await UnencryptedSecretWarning.WriteAsync(client, parsed.GetRequiredValue(prefix), secrets, cancelled);
             if (parsed.GetValue(isDryRun))
                 return await PreviewAsync(parsed, client, parsed.GetRequiredValue(prefix), settings, secrets is not null, options, cancelled);
             SettingsRelease made = await client.Configuration.RollOutAsync(
@@ -254,7 +255,8 @@ internal static class RolloutCommands
         catch (OperationCanceledException) when (limit.IsCancellationRequested && !cancelled.IsCancellationRequested)
         {
             await Console.Error.WriteLineAsync(CommandOutput.Printable(
-                $"coordctl: the targeted instances did not all confirm release {rollout.Id} within {Durations.Format(timeout.GetValueOrDefault())}. "
+                $"coordctl: the targeted instances did not all confirm rollout {rollout.Id} "
+                + $"within {CommandLineDurationFormat.Format(timeout.GetValueOrDefault())}. "
                 + $"The rollout is still active. To see the instances, run coordctl config instances {rollout.Prefix}"));
             return false;
         }

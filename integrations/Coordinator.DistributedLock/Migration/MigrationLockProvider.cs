@@ -8,5 +8,5 @@ namespace Coordinator.DistributedLock;
 /// </summary>
 internal sealed class MigrationLockProvider(IDistributedLockProvider before, IDistributedLockProvider now) : IDistributedLockProvider
 {
-    public IDistributedLock CreateLock(string name) => new DualLock(before.CreateLock(name), now.CreateLock(name));
+    public IDistributedLock CreateLock(string name) => new DualProviderLock(before.CreateLock(name), now.CreateLock(name));
 }

@@ -41,7 +41,7 @@ public static class BackgroundWorkServiceCollectionExtensions
         services.AddOptions<BackgroundWorkOptions>().Validate(
             options => options.MaxConcurrentRuns is >= 1 and <= MaxConcurrentRuns,
             $"{nameof(BackgroundWorkOptions)}.{nameof(BackgroundWorkOptions.MaxConcurrentRuns)} must be from 1 to {MaxConcurrentRuns}.");
-        services.TryAddSingleton(_ => new TenantContextRegistry());
+        services.TryAddSingleton(_ => new TenantDbContextRegistry());
         services.TryAddScoped(_ => new WorkContextResolutionTracker());
         services.TryAddScoped(scope =>
         {
@@ -50,6 +50,6 @@ public static class BackgroundWorkServiceCollectionExtensions
         });
         services.TryAddSingleton<LeaderServiceStopSignal>();
         return services.AddSingleton(
-            provider => new EffectiveBackgroundWorkOptions(provider, provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderLog.Category)));
+            provider => new EffectiveBackgroundWorkOptions(provider, provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderServiceLog.Category)));
     }
 }

@@ -24,7 +24,7 @@ internal sealed class EffectiveBackgroundWorkOptions : IDisposable
     public bool IsEnabled => _period.IsEnabled;
 
     /// <summary>The limit on the job runs of this instance.</summary>
-    public ConcurrencyLimit Runs { get; } = new(1);
+    public FairConcurrencyLimiter Runs { get; } = new(1);
 
     public PartitionStartPacer PartitionStarts { get; } = new();
 

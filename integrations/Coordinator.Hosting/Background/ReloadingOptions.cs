@@ -30,7 +30,7 @@ internal sealed class ReloadingOptions<T> : IDisposable
         // Subscribe first, so that no change is missed.
         _subscriptions =
         [
-            .. services.GetServices<IOptionsChangeTokenSource<T>>().Concat(services.GetServices<UnmonitoredReloadSource<T>>().Select(one => one.Source))
+            .. services.GetServices<IOptionsChangeTokenSource<T>>().Concat(services.GetServices<ReloadingOptionsChangeSource<T>>().Select(one => one.Source))
                 .Where(source => (source.Name ?? Options.DefaultName) == name)
                 .Select(source => ChangeToken.OnChange(source.GetChangeToken, Reload)),
         ];
@@ -73,7 +73,7 @@ internal sealed class ReloadingOptions<T> : IDisposable
 }
 
 /// <summary>A source of reloads that only <see cref="ReloadingOptions{T}"/> follows.</summary>
-internal sealed record UnmonitoredReloadSource<T>(IOptionsChangeTokenSource<T> Source);
+internal sealed record ReloadingOptionsChangeSource<T>(IOptionsChangeTokenSource<T> Source);
 
 /// <summary>Binds options so that <see cref="ReloadingOptions{T}"/> can follow them.</summary>
 internal static class ReloadingOptionsExtensions
@@ -92,7 +92,7 @@ internal static class ReloadingOptionsExtensions
         if (isMonitored)
             builder.Services.AddSingleton(reloads);
         else
-            builder.Services.AddSingleton(new UnmonitoredReloadSource<T>(reloads));
+            builder.Services.AddSingleton(new ReloadingOptionsChangeSource<T>(reloads));
         builder.Configure(options =>
         {
             if (OptionsBinder.Bind(section, options) is { Count: > 0 } problems)

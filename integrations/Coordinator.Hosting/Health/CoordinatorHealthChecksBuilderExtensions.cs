@@ -50,7 +50,7 @@ public static class CoordinatorHealthChecksBuilderExtensions
         options.Check();
         builder.Services.AddOptions<HealthCheckServiceOptions>().Configure<IServiceProvider>((health, services) =>
         {
-            LeaderState[] leaders = [.. services.GetServices<LeaderState>().Where(leader => leader.Options.ClientKey == options.ClientKey)];
+            LeaderServiceState[] leaders = [.. services.GetServices<LeaderServiceState>().Where(leader => leader.Options.ClientKey == options.ClientKey)];
             BackgroundWorkHealthCheck check = new("Leader service", "leader services", () => leaders.Select(leader => (leader.Name, leader.FindProblem())));
             if (leaders.Length > 0)
                 health.Registrations.Add(new HealthCheckRegistration($"{name}-leaders", check, HealthStatus.Degraded, [LeadersTag]));
@@ -64,7 +64,7 @@ public static class CoordinatorHealthChecksBuilderExtensions
             .Add(new HealthCheckRegistration(
                 $"{name}-live",
                 services => new LivenessHealthCheck(
-                    services.GetCoordinatorClient(options.ClientKey), services.GetServices<LeaderState>(), options),
+                    services.GetCoordinatorClient(options.ClientKey), services.GetServices<LeaderServiceState>(), options),
                 HealthStatus.Unhealthy, [LiveTag]));
     }
 

@@ -8,7 +8,7 @@ namespace Coordinator.Hosting;
 /// The liveness check. It reports that the process needs a restart if the Coordinator client has stopped, or if a
 /// leader service keeps running after it was canceled.
 /// </summary>
-internal sealed class LivenessHealthCheck(CoordinatorClient client, IEnumerable<LeaderState> leaders, CoordinatorHealthOptions options) : IHealthCheck
+internal sealed class LivenessHealthCheck(CoordinatorClient client, IEnumerable<LeaderServiceState> leaders, CoordinatorHealthOptions options) : IHealthCheck
 {
     // This timeout is short because the read only has to detect a stopped client, which fails immediately. Liveness
     // probes typically time out after a second and then restart the process, so an unavailable cluster must not delay

@@ -29,7 +29,7 @@ internal sealed class JobExecution(
         // not be released in that case, so let it expire instead.
         _run.KeepAfterClientDisposal();
         RunResult result = new() { Outcome = RunOutcome.Lost };
-        WorkExecution execution = new("job", state.RegisteredName, _run.Partition, _run, log);
+        BackgroundWorkExecution execution = new("job", state.RegisteredName, _run.Partition, _run, log);
         JobTelemetry.Begin(execution.Span, _run, start.Late);
         LogStart(start.Late);
         try
@@ -96,7 +96,7 @@ internal sealed class JobExecution(
         }
     }
 
-    private async Task<RunResult> WorkAsync(WorkExecution execution, CancellationToken over)
+    private async Task<RunResult> WorkAsync(BackgroundWorkExecution execution, CancellationToken over)
     {
         try
         {
@@ -179,7 +179,7 @@ internal sealed class JobExecution(
 
     private void LogStart(TimeSpan late)
     {
-        if (late > Planning.JobPlan.OnTime && _run.Attempt == 1)
+        if (late > Planning.JobRunPlanner.OnTime && _run.Attempt == 1)
             JobLog.BeginsLate(log, _run.Name, DurationFormat.Of(late), _run.ScheduledFor, _run.Attempt, _run.FencingToken);
         else
             JobLog.Begins(log, _run.Name, _run.ScheduledFor, _run.Attempt, _run.FencingToken);
@@ -206,7 +206,7 @@ internal sealed class JobExecution(
                 OnNextRunDue();
                 continue;
             }
-            await JobWaiter.UntilAsync(next ?? DateTimeOffset.MaxValue, changed, time, ended);
+            await JobDueTimeWaiter.UntilAsync(next ?? DateTimeOffset.MaxValue, changed, time, ended);
         }
     }
 

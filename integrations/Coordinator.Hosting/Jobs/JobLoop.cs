@@ -12,7 +12,8 @@ namespace Coordinator.Hosting;
 /// <param name="runs">The limit on the runs of all jobs of this instance.</param>
 /// <param name="execute">Executes a granted run. The returned task completes when the run has ended.</param>
 internal sealed class JobLoop(
-    JobState state, CoordinatorClient client, JobRegistrar followers, ConcurrencyLimit runs, Func<GrantedJobRun, Task> execute, TimeProvider time, ILogger log)
+    JobState state, CoordinatorClient client, JobRegistrar followers, FairConcurrencyLimiter runs, Func<GrantedJobRun, Task> execute, TimeProvider time,
+    ILogger log)
 {
     private static readonly TimeSpan MinPause = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(15);
@@ -99,7 +100,7 @@ internal sealed class JobLoop(
         if (info is null || step.Due is not { } due)
         {
             state.Failure = null;
-            await JobWaiter.UntilAsync(step.At, changed, time, stopping);
+            await JobDueTimeWaiter.UntilAsync(step.At, changed, time, stopping);
             return;
         }
         if (!await IsOwnTurnAsync(info, changed, stopping))
@@ -137,7 +138,7 @@ internal sealed class JobLoop(
         Task either = WaitWhileCurrentAsync(slot, info);
         state.WaitsForSlot = !either.IsCompleted;
         // Warn no later than the next due time, because that run can replace the waiting one.
-        long warnAfter = Math.Clamp((nextDue - time.GetUtcNow())?.Ticks ?? long.MaxValue, MinPause.Ticks, JobPlan.OnTime.Ticks);
+        long warnAfter = Math.Clamp((nextDue - time.GetUtcNow())?.Ticks ?? long.MaxValue, MinPause.Ticks, JobRunPlanner.OnTime.Ticks);
         await either.WaitAsync(TimeSpan.FromTicks(warnAfter), time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!either.IsCompleted)
             JobLog.WaitsForSlot(log, state.Name, state.Schedule.InZone(due));

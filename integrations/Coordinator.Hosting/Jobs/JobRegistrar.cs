@@ -13,8 +13,8 @@ namespace Coordinator.Hosting;
 internal sealed class JobRegistrar(TimeProvider time, ILogger log, JobEventLogger news)
 {
     /// <summary>Limits concurrent registrations, so that they do not use up the client's open requests.</summary>
-    private readonly ConcurrencyLimit _requests = new(64);
-    private readonly JobSessions _sessions = new();
+    private readonly FairConcurrencyLimiter _requests = new(64);
+    private readonly JobSessionAllocator _sessions = new();
     private readonly ConcurrentDictionary<(CoordinatorJobs, int), GroupJobWatcher> _groups = new();
     private readonly ConcurrentDictionary<JobState, GroupJobWatcher> _ofJobs = new();
 

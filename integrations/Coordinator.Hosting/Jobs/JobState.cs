@@ -379,7 +379,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
         info.Schedule == Schedule.Text && TimeOf(info.DueAfterUnixMs) - _clock.Of(own) > MaxClockSkew;
 
     private NextJobAction Plan(JobInfo info, DateTimeOffset own) =>
-        JobPlan.Next(Schedule, new JobPlanRules(Options.OnMissedRuns, Options.OnOverlap), View(info, own), _clock.Of(own));
+        JobRunPlanner.Next(Schedule, new JobPlanRules(Options.OnMissedRuns, Options.OnOverlap), View(info, own), _clock.Of(own));
 
     private ClusterJobState View(JobInfo info, DateTimeOffset own)
     {

@@ -35,7 +35,7 @@ internal sealed class PartitionedJob
     {
         (_template, _states, _log) = (template, states, new ThrottledPartitionLogger(template.Name, time, log));
         (_cluster, _time) = (client.Jobs, time);
-        PartitionSourceStore store = new(client.Configuration, Name, PartitionKeys.JobSourceOf(Name), log);
+        PartitionNameStore store = new(client.Configuration, Name, PartitionedServiceKeyNames.JobSourceOf(Name), log);
         _source = new PartitionSourcePoller(
             Name, source, store, MaxPartitions, name => ResourceName.Problem(name) ?? ResourceName.Problem(JobNameOf(name)), scopes, time, log);
     }

@@ -109,7 +109,7 @@ public static class ScheduledJobServiceCollectionExtensions
             provider.GetRequiredService<LeaderServiceStopSignal>(),
             provider.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout,
             TestClusterClock.Resolve(provider),
-            provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderLog.Category))));
+            provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderServiceLog.Category))));
         return services;
     }
 }

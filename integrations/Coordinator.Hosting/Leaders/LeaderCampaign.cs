@@ -9,7 +9,7 @@ namespace Coordinator.Hosting;
 /// Invariant: a leadership is returned only if the other form had no holder after the grant. Of two instances with
 /// different forms, at least one therefore sees the other.
 /// </summary>
-internal sealed class LeaderCampaign(LeaderState state, CoordinatorClient client, TimeProvider time, ILogger log)
+internal sealed class LeaderCampaign(LeaderServiceState state, CoordinatorClient client, TimeProvider time, ILogger log)
 {
     /// <summary>The time after which a wait for a permit restarts, because 15 minutes would trigger an alert.</summary>
     private static readonly TimeSpan PermitWait = TimeSpan.FromMinutes(10);
@@ -32,7 +32,7 @@ internal sealed class LeaderCampaign(LeaderState state, CoordinatorClient client
             catch (Exception e) when (e is CoordinatorException or TimeoutException)
             {
                 // A long outage logs one warning, not one per attempt.
-                LeaderLog.NotCampaigned(log, e.Message == known ? LogLevel.Debug : LogLevel.Warning, state.Name, e.Message);
+                LeaderServiceLog.NotCampaigned(log, e.Message == known ? LogLevel.Debug : LogLevel.Warning, state.Name, e.Message);
                 known = e.Message;
                 await Task.Delay(pause.NextDelayWithJitter(), time, stopping);
             }
@@ -82,7 +82,7 @@ internal sealed class LeaderCampaign(LeaderState state, CoordinatorClient client
     private async Task WaitForOldLeadersAsync(Func<CancellationToken, Task<bool>> areLeading, CancellationToken stopping)
     {
         state.IdleReason = $"Leaders is {_options.Leaders} on this instance, which waits until the instances with another value have stopped.";
-        LeaderLog.NotCampaigned(log, LogLevel.Warning, state.Name, state.IdleReason);
+        LeaderServiceLog.NotCampaigned(log, LogLevel.Warning, state.Name, state.IdleReason);
         try
         {
             // The random delay separates two instances that have both released their grants.

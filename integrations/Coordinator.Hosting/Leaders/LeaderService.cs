@@ -19,10 +19,10 @@ public class LeaderService<TService>
     // notifications when the holders of a semaphore change, so the holders are polled at this interval.
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(2);
 
-    private readonly LeaderState _state;
+    private readonly LeaderServiceState _state;
     private readonly CoordinatorClient _client;
 
-    internal LeaderService(LeaderState state, CoordinatorClient client)
+    internal LeaderService(LeaderServiceState state, CoordinatorClient client)
     {
         _state = state;
         _client = client;

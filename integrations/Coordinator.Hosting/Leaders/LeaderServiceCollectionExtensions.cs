@@ -42,24 +42,24 @@ public static class LeaderServiceCollectionExtensions
         object key = new();
         services.TryAddScoped<TService>();
         services.AddBackgroundWork();
-        services.AddKeyedSingleton(key, (provider, _) => new LeaderState(name, options, provider.GetService<TimeProvider>() ?? TimeProvider.System));
-        services.AddSingleton(provider => provider.GetRequiredKeyedService<LeaderState>(key));
+        services.AddKeyedSingleton(key, (provider, _) => new LeaderServiceState(name, options, provider.GetService<TimeProvider>() ?? TimeProvider.System));
+        services.AddSingleton(provider => provider.GetRequiredKeyedService<LeaderServiceState>(key));
         services.TryAddSingleton(provider => Describe(provider));
         services.TryAddKeyedSingleton(name, (provider, _) => Describe(provider));
         if (DesignTimeDetector.IsActive)
             return services;
         services.AddSingleton<IHostedService>(provider => new LeaderServiceRunner<TService>(
-            provider.GetRequiredKeyedService<LeaderState>(key),
+            provider.GetRequiredKeyedService<LeaderServiceState>(key),
             provider.GetCoordinatorClient(options.ClientKey),
             provider.GetRequiredService<IServiceScopeFactory>(),
             provider.GetRequiredService<IHostApplicationLifetime>(),
             provider.GetRequiredService<LeaderServiceStopSignal>(),
             provider.GetRequiredService<EffectiveBackgroundWorkOptions>(),
             provider.GetService<TimeProvider>() ?? TimeProvider.System,
-            provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderLog.Category)));
+            provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderServiceLog.Category)));
         return services;
 
         LeaderService<TService> Describe(IServiceProvider provider) => new(
-            provider.GetRequiredKeyedService<LeaderState>(key), provider.GetCoordinatorClient(options.ClientKey));
+            provider.GetRequiredKeyedService<LeaderServiceState>(key), provider.GetCoordinatorClient(options.ClientKey));
     }
 }

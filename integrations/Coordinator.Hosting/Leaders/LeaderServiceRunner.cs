@@ -13,7 +13,7 @@ namespace Coordinator.Hosting;
 /// can lead.
 /// </summary>
 internal sealed class LeaderServiceRunner<TService>(
-    LeaderState state, CoordinatorClient client, IServiceScopeFactory scopes, IHostApplicationLifetime lifetime,
+    LeaderServiceState state, CoordinatorClient client, IServiceScopeFactory scopes, IHostApplicationLifetime lifetime,
     LeaderServiceStopSignal leaders, EffectiveBackgroundWorkOptions work, TimeProvider time, ILogger log) : BackgroundService, IHostedLifecycleService
     where TService : LeaderBackgroundService
 {
@@ -78,7 +78,7 @@ internal sealed class LeaderServiceRunner<TService>(
                     continue;
                 state.Failed(fault, time.GetElapsedTime(campaigned));
                 TimeSpan next = pause.NextDelayWithJitter();
-                LeaderLog.Failed(log, fault, state.Name, DurationFormat.Of(next));
+                LeaderServiceLog.Failed(log, fault, state.Name, DurationFormat.Of(next));
                 await Task.Delay(next, time, stopping.Token);
             }
         }
@@ -94,7 +94,7 @@ internal sealed class LeaderServiceRunner<TService>(
     /// still have to be notified.
     /// </summary>
     private void Report(CancellationTokenSource stopping) => stopping.CancelAsync().ContinueWith(
-        reported => LeaderLog.FailedToEnd(log, reported.Exception!, state.Name),
+        reported => LeaderServiceLog.FailedToEnd(log, reported.Exception!, state.Name),
         CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
 
     private async Task<(bool IsDone, Exception? Fault)> LeadAsync(HoldingHandle leadership, CancellationToken disabled, CancellationToken stopping)
@@ -112,9 +112,9 @@ internal sealed class LeaderServiceRunner<TService>(
         // After the shutdown timeout, the host disposes the client even if the service is still running. Disposing the
         // client must not release the leadership while the service runs, so let the leadership expire instead.
         leadership.KeepAfterClientDisposal();
-        LeaderLog.Leads(log, state.Name, leadership.FencingToken);
+        LeaderServiceLog.Leads(log, state.Name, leadership.FencingToken);
         state.Leadership = leadership;
-        using WorkExecution execution = new("leader", state.Name, null, leadership, log);
+        using BackgroundWorkExecution execution = new("leader", state.Name, null, leadership, log);
         try
         {
             await execution.RunAsync(
@@ -122,7 +122,7 @@ internal sealed class LeaderServiceRunner<TService>(
             if (!IsOver())
             {
                 state.IdleReason = "The service returned without being canceled, so this instance does not campaign until it restarts.";
-                LeaderLog.IsDone(log, state.Name);
+                LeaderServiceLog.IsDone(log, state.Name);
                 return (true, null);
             }
         }
@@ -136,7 +136,7 @@ internal sealed class LeaderServiceRunner<TService>(
         }
         catch (Exception e) when (IsOver())
         {
-            LeaderLog.FailedToEnd(log, e, state.Name);
+            LeaderServiceLog.FailedToEnd(log, e, state.Name);
         }
         catch (Exception e)
         {
@@ -146,7 +146,7 @@ internal sealed class LeaderServiceRunner<TService>(
         {
             state.Leadership = null;
         }
-        LeaderLog.LeadsNoLonger(log, state.Name, disabled.IsCancellationRequested ? "background work was disabled." : ReasonOf(leadership, stopping));
+        LeaderServiceLog.LeadsNoLonger(log, state.Name, disabled.IsCancellationRequested ? "background work was disabled." : ReasonOf(leadership, stopping));
         return (false, null);
 
         // Check the leadership's tokens as well as the service's token. The service can end just before its own token
@@ -172,7 +172,7 @@ internal sealed class LeaderServiceRunner<TService>(
     private void BecomeOverdue(HoldingHandle leadership)
     {
         if (state.TryBecomeOverdue(leadership))
-            LeaderLog.IsOverdue(log, state.Name, DurationFormat.Of(_options.StopTimeout));
+            LeaderServiceLog.IsOverdue(log, state.Name, DurationFormat.Of(_options.StopTimeout));
     }
 
     private static string ReasonOf(HoldingHandle leadership, CancellationToken stopping) =>

@@ -12,7 +12,7 @@ namespace Coordinator.Hosting;
 /// <param name="name">The name of the service or job.</param>
 /// <param name="findNameProblem">Validates a partition name.</param>
 internal sealed class PartitionSourcePoller(
-    string name, PartitionSourceType source, PartitionSourceStore store, int maxNames, Func<string, string?> findNameProblem,
+    string name, PartitionSourceType source, PartitionNameStore store, int maxNames, Func<string, string?> findNameProblem,
     IServiceScopeFactory scopes, TimeProvider time, ILogger log)
 {
     /// <summary>Limits the threads and connections that a source can occupy by ignoring its cancellation.</summary>
@@ -38,10 +38,10 @@ internal sealed class PartitionSourcePoller(
     {
         ExponentialBackoff retry = new(TimeSpan.FromSeconds(1), interval);
         HashSet<string>? known = null;
-        PartitionSourceStore.StoredList? seen = null;
+        PartitionNameStore.StoredList? seen = null;
         while (!cancellationToken.IsCancellationRequested)
         {
-            PartitionSourceStore.StoredList? stored = await store.TryLoadAsync(cancellationToken);
+            PartitionNameStore.StoredList? stored = await store.TryLoadAsync(cancellationToken);
             Task<SourceResult> read = ReadAsync(cancellationToken);
             if (known is null && stored?.Names is { } earlier && await IsSlowAsync(read))
             {

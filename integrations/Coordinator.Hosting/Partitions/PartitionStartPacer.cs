@@ -13,7 +13,7 @@ internal sealed class PartitionStartPacer
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _gate = new();
-    private readonly ConcurrencyLimit _slots = new(MaxConcurrentStarts);
+    private readonly FairConcurrencyLimiter _slots = new(MaxConcurrentStarts);
     private int _pending;
 
     /// <summary>The connections in use that other code, or work that has long been running, accounts for.</summary>

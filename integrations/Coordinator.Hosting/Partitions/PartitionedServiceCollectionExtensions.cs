@@ -62,7 +62,7 @@ public static class PartitionedServiceCollectionExtensions
     {
         ArgumentNullException.ThrowIfNull(services);
         // The key of a member is the longest name that every service needs.
-        if ((ResourceName.Problem(name) ?? ResourceName.Problem($"{PartitionKeys.MembersOf(name)}{Guid.Empty:N}")) is { } problem)
+        if ((ResourceName.Problem(name) ?? ResourceName.Problem($"{PartitionedServiceKeyNames.MembersOf(name)}{Guid.Empty:N}")) is { } problem)
             throw new ArgumentException($"\"{name}\" is not a valid name for a partitioned service. {problem}", nameof(name));
         if (services.Any(service => service.ServiceType == typeof(PartitionedServiceState) && name.Equals(service.ServiceKey)))
             throw new ArgumentException($"A partitioned service named \"{name}\" is already registered.", nameof(name));
@@ -87,7 +87,7 @@ public static class PartitionedServiceCollectionExtensions
             provider.GetRequiredService<LeaderServiceStopSignal>(),
             provider.GetRequiredService<EffectiveBackgroundWorkOptions>(),
             provider.GetService<TimeProvider>() ?? TimeProvider.System,
-            provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderLog.Category)));
+            provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderServiceLog.Category)));
     }
 
     private sealed class Validation(string service, string? section) : IValidateOptions<PartitionedServiceOptions>

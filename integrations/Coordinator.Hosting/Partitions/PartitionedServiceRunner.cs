@@ -32,7 +32,7 @@ internal sealed class PartitionedServiceRunner<TService>(
         _reloads = new(services, state.Name, $"partitioned service \"{state.Name}\"", Apply, log);
         Current.Scopes.Check(scopes);
         _client = services.GetCoordinatorClient(Current.ClientKey);
-        PartitionSourceStore store = new(_client.Configuration, state.Name, PartitionKeys.SourceOf(state.Name), log);
+        PartitionNameStore store = new(_client.Configuration, state.Name, PartitionedServiceKeyNames.SourceOf(state.Name), log);
         if (Current.PartitionSource is { } source)
             state.Source = new(state.Name, source, store, PartitionSet.MaxCount, FindNameProblem, scopes, time, log) { MaxBytes = PartitionSet.MaxBytes };
         return Task.CompletedTask;
@@ -144,7 +144,8 @@ internal sealed class PartitionedServiceRunner<TService>(
             (one.Settings, one.ClientKey, one.PartitionRefreshInterval, one.PartitionSource?.Name);
     }
 
-    private string? FindNameProblem(string partition) => ResourceName.Problem(partition) ?? ResourceName.Problem(PartitionKeys.LockOf(state.Name, partition));
+    private string? FindNameProblem(string partition) =>
+        ResourceName.Problem(partition) ?? ResourceName.Problem(PartitionedServiceKeyNames.LockOf(state.Name, partition));
 
     private Task WorkAsync(PartitionHandle partition, CancellationToken stopping)
     {
@@ -158,7 +159,7 @@ internal sealed class PartitionedServiceRunner<TService>(
     {
         // Safety rule 31: the lock can be lost during the wait for the start.
         partition.ThrowIfLost();
-        using WorkExecution execution = new("partition", state.Name, partition.Name, partition, _partitionLog);
+        using BackgroundWorkExecution execution = new("partition", state.Name, partition.Name, partition, _partitionLog);
         await execution.RunAsync(
             scopes, Current.Scopes, scope => scope.GetRequiredService<TService>(), service => service.RunAsync(partition, stopping), stopping);
         if (!stopping.IsCancellationRequested)

@@ -95,7 +95,7 @@ internal sealed class StartupTaskRunner(
 
         async Task WorkAsync(CancellationToken stopping)
         {
-            using WorkExecution execution = new("startup", task.Name, null, held, log);
+            using BackgroundWorkExecution execution = new("startup", task.Name, null, held, log);
             await execution.RunAsync(scopes, task.Options.Scopes, task.Create, work => work.StartAsync(held, stopping), stopping);
         }
     }

@@ -46,7 +46,7 @@ public static class StartupTaskServiceCollectionExtensions
             provider,
             provider.GetRequiredService<IServiceScopeFactory>(),
             provider.GetService<TimeProvider>() ?? TimeProvider.System,
-            provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderLog.Category))));
+            provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderServiceLog.Category))));
         return services;
     }
 }

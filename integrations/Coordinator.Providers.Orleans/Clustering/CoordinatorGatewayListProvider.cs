@@ -10,7 +10,7 @@ namespace Coordinator.Providers.Orleans.Clustering;
 /// Provides an Orleans client with the list of gateway silos. While Coordinator is unavailable, reads fail and the
 /// client continues to use the gateways that it knows.
 /// </summary>
-internal sealed class CoordinatorGatewayListProvider(CoordinatorClient client, ApplicationKeys application, TimeSpan maxStaleness)
+internal sealed class CoordinatorGatewayListProvider(CoordinatorClient client, OrleansKeyLayout application, TimeSpan maxStaleness)
     : IGatewayListProvider
 {
     private readonly MembershipTableKeys _keys = new(application.Members);

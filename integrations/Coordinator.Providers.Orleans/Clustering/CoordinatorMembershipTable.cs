@@ -16,7 +16,7 @@ namespace Coordinator.Providers.Orleans.Clustering;
 /// A write with an unknown outcome throws instead of returning <see langword="false"/>. Orleans then reads the table
 /// again to learn the outcome.
 /// </remarks>
-internal sealed class CoordinatorMembershipTable(CoordinatorClient client, ApplicationKeys application) : IMembershipTable
+internal sealed class CoordinatorMembershipTable(CoordinatorClient client, OrleansKeyLayout application) : IMembershipTable
 {
     private readonly CoordinatorConfiguration _configuration = client.Configuration;
     private readonly MembershipTableKeys _keys = new(application.Members);
@@ -85,7 +85,7 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Appli
     public Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken) => _configuration.Transaction()
         // Do not recreate the heartbeat of a row that was cleaned up.
         .If(Check.Exists(_keys.Row(entry.SiloAddress)))
-        .Then(Step.Put(_keys.Heartbeat(entry.SiloAddress), StoredJson.Utc(entry.IAmAliveTime).ToString("O", CultureInfo.InvariantCulture)))
+        .Then(Step.Put(_keys.Heartbeat(entry.SiloAddress), ProviderRowJsonContext.Utc(entry.IAmAliveTime).ToString("O", CultureInfo.InvariantCulture)))
         .ExecuteAsync(cancellationToken);
 
     /// <summary>
@@ -123,7 +123,7 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Appli
 
     public Task UpdateIAmAlive(MembershipEntry entry) => UpdateIAmAliveAsync(entry, default);
 
-    internal static MemberRow RowOf(ConfigEntry entry) => JsonSerializer.Deserialize(entry.Value.Span, StoredJson.Default.MemberRow)!;
+    internal static MemberRow RowOf(ConfigEntry entry) => JsonSerializer.Deserialize(entry.Value.Span, ProviderRowJsonContext.Default.MemberRow)!;
 
     /// <summary>
     /// Returns the time of the silo's most recent event. The events are the silo's start, its last heartbeat and the
@@ -148,8 +148,8 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Appli
                 Step.Put(_keys.Version, version.Version.ToString(CultureInfo.InvariantCulture)),
                 Step.Put(
                     _keys.Row(entry.SiloAddress),
-                    JsonSerializer.SerializeToUtf8Bytes(MemberRow.Of(entry), StoredJson.Default.MemberRow),
-                    StoredJson.ContentType))
+                    JsonSerializer.SerializeToUtf8Bytes(MemberRow.Of(entry), ProviderRowJsonContext.Default.MemberRow),
+                    ProviderRowJsonContext.ContentType))
             .ExecuteAsync(cancellationToken).ConfigureAwait(false);
         return result.Succeeded;
     }

@@ -41,9 +41,9 @@ internal sealed record MemberRow
         GatewayPort = entry.ProxyPort,
         UpdateZone = entry.UpdateZone,
         FaultZone = entry.FaultZone,
-        Started = StoredJson.Utc(entry.StartTime),
-        Alive = StoredJson.Utc(entry.IAmAliveTime),
-        Suspicions = entry.SuspectTimes?.ConvertAll(one => new SuspectVote(one.Item1.ToParsableString(), StoredJson.Utc(one.Item2))),
+        Started = ProviderRowJsonContext.Utc(entry.StartTime),
+        Alive = ProviderRowJsonContext.Utc(entry.IAmAliveTime),
+        Suspicions = entry.SuspectTimes?.ConvertAll(one => new SuspectVote(one.Item1.ToParsableString(), ProviderRowJsonContext.Utc(one.Item2))),
     };
 
     public MembershipEntry ToEntry(DateTime lastSign) => new()

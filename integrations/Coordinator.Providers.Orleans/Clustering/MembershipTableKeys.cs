@@ -13,7 +13,7 @@ internal sealed record MembershipTableKeys(string Table)
 
     public string Heartbeats => $"{Table}alive/";
 
-    public string Row(SiloAddress silo) => Rows + KeySegment.Of(silo.ToParsableString());
+    public string Row(SiloAddress silo) => Rows + KeySegmentEncoder.Of(silo.ToParsableString());
 
-    public string Heartbeat(SiloAddress silo) => Heartbeats + KeySegment.Of(silo.ToParsableString());
+    public string Heartbeat(SiloAddress silo) => Heartbeats + KeySegmentEncoder.Of(silo.ToParsableString());
 }

@@ -129,7 +129,7 @@ internal sealed partial class CoordinatorGrainDirectory(
     public Task UnregisterSilos(List<SiloAddress> siloAddresses) => UnregisterSilos(siloAddresses, default);
 
     private static GrainAddress Read(ConfigEntry entry, GrainId grain) =>
-        JsonSerializer.Deserialize(entry.Value.Span, StoredJson.Default.ActivationRow)!.ToAddress(grain);
+        JsonSerializer.Deserialize(entry.Value.Span, ProviderRowJsonContext.Default.ActivationRow)!.ToAddress(grain);
 
     private async Task<bool> TryUnregisterAsync(SiloAddress silo, CancellationToken cancellationToken)
     {
@@ -184,8 +184,8 @@ internal sealed partial class CoordinatorGrainDirectory(
     {
         yield return Step.Put(
             GrainKey(address.GrainId),
-            JsonSerializer.SerializeToUtf8Bytes(ActivationRow.Of(address), StoredJson.Default.ActivationRow),
-            StoredJson.ContentType);
+            JsonSerializer.SerializeToUtf8Bytes(ActivationRow.Of(address), ProviderRowJsonContext.Default.ActivationRow),
+            ProviderRowJsonContext.ContentType);
         yield return Step.Put(SiloKey(address), address.ActivationId.ToParsableString());
         if (replaced is not null && SiloKey(replaced) != SiloKey(address))
             yield return Step.Delete(SiloKey(replaced));
@@ -193,11 +193,11 @@ internal sealed partial class CoordinatorGrainDirectory(
 
     private string Grains => $"{directory}grains/";
 
-    private string GrainKey(GrainId grain) => Grains + KeySegment.Of(grain.ToString());
+    private string GrainKey(GrainId grain) => Grains + KeySegmentEncoder.Of(grain.ToString());
 
-    private string SiloKeys(SiloAddress? silo) => $"{directory}silos/{KeySegment.Of(silo?.ToParsableString())}/";
+    private string SiloKeys(SiloAddress? silo) => $"{directory}silos/{KeySegmentEncoder.Of(silo?.ToParsableString())}/";
 
-    private string SiloKey(GrainAddress address) => SiloKeys(address.SiloAddress) + KeySegment.Of(address.GrainId.ToString());
+    private string SiloKey(GrainAddress address) => SiloKeys(address.SiloAddress) + KeySegmentEncoder.Of(address.GrainId.ToString());
 
     [LoggerMessage(4400, LogLevel.Warning,
         "The entries of dead silo {Silo} could not be removed from grain directory {Directory}. The cleanup will be retried")]

@@ -13,7 +13,7 @@ namespace Coordinator.Providers.Orleans.Reminders;
 /// reminders among silos. A silo therefore reads only the keys in its own hash range, plus at most one page of keys
 /// after it.
 /// </summary>
-internal sealed class CoordinatorReminderTable(CoordinatorClient client, ApplicationKeys application) : IReminderTable
+internal sealed class CoordinatorReminderTable(CoordinatorClient client, OrleansKeyLayout application) : IReminderTable
 {
     // A hash range can contain a few reminders or all of them. The page size starts small and doubles, so that the data
     // read past the end of the range stays proportional to the size of the range.
@@ -79,8 +79,8 @@ internal sealed class CoordinatorReminderTable(CoordinatorClient client, Applica
         ConfigRevision put = await client.QueueAsync(
             () => _configuration.PutAsync(
                 KeyOf(entry.GrainId, entry.ReminderName),
-                JsonSerializer.SerializeToUtf8Bytes(ReminderRow.Of(entry), StoredJson.Default.ReminderRow),
-                new() { ContentType = StoredJson.ContentType },
+                JsonSerializer.SerializeToUtf8Bytes(ReminderRow.Of(entry), ProviderRowJsonContext.Default.ReminderRow),
+                new() { ContentType = ProviderRowJsonContext.ContentType },
                 cancellationToken),
             cancellationToken).ConfigureAwait(false);
         return Etag.Of(put.Revision);
@@ -120,7 +120,7 @@ internal sealed class CoordinatorReminderTable(CoordinatorClient client, Applica
     public Task TestOnlyClearTable() => TestOnlyClearTable(default);
 
     private static ReminderEntry Read(ConfigEntry entry) =>
-        JsonSerializer.Deserialize(entry.Value.Span, StoredJson.Default.ReminderRow)!.ToEntry(entry.ModifyRevision);
+        JsonSerializer.Deserialize(entry.Value.Span, ProviderRowJsonContext.Default.ReminderRow)!.ToEntry(entry.ModifyRevision);
 
     /// <summary>
     /// Adds the reminders whose keys are between <paramref name="after"/> and <paramref name="end"/> to
@@ -163,7 +163,7 @@ internal sealed class CoordinatorReminderTable(CoordinatorClient client, Applica
     /// </summary>
     private string Behind(uint hash) => $"{_table}{hash:X8}0";
 
-    private string KeysOf(GrainId grainId) => $"{_table}{grainId.GetUniformHashCode():X8}/{KeySegment.Of(grainId.ToString())}/";
+    private string KeysOf(GrainId grainId) => $"{_table}{grainId.GetUniformHashCode():X8}/{KeySegmentEncoder.Of(grainId.ToString())}/";
 
-    private string KeyOf(GrainId grainId, string reminderName) => KeysOf(grainId) + KeySegment.Of(reminderName);
+    private string KeyOf(GrainId grainId, string reminderName) => KeysOf(grainId) + KeySegmentEncoder.Of(reminderName);
 }

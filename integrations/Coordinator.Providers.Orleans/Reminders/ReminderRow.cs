@@ -8,7 +8,7 @@ namespace Coordinator.Providers.Orleans.Reminders;
 internal sealed record ReminderRow(string Grain, string Name, DateTime StartAt, TimeSpan Period)
 {
     public static ReminderRow Of(ReminderEntry entry) =>
-        new(entry.GrainId.ToString(), entry.ReminderName, StoredJson.Utc(entry.StartAt), entry.Period);
+        new(entry.GrainId.ToString(), entry.ReminderName, ProviderRowJsonContext.Utc(entry.StartAt), entry.Period);
 
     public ReminderEntry ToEntry(long revision) => new()
     {

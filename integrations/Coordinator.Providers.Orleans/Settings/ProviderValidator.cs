@@ -34,7 +34,7 @@ internal sealed class ProviderValidator(IServiceCollection registered, IServiceP
             ?? (System.Text.Encoding.UTF8.GetByteCount(prefix) > MaxPrefixBytes ? $"The prefix must not exceed {MaxPrefixBytes} bytes of UTF-8." : null);
         if (problem is not null)
             throw new OrleansConfigurationException($"{provider}: {nameof(options.KeyPrefix)} \"{prefix}\" is invalid. {problem}");
-        if (options.ServiceKey is { } key && SharedClient.HasOptions(options.Client))
+        if (options.ServiceKey is { } key && SharedClientRegistration.HasOptions(options.Client))
         {
             throw new OrleansConfigurationException(
                 $"{provider}: {nameof(options.ServiceKey)} \"{key}\" refers to a client that has its own options. "

@@ -9,7 +9,8 @@ namespace Coordinator.Testing.Clients;
 /// stop and its messages are buffered in both directions. When it resumes, its clock jumps to the current time. This
 /// class is thread-safe.
 /// </summary>
-internal sealed class SimulatedClientPlatform(TestTime time, TestActivityTracker activity, TestGroup group) : TimeProvider, IClientPlatform
+internal sealed class SimulatedClientPlatform(SimulatedTimeProvider time, TestActivityTracker activity, SimulatedRaftGroup group) : TimeProvider,
+ISimulatedClientPlatform
 {
     private readonly object _gate = new();
     private readonly HashSet<ClientLoop> _loops = [];
@@ -31,7 +32,7 @@ internal sealed class SimulatedClientPlatform(TestTime time, TestActivityTracker
     /// <summary>The activity tracker of the test, which counts this platform's threads.</summary>
     public TestActivityTracker Activity => activity;
 
-    public TestGroup Group => group;
+    public SimulatedRaftGroup Group => group;
 
     public bool IsUnreachable
     {

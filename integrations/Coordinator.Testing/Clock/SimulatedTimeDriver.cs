@@ -5,7 +5,7 @@ namespace Coordinator.Testing.Clock;
 /// by the previous timer has become idle. The driver runs on a dedicated thread, because the triggered work might
 /// occupy all other threads.
 /// </summary>
-internal sealed class SimulatedTimeDriver(TestTime time, TestActivityTracker activity) : IDisposable
+internal sealed class SimulatedTimeDriver(SimulatedTimeProvider time, TestActivityTracker activity) : IDisposable
 {
     /// <summary>The real time between checks for pending timers while time advances automatically.</summary>
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);

@@ -9,7 +9,7 @@ namespace Coordinator.Testing.Silos;
 /// The server side of a client connection, with the same frames, validation and responses as a real server. Invariant:
 /// each request gets one response, unless it is abandoned or its response is lost together with the connection.
 /// </summary>
-internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySocket socket)
+internal sealed class ClientConnection(SimulatedRaftGroup group, TestSilo silo, MemorySocket socket)
 {
     private readonly FrameDecoder<ClientFrame> _decoder = FrameDecoder.ForSilo();
     private readonly OutgoingFrames _outgoing = new();
@@ -103,7 +103,7 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
                 Watch(id, frame.Group, frame.Watch);
                 break;
             case ClientFrame.BodyOneofCase.Cluster:
-                GroupAdministrator.Submit(group, silo, frame.Cluster, response => Send(new ServerFrame { CorrelationId = id, Cluster = response }));
+                AdminRequestHandler.Submit(group, silo, frame.Cluster, response => Send(new ServerFrame { CorrelationId = id, Cluster = response }));
                 break;
             case ClientFrame.BodyOneofCase.Abandon:
                 if (_abandon.Remove(id, out Action? abandon))
@@ -119,10 +119,10 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
         command.Caller = "";
         if ((CommandRules.CheckFromClient(command) ?? GroupRules.Route(command, toGroup, 1).Refusal) is { } rejection)
         {
-            Respond(id, command, SimulatedCommand.Rejected(rejection.Code, rejection.Message));
+            Respond(id, command, InFlightClientCommand.Rejected(rejection.Code, rejection.Message));
             return;
         }
-        SimulatedCommand request = new(group, silo, command, response => Respond(id, command, response));
+        InFlightClientCommand request = new(group, silo, command, response => Respond(id, command, response));
         _abandon[id] = request.Abandon;
         request.Begin();
     }
@@ -146,9 +146,9 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
         }
         // A serializable read is served by the silo that the client is connected to.
         if (query.Serializable)
-            silo.Post(machine => machine.Submit(new QueryCall(query, Respond)));
+            silo.Post(machine => machine.Submit(new ReplicaQueryRequest(query, Respond)));
         else
-            Route((machine, done) => machine.Submit(new QueryCall(query, done)), response => response.Error, Reject, id, Respond);
+            Route((machine, done) => machine.Submit(new ReplicaQueryRequest(query, done)), response => response.Error, Reject, id, Respond);
 
         static QueryAnswer Reject(ErrorCode code, string message) => new() { Error = code, Message = message };
 
@@ -156,7 +156,7 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
     }
 
     private void KeepAlive(long id, long sessionId) => Route(
-        (machine, done) => machine.Submit(new KeepAliveCall(sessionId, new Identity(), done)), response => response.Error,
+        (machine, done) => machine.Submit(new ReplicaKeepAliveRequest(sessionId, new Identity(), done)), response => response.Error,
         (code, _) => new KeepAliveAnswer { SessionId = sessionId, Error = code }, id, response =>
         {
             if (response.Error == ErrorCode.Ok)
@@ -174,7 +174,7 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
             Send(new ServerFrame { CorrelationId = id, WatchPage = new WatchPage { Error = rejection.Code, Message = rejection.Message } });
             return;
         }
-        SiloWatch served = new(group, silo, watch, page =>
+        ServerSideWatchSubscription served = new(group, silo, watch, page =>
         {
             if (page.Error != ErrorCode.Ok)
                 _abandon.Remove(id);
@@ -188,7 +188,7 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
         Action<Replica.ReplicaMachine, Action<TResponse>> submit, Func<TResponse, ErrorCode> errorOf, Func<ErrorCode, string, TResponse> reject,
         long id, Action<TResponse> onResponse)
     {
-        RoutedRequest<TResponse> request = new(group, silo, submit, errorOf, reject, isSafeToRepeat: true, response =>
+        LeaderRoutedRequest<TResponse> request = new(group, silo, submit, errorOf, reject, isSafeToRepeat: true, response =>
         {
             _abandon.Remove(id);
             onResponse(response);

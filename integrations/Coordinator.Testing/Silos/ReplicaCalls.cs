@@ -5,23 +5,23 @@ using Google.Protobuf;
 namespace Coordinator.Testing.Silos;
 
 /// <summary>A command that is submitted to a replica, together with the callback that receives its response.</summary>
-internal sealed class CommandCall(Command command, Action<CommandAnswer> onResponse) : CommandTicket(command, command.ToByteArray())
+internal sealed class ReplicaCommandRequest(Command command, Action<CommandAnswer> onResponse) : CommandTicket(command, command.ToByteArray())
 {
     public void Respond(CommandAnswer response) => onResponse(response);
 }
 
-internal sealed class QueryCall(Query query, Action<QueryAnswer> onResponse) : QueryTicket(query)
+internal sealed class ReplicaQueryRequest(Query query, Action<QueryAnswer> onResponse) : QueryTicket(query)
 {
     public void Respond(QueryAnswer response) => onResponse(response);
 }
 
-internal sealed class KeepAliveCall(long sessionId, Identity identity, Action<KeepAliveAnswer> onResponse)
+internal sealed class ReplicaKeepAliveRequest(long sessionId, Identity identity, Action<KeepAliveAnswer> onResponse)
     : KeepAliveTicket(sessionId, identity)
 {
     public void Respond(KeepAliveAnswer response) => onResponse(response);
 }
 
-internal sealed class WatchCall(Watch watch, Action<WatchPage> onResponse) : WatchTicket(watch)
+internal sealed class ReplicaWatchRequest(Watch watch, Action<WatchPage> onResponse) : WatchTicket(watch)
 {
     public void Respond(WatchPage page) => onResponse(page);
 }

@@ -8,7 +8,7 @@ namespace Coordinator.Testing.Silos;
 /// A simulated silo that hosts one peer. The peer is a real replica over in-memory storage that survives simulated
 /// crashes. The replica's writes and messages are executed immediately.
 /// </summary>
-internal sealed class TestSilo(TestGroup group, int number, InMemoryPeerStorage row)
+internal sealed class TestSilo(SimulatedRaftGroup group, int number, InMemoryPeerStorage row)
 {
     private readonly List<Action<ReplicaMachine>> _inbox = [];
     private readonly List<Action<ReplicaMachine>> _batch = [];
@@ -88,13 +88,13 @@ internal sealed class TestSilo(TestGroup group, int number, InMemoryPeerStorage 
             group.Send(this, envelope);
         Store(effects);
         foreach ((CommandTicket ticket, Contracts.CommandAnswer response) in effects.Completed)
-            (ticket as CommandCall)?.Respond(response);
+            (ticket as ReplicaCommandRequest)?.Respond(response);
         foreach ((QueryTicket ticket, Contracts.QueryAnswer response) in effects.Answered)
-            ((QueryCall)ticket).Respond(response);
+            ((ReplicaQueryRequest)ticket).Respond(response);
         foreach ((WatchTicket ticket, Contracts.WatchPage page) in effects.WatchesAnswered)
-            ((WatchCall)ticket).Respond(page);
+            ((ReplicaWatchRequest)ticket).Respond(page);
         foreach ((KeepAliveTicket ticket, Contracts.KeepAliveAnswer response) in effects.KeptAlive)
-            ((KeepAliveCall)ticket).Respond(response);
+            ((ReplicaKeepAliveRequest)ticket).Respond(response);
         foreach (Replica.State.EndedSession ended in effects.SessionsEnded)
         {
             foreach (ClientConnection connection in _connections)

@@ -64,7 +64,7 @@ internal sealed class CompareCommand
             }
             if (areBaselinesDone)
                 continue;
-            PostgresTarget postgres = new(silos.PeerServers);
+            PostgresBenchmarkTarget postgres = new(silos.PeerServers);
             foreach (BenchmarkCase row in _options.Rows.Where(row => row.Baseline))
                 await AddAsync(row, () => MeasureAloneAsync(row, postgres));
             areBaselinesDone = true;
@@ -77,7 +77,7 @@ internal sealed class CompareCommand
         return _hasFailed ? 1 : 0;
     }
 
-    private async Task<BenchmarkCaseResult> MeasureAloneAsync(BenchmarkCase row, PostgresTarget postgres)
+    private async Task<BenchmarkCaseResult> MeasureAloneAsync(BenchmarkCase row, PostgresBenchmarkTarget postgres)
     {
         List<BenchmarkResults> rounds = [];
         for (int round = 0; round < _options.Rounds; round++)

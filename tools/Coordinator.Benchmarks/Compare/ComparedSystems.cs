@@ -24,9 +24,9 @@ internal sealed class ComparedSystems : IAsyncDisposable
     private readonly ProgressBar _progress;
     private readonly CancellationToken _stopped;
     private readonly CoordinatorClient[] _clients;
-    private readonly CoordinatorTarget _coordinator;
+    private readonly CoordinatorBenchmarkTarget _coordinator;
     private readonly EtcdCluster _etcdCluster;
-    private readonly EtcdTarget _etcd;
+    private readonly EtcdBenchmarkTarget _etcd;
     private readonly List<ComparedSystem> _rivals = [];
 
     /// <summary>Creates a comparison.</summary>
@@ -38,10 +38,10 @@ internal sealed class ComparedSystems : IAsyncDisposable
         SiloCluster silos, string host, string[] endpoints, EtcdCluster etcd, CompareOptions options, ProgressBar progress, CancellationToken stopped)
     {
         (_options, _progress, _stopped) = (options, progress, stopped);
-        CoordinatorClientOptions client = new() { Endpoints = [.. Enumerable.Reverse(endpoints)], RequestTimeout = CoordinatorTarget.WaitTimeout };
+        CoordinatorClientOptions client = new() { Endpoints = [.. Enumerable.Reverse(endpoints)], RequestTimeout = CoordinatorBenchmarkTarget.WaitTimeout };
         _clients = [.. Enumerable.Range(0, BenchmarkCase.MaxConnections).Select(_ => new CoordinatorClient(client))];
-        _coordinator = new CoordinatorTarget(silos, host) { SharedClients = _clients };
-        (_etcdCluster, _etcd) = (etcd, new EtcdTarget(etcd));
+        _coordinator = new CoordinatorBenchmarkTarget(silos, host) { SharedClients = _clients };
+        (_etcdCluster, _etcd) = (etcd, new EtcdBenchmarkTarget(etcd));
     }
 
     public async Task StartRivalsAsync()

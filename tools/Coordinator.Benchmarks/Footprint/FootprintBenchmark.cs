@@ -21,7 +21,7 @@ internal static class FootprintBenchmark
     private static readonly TimeSpan Settle = TimeSpan.FromSeconds(15);
 
     private static readonly string[] Kinds =
-        [FootprintApplication.DistributedLock, nameof(InstanceConnections.Direct), nameof(InstanceConnections.ThroughDatabase)];
+        [FootprintBenchmarkApp.DistributedLock, nameof(InstanceConnections.Direct), nameof(InstanceConnections.ThroughDatabase)];
 
     public static async Task<int> RunAsync(string[] args)
     {
@@ -53,7 +53,7 @@ internal static class FootprintBenchmark
         {
             foreach (FootprintDeployment deployment in deployments)
                 await deployment.StartAsync();
-            FootprintInstance[] instances = [.. deployments.SelectMany(deployment => deployment.Instances)];
+            FootprintAppProcess[] instances = [.. deployments.SelectMany(deployment => deployment.Instances)];
             Console.WriteLine($"Two instances each. Idle: {seconds} s, each instance holds one lock. Load: 50 workers in each instance.");
             PrintRow("", deployments.Select(deployment => deployment.Name));
             PrintRow("", deployments.Select(_ => "first / second"));

@@ -11,13 +11,13 @@ namespace Coordinator.Benchmarks.Footprint;
 /// <param name="program">Another build of this program, or <see langword="null"/> for this build.</param>
 internal sealed class FootprintDeployment(string kind, string? program, ApplicationDatabase database, PostgresActivity server) : IAsyncDisposable
 {
-    private readonly List<FootprintInstance> _instances = [];
+    private readonly List<FootprintAppProcess> _instances = [];
     private int _started;
 
     public string Name => program is null ? kind : $"Baseline{kind}";
 
     /// <summary>The running instances. With Coordinator, the first one is the primary instance.</summary>
-    public IReadOnlyList<FootprintInstance> Instances => _instances;
+    public IReadOnlyList<FootprintAppProcess> Instances => _instances;
 
     /// <summary>The CPU time from process start to the first lock, in the start that followed a stop.</summary>
     public TimeSpan StartCpu { get; private set; }
@@ -34,7 +34,7 @@ internal sealed class FootprintDeployment(string kind, string? program, Applicat
     /// <summary>Stops the first instance, and returns the longest lock of the second in milliseconds.</summary>
     public async Task<string> MeasureHandoverAsync()
     {
-        FootprintInstance first = _instances[0];
+        FootprintAppProcess first = _instances[0];
         _instances.Remove(first);
         Task<string> longest = _instances[0].Process.RequestAsync("longest 2");
         await first.Process.DisposeAsync();
@@ -62,7 +62,7 @@ internal sealed class FootprintDeployment(string kind, string? program, Applicat
 
     private async Task StopAsync()
     {
-        foreach (FootprintInstance instance in Enumerable.Reverse(_instances))
+        foreach (FootprintAppProcess instance in Enumerable.Reverse(_instances))
             await instance.Process.DisposeAsync();
         _instances.Clear();
     }
@@ -71,8 +71,8 @@ internal sealed class FootprintDeployment(string kind, string? program, Applicat
     {
         string name = $"{Name}-{++_started}";
         long startedAt = Stopwatch.GetTimestamp();
-        string[] arguments = [FootprintApplication.Command, kind, $"{ConnectionString};Application Name={name}"];
-        _instances.Add(new FootprintInstance(name, await ApplicationProcess.StartBuildAsync(program, arguments, database)));
+        string[] arguments = [FootprintBenchmarkApp.Command, kind, $"{ConnectionString};Application Name={name}"];
+        _instances.Add(new FootprintAppProcess(name, await ApplicationProcess.StartBuildAsync(program, arguments, database)));
         return Stopwatch.GetElapsedTime(startedAt);
     }
 

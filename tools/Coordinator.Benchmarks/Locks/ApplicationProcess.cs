@@ -3,7 +3,7 @@ using System.Threading.Channels;
 
 namespace Coordinator.Benchmarks.Locks;
 
-/// <summary>A child process that runs a sample application, such as <see cref="LockApplication"/>.</summary>
+/// <summary>A child process that runs a sample application, such as <see cref="LockBenchmarkApp"/>.</summary>
 internal sealed class ApplicationProcess : IAsyncDisposable
 {
     private static readonly TimeSpan MaxStart = TimeSpan.FromMinutes(2);
@@ -33,7 +33,7 @@ internal sealed class ApplicationProcess : IAsyncDisposable
     public Task<long> LostAt => _lost.Task;
 
     public static Task<ApplicationProcess> StartAsync(string kind, string locks, ApplicationDatabase database) =>
-        StartAsync([LockApplication.Command, kind, locks, database.ConnectionString], database);
+        StartAsync([LockBenchmarkApp.Command, kind, locks, database.ConnectionString], database);
 
     /// <summary>Starts this program with the given arguments and waits for its first line of output.</summary>
     /// <param name="launcher">The command line of a program that runs this program as its only child, if any.</param>
@@ -44,7 +44,7 @@ internal sealed class ApplicationProcess : IAsyncDisposable
     public static async Task<ApplicationProcess> StartBuildAsync(string? program, string[] arguments, ApplicationDatabase database, params string[] launcher)
     {
         string host = Environment.ProcessPath!;
-        string[] own = Path.GetFileNameWithoutExtension(host) == "dotnet" ? [host, typeof(LockApplication).Assembly.Location] : [host];
+        string[] own = Path.GetFileNameWithoutExtension(host) == "dotnet" ? [host, typeof(LockBenchmarkApp).Assembly.Location] : [host];
         string[] command = [.. launcher, .. program is null ? own : ["dotnet", program], .. arguments];
         ProcessStartInfo start = new(command[0], command[1..])
         {

@@ -27,7 +27,7 @@ internal static class LocksBenchmark
         await using ApplicationDatabase database = await ApplicationDatabase.StartAsync(stopped);
         if (baseline is not null)
         {
-            await LockThroughput.CompareAsync(rounds, database, baseline, stopped);
+            await LockThroughputBenchmark.CompareAsync(rounds, database, baseline, stopped);
             return;
         }
         await using (NpgsqlDataSource source = NpgsqlDataSource.Create(database.ConnectionString + ";Pooling=false"))
@@ -37,7 +37,7 @@ internal static class LocksBenchmark
             await make.ExecuteNonQueryAsync(stopped);
         }
         await using (SiloCluster orleans = await SiloCluster.StartAsync(isOrleans: true, stopped))
-            await LockThroughput.MeasureAsync(rounds, database, orleans, stopped);
+            await LockThroughputBenchmark.MeasureAsync(rounds, database, orleans, stopped);
 
         // One trial kills the leader's database, and only the cluster host ties a database to a silo.
         await using SiloCluster cluster = await SiloCluster.StartAsync(isOrleans: false, stopped);

@@ -70,8 +70,8 @@ internal static class FailureInjector
     }
 
     public static Task CutDatabaseAsync(InjectedFailure failure, string verdict) => Task.WhenAll(
-        failure.Database.FilterAsync($"ip saddr {failure.Failing(failure.Victim).Address} tcp dport {MachineDatabase.Port} {verdict}"),
-        DropAsync(failure.Database, failure.Victim, $"tcp sport {MachineDatabase.Port} tcp flags & rst == 0"));
+        failure.Database.FilterAsync($"ip saddr {failure.Failing(failure.Victim).Address} tcp dport {TestMachinePostgresServer.Port} {verdict}"),
+        DropAsync(failure.Database, failure.Victim, $"tcp sport {TestMachinePostgresServer.Port} tcp flags & rst == 0"));
 
     /// <summary>Drops the victim's writing connection, or the leader's if the victim has no peer.</summary>
     public static Task DropWriterAsync(InjectedFailure failure)
@@ -83,7 +83,7 @@ internal static class FailureInjector
         {
             foreach (TestMachine database in failure.Cluster.Machines.Where(machine => machine.Database is not null))
             {
-                if (await MachineDatabase.FindWriterPortAsync(database, writer) is not { } port)
+                if (await TestMachinePostgresServer.FindWriterPortAsync(database, writer) is not { } port)
                     continue;
                 await Task.WhenAll(DropAsync(writer, database, $"tcp sport {port}"), DropAsync(database, writer, $"tcp dport {port}"));
                 return true;
@@ -118,7 +118,8 @@ internal static class FailureInjector
     {
         CoordinatorClientOptions client = failure.Coordinator.ClientOptions(failure.Victim);
         failure.Note = await Shell.RunAsync(
-            ["dotnet", typeof(RequestBurst).Assembly.Location, RequestBurst.Command, client.CertificateAuthority ?? "", client.Token ?? "", .. client.Endpoints]);
+            ["dotnet", typeof(OverloadGenerator).Assembly.Location, OverloadGenerator.Command, client.CertificateAuthority ?? "", client.Token ?? "",
+            .. client.Endpoints]);
         failure.MeasureFromNow();
     }
 
@@ -133,7 +134,7 @@ internal static class FailureInjector
         failure.Sustain = async repaired =>
         {
             while (!repaired.IsCancellationRequested && await failure.Cluster.StatusAsync(failure.Other) is null)
-                await Task.Delay(ClientProbe.Interval, CancellationToken.None);
+                await Task.Delay(ClientAvailabilityProbe.Interval, CancellationToken.None);
             if (!repaired.IsCancellationRequested)
                 failure.Note = $"{failure.Other.Name} first reported its status after {failure.Cluster.Timeline.Now - failure.MeasuredFrom:F1} s.";
         };

@@ -23,7 +23,7 @@ internal static class FailureMatrixRunner
             List<CpuLimit> limits = [];
             try
             {
-                Task<int> run = RunAllAsync(MatrixOptions.Parse(args), limits);
+                Task<int> run = RunAllAsync(FailureMatrixOptions.Parse(args), limits);
                 return await Task.WhenAny(run, inputClosed).WaitAsync(stopped) == run ? await run : 1;
             }
             catch (Exception e) when (e is InvalidOperationException or NotSupportedException)
@@ -39,27 +39,27 @@ internal static class FailureMatrixRunner
         });
     }
 
-    private static async Task<int> RunAllAsync(MatrixOptions options, List<CpuLimit> limits)
+    private static async Task<int> RunAllAsync(FailureMatrixOptions options, List<CpuLimit> limits)
     {
         await TestMachine.CreateNetworkAsync();
         Directory.CreateDirectory(options.Logs);
-        Console.WriteLine($"Logs: {options.Logs}\n{TrialResult.Header}");
-        List<TrialResult> results = [];
-        foreach (MatrixDeployment deployment in options.Deployments)
+        Console.WriteLine($"Logs: {options.Logs}\n{FailureTrialResult.Header}");
+        List<FailureTrialResult> results = [];
+        foreach (FailureMatrixTopology deployment in options.Deployments)
         {
             Queue<(FailureScenario Scenario, string Victim)> trials = new(options.Trials.Where(trial => trial.Scenario.AppliesTo(deployment)));
             while (trials.Count > 0)
             {
-                await using TestMachineCluster cluster = deployment.IsInApplication ? new ApplicationInstances(deployment, options)
-                    : deployment.IsCoordinator ? new StandaloneServers(deployment, options)
-                    : new EtcdMembers(deployment, options);
+                await using TestMachineCluster cluster = deployment.IsInApplication ? new InApplicationTestCluster(deployment, options)
+                    : deployment.IsCoordinator ? new StandaloneServerTestCluster(deployment, options)
+                    : new EtcdTestCluster(deployment, options);
                 try
                 {
                     await cluster.StartAsync();
                 }
                 catch (TimeoutException e)
                 {
-                    Report(new TrialResult(deployment.Name, "start") { Notes = { e.Message } });
+                    Report(new FailureTrialResult(deployment.Name, "start") { Notes = { e.Message } });
                     break;
                 }
                 do
@@ -76,7 +76,7 @@ internal static class FailureMatrixRunner
             : !results.All(result => result.Passed) ? 1
             : results.Any(result => result.LocksLost > 0 && !result.CanLoseLocks) ? 4 : 0;
 
-        void Report(TrialResult result)
+        void Report(FailureTrialResult result)
         {
             results.Add(result);
             Console.WriteLine(result);

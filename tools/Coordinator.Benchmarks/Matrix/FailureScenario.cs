@@ -10,7 +10,7 @@ namespace Coordinator.Benchmarks.Matrix;
 /// or address of the victim or its database.
 /// </param>
 internal sealed record FailureScenario(
-    string Name, string Description, Func<MatrixDeployment, bool> AppliesTo, string? Cause, Func<InjectedFailure, Task> InjectAsync)
+    string Name, string Description, Func<FailureMatrixTopology, bool> AppliesTo, string? Cause, Func<InjectedFailure, Task> InjectAsync)
 {
     private const string Server = "VICTIM";
     private const string Storage = "(?=.*VICTIM).*(database|storage|postgres)";
@@ -46,7 +46,7 @@ internal sealed record FailureScenario(
             deployment => deployment is { Host: HostKind.Orleans, HasDatabasePerPeer: true }, null, OperatorProcedures.ReplaceAtNewAddressAsync),
         new("rolling-restart", "The servers restart one at a time", Any, null, failure => OperatorProcedures.RestartAsync(failure, failure.Cluster.Servers)),
         new("overload", "Clients offer ten times the capacity for 12 s (measured from the end)", WithDatabase, null, OverloadAsync),
-        new("random", "A seeded sequence of short failures, some of which overlap", Any, null, RandomFailures.InjectAsync),
+        new("random", "A seeded sequence of short failures, some of which overlap", Any, null, RandomFailureInjector.InjectAsync),
     ];
 
     /// <summary>The scenarios that change the build. The following scenarios run on the changed cluster.</summary>
@@ -68,9 +68,9 @@ internal sealed record FailureScenario(
     private static Task UpgradeAsync(InjectedFailure failure, TestMachine[] servers) =>
         OperatorProcedures.RestartAsync(failure, servers, failure.Cluster.Options.UpgradeTo);
 
-    private static bool Any(MatrixDeployment deployment) => true;
+    private static bool Any(FailureMatrixTopology deployment) => true;
 
-    private static bool WithDatabase(MatrixDeployment deployment) => deployment.IsCoordinator;
+    private static bool WithDatabase(FailureMatrixTopology deployment) => deployment.IsCoordinator;
 
-    private static bool WithOwnDatabase(MatrixDeployment deployment) => deployment.HasDatabasePerPeer;
+    private static bool WithOwnDatabase(FailureMatrixTopology deployment) => deployment.HasDatabasePerPeer;
 }

@@ -16,13 +16,15 @@ internal sealed class FailureTrial(TestMachineCluster cluster, FailureScenario s
     /// <summary>The number of successes of each kind after which a client counts as served.</summary>
     private const int Successes = 8;
 
-    private readonly TrialResult _result = new(cluster.Deployment.Name, scenario.Name) { CanLoseLocks = scenario.CanLoseLocks };
-    private readonly ClientTimeline _timeline = cluster.Timeline;
-    private readonly MatrixOptions _options = cluster.Options;
-    private readonly ClientEvent[] _reads = cluster.Deployment.IsCoordinator ? [ClientEvent.Read, ClientEvent.Watched] : [ClientEvent.Read];
+    private readonly FailureTrialResult _result = new(cluster.Deployment.Name, scenario.Name) { CanLoseLocks = scenario.CanLoseLocks };
+    private readonly ClientProgressRecorder _timeline = cluster.Timeline;
+    private readonly FailureMatrixOptions _options = cluster.Options;
+    private readonly ClientProbeEventKind[] _reads = cluster.Deployment.IsCoordinator
+        ? [ClientProbeEventKind.Read, ClientProbeEventKind.Watched]
+        : [ClientProbeEventKind.Read];
     private int _clients;
 
-    public async Task<TrialResult> RunAsync()
+    public async Task<FailureTrialResult> RunAsync()
     {
         using CancellationTokenSource ending = new();
         Task probes = Task.WhenAll(cluster.Servers.Select(server => cluster.ProbeAsync(server, ending.Token)));
@@ -65,11 +67,11 @@ internal sealed class FailureTrial(TestMachineCluster cluster, FailureScenario s
             await cluster.RepairAsync();
             await cluster.AwaitHealthyAsync();
             await RequireAllServedAsync();
-            _result.AfterRepair = _timeline.LongestGapOfAny(failure.HealthyClients, ClientEvent.Wrote, repairedAt);
+            _result.AfterRepair = _timeline.LongestGapOfAny(failure.HealthyClients, ClientProbeEventKind.Wrote, repairedAt);
         }
         finally
         {
-            _result.LocksLost = load is null ? null : _timeline.Count(failure.HealthyClients, ClientEvent.LostLock, injectedAt);
+            _result.LocksLost = load is null ? null : _timeline.Count(failure.HealthyClients, ClientProbeEventKind.LostLock, injectedAt);
         }
         if (load is not null)
             await load.EndAsync();
@@ -84,8 +86,8 @@ internal sealed class FailureTrial(TestMachineCluster cluster, FailureScenario s
         double servedFrom = Math.Max(_timeline.Now, injectedAt + _options.Hold.TotalSeconds);
         string clients = failure.HealthyClients;
         _result.Recovered = await Poll.UntilAsync(() => Task.FromResult(AreServed(clients, servedFrom)), _options.Limit);
-        _result.Down = _timeline.LongestGap(clients, ClientEvent.Wrote, failure.MeasuredFrom);
-        _result.Writes = _timeline.LongestGapOfAny(clients, ClientEvent.Wrote, failure.MeasuredFrom);
+        _result.Down = _timeline.LongestGap(clients, ClientProbeEventKind.Wrote, failure.MeasuredFrom);
+        _result.Writes = _timeline.LongestGapOfAny(clients, ClientProbeEventKind.Wrote, failure.MeasuredFrom);
         _result.Reads = _reads.Max(kind => _timeline.LongestGapOfAny(clients, kind, failure.MeasuredFrom));
         if (scenario.Cause is { } cause && cluster.Deployment.IsCoordinator)
         {
@@ -111,7 +113,9 @@ internal sealed class FailureTrial(TestMachineCluster cluster, FailureScenario s
 
     private bool AreServed(string clients, double from)
     {
-        ClientEvent[] kinds = cluster.Deployment.IsCoordinator ? [ClientEvent.Wrote, ClientEvent.HoldsLock, .. _reads] : [ClientEvent.Wrote, .. _reads];
+        ClientProbeEventKind[] kinds = cluster.Deployment.IsCoordinator
+            ? [ClientProbeEventKind.Wrote, ClientProbeEventKind.HoldsLock, .. _reads]
+            : [ClientProbeEventKind.Wrote, .. _reads];
         return clients.All(client => kinds.All(kind => _timeline.Count($"{client}", kind, from) >= Successes));
     }
 
@@ -122,21 +126,23 @@ internal sealed class FailureTrial(TestMachineCluster cluster, FailureScenario s
     }
 
     private async Task<string[]> ProblemsAsync(IEnumerable<TestMachine> servers) =>
-        cluster is CoordinatorMachineCluster coordinator ? [.. (await Task.WhenAll(servers.Select(coordinator.ProblemsAsync))).SelectMany(lines => lines)] : [];
+        cluster is CoordinatorTestClusterBase coordinator
+            ? [.. (await Task.WhenAll(servers.Select(coordinator.ProblemsAsync))).SelectMany(lines => lines)]
+            : [];
 
     /// <summary>
     /// Creates a client for the recorded load. It outlasts an outage, so that most outcomes are known.
     /// </summary>
     private CoordinatorClient Connect()
     {
-        CoordinatorClientOptions client = ((CoordinatorMachineCluster)cluster).ClientOptions(cluster.Servers[Interlocked.Increment(ref _clients) % 3]);
+        CoordinatorClientOptions client = ((CoordinatorTestClusterBase)cluster).ClientOptions(cluster.Servers[Interlocked.Increment(ref _clients) % 3]);
         client.SessionTtl = client.RequestTimeout = TimeSpan.FromMinutes(3);
         return new CoordinatorClient(client);
     }
 
     private void CheckSafety(ChaosLoad load)
     {
-        if (_timeline.Count(AllClients, ClientEvent.ReadStaleValue, from: 0) > 0)
+        if (_timeline.Count(AllClients, ClientProbeEventKind.ReadStaleValue, from: 0) > 0)
             throw new SafetyViolationException("A client read a version that is older than its last acknowledged write.");
         cluster.Log("load", $"{scenario.Name}: {load.CheckSafety()}");
         _result.IsSafe = true;

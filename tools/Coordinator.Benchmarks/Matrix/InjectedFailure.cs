@@ -9,7 +9,7 @@ internal sealed class InjectedFailure(TestMachineCluster cluster, TestMachine vi
 {
     public TestMachineCluster Cluster => cluster;
 
-    public CoordinatorMachineCluster Coordinator => (CoordinatorMachineCluster)cluster;
+    public CoordinatorTestClusterBase Coordinator => (CoordinatorTestClusterBase)cluster;
 
     public ChaosLoad? Load => load;
 

@@ -60,12 +60,12 @@ internal static class OperatorProcedures
 
     private static async Task ReplacePeersAsync(InjectedFailure failure)
     {
-        CoordinatorMachineCluster cluster = failure.Coordinator;
+        CoordinatorTestClusterBase cluster = failure.Coordinator;
         foreach (int group in Enumerable.Range(0, cluster.Options.Groups))
         {
             long? lost = null;
             await Poll.RequireAsync(
-                async () => (lost = StatusReader.LostPeer(await cluster.StatusAsync(failure.Other), group)) is not null,
+                async () => (lost = StatusResponseReader.LostPeer(await cluster.StatusAsync(failure.Other), group)) is not null,
                 cluster.Options.HealTimeout, "the status reports the lost peer");
             await cluster.AdministerAsync(failure.Other, $"/v1/groups/{group}/peers", $$"""{"replaces":{{lost}},"nonce":"{{Guid.NewGuid()}}"}""");
         }

@@ -21,7 +21,7 @@ public class CoreBenchmarks
         PutConfig = new PutConfig { Key = "bench/setting", Value = ByteString.CopyFrom(new byte[ValueBytes]) },
     };
 
-    private readonly MemoryCluster _cluster = new(nodes: 3);
+    private readonly InMemoryRaftCluster _cluster = new(nodes: 3);
     private readonly RawNode _follower = new(new RaftOptions { Id = new PeerId(2), Storage = new MemoryStorage(Members), Seed = 2 });
     private readonly Message _heartbeat = new() { Type = MessageType.Heartbeat, From = new PeerId(1), To = new PeerId(2), Term = new Term(1) };
     private readonly MemoryStorage _log = new(Members);

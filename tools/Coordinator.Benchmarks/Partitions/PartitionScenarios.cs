@@ -17,8 +17,8 @@ internal sealed class PartitionScenarios(string system, string[] command, int pa
     private static readonly TimeSpan QuietPeriod = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan IdlePeriod = TimeSpan.FromSeconds(10);
 
-    private readonly OwnershipLog _log = new(partitions);
-    private readonly List<PartitionedInstance> _instances = [];
+    private readonly PartitionOwnershipRecorder _log = new(partitions);
+    private readonly List<PartitionsAppProcess> _instances = [];
 
     public static string Head =>
         $"{"",-12}{"partitions",11}  {"scenario",-20}{"covered s",10}{"even s",9}{"longest gap s",15}{"moves",8}{"minimum",9}{"overlaps",10}";
@@ -34,7 +34,7 @@ internal sealed class PartitionScenarios(string system, string[] command, int pa
 
     public async ValueTask DisposeAsync()
     {
-        foreach (PartitionedInstance instance in _instances)
+        foreach (PartitionsAppProcess instance in _instances)
             await instance.DisposeAsync();
     }
 
@@ -65,7 +65,7 @@ internal sealed class PartitionScenarios(string system, string[] command, int pa
     private async Task DeployAsync()
     {
         long startedAt = Stopwatch.GetTimestamp();
-        foreach (PartitionedInstance old in _instances.ToArray())
+        foreach (PartitionsAppProcess old in _instances.ToArray())
         {
             await Start().ReadyAt.WaitAsync(stopped);
             await EndAsync(old, "TERM");
@@ -91,13 +91,13 @@ internal sealed class PartitionScenarios(string system, string[] command, int pa
         TimeSpan InstancesTime() => pids.Aggregate(ProcessUsageReader.Of(pids), (time, pid) => time - ProcessUsageReader.OfTieredCompiler(pid));
     }
 
-    private PartitionedInstance Start()
+    private PartitionsAppProcess Start()
     {
-        _instances.Add(new PartitionedInstance(command, database.Folder, _log));
+        _instances.Add(new PartitionsAppProcess(command, database.Folder, _log));
         return _instances[^1];
     }
 
-    private async Task EndAsync(PartitionedInstance instance, string signal)
+    private async Task EndAsync(PartitionsAppProcess instance, string signal)
     {
         await instance.EndAsync(signal).WaitAsync(stopped);
         _instances.Remove(instance);
@@ -114,7 +114,7 @@ internal sealed class PartitionScenarios(string system, string[] command, int pa
             await Task.Delay(250, stopped);
         if (!IsSettled())
             remark += $" (owned: {string.Join(", ", _log.CountsOf(_instances.Select(instance => instance.Pid)))})";
-        OwnershipLog.Summary summary = _log.Summarize(since);
+        PartitionOwnershipRecorder.Summary summary = _log.Summarize(since);
         string covered = _log.IsCovered() ? Seconds(since, summary.CoveredAt) : "not yet", even = IsSettled() ? Seconds(since, _log.ChangedAt) : "not yet";
         Console.WriteLine(string.Create(
             CultureInfo.InvariantCulture,

@@ -38,7 +38,7 @@ internal static class PartitionsBenchmark
                 await using ApplicationDatabase database = await ApplicationDatabase.StartAsync(stopped);
                 string[] program = system == Wolverine
                     ? [await BuildWolverineAsync(database.Folder, stopped)]
-                    : [typeof(PartitionedApplication).Assembly.Location, PartitionedApplication.Command];
+                    : [typeof(PartitionsBenchmarkApp).Assembly.Location, PartitionsBenchmarkApp.Command];
                 await using PartitionScenarios scenarios = new(system, ["dotnet", .. program, database.ConnectionString, $"{count}"], count, database, stopped);
                 await scenarios.RunAsync();
             }

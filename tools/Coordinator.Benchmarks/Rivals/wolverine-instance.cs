@@ -2,7 +2,7 @@
 #:package WolverineFx.RuntimeCompilation@6.64.2
 #:property PublishAot=false
 // One instance of an application that runs a Wolverine agent for each partition, with Wolverine's default settings.
-// PartitionedInstance.cs describes the arguments and the output. This is a separate program, so that Wolverine's
+// PartitionsAppProcess.cs describes the arguments and the output. This is a separate program, so that Wolverine's
 // dependencies do not affect the other benchmarks.
 using System.Diagnostics;
 using JasperFx;

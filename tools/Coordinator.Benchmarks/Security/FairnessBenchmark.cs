@@ -33,8 +33,8 @@ internal static class FairnessBenchmark
     private static async Task RunAsync(bool isOrleans, CancellationToken stopped)
     {
         Console.WriteLine(MachineDescription.Description);
-        using ClusterSecurity free = await ClusterSecurity.CreateAsync(isEncrypted: false, requiresAuthentication: true);
-        using ClusterSecurity limited = await ClusterSecurity.CreateAsync(isEncrypted: false, requiresAuthentication: true, QuotaPerSecond);
+        using BenchmarkSecurityOptions free = await BenchmarkSecurityOptions.CreateAsync(isEncrypted: false, requiresAuthentication: true);
+        using BenchmarkSecurityOptions limited = await BenchmarkSecurityOptions.CreateAsync(isEncrypted: false, requiresAuthentication: true, QuotaPerSecond);
         await using SiloCluster without = await SiloCluster.StartAsync(isOrleans, free, stopped);
         await using SiloCluster with = await SiloCluster.StartAsync(isOrleans, limited, stopped);
         Side[] sides = [await Side.OpenAsync("no quota", without, stopped), await Side.OpenAsync($"{QuotaPerSecond}/s per tenant", with, stopped)];
@@ -42,7 +42,7 @@ internal static class FairnessBenchmark
         {
             foreach (Side side in sides)
             {
-                await WorkloadRunner.WarmUpAsync(new CoordinatorTarget(side.Cluster, side.Name), new BenchmarkCase("put-100", 10), WarmUp, stopped);
+                await WorkloadRunner.WarmUpAsync(new CoordinatorBenchmarkTarget(side.Cluster, side.Name), new BenchmarkCase("put-100", 10), WarmUp, stopped);
                 await side.MeasureAsync(isGreedy: true, stopped);
             }
             List<(Slices Calm, Slices Greedy)>[] rounds = [[], []];

@@ -39,12 +39,12 @@ internal static class SecurityBenchmark
     private static async Task RunAsync(bool isOrleans, bool isEncrypted, bool requiresAuthentication, CancellationToken stopped)
     {
         Console.WriteLine(MachineDescription.Description);
-        using ClusterSecurity security = await ClusterSecurity.CreateAsync(isEncrypted, requiresAuthentication);
+        using BenchmarkSecurityOptions security = await BenchmarkSecurityOptions.CreateAsync(isEncrypted, requiresAuthentication);
         await using SiloCluster open = await SiloCluster.StartAsync(isOrleans, stopped);
         await using SiloCluster closed = await SiloCluster.StartAsync(isOrleans, security, stopped);
         if (requiresAuthentication)
             await closed.PutPolicyAsync(stopped);
-        CoordinatorTarget[] contenders = [new(open, "open"), new(closed, "closed")];
+        CoordinatorBenchmarkTarget[] contenders = [new(open, "open"), new(closed, "closed")];
         foreach (BenchmarkCase row in Rows)
             await Task.WhenAll(contenders.Select(contender => WorkloadRunner.WarmUpAsync(contender, row, WarmUp / Rows.Length, stopped)));
         string with = isEncrypted && requiresAuthentication ? "TLS and access control" : isEncrypted ? "TLS" : "rights";
@@ -57,7 +57,7 @@ internal static class SecurityBenchmark
     }
 
     private static async Task<List<(BenchmarkResults Open, BenchmarkResults Closed)>> CompareAsync(
-        BenchmarkCase row, CoordinatorTarget[] contenders, CancellationToken stopped)
+        BenchmarkCase row, CoordinatorBenchmarkTarget[] contenders, CancellationToken stopped)
     {
         await using Workload open = await contenders[0].PrepareAsync(row, stopped);
         await using Workload closed = await contenders[1].PrepareAsync(row, stopped);

@@ -32,9 +32,9 @@ internal static class SoakBenchmark
 
         (int opensAfter, int endsAfter) = (minutes * 3 / 8, (minutes * 3 / 8) + (minutes / 4));
         Console.WriteLine($"A transaction is open in minutes {opensAfter + 1} to {endsAfter}.");
-        List<Reading[]> samples = [];
+        List<SoakMetricSample[]> samples = [];
         await SampleUntilAsync(opensAfter);
-        await using (await OpenTransactions.BeginAsync(deployment.Databases, stopped))
+        await using (await VacuumBlockingTransactions.BeginAsync(deployment.Databases, stopped))
             await SampleUntilAsync(endsAfter);
         await SampleUntilAsync(minutes);
 
@@ -47,7 +47,7 @@ internal static class SoakBenchmark
         {
             while (samples.Count < lastMinute)
             {
-                Reading[] sample = await SampleAsync(deployment, stopped);
+                SoakMetricSample[] sample = await SampleAsync(deployment, stopped);
                 samples.Add(sample);
                 if (samples.Count == 1)
                     Console.WriteLine($"minute  {string.Join("  ", sample.Select(reading => reading.Name))}");
@@ -56,7 +56,7 @@ internal static class SoakBenchmark
         }
     }
 
-    private static async Task<Reading[]> SampleAsync(SoakDeployment deployment, CancellationToken stopped)
+    private static async Task<SoakMetricSample[]> SampleAsync(SoakDeployment deployment, CancellationToken stopped)
     {
         DatabaseUsage before = await DatabaseUsage.ReadAsync(deployment.Databases, stopped);
         Task<string[]> loads = Task.WhenAll(deployment.Instances.Select(instance => instance.RequestAsync($"mixed {SampleSeconds}")));
@@ -77,7 +77,7 @@ internal static class SoakBenchmark
     }
 
     /// <summary>Returns the highest resource use among the processes.</summary>
-    private static Reading[] ProcessReadings(string role, int[] pids) =>
+    private static SoakMetricSample[] ProcessReadings(string role, int[] pids) =>
     [
         new($"{role} MiB", pids.Max(ProcessUsageReader.PrivateBytes) / Mebibyte),
         new($"{role} threads", pids.Max(pid => Directory.GetFileSystemEntries($"/proc/{pid}/task").Length)),
@@ -88,7 +88,7 @@ internal static class SoakBenchmark
 }
 
 /// <summary>The value of one measured quantity in one minute.</summary>
-internal sealed record Reading(string Name, double Value)
+internal sealed record SoakMetricSample(string Name, double Value)
 {
     public string Text => Value.ToString("0.#", CultureInfo.InvariantCulture);
 }

@@ -11,7 +11,7 @@ internal static class SoakChart
 
     /// <param name="samples">The readings of each minute, always in the same order.</param>
     /// <returns>An SVG document.</returns>
-    public static string Draw(IReadOnlyList<Reading[]> samples, int opensAfter, int endsAfter)
+    public static string Draw(IReadOnlyList<SoakMetricSample[]> samples, int opensAfter, int endsAfter)
     {
         int panels = samples[0].Length, rows = (panels + Columns - 1) / Columns;
         double minute = (double)Width / samples.Count;
@@ -25,8 +25,8 @@ internal static class SoakChart
             """);
         for (int panel = 0; panel < panels; panel++)
         {
-            Reading[] series = [.. samples.Select(sample => sample[panel])];
-            Reading highest = series.MaxBy(reading => reading.Value)!;
+            SoakMetricSample[] series = [.. samples.Select(sample => sample[panel])];
+            SoakMetricSample highest = series.MaxBy(reading => reading.Value)!;
             double scale = highest.Value > 0 ? Height / highest.Value : 0;
             IEnumerable<string> points = series.Select((reading, i) =>
                 string.Create(CultureInfo.InvariantCulture, $"{(i + 0.5) * minute:F1},{Height - (reading.Value * scale):F1}"));

@@ -45,7 +45,7 @@ internal sealed class SoakDeployment : IAsyncDisposable
                 deployment._cluster = await SiloCluster.StartAsync(isOrleans: true, cancellationToken);
                 address = string.Join(',', await deployment._cluster.AddressesAsync(cancellationToken));
             }
-            deployment._arguments = [SoakApplication.Command, kind, address];
+            deployment._arguments = [SoakBenchmarkApp.Command, kind, address];
             deployment._instances.Add(await deployment.StartInstanceAsync());
             deployment._instances.Add(await deployment.StartInstanceAsync());
             return deployment;

@@ -10,7 +10,7 @@ namespace Coordinator.Benchmarks.Takeover;
 internal sealed record TakeoverResult(TimeSpan Time, bool? IsKept);
 
 /// <summary>One failure that <see cref="TakeoverBenchmark"/> injects into a pair of instances.</summary>
-internal sealed record TakeoverScenario(string Name, string Description, Func<InstancePair, Task<TakeoverResult>> MeasureAsync)
+internal sealed record TakeoverScenario(string Name, string Description, Func<TakeoverAppProcessPair, Task<TakeoverResult>> MeasureAsync)
 {
     private static readonly TimeSpan MaxRound = TimeSpan.FromMinutes(2);
 
@@ -44,7 +44,7 @@ internal sealed record TakeoverScenario(string Name, string Description, Func<In
     /// <exception cref="NotSupportedException">This machine cannot run the row.</exception>
     public async Task<TakeoverResult> RunAsync(ApplicationDatabase database, double phase, CancellationToken stopped)
     {
-        await using InstancePair pair = await InstancePair.StartAsync(database, Ttl, IsIsolated, stopped);
+        await using TakeoverAppProcessPair pair = await TakeoverAppProcessPair.StartAsync(database, Ttl, IsIsolated, stopped);
         await Task.Delay(SettleTime + TimeSpan.FromSeconds(phase * (Ttl ?? 0) / 3), stopped);
         await pair.FindPrimaryAsync(stopped);
         return await MeasureAsync(pair).WaitAsync(MaxRound, stopped);
@@ -69,7 +69,7 @@ internal sealed record TakeoverScenario(string Name, string Description, Func<In
         return new(Stopwatch.GetElapsedTime(startedAt), IsKept: null);
     }
 
-    private static async Task<TakeoverResult> TakeOverWithHalfCoreAsync(InstancePair pair)
+    private static async Task<TakeoverResult> TakeOverWithHalfCoreAsync(TakeoverAppProcessPair pair)
     {
         using CpuLimit limit = CpuLimit.Apply(pair.Standby.Pid, cores: 0.5);
         // Fill the log, because the standby must replay it.
@@ -78,7 +78,7 @@ internal sealed record TakeoverScenario(string Name, string Description, Func<In
     }
 
     /// <summary>Injects a failure while the standby holds one lock and repeatedly acquires another.</summary>
-    private static async Task<TakeoverResult> ProbeAsync(InstancePair pair, Func<Task> injectFailure)
+    private static async Task<TakeoverResult> ProbeAsync(TakeoverAppProcessPair pair, Func<Task> injectFailure)
     {
         await pair.Standby.RequestAsync("hold");
         await pair.Standby.RequestAsync("probe");

@@ -32,7 +32,7 @@ internal sealed class AvailabilityProbe(SimulatedWorld world, Prng random)
     private void Try(byte[] nonce, long ttlUs)
     {
         int attempt = ++_attempt;
-        PeerProcess? leader = world.Peers.SelectMany(peer => peer.Processes).Where(process => process is { IsLeader: true, IsPaused: false })
+        SimulatedPeerProcess? leader = world.Peers.SelectMany(peer => peer.Processes).Where(process => process is { IsLeader: true, IsPaused: false })
             .MaxBy(process => process.Machine!.Raft.Term);
         if (leader is not null)
         {

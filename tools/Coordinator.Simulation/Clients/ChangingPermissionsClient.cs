@@ -212,5 +212,5 @@ internal sealed class ChangingPermissionsClient(SimulatedWorld world, Identity i
         });
     }
 
-    private PeerProcess? AnyProcess() => (random.Chance(0.7) ? world.Leader() : random.Pick(world.Peers))?.Newest;
+    private SimulatedPeerProcess? AnyProcess() => (random.Chance(0.7) ? world.Leader() : random.Pick(world.Peers))?.Newest;
 }

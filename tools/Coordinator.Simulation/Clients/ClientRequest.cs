@@ -22,7 +22,7 @@ internal sealed class ClientRequest
     /// </summary>
     public bool IsRepeatable { get; init; } = true;
 
-    public required SentTime FirstSent { get; init; }
+    public required RequestSendTime FirstSent { get; init; }
 
     /// <summary>
     /// The highest log index that was known to be committed and applied when the read started. The response must

@@ -6,30 +6,30 @@ namespace Coordinator.Simulation.Clients;
 
 /// <summary>A command at a replica, with the callback for its response.</summary>
 internal sealed class CommandWithCallback(
-    Command command, ReadOnlyMemory<byte> payload, Action<PeerProcess, CommandAnswer> onResponse)
+    Command command, ReadOnlyMemory<byte> payload, Action<SimulatedPeerProcess, CommandAnswer> onResponse)
     : CommandTicket(command, payload)
 {
-    public void Respond(PeerProcess process, CommandAnswer response) => onResponse(process, response);
+    public void Respond(SimulatedPeerProcess process, CommandAnswer response) => onResponse(process, response);
 }
 
 /// <summary>A read at a replica, with the callback for its response.</summary>
-internal sealed class QueryWithCallback(Query query, Action<PeerProcess, QueryAnswer> onResponse) : QueryTicket(query)
+internal sealed class QueryWithCallback(Query query, Action<SimulatedPeerProcess, QueryAnswer> onResponse) : QueryTicket(query)
 {
-    public void Respond(PeerProcess process, QueryAnswer response) => onResponse(process, response);
+    public void Respond(SimulatedPeerProcess process, QueryAnswer response) => onResponse(process, response);
 }
 
 /// <summary>A pending watch request at a replica, with the callback that receives its batch of events.</summary>
-internal sealed class WatchWithCallback(Watch watch, Action<PeerProcess, WatchPage> onResponse) : WatchTicket(watch)
+internal sealed class WatchWithCallback(Watch watch, Action<SimulatedPeerProcess, WatchPage> onResponse) : WatchTicket(watch)
 {
     /// <summary>The highest log index that any client had seen when the request arrived.</summary>
     public required long KnownIndex { get; init; }
 
-    public void Respond(PeerProcess process, WatchPage page) => onResponse(process, page);
+    public void Respond(SimulatedPeerProcess process, WatchPage page) => onResponse(process, page);
 }
 
 /// <summary>A keep-alive at a replica, with the callback for its response.</summary>
-internal sealed class KeepAliveWithCallback(long sessionId, Identity? identity, Action<PeerProcess, KeepAliveAnswer> onResponse)
+internal sealed class KeepAliveWithCallback(long sessionId, Identity? identity, Action<SimulatedPeerProcess, KeepAliveAnswer> onResponse)
     : KeepAliveTicket(sessionId, identity)
 {
-    public void Respond(PeerProcess process, KeepAliveAnswer response) => onResponse(process, response);
+    public void Respond(SimulatedPeerProcess process, KeepAliveAnswer response) => onResponse(process, response);
 }

@@ -6,7 +6,7 @@ namespace Coordinator.Simulation.Clients;
 
 /// <summary>An application's configuration watch.</summary>
 internal sealed class ConfigWatch(SimulatedClient client, WatchConfig config, bool reportsProgress, long floorRevision, Prng random)
-    : ClientLibraryWatch(client, new ConfigStream(config, reportsProgress), random)
+    : ClientLibraryWatch(client, new ConfigWatchOperation(config, reportsProgress), random)
 {
     public WatchConfig Config { get; } = config;
 

@@ -136,7 +136,7 @@ internal sealed partial class DirectReplicaClient
         });
     }
 
-    private void Submit(PeerProcess process, ClientRequest request, int sending)
+    private void Submit(SimulatedPeerProcess process, ClientRequest request, int sending)
     {
         if (request.Query is { } query)
         {
@@ -169,7 +169,7 @@ internal sealed partial class DirectReplicaClient
         return command;
     }
 
-    private void SendBack(PeerProcess from, Action deliver) =>
+    private void SendBack(SimulatedPeerProcess from, Action deliver) =>
         world.Network.Send(from.Owner.Place, world.PlaceOfClient(Number), deliver);
 
     private void TryAgain(ClientRequest request, bool certainlyNotDone)
@@ -199,7 +199,7 @@ internal sealed partial class DirectReplicaClient
 
     private void GuessAgain() => _leader = random.Below(world.Peers.Count);
 
-    private void ReachLeader(Action<PeerProcess> arrive, bool mayRepeat = true, bool forRead = false)
+    private void ReachLeader(Action<SimulatedPeerProcess> arrive, bool mayRepeat = true, bool forRead = false)
     {
         // Any peer can serve a read.
         SimulatedPeer peer = world.Peers[forRead && random.Chance(0.3) ? random.Below(world.Peers.Count) : _leader];

@@ -28,7 +28,7 @@ internal sealed partial class DirectReplicaClient(SimulatedWorld world, int numb
 
     private int MaxWindow => Math.Max(1, world.Scenario.State.OpenRequestsPerSession - world.Scenario.WindowReserve);
 
-    private SentTime Now => new(Clock.NowUs, world.Events.NowUs);
+    private RequestSendTime Now => new(Clock.NowUs, world.Events.NowUs);
 
     public override bool IsIdle => _isDraining && _open.Count == 0 && _session is null && !_isOpening;
 
@@ -105,7 +105,7 @@ internal sealed partial class DirectReplicaClient(SimulatedWorld world, int numb
     {
         _isOpening = true;
         long ttlUs = random.Between(600, 8_000) * 1_000;
-        SentTime first = Now;
+        RequestSendTime first = Now;
         var create = new CreateSession { Nonce = ByteString.CopyFrom(random.Bytes(16)), TtlUs = ttlUs, Metadata = $"c{Number}" };
         Ask(new ClientRequest(new Command { CreateSession = create })
         {
@@ -114,7 +114,7 @@ internal sealed partial class DirectReplicaClient(SimulatedWorld world, int numb
         });
     }
 
-    private void Opened(CommandAnswer? response, long ttlUs, SentTime first)
+    private void Opened(CommandAnswer? response, long ttlUs, RequestSendTime first)
     {
         _isOpening = false;
         if (response is not { Result.Error: ErrorCode.Ok })
@@ -139,12 +139,12 @@ internal sealed partial class DirectReplicaClient(SimulatedWorld world, int numb
     {
         if (session.IsOver || session.IsClosing)
             return;
-        SentTime sent = Now;
+        RequestSendTime sent = Now;
         ReachLeader(process => process.KeepAlive(session.Id, (from, response) => SendBack(from, () => KeptAlive(sent, response))));
         world.Events.After(Clock.RealDuration(session.TtlUs / random.Between(3, 6)), () => KeepAlive(session));
     }
 
-    private void KeptAlive(SentTime sent, KeepAliveAnswer response)
+    private void KeptAlive(RequestSendTime sent, KeepAliveAnswer response)
     {
         if (_session is not { IsOver: false } session || session.Id != response.SessionId)
             return;

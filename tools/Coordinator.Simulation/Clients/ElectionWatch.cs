@@ -6,7 +6,7 @@ namespace Coordinator.Simulation.Clients;
 
 /// <summary>An application's election watch.</summary>
 internal sealed class ElectionWatch(SimulatedClient client, string election, long floorIndex, Prng random)
-    : ClientLibraryWatch(client, new ElectionStream(election), random)
+    : ClientLibraryWatch(client, new ElectionWatchOperation(election), random)
 {
     public string Election { get; } = election;
 

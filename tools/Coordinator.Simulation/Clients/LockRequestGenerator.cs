@@ -33,7 +33,7 @@ internal sealed class LockRequestGenerator(SimulatedWorld world, int client, Prn
     /// <summary>Picks a candidate from an election's queue, as a client could after reading that queue.</summary>
     public long AnyCandidate(string election)
     {
-        List<Invariants.LockClaimModel> line = world.Invariants.Ledger.View(HoldingKind.Election, election).Waiting;
+        List<Invariants.AcquireRequestModel> line = world.Invariants.Ledger.View(HoldingKind.Election, election).Waiting;
         return line.Count == 0 ? 1 : random.Pick(line).SessionId;
     }
 }

@@ -63,7 +63,7 @@ internal sealed class SimulatedWatcher(SimulatedWorld world, SimulatedClient cli
         });
     }
 
-    private void Submit(PeerProcess process, Watch watch, int ask, long floor)
+    private void Submit(SimulatedPeerProcess process, Watch watch, int ask, long floor)
     {
         WatchTicket ticket = process.Submit(watch, (from, page) => world.Network.Send(
             from.Owner.Place, world.PlaceOfClient(client.Number), () => OnPage(watch, ask, floor, page)));

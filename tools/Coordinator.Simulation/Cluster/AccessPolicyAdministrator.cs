@@ -60,7 +60,7 @@ internal sealed class AccessPolicyAdministrator
         if (_isOver)
             return;
         PutLater();
-        PeerProcess? leader = _world.Peers.SelectMany(peer => peer.Processes).FirstOrDefault(process => process.IsLeader);
+        SimulatedPeerProcess? leader = _world.Peers.SelectMany(peer => peer.Processes).FirstOrDefault(process => process.IsLeader);
         if (leader is not { Machine.State.FeatureLevel: >= FeatureLevels.AccessRights })
             return;
         AccessPolicy policy = Draw();

@@ -13,7 +13,7 @@ internal sealed class JobDeployments(SimulatedWorld world, Prng random)
 {
     private static readonly long[] PeriodsMs = [700, 1_100, 1_900, 3_100];
 
-    private readonly List<JobInstance> _instances = [];
+    private readonly List<SimulatedJobHost> _instances = [];
     private long _latestClockMs;
     private int _version;
     private bool _isOver;
@@ -38,7 +38,7 @@ internal sealed class JobDeployments(SimulatedWorld world, Prng random)
     private void Deploy()
     {
         // The instance's clock is sometimes ahead of all silos.
-        var instance = new JobInstance(world, PeriodsMs[_version], random.Between(-3_000, 3_000), random.Fork());
+        var instance = new SimulatedJobHost(world, PeriodsMs[_version], random.Between(-3_000, 3_000), random.Fork());
         _instances.Add(instance);
         instance.Launch();
     }
@@ -53,7 +53,7 @@ internal sealed class JobDeployments(SimulatedWorld world, Prng random)
 
     private void Change()
     {
-        string job = random.Pick(JobInstance.Jobs);
+        string job = random.Pick(SimulatedJobHost.Jobs);
         switch (random.Below(10))
         {
             case 0:
@@ -79,9 +79,9 @@ internal sealed class JobDeployments(SimulatedWorld world, Prng random)
 
     private static readonly JobChange[] Changes = [JobChange.Pause, JobChange.Resume, JobChange.Resume, JobChange.RunNow, JobChange.RunNow, JobChange.Remove];
 
-    private void Replace(Action<JobInstance> end)
+    private void Replace(Action<SimulatedJobHost> end)
     {
-        JobInstance instance = random.Pick(_instances);
+        SimulatedJobHost instance = random.Pick(_instances);
         _instances.Remove(instance);
         end(instance);
         Deploy();

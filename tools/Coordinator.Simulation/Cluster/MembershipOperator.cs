@@ -58,14 +58,14 @@ internal sealed class MembershipOperator(SimulatedWorld world, Prng random)
         _tries = 0;
         _mayHaveHappened = false;
         if (_plan.Added is { } record)
-            WorldBuilder.AddPeer(world, random, record).Start();
+            SimulatedWorldBuilder.AddPeer(world, random, record).Start();
         Ask();
     }
 
     private void Ask()
     {
         _tries++;
-        PeerProcess? leader = world.Peers.SelectMany(peer => peer.Processes).FirstOrDefault(process => process.IsLeader);
+        SimulatedPeerProcess? leader = world.Peers.SelectMany(peer => peer.Processes).FirstOrDefault(process => process.IsLeader);
         if (leader is null)
         {
             AskLater();

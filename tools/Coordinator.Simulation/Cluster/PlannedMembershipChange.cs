@@ -76,7 +76,7 @@ internal sealed record PlannedMembershipChange(CoverageEvent Kind, ChangePeers C
     /// has lost its storage or does not exist yet.
     /// </summary>
     private static bool KeepsQuorum(SimulatedWorld world, GroupMembership now, ChangePeers change) =>
-        PeerChanges.Apply(now, change).Next is { ConfState.Voters: var voters }
+        MembershipChangeApplier.Apply(now, change).Next is { ConfState.Voters: var voters }
         && voters.Count(id => world.PeerOf(id) is null or { IsLost: true }) * 2 < voters.Count;
 
     private static ChangePeers Of(params PeerChange[] changes) => new() { Changes = { changes } };

@@ -16,19 +16,19 @@ namespace Coordinator.Simulation.Cluster;
 /// leader can change while the connection stays open.
 /// </remarks>
 internal sealed class SiloConnection(
-    PeerProcess process, SimulatedStream stream, EventQueue events, Prng random, Action<ServerFrame> deliver)
+    SimulatedPeerProcess process, SimulatedStream stream, EventQueue events, Prng random, Action<ServerFrame> deliver)
 {
     private const long AskAgainUs = 50_000;
 
     /// <summary>How long a request waits for a leader.</summary>
     private readonly long _timeoutUs = random.Skewed(100_000, 5_000_000);
     private readonly bool _forwards = process.CanForward && random.Chance(0.7);
-    private readonly Dictionary<long, (PeerProcess Server, CommandTicket Ticket)> _open = [];
-    private readonly SortedDictionary<long, SiloWatch> _watches = [];
+    private readonly Dictionary<long, (SimulatedPeerProcess Server, CommandTicket Ticket)> _open = [];
+    private readonly SortedDictionary<long, ServerSideWatchSubscription> _watches = [];
     private readonly HashSet<long> _watched = [];
     private bool _isClosed;
 
-    private PeerProcess Server => _forwards ? process.KnownLeader : process;
+    private SimulatedPeerProcess Server => _forwards ? process.KnownLeader : process;
 
     public void Receive(ClientFrame frame)
     {
@@ -56,9 +56,9 @@ internal sealed class SiloConnection(
                 Watch(frame.CorrelationId, frame.Watch);
                 break;
             case ClientFrame.BodyOneofCase.Abandon:
-                if (_watches.Remove(frame.CorrelationId, out SiloWatch? watch))
+                if (_watches.Remove(frame.CorrelationId, out ServerSideWatchSubscription? watch))
                     watch.End();
-                if (_open.Remove(frame.CorrelationId, out (PeerProcess Server, CommandTicket Ticket) open))
+                if (_open.Remove(frame.CorrelationId, out (SimulatedPeerProcess Server, CommandTicket Ticket) open))
                     open.Server.Forget(open.Ticket);
                 break;
         }
@@ -80,10 +80,10 @@ internal sealed class SiloConnection(
     public void Close()
     {
         _isClosed = true;
-        foreach ((PeerProcess server, CommandTicket ticket) in _open.OrderBy(open => open.Key).Select(open => open.Value))
+        foreach ((SimulatedPeerProcess server, CommandTicket ticket) in _open.OrderBy(open => open.Key).Select(open => open.Value))
             server.Forget(ticket);
         _open.Clear();
-        foreach (SiloWatch watch in _watches.Values)
+        foreach (ServerSideWatchSubscription watch in _watches.Values)
             watch.End();
         _watches.Clear();
         process.Closed(this);
@@ -143,7 +143,7 @@ internal sealed class SiloConnection(
 
     private void Watch(long correlationId, Watch asked)
     {
-        var watch = new SiloWatch(process, asked, events, random, page =>
+        var watch = new ServerSideWatchSubscription(process, asked, events, random, page =>
         {
             if (page.Error != ErrorCode.Ok)
                 _watches.Remove(correlationId);

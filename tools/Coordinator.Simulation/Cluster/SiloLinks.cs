@@ -69,7 +69,7 @@ internal sealed class SiloLinks(SimulatedWorld world, Prng random)
     /// </summary>
     private void Lost(SimulatedPeer at, SimulatedPeer gone)
     {
-        foreach (PeerProcess process in at.Processes)
+        foreach (SimulatedPeerProcess process in at.Processes)
         {
             if (process.Machine is not { } machine || machine.Raft.Leader != gone.Id || machine.Raft.IsLeader)
                 continue;
@@ -79,7 +79,7 @@ internal sealed class SiloLinks(SimulatedWorld world, Prng random)
         }
     }
 
-    private static void CampaignAt(PeerProcess process, ReplicaMachine machine)
+    private static void CampaignAt(SimulatedPeerProcess process, ReplicaMachine machine)
     {
         if (machine.Raft is { State: RaftState.Follower, Leader.IsNone: true })
             process.Post(replica => replica.Campaign());

@@ -30,9 +30,9 @@ internal sealed class SimulatedPeer(SimulatedWorld world, PeerKey key, Simulated
     public long ClockErrorMs { get; set; }
 
     /// <summary>The running processes, oldest first.</summary>
-    public List<PeerProcess> Processes { get; } = [];
+    public List<SimulatedPeerProcess> Processes { get; } = [];
 
-    public PeerProcess? Newest => Processes.Count > 0 ? Processes[^1] : null;
+    public SimulatedPeerProcess? Newest => Processes.Count > 0 ? Processes[^1] : null;
 
     /// <summary>
     /// Whether the peer's storage was rolled back or emptied. It can then rejoin only with a new peer ID (safety rule
@@ -93,27 +93,27 @@ internal sealed class SimulatedPeer(SimulatedWorld world, PeerKey key, Simulated
     /// <summary>Starts a process that activates the peer. Existing processes keep running.</summary>
     public void Start()
     {
-        var process = new PeerProcess(world, this, ++Starts, _random.Fork());
+        var process = new SimulatedPeerProcess(world, this, ++Starts, _random.Fork());
         Processes.Add(process);
         world.Trace.Add($"peer {Id}: process {process.Number} starts");
         process.Start();
     }
 
-    public void Activated(PeerProcess process)
+    public void Activated(SimulatedPeerProcess process)
     {
         HighestLevelRun = Math.Max(HighestLevelRun, process.ProgramLevel);
         if (world.Peers.Exists(peer => peer.Newest is { Machine: not null } other && other.ProgramLevel != process.ProgramLevel))
             world.Coverage.Count(CoverageEvent.MixedVersions);
     }
 
-    public void Crash(PeerProcess process)
+    public void Crash(SimulatedPeerProcess process)
     {
         Remove(process);
         world.Links?.Died(this);
     }
 
     /// <summary>Removes a process whose peer has stopped. Its silo and the silo's links stay up.</summary>
-    public void Remove(PeerProcess process)
+    public void Remove(SimulatedPeerProcess process)
     {
         process.Kill();
         Processes.Remove(process);
@@ -152,7 +152,7 @@ internal sealed class SimulatedPeer(SimulatedWorld world, PeerKey key, Simulated
     }
 
     /// <summary>Returns the process that a client's connection to this silo reaches.</summary>
-    public PeerProcess? Reached(bool forRead) => Processes.Count == 0 ? null
+    public SimulatedPeerProcess? Reached(bool forRead) => Processes.Count == 0 ? null
         : world.IsSplitByAge ? Processes[_random.Chance(forRead ? 0.5 : 0.05) ? 0 : ^1]
         : _random.Chance(0.7) ? Processes[^1]
         : Processes[_random.Below(Processes.Count)];

@@ -68,7 +68,7 @@ internal sealed class SimulatedWorld
     /// <summary>
     /// A one-time callback for the next snapshot that a leader sends. It receives the sender and the recipient.
     /// </summary>
-    public Action<PeerProcess, SimulatedPeer>? SnapshotSent { get; set; }
+    public Action<SimulatedPeerProcess, SimulatedPeer>? SnapshotSent { get; set; }
 
     /// <summary>Returns a peer, or <see langword="null"/> if it does not exist yet.</summary>
     public SimulatedPeer? PeerOf(PeerId id) => id.Value <= Peers.Count ? Peers[(int)id.Value - 1] : null;

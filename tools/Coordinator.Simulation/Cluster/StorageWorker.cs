@@ -7,7 +7,7 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>Executes one process's storage effects as the real host does, and posts their outcomes.</summary>
-internal sealed class StorageWorker(SimulatedWorld world, SimulatedPeer peer, PeerProcess process, Prng random)
+internal sealed class StorageWorker(SimulatedWorld world, SimulatedPeer peer, SimulatedPeerProcess process, Prng random)
 {
     private const long RetryMinUs = 50_000;
     private const long RetryMaxUs = 2_000_000;
@@ -25,16 +25,16 @@ internal sealed class StorageWorker(SimulatedWorld world, SimulatedPeer peer, Pe
         Database.Activate(peer.Key, response => Activated(response, file));
     }
 
-    private void Activated(ActivationResponse response, StorageWitness? file)
+    private void Activated(StorageActivationResult response, StorageWitness? file)
     {
         if (!process.IsAlive)
             return;
         switch (response)
         {
-            case ActivationResponse.Activated activated:
+            case StorageActivationResult.Activated activated:
                 process.Activated(activated.Peer, new StorageEvidence(file));
                 break;
-            case ActivationResponse.Unavailable:
+            case StorageActivationResult.Unavailable:
                 world.Events.After(random.Between(100_000, 400_000), () =>
                 {
                     if (process.IsAlive)
@@ -129,23 +129,23 @@ internal sealed class StorageWorker(SimulatedWorld world, SimulatedPeer peer, Pe
         });
     }
 
-    private void Settle(ReactivationRequest request, ActivationResponse response, long delayUs)
+    private void Settle(ReactivationRequest request, StorageActivationResult response, long delayUs)
     {
         switch (response)
         {
-            case ActivationResponse.Activated { Peer.Damage: { } damage }:
+            case StorageActivationResult.Activated { Peer.Damage: { } damage }:
                 process.Post(machine => machine.Halt(ServiceState.Quarantined, damage));
                 break;
-            case ActivationResponse.Activated activated:
+            case StorageActivationResult.Activated activated:
                 process.ReactivatedAs(activated.Peer);
                 break;
-            case ActivationResponse.Superseded superseded:
+            case StorageActivationResult.Superseded superseded:
                 process.Post(machine => machine.Halt(ServiceState.Stopped, $"Activation {superseded.Epoch} has taken over."));
                 break;
-            case ActivationResponse.Missing:
+            case StorageActivationResult.Missing:
                 process.Post(machine => machine.Halt(ServiceState.Quarantined, "The peer's row is missing."));
                 break;
-            case ActivationResponse.RolledBack rolledBack:
+            case StorageActivationResult.RolledBack rolledBack:
                 process.Post(machine => machine.WentBack(rolledBack.Detail));
                 break;
             default:

@@ -30,7 +30,7 @@ internal sealed class UpgradeConfirmer(SimulatedWorld world, Prng random)
         Confirmed = FeatureLevels.Known;
         world.Trace.Add($"operator: confirms level {Confirmed}");
         var command = new Command { RaiseFeatureLevel = new RaiseFeatureLevel { Level = Confirmed } };
-        PeerProcess? leader = world.Peers.SelectMany(peer => peer.Processes).FirstOrDefault(process => process.IsLeader);
+        SimulatedPeerProcess? leader = world.Peers.SelectMany(peer => peer.Processes).FirstOrDefault(process => process.IsLeader);
         leader?.Submit(command, (_, response) =>
         {
             world.Trace.Add($"operator: {response.Result.Error} {response.Message}");

@@ -20,11 +20,11 @@ internal sealed class FailoverSimulation
     private readonly Prng _random;
     private readonly bool _areServers;
     private readonly TimeSpan _timeout;
-    private readonly FailoverMember[] _members;
-    private FailoverMember[] _failed = [];
-    private FailoverMember[] _cutLink = [];
-    private FailoverMember? _isolated;
-    private FailoverMember? _successor;
+    private readonly FailoverSimulationNode[] _members;
+    private FailoverSimulationNode[] _failed = [];
+    private FailoverSimulationNode[] _cutLink = [];
+    private FailoverSimulationNode? _isolated;
+    private FailoverSimulationNode? _successor;
     private long _databaseReplacedAtUs;
 
     public FailoverSimulation(ulong seed, EventQueue events, Trace trace)
@@ -33,7 +33,7 @@ internal sealed class FailoverSimulation
         _areServers = _random.Chance(0.3);
         _timeout = _areServers ? FailoverTimeouts.Server : FailoverTimeouts.OfInstance(TimeSpan.FromSeconds(10));
         TimeSpan interval = _areServers ? FailoverTimeouts.ServerInterval : FailoverTimeouts.IntervalOf(_timeout);
-        _members = [.. Enumerable.Range(0, 2 + _random.Below(4)).Select(number => new FailoverMember(number, interval, this, events, _random.Fork()))];
+        _members = [.. Enumerable.Range(0, 2 + _random.Below(4)).Select(number => new FailoverSimulationNode(number, interval, this, events, _random.Fork()))];
         Primary = _areServers ? null : _members[0];
     }
 
@@ -54,11 +54,11 @@ internal sealed class FailoverSimulation
         Isolation,
     }
 
-    public FailoverMember? Primary { get; private set; }
+    public FailoverSimulationNode? Primary { get; private set; }
 
     public void Run()
     {
-        foreach (FailoverMember member in _members)
+        foreach (FailoverSimulationNode member in _members)
             member.ExchangeAfter(TimeSpan.FromSeconds(_random.Fraction()));
         Pass(5 * Second);
         for (int i = 0; i < Disturbances; i++)
@@ -79,10 +79,10 @@ internal sealed class FailoverSimulation
         Pass(60 * Second);
     }
 
-    public IReadOnlyList<MemberLivenessEvidence<FailoverMember>> Read(FailoverMember observer) =>
+    public IReadOnlyList<MemberLivenessEvidence<FailoverSimulationNode>> Read(FailoverSimulationNode observer) =>
     [
         .. _members.Where(member => member != observer && !member.IsDead)
-            .Select(member => new MemberLivenessEvidence<FailoverMember>(member, member.HeartbeatUs, _timeout)
+            .Select(member => new MemberLivenessEvidence<FailoverSimulationNode>(member, member.HeartbeatUs, _timeout)
             {
                 Age = TimeSpan.FromMicroseconds(_events.NowUs - member.HeartbeatUs) + (_areServers ? observer.Skew : TimeSpan.Zero),
                 Role = _areServers ? FailoverRole.Server : member == Primary ? FailoverRole.Primary : FailoverRole.Standby,
@@ -91,9 +91,9 @@ internal sealed class FailoverSimulation
             }),
     ];
 
-    public void MarkDead(FailoverVerdict<FailoverMember> verdict, FailoverMember observer)
+    public void MarkDead(MemberFailureVerdict<FailoverSimulationNode> verdict, FailoverSimulationNode observer)
     {
-        FailoverMember member = verdict.Evidence.Member;
+        FailoverSimulationNode member = verdict.Evidence.Member;
         _trace.Add($"{observer} marks {member} as dead: {verdict.Cause}");
         if (!_failed.Contains(member))
             throw new InvariantViolation("healthy members are not replaced", $"{observer} marked {member} as dead: {verdict.Cause}");
@@ -107,7 +107,7 @@ internal sealed class FailoverSimulation
         Primary?.PausedUntilUs = _events.NowUs + _random.Below(4 * Second);
     }
 
-    private MemberProbeResult ContactOf(FailoverMember member, FailoverMember observer) =>
+    private MemberProbeResult ContactOf(FailoverSimulationNode member, FailoverSimulationNode observer) =>
         member == _isolated ? MemberProbeResult.Isolated
         : observer == _isolated || _events.NowUs < member.PausedUntilUs || (_cutLink.Contains(member) && _cutLink.Contains(observer))
             ? MemberProbeResult.Unresponsive
@@ -146,7 +146,7 @@ internal sealed class FailoverSimulation
     {
         _failed = _members[..(failure == Failure.Isolation ? 1 : 1 + _random.Below(_members.Length - 1))];
         _trace.Add($"{failure} of the first {_failed.Length} of {_members.Length} members");
-        foreach (FailoverMember member in _failed)
+        foreach (FailoverSimulationNode member in _failed)
         {
             if (failure == Failure.LostMachine)
                 member.PausedUntilUs = Forever;

@@ -55,10 +55,10 @@ internal sealed class FaultInjector(SimulatedWorld world, IReadOnlyList<PlannedF
             if (peer.IsAltered || peer.IsDamaged)
                 peer.CrashAll();
             peer.Clock.Resume();
-            foreach (PeerProcess process in peer.Processes)
+            foreach (SimulatedPeerProcess process in peer.Processes)
                 process.Unpause();
         }
-        foreach (Clients.LibraryClient client in world.Clients.OfType<Clients.LibraryClient>())
+        foreach (Clients.SimulatedLibraryApplication client in world.Clients.OfType<Clients.SimulatedLibraryApplication>())
             client.Wake();
     }
 

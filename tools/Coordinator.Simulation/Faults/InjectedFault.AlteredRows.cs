@@ -38,7 +38,7 @@ internal sealed partial class InjectedFault
     /// The other peers must already have the entry. If the tampered entry were replicated to them, they would accept it
     /// and no hash comparison could detect it.
     /// </remarks>
-    private bool TryAlterEntry(SimulatedPeer peer, SimulatedRow row)
+    private bool TryAlterEntry(SimulatedPeer peer, SimulatedPeerRow row)
     {
         long heldByOthers = world.Peers
             .Where(other => other != peer && world.IsIntactMember(other))
@@ -57,7 +57,7 @@ internal sealed partial class InjectedFault
         return true;
     }
 
-    private bool TryAlterSnapshot(SimulatedRow row)
+    private bool TryAlterSnapshot(SimulatedPeerRow row)
     {
         (long Epoch, long Id) pointed = (row.Pointer.Epoch, row.Pointer.Id);
         var state = CoordinationState.ReadSnapshot(row.Chunks[pointed]);
@@ -69,7 +69,7 @@ internal sealed partial class InjectedFault
         if (records.Count == 0)
             return false;
         (string key, ConfigRecord altered) = random.Pick(records);
-        RecordTamperer.Put(state, key, Altered(altered.Value));
+        ConfigValueTamperer.Put(state, key, Altered(altered.Value));
         var bytes = new System.Buffers.ArrayBufferWriter<byte>();
         state.WriteSnapshot(bytes);
         row.Chunks[pointed] = bytes.WrittenMemory;

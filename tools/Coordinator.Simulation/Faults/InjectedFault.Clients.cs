@@ -15,9 +15,9 @@ internal sealed partial class InjectedFault
         }
         // The other client faults need a client that uses the client library, because only the library reads the wall
         // clock and uses connections.
-        if (world.Clients.OfType<LibraryClient>().ToArray() is not { Length: > 0 } clients)
+        if (world.Clients.OfType<SimulatedLibraryApplication>().ToArray() is not { Length: > 0 } clients)
             return false;
-        LibraryClient client = random.Pick(clients);
+        SimulatedLibraryApplication client = random.Pick(clients);
         return kind switch
         {
             FaultKind.LateWrite => client.TryGiveUpDelayedWrite(random),
@@ -27,7 +27,7 @@ internal sealed partial class InjectedFault
         };
     }
 
-    private bool TrySuspend(LibraryClient client)
+    private bool TrySuspend(SimulatedLibraryApplication client)
     {
         if (!client.TrySleep())
             return false;
@@ -35,7 +35,7 @@ internal sealed partial class InjectedFault
         return true;
     }
 
-    private bool TrySetWallClock(LibraryClient client)
+    private bool TrySetWallClock(SimulatedLibraryApplication client)
     {
         long stepUs = random.Between(1_000, WallClockStepMaxUs);
         // Never set back the wall clock of a machine that sleeps. Neither of its clocks would then show the sleep, and

@@ -125,7 +125,7 @@ internal sealed partial class InjectedFault
     }
 
     /// <summary>Crashes the sender of a snapshot before the receiver's slow database has stored it.</summary>
-    private void LoseLeaderInSnapshot(PeerProcess leader, SimulatedPeer receiver)
+    private void LoseLeaderInSnapshot(SimulatedPeerProcess leader, SimulatedPeer receiver)
     {
         long electionTimeoutUs = Scenario.Options.ElectionTimeoutUs;
         Misbehave(
@@ -185,7 +185,7 @@ internal sealed partial class InjectedFault
     {
         long durationUs = Duration();
         peer.Clock.Suspend();
-        foreach (PeerProcess process in peer.Processes)
+        foreach (SimulatedPeerProcess process in peer.Processes)
             process.Pause(durationUs);
         Events.After(durationUs, peer.Clock.Resume);
     }

@@ -15,7 +15,7 @@ internal sealed class RequestRecorder<TInput, TOutput>(EventQueue events)
 {
     private const int Ended = -1;
 
-    private readonly OperationRecorder<TInput, TOutput> _recorder = new(new VirtualTime(events));
+    private readonly OperationRecorder<TInput, TOutput> _recorder = new(new VirtualTimeProvider(events));
     private readonly Dictionary<object, int> _operations = new(ReferenceEqualityComparer.Instance);
 
     public IReadOnlyList<HistoryEvent<TInput, TOutput>> History => _recorder.History();

@@ -12,7 +12,7 @@ internal sealed class SessionEndRecorder(long id)
     private bool _mayEnd;
     private bool _hasEnded;
 
-    public void Touch(int client, string name, RequestRecorder<LockInput, LockOutput> requests)
+    public void Touch(int client, string name, RequestRecorder<LockOperationInput, LockOperationOutput> requests)
     {
         if (_locks.Exists(touched => touched.Name == name))
             return;
@@ -23,21 +23,21 @@ internal sealed class SessionEndRecorder(long id)
             HasEnded(requests);
     }
 
-    public void MayEnd(RequestRecorder<LockInput, LockOutput> requests)
+    public void MayEnd(RequestRecorder<LockOperationInput, LockOperationOutput> requests)
     {
         _mayEnd = true;
         foreach (LockEnd end in _locks)
-            requests.Sent(end.Client, end, new LockInput.EndSession(id, end.Name));
+            requests.Sent(end.Client, end, new LockOperationInput.EndSession(id, end.Name));
     }
 
-    public void HasEnded(RequestRecorder<LockInput, LockOutput> requests)
+    public void HasEnded(RequestRecorder<LockOperationInput, LockOperationOutput> requests)
     {
         // Start the operation now if it has not started yet. If the session ended earlier than it was allowed to, this
         // late start makes the linearizability check fail.
         MayEnd(requests);
         _hasEnded = true;
         foreach (LockEnd end in _locks)
-            requests.Responded(end, new LockOutput.Ended());
+            requests.Responded(end, new LockOperationOutput.Ended());
     }
 
     private sealed record LockEnd(string Name, int Client);

@@ -13,13 +13,13 @@ internal sealed class AbandonedWritesAreNotAppliedLate(LockReferenceModel ledger
 
     protected override string Name => "no late writes";
 
-    public override void CommandSuperseded(LibraryClient client, Command command)
+    public override void CommandSuperseded(SimulatedLibraryApplication client, Command command)
     {
         if (!ledger.HasExecuted(command.SessionId, command.RequestId))
             _superseded.Add((command.SessionId, command.RequestId));
     }
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         if (entry.Command is not { } command || !_superseded.Contains((command.SessionId, command.RequestId)))
             return;

@@ -20,7 +20,7 @@ internal sealed class AcknowledgedReleasesTakeEffect(LockReferenceModel ledger, 
 
     protected override string Name => "ordered releases take effect";
 
-    public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects)
     {
         foreach ((CommandTicket ticket, CommandAnswer response) in effects.Completed)
         {
@@ -35,7 +35,7 @@ internal sealed class AcknowledgedReleasesTakeEffect(LockReferenceModel ledger, 
         }
     }
 
-    public override void OrderedReleaseReturned(LibraryClient client, Command command)
+    public override void OrderedReleaseReturned(SimulatedLibraryApplication client, Command command)
     {
         foreach (Release release in _open.Where(release => release.Is(command)))
             release.Owner = (client, client.Starts);
@@ -50,13 +50,13 @@ internal sealed class AcknowledgedReleasesTakeEffect(LockReferenceModel ledger, 
         Require(closed is null, () => $"client {client.Number} no longer repeats {closed}, which is not committed");
     }
 
-    public override void CommandFirstSent(LibraryClient client, Command command)
+    public override void CommandFirstSent(SimulatedLibraryApplication client, Command command)
     {
         if ((command.AcquireLock is not null || command.PutConfig is not null) && _open.Exists(release => release.IsOf(client)))
             _beforeCommands.Add((command.SessionId, command.RequestId), [.. _open.Where(release => release.IsOf(client))]);
     }
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         foreach (Release release in _open)
         {
@@ -83,7 +83,7 @@ internal sealed class AcknowledgedReleasesTakeEffect(LockReferenceModel ledger, 
     public override void ReadCompleted(SimulatedClient client, Query query, long floorIndex, QueryAnswer response) =>
         RequireSeen(client, query, response, (release, _) => release.Term == response.Position.Term);
 
-    public override void ReadReturned(LibraryClient client, Query query, QueryAnswer response) =>
+    public override void ReadReturned(SimulatedLibraryApplication client, Query query, QueryAnswer response) =>
         RequireSeen(client, query, response, (_, isOwn) => isOwn);
 
     private void RequireSeen(SimulatedClient client, Query query, QueryAnswer response, Func<Release, bool, bool> isRequired)
@@ -112,7 +112,7 @@ internal sealed class AcknowledgedReleasesTakeEffect(LockReferenceModel ledger, 
 
         public bool Is(Command command) => command.SessionId == session && command.RequestId == request;
 
-        public bool IsOf(SimulatedClient client) => client is LibraryClient library && Owner == (client, library.Starts);
+        public bool IsOf(SimulatedClient client) => client is SimulatedLibraryApplication library && Owner == (client, library.Starts);
 
         public override string ToString() => $"release {request} of session {session}, ordered in term {term}";
     }

@@ -13,7 +13,7 @@ internal sealed class AcknowledgedWritesAreDurable : Invariant
 {
     protected override string Name => "acknowledged is durable";
 
-    public override void Sending(PeerProcess process, Envelope envelope)
+    public override void Sending(SimulatedPeerProcess process, Envelope envelope)
     {
         Message message = envelope.Message;
         // After another activation has taken over, the row may no longer reflect this activation's state.
@@ -45,7 +45,7 @@ internal sealed class AcknowledgedWritesAreDurable : Invariant
         }
     }
 
-    private void RequireVote(SimulatedRow row, Envelope envelope, PeerId vote)
+    private void RequireVote(SimulatedPeerRow row, Envelope envelope, PeerId vote)
     {
         HardState stored = row.HardState;
         Term term = envelope.Message.Term;

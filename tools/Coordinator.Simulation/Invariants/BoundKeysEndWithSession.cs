@@ -17,14 +17,14 @@ internal sealed class BoundKeysEndWithSession : Invariant
 
     protected override string Name => "bound keys end with their session";
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         foreach (EndedSession ended in entry.SessionsEnded)
             _endIndex.TryAdd(ended.SessionId, entry.Index);
         Check(process, entry);
     }
 
-    public override void Applied(PeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash) =>
+    public override void Applied(SimulatedPeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash) =>
         Check(process, known);
 
     public override void ReadCompleted(SimulatedClient client, Query query, long floorIndex, QueryAnswer response)
@@ -39,7 +39,7 @@ internal sealed class BoundKeysEndWithSession : Invariant
         }
     }
 
-    private void Check(PeerProcess process, CommittedEntry entry)
+    private void Check(SimulatedPeerProcess process, CommittedEntry entry)
     {
         if (process.Owner.IsAltered)
             return;

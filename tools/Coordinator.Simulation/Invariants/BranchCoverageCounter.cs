@@ -21,7 +21,7 @@ internal sealed class BranchCoverageCounter(CoverageCounter happenings)
             _snapshotsSent[(envelope.To, snapshot.Index)] = envelope.Message.Term;
     }
 
-    public void OnWriteCommitted(SimulatedRow before, PeerWrite write)
+    public void OnWriteCommitted(SimulatedPeerRow before, PeerWrite write)
     {
         if (write.Snapshot is not null)
             happenings.Count(write.ReplaceLog ? CoverageEvent.SnapshotInstalled : CoverageEvent.SnapshotTaken);
@@ -37,7 +37,7 @@ internal sealed class BranchCoverageCounter(CoverageCounter happenings)
             happenings.Count(CoverageEvent.ConflictingTailRemoved);
     }
 
-    public void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    public void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects)
     {
         if (!process.IsLeader)
         {
@@ -65,7 +65,7 @@ internal sealed class BranchCoverageCounter(CoverageCounter happenings)
         _leader = process.Peer;
     }
 
-    public void Granting(LockClaimModel claim)
+    public void Granting(AcquireRequestModel claim)
     {
         if (claim.View.BlockedUntilUs > 0)
             happenings.Count(CoverageEvent.LockDelayed);

@@ -16,7 +16,7 @@ internal sealed class ClientDeadlinePrecedesExpiry(EventQueue events) : Invarian
     public override void SessionCompleted(ClientSessionView session, long sentUs) =>
         _sessions[session.Id] = session;
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         foreach (EndedSession ended in entry.SessionsEnded)
         {

@@ -15,7 +15,7 @@ internal sealed class CommittedEntriesAreNeverLost(CommittedLog log, Func<Simula
 {
     protected override string Name => "committed never lost";
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         SimulatedWorld now = world();
         PeerId[] durable = [.. now.Peers.Where(peer => peer.IsLost || Holds(peer.Database.Find(peer.Key), entry)).Select(peer => peer.Id)];
@@ -49,6 +49,6 @@ internal sealed class CommittedEntriesAreNeverLost(CommittedLog log, Func<Simula
     private static bool IsMajority(IReadOnlyList<PeerId> voters, PeerId[] peers) =>
         voters.Count(peers.Contains) > voters.Count / 2;
 
-    private static bool Holds(SimulatedRow? row, CommittedEntry entry) => row is not null
+    private static bool Holds(SimulatedPeerRow? row, CommittedEntry entry) => row is not null
         && (row.TermAt(entry.Index) == entry.Entry.Term || row.Pointer.Index >= entry.Index);
 }

@@ -25,12 +25,12 @@ internal sealed class CompactionMatchesOnAllReplicas(CommittedLog log, ConfigRef
         Require(entry.Result.Error == expected, () => $"entry {entry.Index} compacts to {compact.Revision}: expected {expected}, but got {entry.Result.Error}");
     }
 
-    public override void Applied(PeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash) =>
+    public override void Applied(SimulatedPeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash) =>
         Check(process);
 
-    public override void AfterTurn(PeerProcess process, ReplicaEffects effects) => Check(process);
+    public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects) => Check(process);
 
-    private void Check(PeerProcess process)
+    private void Check(SimulatedPeerProcess process)
     {
         CoordinationState state = process.Machine!.State;
         if (process.Owner.IsAltered || log.Find(state.AppliedIndex) is null)

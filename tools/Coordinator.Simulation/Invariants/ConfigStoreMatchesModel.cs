@@ -12,7 +12,7 @@ internal sealed class ConfigStoreMatchesModel(ConfigReferenceModel ledger) : Inv
 {
     protected override string Name => "the store follows the log";
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         if (process.Owner.IsAltered)
             return;
@@ -34,7 +34,7 @@ internal sealed class ConfigStoreMatchesModel(ConfigReferenceModel ledger) : Inv
         }
     }
 
-    private void Check(PeerProcess process, string key)
+    private void Check(SimulatedPeerProcess process, string key)
     {
         ConfigRecord? record = process.Machine!.State.Config.Find(key);
         ConfigEntry? stored = record is null ? null : ConfigQueries.Describe(key, record, keysOnly: false);

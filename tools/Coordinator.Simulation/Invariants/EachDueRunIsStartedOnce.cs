@@ -31,7 +31,7 @@ internal sealed class EachDueRunIsStartedOnce : Invariant
 
     protected override string Name => "each due run is started once";
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         if (_world().Jobs is null)
             return;
@@ -54,7 +54,7 @@ internal sealed class EachDueRunIsStartedOnce : Invariant
         Require(difference is null, () => $"peer {process.Peer} at entry {entry.Index}: {difference}");
     }
 
-    public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects)
     {
         foreach ((WatchTicket ticket, WatchPage page) in effects.WatchesAnswered)
         {

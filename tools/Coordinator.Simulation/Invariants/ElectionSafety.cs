@@ -14,7 +14,7 @@ internal sealed class ElectionSafety : Invariant
 
     protected override string Name => "election safety";
 
-    public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects)
     {
         if (!process.IsLeader)
             return;

@@ -13,7 +13,7 @@ internal sealed class FeatureLevelIsSupportedByAll(Func<SimulatedWorld> world) :
 {
     protected override string Name => "the level is supported by all";
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         if (entry.Command?.RaiseFeatureLevel is not { } raise)
             return;
@@ -28,7 +28,7 @@ internal sealed class FeatureLevelIsSupportedByAll(Func<SimulatedWorld> world) :
         }
     }
 
-    public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects)
     {
         int level = process.Machine!.State.FeatureLevel;
         Require(level <= process.ProgramLevel, () => $"peer {process.Peer} applies level {level}, but supports only level {process.ProgramLevel}");

@@ -10,7 +10,7 @@ internal sealed class FeatureLevelNeedsConfirmation(Func<SimulatedWorld> world) 
 {
     protected override string Name => "the level is confirmed";
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         if (entry.Command?.RaiseFeatureLevel is { } raise)
         {

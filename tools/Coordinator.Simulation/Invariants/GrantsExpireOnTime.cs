@@ -10,14 +10,14 @@ internal sealed class GrantsExpireOnTime(LockReferenceModel ledger) : Invariant
 {
     protected override string Name => "grants expire on time";
 
-    public override void RanOut(long index, LockClaimModel claim) => Require(
+    public override void RanOut(long index, AcquireRequestModel claim) => Require(
         claim.EndsUs <= ledger.LogTimeUs, () => $"entry {index} ends {claim} at {ledger.LogTimeUs}, before its deadline {claim.EndsUs}");
 
-    public override void Committed(PeerProcess process, CommittedEntry entry) => Check(entry.Index);
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry) => Check(entry.Index);
 
     public void Check(long index)
     {
-        foreach (LockClaimModel held in ledger.Held)
+        foreach (AcquireRequestModel held in ledger.Held)
             Require(held.EndsUs > ledger.LogTimeUs, () => $"after entry {index} at {ledger.LogTimeUs}, {held} is still held past its deadline {held.EndsUs}");
     }
 }

@@ -20,10 +20,10 @@ internal sealed class HolderDeadlinePrecedesExpiry(Func<SimulatedWorld> world) :
 
     protected override string Name => "the holder's deadline comes first";
 
-    public override void RanOut(long index, LockClaimModel claim)
+    public override void RanOut(long index, AcquireRequestModel claim)
     {
         _over.Add((claim.View.Kind, claim.View.Name, claim.SessionId, claim.Token, PermitOf(claim.View.Kind, claim.RequestId)));
-        foreach (LibraryClient client in world().Clients.OfType<LibraryClient>())
+        foreach (SimulatedLibraryApplication client in world().Clients.OfType<SimulatedLibraryApplication>())
             RequireOver(client);
     }
 
@@ -32,13 +32,13 @@ internal sealed class HolderDeadlinePrecedesExpiry(Func<SimulatedWorld> world) :
     /// </summary>
     public override void ClientWoke(SimulatedClient client)
     {
-        if (client is LibraryClient library)
+        if (client is SimulatedLibraryApplication library)
             RequireOver(library);
     }
 
     private static long PermitOf(HoldingKind kind, long requestId) => kind == HoldingKind.Semaphore ? requestId : 0;
 
-    private void RequireOver(LibraryClient client)
+    private void RequireOver(SimulatedLibraryApplication client)
     {
         foreach (HeldGrant held in client.Holdings.Where(client.Believes))
         {

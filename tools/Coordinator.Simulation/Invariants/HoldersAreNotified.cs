@@ -16,7 +16,7 @@ internal sealed class HoldersAreNotified(LockReferenceModel ledger) : Invariant
 {
     protected override string Name => "holders are notified";
 
-    public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects)
     {
         foreach ((WatchTicket ticket, WatchPage page) in effects.WatchesAnswered)
         {
@@ -27,17 +27,17 @@ internal sealed class HoldersAreNotified(LockReferenceModel ledger) : Invariant
         }
     }
 
-    public override void HoldingLost(LibraryClient client, HeldGrant holding) => Require(
+    public override void HoldingLost(SimulatedLibraryApplication client, HeldGrant holding) => Require(
         holding.Lifetime is not null || holding.ReleaseAt != TimeSpan.MaxValue || PartsOf(holding).Any(part => part is null),
         () => $"client {client.Number} was notified that {Describe(holding)} is lost, but still holds it");
 
-    public override void ReleaseRequested(LibraryClient client, HeldGrant holding) => Require(
+    public override void ReleaseRequested(SimulatedLibraryApplication client, HeldGrant holding) => Require(
         PartsOf(holding).Any(part => part is null or { IsReleaseRequested: true }),
         () => $"client {client.Number} was asked to release {Describe(holding)}, but the log has no such request");
 
     public override string? FindMissingNotification(SimulatedWorld world)
     {
-        foreach (LibraryClient client in world.Clients.OfType<LibraryClient>())
+        foreach (SimulatedLibraryApplication client in world.Clients.OfType<SimulatedLibraryApplication>())
         {
             foreach (HeldGrant holding in client.Holdings)
             {
@@ -58,7 +58,7 @@ internal sealed class HoldersAreNotified(LockReferenceModel ledger) : Invariant
     /// Below <see cref="FeatureLevels.HoldsApart"/>, semaphore grants are matched by fencing token only, because a
     /// release can end a different grant with the same token.
     /// </remarks>
-    private IEnumerable<LockClaimModel?> PartsOf(HeldGrant holding) => holding.Request.Names.Select(name =>
+    private IEnumerable<AcquireRequestModel?> PartsOf(HeldGrant holding) => holding.Request.Names.Select(name =>
         ledger.View(holding.Request.Kind, name).Holders.Find(held => held.SessionId == holding.Session.Id && held.Token == holding.Token
             && (!holding.Request.IsCounted || held.RequestId == holding.RequestId || ledger.Level < FeatureLevels.HoldsApart)));
 

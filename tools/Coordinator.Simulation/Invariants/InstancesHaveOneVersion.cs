@@ -19,7 +19,7 @@ internal sealed class InstancesHaveOneVersion(RolloutModel rollouts, ConfigRefer
 {
     protected override string Name => "instances have one released version";
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         foreach ((string key, ConfigVersion version) in config.LastChanges)
         {
@@ -44,7 +44,7 @@ internal sealed class InstancesHaveOneVersion(RolloutModel rollouts, ConfigRefer
         }
     }
 
-    public override void SettingsTaken(InstanceProcess instance, long revision)
+    public override void SettingsTaken(SimulatedApplicationProcess instance, long revision)
     {
         IntendedRollout[] live = [.. LiveFor(instance, revision)];
         IntendedRollout[]? found = Choices(live).FirstOrDefault(some => Has(instance, revision, some));
@@ -58,9 +58,9 @@ internal sealed class InstancesHaveOneVersion(RolloutModel rollouts, ConfigRefer
 
     public override string? FindMissingNotification(SimulatedWorld world)
     {
-        if (world.Clients.OfType<RolloutClient>().FirstOrDefault(rolloutClient => rolloutClient.IsBusy) is { } busy)
+        if (world.Clients.OfType<SimulatedRolloutClient>().FirstOrDefault(rolloutClient => rolloutClient.IsBusy) is { } busy)
             return $"releaser {busy.Number} has not finished";
-        InstanceProcess? behind = world.Clients.OfType<SimulatedSettingsConsumer>().Select(instance => instance.Process).FirstOrDefault(instance =>
+        SimulatedApplicationProcess? behind = world.Clients.OfType<SimulatedSettingsConsumer>().Select(instance => instance.Process).FirstOrDefault(instance =>
             instance.Settings is null
                 || !Has(instance, config.Revision, [.. LiveFor(instance, config.Revision).Where(rollout => !instance.Rejected.Contains(rollout.Id))]));
         return behind is null ? null : $"{Describe(behind)}, which is not the latest version that was rolled out to it";
@@ -78,17 +78,18 @@ internal sealed class InstancesHaveOneVersion(RolloutModel rollouts, ConfigRefer
         .. live.SelectMany(one => live.Where(other => other.Prefix != one.Prefix).Select(other => new[] { one, other })),
     ];
 
-    private static string Describe(InstanceProcess instance) =>
+    private static string Describe(SimulatedApplicationProcess instance) =>
         $"{instance.Name} of {instance.Prefix} with the labels [{string.Join(' ', instance.Labels)}] has "
         + $"{(instance.Settings is { } all ? string.Join(' ', all) : "not started")}";
 
-    private IEnumerable<IntendedRollout> LiveFor(InstanceProcess instance, long revision) =>
+    private IEnumerable<IntendedRollout> LiveFor(SimulatedApplicationProcess instance, long revision) =>
         rollouts.PutOut.Where(rollout => instance.Labels.Contains(rollout.First) && rollout.OutAt <= revision
             && (rollout.EndedAt is null || rollout.EndedAt > revision));
 
-    private bool Has(InstanceProcess instance, long revision, IntendedRollout[] onTop) => Version(instance, revision, onTop).SequenceEqual(instance.Settings!);
+    private bool Has(SimulatedApplicationProcess instance, long revision, IntendedRollout[] onTop) =>
+        Version(instance, revision, onTop).SequenceEqual(instance.Settings!);
 
-    private IEnumerable<KeyValuePair<string, string>> Version(InstanceProcess instance, long revision, IntendedRollout[] onTop)
+    private IEnumerable<KeyValuePair<string, string>> Version(SimulatedApplicationProcess instance, long revision, IntendedRollout[] onTop)
     {
         foreach (string key in RolloutWorkload.Keys.Where(key => key.StartsWith(instance.Prefix, StringComparison.Ordinal)).Order(StringComparer.Ordinal))
         {

@@ -20,7 +20,7 @@ internal abstract class Invariant
     protected abstract string Name { get; }
 
     /// <summary>Called when a process's activation has committed and its state is loaded.</summary>
-    public virtual void Activated(PeerProcess process, LoadedPeer loaded)
+    public virtual void Activated(SimulatedPeerProcess process, LoadedPeer loaded)
     {
     }
 
@@ -30,19 +30,19 @@ internal abstract class Invariant
     }
 
     /// <summary>Called when a write commits in the database.</summary>
-    public virtual void OnWriteCommitted(SimulatedRow before, PeerWrite write)
+    public virtual void OnWriteCommitted(SimulatedPeerRow before, PeerWrite write)
     {
     }
 
     /// <summary>Called when a process sends a message.</summary>
-    public virtual void Sending(PeerProcess process, Envelope envelope)
+    public virtual void Sending(SimulatedPeerProcess process, Envelope envelope)
     {
     }
 
     /// <summary>
     /// Called when any replica applies an entry for the first time, which shows that the entry is committed.
     /// </summary>
-    public virtual void Committed(PeerProcess process, CommittedEntry entry)
+    public virtual void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
     }
 
@@ -54,7 +54,7 @@ internal abstract class Invariant
     }
 
     /// <summary>Called when a log entry grants a resource, before the reference model records the grant.</summary>
-    public virtual void Granting(long index, LockClaimModel claim)
+    public virtual void Granting(long index, AcquireRequestModel claim)
     {
     }
 
@@ -62,12 +62,12 @@ internal abstract class Invariant
     /// Called when an acquire request joins a wait queue. A request that was rejected as a deadlock is treated as
     /// queued for the duration of this call.
     /// </summary>
-    public virtual void Waits(long index, LockClaimModel claim, bool rejectedAsDeadlock)
+    public virtual void Waits(long index, AcquireRequestModel claim, bool rejectedAsDeadlock)
     {
     }
 
     /// <summary>Called when a wait has ended without a grant, or a grant has ended.</summary>
-    public virtual void ClaimEnded(LockClaimModel claim)
+    public virtual void ClaimEnded(AcquireRequestModel claim)
     {
     }
 
@@ -75,27 +75,27 @@ internal abstract class Invariant
     /// Called when the log ends a grant because it has expired. This includes a lock whose remaining reentrant
     /// acquisitions have all expired.
     /// </summary>
-    public virtual void RanOut(long index, LockClaimModel claim)
+    public virtual void RanOut(long index, AcquireRequestModel claim)
     {
     }
 
     /// <summary>Called whenever a replica applies an entry.</summary>
-    public virtual void Applied(PeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash)
+    public virtual void Applied(SimulatedPeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash)
     {
     }
 
     /// <summary>
     /// Called after a replica has processed a batch of inputs, before the resulting messages and writes are executed.
     /// </summary>
-    public virtual void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    public virtual void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects)
     {
     }
 
-    public virtual void AcquireCalled(LibraryClient client, AcquireOperation acquire)
+    public virtual void AcquireCalled(SimulatedLibraryApplication client, AcquireOperation acquire)
     {
     }
 
-    public virtual void AcquireReturned(LibraryClient client, AcquireOperation acquire, CallResult completion)
+    public virtual void AcquireReturned(SimulatedLibraryApplication client, AcquireOperation acquire, CallResult completion)
     {
     }
 
@@ -109,17 +109,17 @@ internal abstract class Invariant
     }
 
     /// <summary>Called for the first attempt of the client library to send a command.</summary>
-    public virtual void CommandFirstSent(LibraryClient client, Command command)
+    public virtual void CommandFirstSent(SimulatedLibraryApplication client, Command command)
     {
     }
 
     /// <summary>Called when the library completes a release that is ordered but not known to be committed.</summary>
-    public virtual void OrderedReleaseReturned(LibraryClient client, Command command)
+    public virtual void OrderedReleaseReturned(SimulatedLibraryApplication client, Command command)
     {
     }
 
     /// <summary>Called when the library returns the response to a read to its caller.</summary>
-    public virtual void ReadReturned(LibraryClient client, Query query, QueryAnswer response)
+    public virtual void ReadReturned(SimulatedLibraryApplication client, Query query, QueryAnswer response)
     {
     }
 
@@ -139,7 +139,7 @@ internal abstract class Invariant
     /// Called when a client has abandoned <paramref name="command"/> and the cluster has since committed a later
     /// request from that client.
     /// </summary>
-    public virtual void CommandSuperseded(LibraryClient client, Command command)
+    public virtual void CommandSuperseded(SimulatedLibraryApplication client, Command command)
     {
     }
 
@@ -191,23 +191,23 @@ internal abstract class Invariant
     }
 
     /// <summary>Called when the library returns a grant to a caller.</summary>
-    public virtual void HoldingTaken(LibraryClient client, HeldGrant holding)
+    public virtual void HoldingTaken(SimulatedLibraryApplication client, HeldGrant holding)
     {
     }
 
     /// <summary>Called when the library reports a lost grant in a session that is still alive.</summary>
-    public virtual void HoldingLost(LibraryClient client, HeldGrant holding)
+    public virtual void HoldingLost(SimulatedLibraryApplication client, HeldGrant holding)
     {
     }
 
     /// <summary>Called when the library reports a request to release a grant.</summary>
-    public virtual void ReleaseRequested(LibraryClient client, HeldGrant holding)
+    public virtual void ReleaseRequested(SimulatedLibraryApplication client, HeldGrant holding)
     {
     }
 
     /// <summary>Called when an application instance loads its first or new settings.</summary>
     /// <param name="revision">The revision of the keys on which the settings are based.</param>
-    public virtual void SettingsTaken(InstanceProcess instance, long revision)
+    public virtual void SettingsTaken(SimulatedApplicationProcess instance, long revision)
     {
     }
 

@@ -24,16 +24,18 @@ internal sealed partial class InvariantSet
             invariant.CommandSent(client, command);
     }
 
-    public void AcquireCalled(LibraryClient client, AcquireOperation acquire) => Report(invariant => invariant.AcquireCalled(client, acquire));
+    public void AcquireCalled(SimulatedLibraryApplication client, AcquireOperation acquire) => Report(invariant => invariant.AcquireCalled(client, acquire));
 
-    public void AcquireReturned(LibraryClient client, AcquireOperation acquire, CallResult completion) =>
+    public void AcquireReturned(SimulatedLibraryApplication client, AcquireOperation acquire, CallResult completion) =>
         Report(invariant => invariant.AcquireReturned(client, acquire, completion));
 
-    public void CommandFirstSent(LibraryClient client, Command command) => Report(invariant => invariant.CommandFirstSent(client, command));
+    public void CommandFirstSent(SimulatedLibraryApplication client, Command command) => Report(invariant => invariant.CommandFirstSent(client, command));
 
-    public void OrderedReleaseReturned(LibraryClient client, Command command) => Report(invariant => invariant.OrderedReleaseReturned(client, command));
+    public void OrderedReleaseReturned(SimulatedLibraryApplication client, Command command) =>
+        Report(invariant => invariant.OrderedReleaseReturned(client, command));
 
-    public void ReadReturned(LibraryClient client, Query query, QueryAnswer response) => Report(invariant => invariant.ReadReturned(client, query, response));
+    public void ReadReturned(SimulatedLibraryApplication client, Query query, QueryAnswer response) =>
+        Report(invariant => invariant.ReadReturned(client, query, response));
 
     public void QuerySent(SimulatedClient client, Query query)
     {
@@ -47,7 +49,7 @@ internal sealed partial class InvariantSet
             invariant.CommandNeverExecuted(command);
     }
 
-    public void CommandSuperseded(LibraryClient client, Command command) => Report(invariant => invariant.CommandSuperseded(client, command));
+    public void CommandSuperseded(SimulatedLibraryApplication client, Command command) => Report(invariant => invariant.CommandSuperseded(client, command));
 
     public void SessionGone(long session)
     {
@@ -96,7 +98,7 @@ internal sealed partial class InvariantSet
     public void StoppedBelieving(string name, SimulatedClient client) => _beliefs.End(name, client);
 
     /// <summary>Checks that a replica that went out of service had a valid reason.</summary>
-    public void Ended(PeerProcess process)
+    public void Ended(SimulatedPeerProcess process)
     {
         ReplicaMachine machine = process.Machine!;
         _trace.Add($"peer {process.Peer}.{process.Epoch}: {machine.Service}: {machine.Detail}");
@@ -130,11 +132,11 @@ internal sealed partial class InvariantSet
         process.Owner.Remove(process);
     }
 
-    public static void NotActivated(PeerProcess process, ActivationResponse response)
+    public static void NotActivated(SimulatedPeerProcess process, StorageActivationResult response)
     {
         // An activation is allowed to fail if another activation took over at the same time. Any other failure, such as
         // a missing row, is allowed only if the peer has lost its storage.
-        if (response is not ActivationResponse.Superseded && !process.Owner.IsLost)
+        if (response is not StorageActivationResult.Superseded && !process.Owner.IsLost)
             throw new InvariantViolation("no false alarm", $"peer {process.Peer} cannot be activated: {response}");
         process.Owner.Crash(process);
     }

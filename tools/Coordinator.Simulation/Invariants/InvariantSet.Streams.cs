@@ -28,21 +28,21 @@ internal sealed partial class InvariantSet
         Report(invariant => invariant.StreamEnded(watch, ended));
     }
 
-    public void HoldingTaken(LibraryClient client, HeldGrant holding) => Report(invariant => invariant.HoldingTaken(client, holding));
+    public void HoldingTaken(SimulatedLibraryApplication client, HeldGrant holding) => Report(invariant => invariant.HoldingTaken(client, holding));
 
-    public void HoldingLost(LibraryClient client, HeldGrant holding)
+    public void HoldingLost(SimulatedLibraryApplication client, HeldGrant holding)
     {
         _trace.Add($"client {client.Number}: is notified that {holding.Name} with token {holding.Token} is lost");
         Report(invariant => invariant.HoldingLost(client, holding));
     }
 
-    public void ReleaseRequested(LibraryClient client, HeldGrant holding)
+    public void ReleaseRequested(SimulatedLibraryApplication client, HeldGrant holding)
     {
         _trace.Add($"client {client.Number}: is asked to release {holding.Name} with token {holding.Token}");
         Report(invariant => invariant.ReleaseRequested(client, holding));
     }
 
-    public void SettingsTaken(InstanceProcess instance, long revision) => Report(invariant => invariant.SettingsTaken(instance, revision));
+    public void SettingsTaken(SimulatedApplicationProcess instance, long revision) => Report(invariant => invariant.SettingsTaken(instance, revision));
 
     public bool HasNotifiedAll(SimulatedWorld world) => Array.TrueForAll(_all, invariant => invariant.FindMissingNotification(world) is null);
 

@@ -58,21 +58,21 @@ internal sealed partial class InvariantSet
         var histories = new LinearizableHistories(scenario, events, happenings);
         _all = historiesAlone ? [histories] :
         [
-            new StoredLogHasNoGaps(), new ElectionSafety(), new LeaderAppendOnly(), new CommitsInOwnTerm(), new LogMatching(),
+            new StoredLogHasNoGaps(), new ElectionSafety(), new LeaderAppendOnly(), new LeaderCommitsOnlyOwnTerm(), new LogMatching(),
             new LeaderCompleteness(Log, world),
             new StateMachineSafety(Log), new CommittedEntriesAreNeverLost(Log, world), new OneVotePerTerm(), new AcknowledgedWritesAreDurable(),
             new OldActivationsCannotWrite(), new TermsAndIndexesNeverDecrease(), new LinearizableReads(Log, Ledger, Config), new MutualExclusion(),
             new AtMostOneUpgradeableReader(),
-            new TokensIncrease(), new FifoGrants(Ledger), new NoGrantToEndedSession(Ledger), new NoEarlyExpiry(scenario, events),
-            new LogTimeBehindRealTime(scenario, events), new ExactlyOnce(Ledger), new NoLeakedGrant(Ledger),
-            new LockDelays(Ledger), new GrantsExpireOnTime(Ledger), new NoDeadlock(Ledger),
+            new FencingTokensIncrease(), new GrantsFollowQueueOrder(Ledger), new NoGrantToEndedSession(Ledger), new NoEarlyExpiry(scenario, events),
+            new LogTimeBehindRealTime(scenario, events), new RequestsExecuteAtMostOnce(Ledger), new NoLeakedGrant(Ledger),
+            new LockDelaysAreEnforced(Ledger), new GrantsExpireOnTime(Ledger), new NoDeadlock(Ledger),
             new ClientDeadlinePrecedesExpiry(events), new HolderDeadlinePrecedesExpiry(world), new WriteLocksExcludeLocalCallers(),
-            new ReleasesSucceedWhenTableIsFull(Ledger), new MembershipChanges(membership, happenings), new SnapshotsAgree(), histories,
+            new ReleasesSucceedWhenTableIsFull(Ledger), new SuccessiveQuorumsOverlap(membership, happenings), new SnapshotsAgree(), histories,
             new AbandonedWritesAreNotAppliedLate(Ledger), new WritersStayExclusive(Ledger, world), new ReentriesDoNotWait(), new NotAcquiredMeansConflict(),
             new MonotonicReads(), new WatchersSeeEachRevisionOnce(Config, happenings),
             new StreamsReportEachRevisionOnce(Config, happenings), new ObservedLeadersAreMonotonic(Ledger, happenings), new HoldersAreNotified(Ledger),
             new TransactionsAreAtomic(Config), new ConditionalWritesFollowConditions(Config), new BoundKeysEndWithSession(), new RollbackRestoresValues(Config),
-            new ReadsAtRevision(Config, happenings), new CompactionMatchesOnAllReplicas(Log, Config), new RevisionsRiseByOne(Log, Config),
+            new PastRevisionReadsAreExact(Config, happenings), new CompactionMatchesOnAllReplicas(Log, Config), new RevisionsRiseByOne(Log, Config),
             new ConfigStoreMatchesModel(Config),
             new FeatureLevelIsSupportedByAll(world), new FeatureLevelNeedsConfirmation(world), new ReplicaDivergenceIsDetected(),
             new RolledBackPeersSendNothing(),
@@ -109,7 +109,7 @@ internal sealed partial class InvariantSet
     /// <summary>The highest revision that any writer has received.</summary>
     public long KnownRevision { get; private set; }
 
-    public void Activated(PeerProcess process, LoadedPeer loaded)
+    public void Activated(SimulatedPeerProcess process, LoadedPeer loaded)
     {
         foreach (Invariant invariant in _all)
             invariant.Activated(process, loaded);
@@ -121,7 +121,7 @@ internal sealed partial class InvariantSet
             invariant.RowActivated(key, epoch);
     }
 
-    public void OnWriteCommitted(SimulatedRow before, PeerWrite write)
+    public void OnWriteCommitted(SimulatedPeerRow before, PeerWrite write)
     {
         _branches.OnWriteCommitted(before, write);
         foreach (Invariant invariant in _all)
@@ -132,19 +132,19 @@ internal sealed partial class InvariantSet
     /// Fails the simulation because the database rejected a write as malformed. The current activation knows the
     /// contents of its row, so such a write is a bug in the replica.
     /// </summary>
-    public static void Rejecting(SimulatedRow row, PeerWrite write) => throw new InvariantViolation(
+    public static void Rejecting(SimulatedPeerRow row, PeerWrite write) => throw new InvariantViolation(
         "well-formed writes",
         $"write {write.WriteSeq} of peer {write.Key} was rejected because of its contents: {write.HardState}, {write.Entries.Count} entries, "
         + $"compaction through {write.CompactThrough}; the row has {row.HardState} and entries up to {row.LastIndex}");
 
-    public void Sending(PeerProcess process, Envelope envelope)
+    public void Sending(SimulatedPeerProcess process, Envelope envelope)
     {
         _branches.Sending(envelope);
         foreach (Invariant invariant in _all)
             invariant.Sending(process, envelope);
     }
 
-    public void Applied(PeerProcess process, in Entry entry, in ApplyResult result, ApplyEffects effects)
+    public void Applied(SimulatedPeerProcess process, in Entry entry, in ApplyResult result, ApplyEffects effects)
     {
         ulong hash = process.Machine!.State.Hash;
         if (entry.Index > Log.LastIndex)
@@ -155,7 +155,7 @@ internal sealed partial class InvariantSet
             invariant.Applied(process, known, entry, result, hash);
     }
 
-    public void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    public void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects)
     {
         _branches.AfterTurn(process, effects);
         foreach (Invariant invariant in _all)
@@ -176,7 +176,7 @@ internal sealed partial class InvariantSet
             report(invariant);
     }
 
-    private void Commit(PeerProcess process, in Entry entry, in ApplyResult result, ApplyEffects effects)
+    private void Commit(SimulatedPeerProcess process, in Entry entry, in ApplyResult result, ApplyEffects effects)
     {
         var committed = new CommittedEntry
         {

@@ -30,7 +30,7 @@ internal sealed class JobModel(string name)
     /// <summary>The Unix time up to which missed runs are skipped.</summary>
     public long SkippedToMs { get; set; }
 
-    public StartedDueTimeRanges Started { get; } = new();
+    public StartedJobRunDueTimes Started { get; } = new();
 
     /// <summary>
     /// The due times and attempt numbers of the runs that have been started. A run is removed from this set if the

@@ -9,16 +9,16 @@ namespace Coordinator.Simulation.Invariants;
 /// </summary>
 internal sealed class LeaderAppendOnly : Invariant
 {
-    private readonly Dictionary<(PeerProcess Process, Term Term), (long Index, Term Term)> _last = [];
+    private readonly Dictionary<(SimulatedPeerProcess Process, Term Term), (long Index, Term Term)> _last = [];
 
     protected override string Name => "leader append-only";
 
-    public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects)
     {
         if (!process.IsLeader)
             return;
         RawNode raft = process.Machine!.Raft;
-        (PeerProcess, Term) leader = (process, raft.Term);
+        (SimulatedPeerProcess, Term) leader = (process, raft.Term);
         if (_last.TryGetValue(leader, out (long Index, Term Term) before))
         {
             Require(raft.LastIndex >= before.Index, () => $"the log of the leader of term {raft.Term} shrank from {before.Index} to {raft.LastIndex}");

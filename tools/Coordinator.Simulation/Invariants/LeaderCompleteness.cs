@@ -9,11 +9,11 @@ namespace Coordinator.Simulation.Invariants;
 /// </summary>
 internal sealed class LeaderCompleteness(CommittedLog log, Func<SimulatedWorld> world) : Invariant
 {
-    private readonly HashSet<(PeerProcess, Term)> _checked = [];
+    private readonly HashSet<(SimulatedPeerProcess, Term)> _checked = [];
 
     protected override string Name => "leader completeness";
 
-    public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects)
     {
         if (!process.IsLeader || !_checked.Add((process, process.Machine!.Raft.Term)))
             return;
@@ -29,11 +29,11 @@ internal sealed class LeaderCompleteness(CommittedLog log, Func<SimulatedWorld> 
         }
     }
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         foreach (SimulatedPeer peer in world().Peers)
         {
-            foreach (PeerProcess other in peer.Processes)
+            foreach (SimulatedPeerProcess other in peer.Processes)
             {
                 if (other.IsLeader && other.Machine!.Raft.Term > entry.AppliedInTerm)
                     Check(other, other.Machine.Raft, entry);
@@ -41,7 +41,7 @@ internal sealed class LeaderCompleteness(CommittedLog log, Func<SimulatedWorld> 
         }
     }
 
-    private void Check(PeerProcess process, RawNode raft, CommittedEntry entry)
+    private void Check(SimulatedPeerProcess process, RawNode raft, CommittedEntry entry)
     {
         Term? term = raft.TermAt(entry.Index);
         bool isCompacted = term is null && raft.LastIndex >= entry.Index;

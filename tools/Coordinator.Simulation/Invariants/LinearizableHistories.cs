@@ -22,8 +22,8 @@ internal sealed class LinearizableHistories(Scenario scenario, EventQueue events
     /// </summary>
     private const long MaxSteps = 10_000_000;
 
-    private readonly ConfigHistory _config = new(events);
-    private readonly LockHistory _locks = new(events);
+    private readonly ConfigOperationRecorder _config = new(events);
+    private readonly LockOperationRecorder _locks = new(events);
     private readonly Dictionary<long, long> _earliestEndUs = [];
 
     protected override string Name => "linearizable histories";
@@ -71,7 +71,7 @@ internal sealed class LinearizableHistories(Scenario scenario, EventQueue events
 
     public override void AtEnd(SimulatedWorld world)
     {
-        Check(new ConfigModel(), _config.Events);
+        Check(new ConfigKeySequentialModel(), _config.Events);
         Check(new LockModel(), _locks.Events);
     }
 
@@ -88,7 +88,7 @@ internal sealed class LinearizableHistories(Scenario scenario, EventQueue events
         where TInput : class
         where TOutput : class
     {
-        CheckResult result = LinearizabilityChecker.Check(model, history, MaxSteps);
+        LinearizabilityResult result = LinearizabilityChecker.Check(model, history, MaxSteps);
         happenings.Count(CoverageEvent.HistoryChecked, result.Partitions.Count);
         happenings.Count(CoverageEvent.HistoryOperationChecked, result.Partitions.Sum(partition => partition.Operations));
         if (result.Verdict == LinearizabilityVerdict.Undecided)

@@ -59,7 +59,7 @@ internal sealed partial class LockReferenceModel
                 break;
             case Command.OperationOneofCase.RequestRelease when result.Error == ErrorCode.Ok:
                 RequestRelease asked = command.RequestRelease;
-                foreach (LockClaimModel held in View(asked.Kind, asked.Name).Holders.Where(held => asked.Token == 0 || asked.Token == held.Token))
+                foreach (AcquireRequestModel held in View(asked.Kind, asked.Name).Holders.Where(held => asked.Token == 0 || asked.Token == held.Token))
                     held.IsReleaseRequested = true;
                 break;
             // The resource had no holder, so the forced release ended its lock delay.
@@ -69,7 +69,7 @@ internal sealed partial class LockReferenceModel
                 break;
             case Command.OperationOneofCase.SetSemaphoreLimit when result.Error == ErrorCode.Ok:
                 LockResourceModel semaphore = View(HoldingKind.Semaphore, command.SetSemaphoreLimit.Name);
-                foreach (LockClaimModel claim in semaphore.Holders.Concat(semaphore.Waiting))
+                foreach (AcquireRequestModel claim in semaphore.Holders.Concat(semaphore.Waiting))
                     claim.Limit = command.SetSemaphoreLimit.Limit;
                 break;
             case Command.OperationOneofCase.HandOver when result.Outcome == Outcome.Released:
@@ -95,7 +95,7 @@ internal sealed partial class LockReferenceModel
         }
     }
 
-    private void Downgrade(LockClaimModel held, long request)
+    private void Downgrade(AcquireRequestModel held, long request)
     {
         if (AreHoldsApart && request != 0)
             held.ShareHold(request);
@@ -107,9 +107,9 @@ internal sealed partial class LockReferenceModel
     {
         ReleaseLock release = command.ReleaseLock;
         long request = AreHoldsApart ? release.AcquireRequestId : 0;
-        LockClaimModel[] fitting = [.. HeldBy(command, release.Kind, release.Name, result.Token)
+        AcquireRequestModel[] fitting = [.. HeldBy(command, release.Kind, release.Name, result.Token)
             .Where(held => release.Permits == 0 || release.Permits == held.Permits)];
-        LockClaimModel held = Array.Find(fitting, one => one.RequestId == request && request != 0) ?? fitting[0];
+        AcquireRequestModel held = Array.Find(fitting, one => one.RequestId == request && request != 0) ?? fitting[0];
         bool isOver = held.EndHold(request, LogTimeUs);
         if (isOver != (result.Holds == 0))
         {
@@ -129,18 +129,18 @@ internal sealed partial class LockReferenceModel
     /// Reports a lock as expired when its session has released the last unexpired acquisition. Any remaining reentrant
     /// acquisitions have exceeded their maximum hold time, so the client must already consider them expired.
     /// </summary>
-    private void ReportRemainingHoldsExpired(LockClaimModel held)
+    private void ReportRemainingHoldsExpired(AcquireRequestModel held)
     {
         if (AreHoldTimesApart && held.View.Kind == HoldingKind.Lock)
             RanOut?.Invoke(held);
     }
 
-    private IEnumerable<LockClaimModel> HeldBy(Command command, HoldingKind kind, string name, long token) =>
+    private IEnumerable<AcquireRequestModel> HeldBy(Command command, HoldingKind kind, string name, long token) =>
         View(kind, name).Holders
             .Where(held => held.SessionId == command.SessionId && held.Token == token)
             .OrderBy(held => held.WaitIndex);
 
-    private LockClaimModel Lease(string name, long token) =>
+    private AcquireRequestModel Lease(string name, long token) =>
         View(HoldingKind.Lease, name).Holders.Single(held => held.Token == token);
 
     private void Acquire(Command command, CommandResult result, ApplyEffects effects)
@@ -148,7 +148,7 @@ internal sealed partial class LockReferenceModel
         // A reentrant acquire request creates no new grant, and only adds to the existing one.
         if (result.Holds > 0)
         {
-            LockClaimModel entered = HeldBy(command, command.AcquireLock.Kind, command.AcquireLock.Name, result.Token).Single();
+            AcquireRequestModel entered = HeldBy(command, command.AcquireLock.Kind, command.AcquireLock.Name, result.Token).Single();
             bool hasOwnEnd = AreHoldTimesApart && command.AcquireLock.OwnEnd;
             long endsUs = hasOwnEnd ? EndOf(command.AcquireLock.MaxHoldUs) : entered.OwnEndsUs;
             entered.Entered.Add((command.RequestId, command.AcquireLock.Shared, endsUs));
@@ -157,12 +157,12 @@ internal sealed partial class LockReferenceModel
                 entered.LockDelayUs = Math.Max(entered.LockDelayUs, command.AcquireLock.LockDelayUs);
             return;
         }
-        List<LockClaimModel> claim = [.. LockClaimModel.Of(command, _index, View)];
+        List<AcquireRequestModel> claim = [.. AcquireRequestModel.Of(command, _index, View)];
         bool waitedWithinEntry = effects.WaitsEnded.Exists(ended => ended.EntryIndex == _index);
         bool isInTheWay = result.Outcome is Outcome.Queued or Outcome.NotAcquired || waitedWithinEntry
             || result.Error is ErrorCode.TooManyWaiters or ErrorCode.DeadlockDetected or ErrorCode.GrantsHeldBack
                 or ErrorCode.QuotaExceeded;
-        foreach (LockClaimModel kept in claim.SelectMany(part => part.View.Holders).Where(held => held.IsCacheable && isInTheWay))
+        foreach (AcquireRequestModel kept in claim.SelectMany(part => part.View.Holders).Where(held => held.IsCacheable && isInTheWay))
             kept.IsReleaseRequested = true;
         if (result.Outcome == Outcome.Granted && !waitedWithinEntry)
         {
@@ -181,17 +181,17 @@ internal sealed partial class LockReferenceModel
         }
     }
 
-    private void CheckDeadlock(List<LockClaimModel> claim)
+    private void CheckDeadlock(List<AcquireRequestModel> claim)
     {
         Enqueue(claim);
         Waits?.Invoke(claim[0], true);
-        foreach (LockClaimModel part in claim)
+        foreach (AcquireRequestModel part in claim)
             part.View.Waiting.Remove(part);
     }
 
-    private void Enqueue(List<LockClaimModel> claim)
+    private void Enqueue(List<AcquireRequestModel> claim)
     {
-        foreach (LockClaimModel part in claim)
+        foreach (AcquireRequestModel part in claim)
         {
             part.SinceUs = LogTimeUs;
             part.View.Waiting.Insert(part.IsUpgrade ? 0 : part.View.Waiting.Count, part);
@@ -201,10 +201,10 @@ internal sealed partial class LockReferenceModel
     private void AcquireLease(AcquireLease acquire, CommandResult result)
     {
         LockResourceModel view = View(HoldingKind.Lease, acquire.Name);
-        LockClaimModel? lease = view.Holders.Find(held => held.Token == result.Token);
+        AcquireRequestModel? lease = view.Holders.Find(held => held.Token == result.Token);
         if (lease is null)
         {
-            lease = new LockClaimModel { View = view, WaitIndex = _index, SessionId = 0, LockDelayUs = acquire.LockDelayUs };
+            lease = new AcquireRequestModel { View = view, WaitIndex = _index, SessionId = 0, LockDelayUs = acquire.LockDelayUs };
             Grant([lease], result);
         }
         lease.EndsUs = LogTimeUs + result.TtlUs;
@@ -220,7 +220,7 @@ internal sealed partial class LockReferenceModel
         if (result.Outcome != Outcome.Cancelled || result.Token == 0)
             return;
         CancelWait cancel = command.CancelWait;
-        foreach (LockClaimModel held in Held.Where(held => held.SessionId == command.SessionId).ToList())
+        foreach (AcquireRequestModel held in Held.Where(held => held.SessionId == command.SessionId).ToList())
         {
             bool isMeant = cancel.RequestId != 0 ? held.RequestId == cancel.RequestId : held.WaitIndex == cancel.EntryIndex;
             bool isEntered = cancel.RequestId != 0 && held.Entered.Exists(one => one.Request == cancel.RequestId);
@@ -238,5 +238,5 @@ internal sealed partial class LockReferenceModel
         }
     }
 
-    private bool EndOwn(LockClaimModel held) => held.EndHold(held.RequestId, LogTimeUs);
+    private bool EndOwn(AcquireRequestModel held) => held.EndHold(held.RequestId, LogTimeUs);
 }

@@ -19,9 +19,9 @@ internal sealed partial class LockReferenceModel
 
     public IEnumerable<LockResourceModel> Views => _views.Values;
 
-    public IEnumerable<LockClaimModel> Held => _views.Values.SelectMany(view => view.Holders);
+    public IEnumerable<AcquireRequestModel> Held => _views.Values.SelectMany(view => view.Holders);
 
-    public IEnumerable<LockClaimModel> Waiting => _views.Values.SelectMany(view => view.Waiting);
+    public IEnumerable<AcquireRequestModel> Waiting => _views.Values.SelectMany(view => view.Waiting);
 
     public int Sessions => _sessions.Count;
 
@@ -38,28 +38,28 @@ internal sealed partial class LockReferenceModel
     public long PreviousLogTimeUs { get; private set; }
 
     /// <summary>Called for each grant before the ledger records it.</summary>
-    public Action<LockClaimModel>? Granting { get; set; }
+    public Action<AcquireRequestModel>? Granting { get; set; }
 
     /// <summary>
     /// A callback that is invoked after an acquire request is queued. For a request that was rejected as a deadlock,
     /// the callback is invoked with <see langword="true"/>, and the request is temporarily treated as queued.
     /// </summary>
-    public Action<LockClaimModel, bool>? Waits { get; set; }
+    public Action<AcquireRequestModel, bool>? Waits { get; set; }
 
     /// <summary>Called for each wait that ended without a grant, and for each grant that ended.</summary>
-    public Action<LockClaimModel>? Ended { get; set; }
+    public Action<AcquireRequestModel>? Ended { get; set; }
 
     /// <summary>
     /// A callback that is invoked for each grant that expired. This includes a lock whose remaining reentrant
     /// acquisitions have all passed their maximum hold time.
     /// </summary>
-    public Action<LockClaimModel>? RanOut { get; set; }
+    public Action<AcquireRequestModel>? RanOut { get; set; }
 
     /// <summary>
     /// Returns whether other requests are sometimes allowed to overtake this waiter. This is true for a waiter that
     /// requests several resources (safety rule 20).
     /// </summary>
-    public bool CanBePassed(LockClaimModel waiter) => waiter.IsOneOfSeveral && Level >= FeatureLevels.YieldingReservations;
+    public bool CanBePassed(AcquireRequestModel waiter) => waiter.IsOneOfSeveral && Level >= FeatureLevels.YieldingReservations;
 
     public bool IsAlive(long session) => _sessions.Contains(session);
 
@@ -109,7 +109,7 @@ internal sealed partial class LockReferenceModel
         _sessions.Remove(ended.SessionId);
         foreach (LockResourceModel view in _views.Values)
             view.Waiting.RemoveAll(waiter => waiter.SessionId == ended.SessionId);
-        foreach (LockClaimModel held in Held.Where(held => held.SessionId == ended.SessionId).ToList())
+        foreach (AcquireRequestModel held in Held.Where(held => held.SessionId == ended.SessionId).ToList())
         {
             if (ended.Reason == SessionEndReason.Expired)
                 KeepOut(held);
@@ -117,7 +117,7 @@ internal sealed partial class LockReferenceModel
         }
     }
 
-    private void KeepOut(LockClaimModel held)
+    private void KeepOut(AcquireRequestModel held)
     {
         if (held.LockDelayUs > 0)
             held.View.BlockedUntilUs = Math.Max(held.View.BlockedUntilUs, LogTimeUs + held.LockDelayUs);
@@ -126,7 +126,7 @@ internal sealed partial class LockReferenceModel
     private void End(in HoldingEnded ended)
     {
         HoldingEnded what = ended;
-        LockClaimModel? held = View(ended.Kind, ended.Name).Holders.Find(
+        AcquireRequestModel? held = View(ended.Kind, ended.Name).Holders.Find(
             holder => holder.WaitIndex == what.EntryIndex && holder.Token == what.Token);
         if (held is null)
             throw new Engine.InvariantViolation("grants end once", $"entry {_index} ends {ended}, which is not held");
@@ -142,13 +142,13 @@ internal sealed partial class LockReferenceModel
 
     private void EndWait(WaitEnded ended)
     {
-        List<LockClaimModel> waiting = [.. Waiting.Where(waiter => waiter.WaitIndex == ended.EntryIndex)];
+        List<AcquireRequestModel> waiting = [.. Waiting.Where(waiter => waiter.WaitIndex == ended.EntryIndex)];
         if (ended.Result.Outcome == Outcome.Granted)
         {
             Grant(waiting, ended.Result);
             return;
         }
-        foreach (LockClaimModel waiter in waiting)
+        foreach (AcquireRequestModel waiter in waiting)
         {
             waiter.View.Waiting.Remove(waiter);
             Ended?.Invoke(waiter);
@@ -158,9 +158,9 @@ internal sealed partial class LockReferenceModel
     /// <summary>
     /// Records that an acquire request was granted all of its resources at once, as safety rule 20 requires.
     /// </summary>
-    private void Grant(List<LockClaimModel> claim, CommandResult result)
+    private void Grant(List<AcquireRequestModel> claim, CommandResult result)
     {
-        foreach (LockClaimModel part in claim)
+        foreach (AcquireRequestModel part in claim)
         {
             part.Token = result.Token;
             part.Floor = part.Position == 0 ? result.Floor : result.AlsoFloors[part.Position - 1];
@@ -183,7 +183,7 @@ internal sealed partial class LockReferenceModel
             part.SetEnd();
             Granting?.Invoke(part);
         }
-        foreach (LockClaimModel part in claim)
+        foreach (AcquireRequestModel part in claim)
         {
             part.View.Waiting.Remove(part);
             part.View.Holders.Add(part);
@@ -197,14 +197,14 @@ internal sealed partial class LockReferenceModel
     /// <summary>
     /// Releases a grant that its holder has used. The resource stays blocked for the rest of the minimum hold time.
     /// </summary>
-    private void ReleaseUsed(LockClaimModel held)
+    private void ReleaseUsed(AcquireRequestModel held)
     {
         if (held.AtLeastUs > 0)
             held.View.BlockedUntilUs = Math.Max(held.View.BlockedUntilUs, held.SinceUs + held.AtLeastUs);
         Release(held);
     }
 
-    private void Release(LockClaimModel held)
+    private void Release(AcquireRequestModel held)
     {
         held.View.Holders.Remove(held);
         held.View.NoteHolders(_index);

@@ -15,10 +15,10 @@ internal sealed class LockResourceModel(HoldingKind kind, string name)
     public string Name { get; } = name;
 
     /// <summary>The holders in grant order.</summary>
-    public List<LockClaimModel> Holders { get; } = [];
+    public List<AcquireRequestModel> Holders { get; } = [];
 
     /// <summary>The waiters in queue order.</summary>
-    public List<LockClaimModel> Waiting { get; } = [];
+    public List<AcquireRequestModel> Waiting { get; } = [];
 
     /// <summary>The token of the most recent grant, or 0 if there was none.</summary>
     public long LastToken { get; set; }

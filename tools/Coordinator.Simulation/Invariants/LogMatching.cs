@@ -16,7 +16,7 @@ internal sealed class LogMatching : Invariant
 
     protected override string Name => "log matching";
 
-    public override void OnWriteCommitted(SimulatedRow before, PeerWrite write)
+    public override void OnWriteCommitted(SimulatedPeerRow before, PeerWrite write)
     {
         if (write.Entries.Count == 0)
             return;
@@ -28,7 +28,7 @@ internal sealed class LogMatching : Invariant
         }
     }
 
-    public override void Sending(PeerProcess process, Envelope envelope)
+    public override void Sending(SimulatedPeerProcess process, Envelope envelope)
     {
         Message message = envelope.Message;
         if (message.Type != MessageType.App)
@@ -41,7 +41,7 @@ internal sealed class LogMatching : Invariant
         }
     }
 
-    private static Term TermBefore(SimulatedRow row, PeerWrite write)
+    private static Term TermBefore(SimulatedPeerRow row, PeerWrite write)
     {
         long index = write.Entries[0].Index - 1;
         if (write.Snapshot is { } pointer && pointer.Index == index)

@@ -12,13 +12,13 @@ namespace Coordinator.Simulation.Invariants;
 internal sealed class LogTimeBehindRealTime(Scenario scenario, EventQueue events) : Invariant
 {
     private readonly Dictionary<(long Index, Term Term), long> _proposed = [];
-    private readonly Dictionary<(PeerProcess Process, Term Term), long> _last = [];
+    private readonly Dictionary<(SimulatedPeerProcess Process, Term Term), long> _last = [];
     private long _stampUs;
     private long _stampedAtUs;
 
     protected override string Name => "log time never ahead of real time";
 
-    public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects)
     {
         if (!process.IsLeader)
             return;
@@ -31,7 +31,7 @@ internal sealed class LogTimeBehindRealTime(Scenario scenario, EventQueue events
         _last[(process, raft.Term)] = raft.LastIndex;
     }
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         Entry raw = entry.Entry;
         if (raw.Stamp == 0 || !_proposed.Remove((raw.Index, raw.Term), out long atUs))

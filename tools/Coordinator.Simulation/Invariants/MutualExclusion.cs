@@ -7,9 +7,9 @@ internal sealed class MutualExclusion : Invariant
 {
     protected override string Name => "mutual exclusion";
 
-    public override void Granting(long index, LockClaimModel claim)
+    public override void Granting(long index, AcquireRequestModel claim)
     {
-        List<LockClaimModel> holders = claim.View.Holders;
+        List<AcquireRequestModel> holders = claim.View.Holders;
         int permits = claim.Permits + holders.Sum(held => held.Permits);
         bool fits = claim.Permits > 0 ? permits <= claim.Limit && holders.TrueForAll(held => held.Limit == claim.Limit)
             : claim.IsShared ? holders.TrueForAll(held => held.IsShared)

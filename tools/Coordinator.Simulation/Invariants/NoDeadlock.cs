@@ -8,7 +8,7 @@ internal sealed class NoDeadlock(LockReferenceModel ledger) : Invariant
 {
     protected override string Name => "no deadlock";
 
-    public override void Waits(long index, LockClaimModel claim, bool rejectedAsDeadlock)
+    public override void Waits(long index, AcquireRequestModel claim, bool rejectedAsDeadlock)
     {
         bool isDeadlock = ReachesItself(claim.SessionId);
         Require(
@@ -32,14 +32,14 @@ internal sealed class NoDeadlock(LockReferenceModel ledger) : Invariant
     // Such a session has other work that can still release its locks.
     private HashSet<long> WaitsFor(long session)
     {
-        List<LockClaimModel> waits = [.. ledger.Waiting.Where(waiter => waiter.SessionId == session)];
+        List<AcquireRequestModel> waits = [.. ledger.Waiting.Where(waiter => waiter.SessionId == session)];
         var sessions = new HashSet<long>();
         if (waits.Select(wait => wait.WaitIndex).Distinct().Count() != 1 || waits[0].IsConcurrent)
             return sessions;
-        foreach (LockClaimModel wait in waits)
+        foreach (AcquireRequestModel wait in waits)
         {
             sessions.UnionWith(wait.View.Waiting.TakeWhile(ahead => ahead != wait && !ledger.CanBePassed(ahead)).Select(ahead => ahead.SessionId));
-            foreach (IGrouping<long, LockClaimModel> holder in wait.View.Holders.GroupBy(held => held.SessionId))
+            foreach (IGrouping<long, AcquireRequestModel> holder in wait.View.Holders.GroupBy(held => held.SessionId))
             {
                 bool isNeeded = wait.Permits > 0 ? wait.Limit - holder.Sum(held => held.Permits) < wait.Permits
                     : wait.IsShared ? holder.Any(held => !held.IsShared || (wait.IsUpgradeable && held.IsUpgradeable))

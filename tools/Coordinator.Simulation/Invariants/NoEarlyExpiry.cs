@@ -21,7 +21,7 @@ internal sealed class NoEarlyExpiry(Scenario scenario, EventQueue events) : Inva
             _responded[session.Id] = (sentUs, session.TtlUs);
     }
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         foreach (EndedSession ended in entry.SessionsEnded)
         {

@@ -5,7 +5,7 @@ internal sealed class NoGrantToEndedSession(LockReferenceModel ledger) : Invaria
 {
     protected override string Name => "no grant to an ended session";
 
-    public override void Granting(long index, LockClaimModel claim) => Require(
+    public override void Granting(long index, AcquireRequestModel claim) => Require(
         claim.SessionId == 0 || ledger.IsAlive(claim.SessionId),
         () => $"entry {index} grants {claim}, whose session has ended");
 }

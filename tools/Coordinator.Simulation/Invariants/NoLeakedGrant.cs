@@ -15,13 +15,13 @@ internal sealed class NoLeakedGrant(LockReferenceModel ledger) : Invariant
 
     protected override string Name => "no leaked grant";
 
-    public override void ClaimEnded(LockClaimModel claim)
+    public override void ClaimEnded(AcquireRequestModel claim)
     {
         if (claim.RequestId != 0)
             _ended.Add((claim.SessionId, claim.RequestId));
     }
 
-    public override void Granting(long index, LockClaimModel claim) => Require(
+    public override void Granting(long index, AcquireRequestModel claim) => Require(
         !_ended.Contains((claim.SessionId, claim.RequestId)), () => $"entry {index} grants {claim}, which had already ended");
 
     public override void CommandCompleted(SimulatedClient client, Command command, CommandAnswer response)
@@ -34,7 +34,7 @@ internal sealed class NoLeakedGrant(LockReferenceModel ledger) : Invariant
         };
         if (ended == 0)
             return;
-        LockClaimModel? left = ledger.Held.Concat(ledger.Waiting).FirstOrDefault(
+        AcquireRequestModel? left = ledger.Held.Concat(ledger.Waiting).FirstOrDefault(
             claim => claim.SessionId == command.SessionId && claim.RequestId == ended && !claim.IsOwnOver);
         // A canceled upgrade to a write lock is an exception, because the client keeps its read lock.
         Require(
@@ -44,7 +44,7 @@ internal sealed class NoLeakedGrant(LockReferenceModel ledger) : Invariant
 
     public override void AtEnd(SimulatedWorld world)
     {
-        LockClaimModel? left = ledger.Held.Concat(ledger.Waiting).FirstOrDefault();
+        AcquireRequestModel? left = ledger.Held.Concat(ledger.Waiting).FirstOrDefault();
         Require(left is null, () => $"{left} still exists after all clients have stopped");
         foreach (SimulatedPeer peer in world.Peers)
         {

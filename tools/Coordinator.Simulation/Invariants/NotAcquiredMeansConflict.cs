@@ -18,7 +18,7 @@ internal sealed class NotAcquiredMeansConflict : Invariant
 
     protected override string Name => "not acquired means a conflict";
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         bool isConflict = entry.Result is { Outcome: Outcome.Queued or Outcome.NotAcquired } or { Awaited: true }
             or { Error: ErrorCode.TooManyWaiters or ErrorCode.TooManyReentries or ErrorCode.LockAlreadyHeld };
@@ -26,7 +26,7 @@ internal sealed class NotAcquiredMeansConflict : Invariant
             _conflicts.Add((command.SessionId, command.CancelWait?.RequestId ?? command.RequestId));
     }
 
-    public override void AcquireCalled(LibraryClient client, AcquireOperation acquire)
+    public override void AcquireCalled(SimulatedLibraryApplication client, AcquireOperation acquire)
     {
         if (client.Holdings.Any(held => held.Unused is null && held != acquire.Upgrades && Overlaps(held.Request)))
             _withLocalRival.Add(acquire);
@@ -37,7 +37,7 @@ internal sealed class NotAcquiredMeansConflict : Invariant
         bool Overlaps(AcquireRequest other) => other.Kind == acquire.Request.Kind && other.Names.Any(acquire.Request.Names.Contains);
     }
 
-    public override void AcquireReturned(LibraryClient client, AcquireOperation acquire, CallResult completion)
+    public override void AcquireReturned(SimulatedLibraryApplication client, AcquireOperation acquire, CallResult completion)
     {
         _open.Remove(acquire);
         bool hadLocalRival = _withLocalRival.Remove(acquire);

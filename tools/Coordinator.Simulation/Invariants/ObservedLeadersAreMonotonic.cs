@@ -17,9 +17,9 @@ internal sealed class ObservedLeadersAreMonotonic(LockReferenceModel holdings, C
 
     protected override string Name => "observed elections are monotonic";
 
-    public override void Committed(PeerProcess process, CommittedEntry entry) => _ledger.Follow(entry.Index);
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry) => _ledger.Follow(entry.Index);
 
-    public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects)
     {
         if (process.Owner.IsAltered)
             return;
@@ -52,7 +52,7 @@ internal sealed class ObservedLeadersAreMonotonic(LockReferenceModel holdings, C
 
     public override string? FindMissingNotification(SimulatedWorld world)
     {
-        ElectionWatch? behind = world.Clients.OfType<LibraryClient>().SelectMany(client => client.Watches).OfType<ElectionWatch>()
+        ElectionWatch? behind = world.Clients.OfType<SimulatedLibraryApplication>().SelectMany(client => client.Watches).OfType<ElectionWatch>()
             .FirstOrDefault(watch => !_ledger.Now(watch.Election).Equals(watch.Reported));
         return behind is null
             ? null

@@ -17,7 +17,7 @@ internal sealed class OldActivationsCannotWrite : Invariant
     public override void RowActivated(PeerKey key, long epoch) =>
         _epochs[key] = Math.Max(epoch, _epochs.GetValueOrDefault(key));
 
-    public override void OnWriteCommitted(SimulatedRow before, PeerWrite write)
+    public override void OnWriteCommitted(SimulatedPeerRow before, PeerWrite write)
     {
         long newest = _epochs.GetValueOrDefault(write.Key);
         Require(write.Epoch == newest,

@@ -13,7 +13,7 @@ internal sealed class OneVotePerTerm : Invariant
 
     protected override string Name => "one vote per term";
 
-    public override void Sending(PeerProcess process, Envelope envelope)
+    public override void Sending(SimulatedPeerProcess process, Envelope envelope)
     {
         Message message = envelope.Message;
         PeerId candidate = message.Type == MessageType.Vote ? process.Peer

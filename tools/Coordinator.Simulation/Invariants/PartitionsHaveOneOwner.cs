@@ -17,14 +17,15 @@ internal sealed class PartitionsHaveOneOwner : Invariant
     /// <summary>Checks a partition whose work has just started.</summary>
     public static void Check(SimulatedWorld world, string partition)
     {
-        string[] owners = [.. world.Clients.OfType<PartitionInstance>().Where(one => one.Process.Working.Contains(partition)).Select(one => one.Process.Id)];
+        string[] owners =
+            [.. world.Clients.OfType<SimulatedPartitionHost>().Where(one => one.Process.Working.Contains(partition)).Select(one => one.Process.Id)];
         if (owners.Length > 1)
             throw new InvariantViolation(Title, $"partition {partition} runs on {string.Join(" and ", owners)}");
     }
 
     public override string? FindMissingNotification(SimulatedWorld world)
     {
-        PartitionInstance[] instances = [.. world.Clients.OfType<PartitionInstance>()];
+        SimulatedPartitionHost[] instances = [.. world.Clients.OfType<SimulatedPartitionHost>()];
         int[] counts = [.. instances.Select(one => one.Process.Working.Count())];
         bool isCovered = instances.SelectMany(one => one.Process.Working).Order(StringComparer.Ordinal)
             .SequenceEqual(Client.Partitions.PartitionSet.OfCount(PartitionWorkload.Count).Names);

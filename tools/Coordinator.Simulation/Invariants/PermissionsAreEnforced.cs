@@ -24,7 +24,7 @@ internal sealed class PermissionsAreEnforced(AccessPolicyHistory rights, LockRef
 
     protected override string Name => "permissions are enforced";
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         foreach (WaitEnded ended in entry.WaitsEnded.Where(ended => LockReferenceModel.IsForbidden(ended.Result.Error)))
         {
@@ -42,10 +42,10 @@ internal sealed class PermissionsAreEnforced(AccessPolicyHistory rights, LockRef
     /// Checks a grant against the access policy that applies after this log entry, because the entry itself may change
     /// the policy.
     /// </summary>
-    public override void Granting(long index, LockClaimModel claim) => Require(
+    public override void Granting(long index, AcquireRequestModel claim) => Require(
         CanHold(index, claim), () => $"entry {index} grants {claim}, whose owner has no permission for it");
 
-    public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects)
     {
         if (process.Owner.IsAltered)
             return;
@@ -89,7 +89,7 @@ internal sealed class PermissionsAreEnforced(AccessPolicyHistory rights, LockRef
     {
         happenings.Count(CoverageEvent.AccessPolicyPut);
         AccessPolicyModel now = rights.PolicyAt(entry.Index);
-        foreach (LockClaimModel claim in holdings.Held.Concat(holdings.Waiting))
+        foreach (AcquireRequestModel claim in holdings.Held.Concat(holdings.Waiting))
             Require(CanHold(entry.Index, claim), () => $"{claim} outlives its permission, which entry {entry.Index} revoked");
         foreach (long session in rights.Owned.Where(holdings.IsAlive))
         {
@@ -116,14 +116,14 @@ internal sealed class PermissionsAreEnforced(AccessPolicyHistory rights, LockRef
         }
     }
 
-    private void CheckResponse(PeerProcess process, object asked, ErrorCode error, bool isAllowed)
+    private void CheckResponse(SimulatedPeerProcess process, object asked, ErrorCode error, bool isAllowed)
     {
         bool isReported = error is ErrorCode.Ok or ErrorCode.KeyNotFound or ErrorCode.LockNotFound or ErrorCode.Compacted;
         Require(isAllowed || !isReported, () => $"peer {process.Peer} responds with {error} to a request that is not allowed: {asked}");
         Require(!isAllowed || !LockReferenceModel.IsForbidden(error), () => $"peer {process.Peer} responds with {error} to a request that is allowed: {asked}");
     }
 
-    private bool CanHold(long index, LockClaimModel claim) =>
+    private bool CanHold(long index, AcquireRequestModel claim) =>
         rights.OwnerOf(claim.SessionId != 0 ? claim.SessionId : claim.WaitIndex) is not { } owner
         || rights.PolicyAt(index).Allows(owner, Permission.Hold, claim.View.Kind, claim.View.Name);
 

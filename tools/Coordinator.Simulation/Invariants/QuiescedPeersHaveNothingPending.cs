@@ -15,7 +15,7 @@ internal sealed class QuiescedPeersHaveNothingPending(Func<SimulatedWorld> world
 {
     protected override string Name => "quiesced peers have nothing pending";
 
-    public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects)
     {
         if (process.Machine is not { IsQuiesced: true } machine)
             return;
@@ -34,7 +34,7 @@ internal sealed class QuiescedPeersHaveNothingPending(Func<SimulatedWorld> world
         }
     }
 
-    private void RequireWhole(PeerProcess leader, RawNode raft, SimulatedRow row)
+    private void RequireWhole(SimulatedPeerProcess leader, RawNode raft, SimulatedPeerRow row)
     {
         bool isCompacted = row.Pointer.Index > raft.LastIndex;
         Require(

@@ -25,7 +25,7 @@ internal sealed class QuotasAreEnforced(AccessPolicyHistory rights, LockReferenc
 
     protected override string Name => "quotas are enforced";
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         Identity? who = entry.Command?.Identity;
         foreach ((string key, ConfigVersion version) in config.LastChanges.Where(change => change.Version.Entry is not null))
@@ -43,11 +43,11 @@ internal sealed class QuotasAreEnforced(AccessPolicyHistory rights, LockReferenc
 
     public override void AtEnd(SimulatedWorld world)
     {
-        foreach (PeerProcess process in world.Peers.Where(peer => !peer.IsAltered).SelectMany(peer => peer.Processes))
+        foreach (SimulatedPeerProcess process in world.Peers.Where(peer => !peer.IsAltered).SelectMany(peer => peer.Processes))
             CheckCounts(process);
     }
 
-    private void CheckCounts(PeerProcess process)
+    private void CheckCounts(SimulatedPeerProcess process)
     {
         if (process.Machine?.State is not { } state)
             return;
@@ -97,7 +97,7 @@ internal sealed class QuotasAreEnforced(AccessPolicyHistory rights, LockReferenc
         var counts = new Dictionary<(string, string?, QuotaKind), long>();
         foreach (long session in rights.Owned.Where(holdings.IsAlive))
             Add(rights.OwnerOf(session), "", QuotaKind.Sessions, 1);
-        foreach (LockClaimModel claim in holdings.Held.Concat(holdings.Waiting))
+        foreach (AcquireRequestModel claim in holdings.Held.Concat(holdings.Waiting))
         {
             if (!claim.IsHeld && claim.IsUpgrade)
                 continue;

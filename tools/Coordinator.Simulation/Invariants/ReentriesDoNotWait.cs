@@ -13,8 +13,8 @@ internal sealed class ReentriesDoNotWait : Invariant
 
     public override void CommandSent(SimulatedClient client, Command command)
     {
-        if (client is not LibraryClient library || command.AcquireLock is not { Name: var name }
-            || !name.StartsWith(LibraryClient.NestedPrefix, StringComparison.Ordinal))
+        if (client is not SimulatedLibraryApplication library || command.AcquireLock is not { Name: var name }
+            || !name.StartsWith(SimulatedLibraryApplication.NestedPrefix, StringComparison.Ordinal))
         {
             return;
         }

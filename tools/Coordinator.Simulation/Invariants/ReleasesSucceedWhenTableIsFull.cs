@@ -12,14 +12,14 @@ internal sealed class ReleasesSucceedWhenTableIsFull(LockReferenceModel ledger) 
 {
     protected override string Name => "releases are never blocked";
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         if (entry is not { Result.Error: ErrorCode.TooManyOpenRequests, Command: { ReleaseLock: { Kind: not HoldingKind.Semaphore } release } command }
             || ledger.Level < FeatureLevels.ReleasesAlwaysPass)
         {
             return;
         }
-        LockClaimModel? held = ledger.View(release.Kind, release.Name).Holders.Find(
+        AcquireRequestModel? held = ledger.View(release.Kind, release.Name).Holders.Find(
             holder => holder.SessionId == command.SessionId && (release.Token == 0 || release.Token == holder.Token));
         Require(held is null, () => $"entry {entry.Index} rejects the release of {held}");
     }

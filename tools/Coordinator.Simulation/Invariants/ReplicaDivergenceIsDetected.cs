@@ -14,12 +14,12 @@ namespace Coordinator.Simulation.Invariants;
 internal sealed class ReplicaDivergenceIsDetected : Invariant
 {
     private readonly Dictionary<long, ulong> _hashes = [];
-    private readonly Dictionary<PeerProcess, (long Applied, long Index, ulong Hash)> _altered = [];
-    private readonly HashSet<PeerProcess> _mustGo = [];
+    private readonly Dictionary<SimulatedPeerProcess, (long Applied, long Index, ulong Hash)> _altered = [];
+    private readonly HashSet<SimulatedPeerProcess> _mustGo = [];
 
     protected override string Name => "divergence is detected";
 
-    public override void Applied(PeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash)
+    public override void Applied(SimulatedPeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash)
     {
         CheckState? check = known.Result.Error == ErrorCode.Ok ? known.Command?.CheckState : null;
         if (process.Owner.IsAltered)
@@ -28,11 +28,11 @@ internal sealed class ReplicaDivergenceIsDetected : Invariant
             Agree(process, known.Index, check);
     }
 
-    public override void AfterTurn(PeerProcess process, ReplicaEffects effects) => Require(
+    public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects) => Require(
         !_mustGo.Contains(process) || process.Machine!.Service == ServiceState.Quarantined,
         () => $"peer {process.Peer} applied the proof that its state differs from the majority's, but is not quarantined");
 
-    private void Agree(PeerProcess process, long index, CheckState check)
+    private void Agree(SimulatedPeerProcess process, long index, CheckState check)
     {
         ulong contents = process.Machine!.State.ContentsHash();
         Require(
@@ -43,7 +43,7 @@ internal sealed class ReplicaDivergenceIsDetected : Invariant
             () => $"entry {index} verifies a wrong hash for the state at {check.VerifiedIndex}");
     }
 
-    private void Follow(PeerProcess process, long index, CheckState? check)
+    private void Follow(SimulatedPeerProcess process, long index, CheckState? check)
     {
         // A gap in the applied indexes means that a snapshot replaced the state. The replica then discards its previous
         // state hash, so discard it here too.

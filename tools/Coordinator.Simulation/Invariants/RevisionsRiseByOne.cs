@@ -14,7 +14,7 @@ internal sealed class RevisionsRiseByOne(CommittedLog log, ConfigReferenceModel 
 {
     protected override string Name => "revisions rise by one";
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         long made = ledger.LastRevisionOfCommand;
         Require(
@@ -22,12 +22,12 @@ internal sealed class RevisionsRiseByOne(CommittedLog log, ConfigReferenceModel 
             () => $"entry {entry.Index} reports revision {entry.Result.Revision}, but created revision {made}");
     }
 
-    public override void Applied(PeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash) =>
+    public override void Applied(SimulatedPeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash) =>
         Check(process);
 
-    public override void AfterTurn(PeerProcess process, ReplicaEffects effects) => Check(process);
+    public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects) => Check(process);
 
-    private void Check(PeerProcess process)
+    private void Check(SimulatedPeerProcess process)
     {
         CoordinationState state = process.Machine!.State;
         if (process.Owner.IsAltered || log.Find(state.AppliedIndex) is null)

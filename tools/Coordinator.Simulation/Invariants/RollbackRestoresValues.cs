@@ -35,7 +35,7 @@ internal sealed class RollbackRestoresValues(ConfigReferenceModel ledger) : Inva
             () => $"entry {entry.Index} rolls back to {asked.Revision}: expected {expected}, but got {entry.Result.Error}");
     }
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         if (_rollBack is not { } rollBack)
             return;

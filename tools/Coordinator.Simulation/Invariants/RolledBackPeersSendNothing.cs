@@ -12,7 +12,7 @@ internal sealed class RolledBackPeersSendNothing : Invariant
 {
     protected override string Name => "rolled-back storage does not participate";
 
-    public override void Sending(PeerProcess process, Envelope envelope) => Require(
+    public override void Sending(SimulatedPeerProcess process, Envelope envelope) => Require(
         !process.Owner.IsOld || envelope.Message.Type is MessageType.StorageQuestion or MessageType.StorageAnswer,
         () => $"peer {envelope.From}.{envelope.Epoch} sends {envelope.Message.Type} to {envelope.To} although its database was rolled back");
 }

@@ -12,12 +12,12 @@ namespace Coordinator.Simulation.Invariants;
 /// </summary>
 internal sealed class SnapshotsAgree : Invariant
 {
-    private readonly Dictionary<long, (PeerProcess By, byte[] Data)> _first = [];
-    private readonly Dictionary<PeerProcess, SnapshotSource> _taken = [];
+    private readonly Dictionary<long, (SimulatedPeerProcess By, byte[] Data)> _first = [];
+    private readonly Dictionary<SimulatedPeerProcess, SnapshotSource> _taken = [];
 
     protected override string Name => "snapshots agree";
 
-    public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects)
     {
         if (_taken.Remove(process, out SnapshotSource? taken))
             Check(process, taken);
@@ -28,11 +28,11 @@ internal sealed class SnapshotsAgree : Invariant
     /// <summary>Checks the remaining snapshots, whose replicas processed no further input after taking them.</summary>
     public override void AtEnd(SimulatedWorld world)
     {
-        foreach ((PeerProcess process, SnapshotSource taken) in _taken)
+        foreach ((SimulatedPeerProcess process, SnapshotSource taken) in _taken)
             Check(process, taken);
     }
 
-    private void Check(PeerProcess process, SnapshotSource taken)
+    private void Check(SimulatedPeerProcess process, SnapshotSource taken)
     {
         long index = taken.Snapshot.Index;
         byte[] data = [.. taken.Chunks().SelectMany(chunk => chunk.ToArray())];
@@ -43,7 +43,7 @@ internal sealed class SnapshotsAgree : Invariant
             Require(again.WrittenSpan.SequenceEqual(data), () => $"snapshot {index} of peer {process.Peer} does not round-trip");
             return;
         }
-        (PeerProcess by, byte[] first) = _first[index];
+        (SimulatedPeerProcess by, byte[] first) = _first[index];
         Require(first.AsSpan().SequenceEqual(data), () => $"peers {by.Peer} and {process.Peer} have different snapshots at index {index}");
     }
 }

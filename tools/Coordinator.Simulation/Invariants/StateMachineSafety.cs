@@ -13,7 +13,7 @@ internal sealed class StateMachineSafety(CommittedLog log) : Invariant
 {
     protected override string Name => "state-machine safety";
 
-    public override void Applied(PeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash)
+    public override void Applied(SimulatedPeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash)
     {
         // A tampered replica is expected to be wrong until it is detected.
         if (process.Owner.IsAltered)
@@ -27,7 +27,7 @@ internal sealed class StateMachineSafety(CommittedLog log) : Invariant
         Require(known.Hash == hash, () => $"peer {process.Peer} reached a different state at index {applied.Index}");
     }
 
-    public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects)
     {
         CoordinationState state = process.Machine!.State;
         if (!process.Owner.IsAltered && log.Find(state.AppliedIndex) is { } known)

@@ -13,7 +13,7 @@ internal sealed class StoredLogHasNoGaps : Invariant
 
     protected override string Name => "the stored log is contiguous";
 
-    public override void OnWriteCommitted(SimulatedRow before, PeerWrite write)
+    public override void OnWriteCommitted(SimulatedPeerRow before, PeerWrite write)
     {
         if (_last.TryGetValue(write.Key, out long written))
             Require(before.LastIndex == written, () => $"peer {write.Key}: the stored log ends at {before.LastIndex}, but was written up to {written}");

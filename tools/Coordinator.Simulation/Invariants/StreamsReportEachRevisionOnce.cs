@@ -43,7 +43,7 @@ internal sealed class StreamsReportEachRevisionOnce(ConfigReferenceModel ledger,
 
     public override string? FindMissingNotification(SimulatedWorld world)
     {
-        ConfigWatch? behind = world.Clients.OfType<LibraryClient>().SelectMany(client => client.Watches).OfType<ConfigWatch>()
+        ConfigWatch? behind = world.Clients.OfType<SimulatedLibraryApplication>().SelectMany(client => client.Watches).OfType<ConfigWatch>()
             .FirstOrDefault(watch => watch.NextRevision == 0 || ledger.LastChange(watch.Config) >= watch.NextRevision);
         return behind is null ? null : $"{Where(behind)}: has not received revision {ledger.LastChange(behind.Config)}";
     }

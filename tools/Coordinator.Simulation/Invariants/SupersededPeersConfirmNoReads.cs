@@ -18,7 +18,7 @@ internal sealed class SupersededPeersConfirmNoReads : Invariant
 
     public override void RowActivated(PeerKey key, long epoch) => _epochs[key.Peer] = epoch;
 
-    public override void Sending(PeerProcess process, Envelope envelope)
+    public override void Sending(SimulatedPeerProcess process, Envelope envelope)
     {
         if (envelope.Message is not { Type: MessageType.Heartbeat or MessageType.HeartbeatResp, Context.IsEmpty: false } message)
             return;

@@ -11,11 +11,11 @@ namespace Coordinator.Simulation.Invariants;
 /// </summary>
 internal sealed class TermsAndIndexesNeverDecrease : Invariant
 {
-    private readonly Dictionary<PeerProcess, (long Epoch, Term Term, long Commit, long Applied)> _seen = [];
+    private readonly Dictionary<SimulatedPeerProcess, (long Epoch, Term Term, long Commit, long Applied)> _seen = [];
 
     protected override string Name => "monotone term, commit and applied";
 
-    public override void OnWriteCommitted(SimulatedRow before, PeerWrite write)
+    public override void OnWriteCommitted(SimulatedPeerRow before, PeerWrite write)
     {
         HardState old = before.HardState;
         HardState now = write.HardState;
@@ -28,7 +28,7 @@ internal sealed class TermsAndIndexesNeverDecrease : Invariant
         Require(!cutsCommitted, () => $"peer {write.Key}: entries from {write.Entries[0].Index} overwrite entries that are committed up to {old.Commit}");
     }
 
-    public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects)
     {
         ReplicaMachine machine = process.Machine!;
         RawNode raft = machine.Raft;

@@ -12,7 +12,7 @@ internal sealed class WriteLocksExcludeLocalCallers : Invariant
 {
     protected override string Name => "writers are alone";
 
-    public override void HoldingTaken(LibraryClient client, HeldGrant holding)
+    public override void HoldingTaken(SimulatedLibraryApplication client, HeldGrant holding)
     {
         if (holding.Request is not { Kind: HoldingKind.Lock, IsReentrant: false })
             return;

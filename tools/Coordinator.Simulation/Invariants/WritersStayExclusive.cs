@@ -17,7 +17,7 @@ internal sealed class WritersStayExclusive(LockReferenceModel ledger, Func<Simul
 
     protected override string Name => "writers stay exclusive";
 
-    public override void Committed(PeerProcess process, CommittedEntry entry)
+    public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         if (entry.Command is not { DowngradeLock.Name: var name } command)
             return;
@@ -29,7 +29,7 @@ internal sealed class WritersStayExclusive(LockReferenceModel ledger, Func<Simul
             _sharedAsWhole.Add((name, shared.Token));
         if (_sharedAsWhole.Contains((name, shared.Token)))
             return;
-        foreach (LibraryClient client in world().Clients.OfType<LibraryClient>())
+        foreach (SimulatedLibraryApplication client in world().Clients.OfType<SimulatedLibraryApplication>())
         {
             HeldGrant? writer = client.Holdings.Where(client.Believes).FirstOrDefault(holding =>
                 !holding.IsShared && holding.Token == shared.Token && holding.Request.Kind == HoldingKind.Lock && holding.Name == name);

@@ -35,7 +35,7 @@ internal static class HistoryFile
     /// The model that the first line must name, or <see langword="null"/> to accept any known model.
     /// </param>
     /// <exception cref="FormatException">The text is not a valid history. The message identifies the line.</exception>
-    public static CheckResult Check(
+    public static LinearizabilityResult Check(
         TextReader reader, string? model = null, long maxSteps = LinearizabilityChecker.StepsMaxDefault)
     {
         Header header = Parse<Header>(reader.ReadLine() ?? "", 1);
@@ -43,12 +43,12 @@ internal static class HistoryFile
             throw new FormatException($"Line 1: the format version is {header.Version}, but must be {FormatVersion}.");
         if (model is not null && header.History != model)
             throw new FormatException($"Line 1: the history uses the model \"{header.History}\", not \"{model}\".");
-        ConfigModel config = new();
+        ConfigKeySequentialModel config = new();
         LockModel locks = new();
         if (header.History == config.Name)
-            return LinearizabilityChecker.Check(config, ReadEvents<ConfigInput, ConfigOutput>(reader), maxSteps);
+            return LinearizabilityChecker.Check(config, ReadEvents<ConfigOperationInput, ConfigOperationOutput>(reader), maxSteps);
         if (header.History == locks.Name)
-            return LinearizabilityChecker.Check(locks, ReadEvents<LockInput, LockOutput>(reader), maxSteps);
+            return LinearizabilityChecker.Check(locks, ReadEvents<LockOperationInput, LockOperationOutput>(reader), maxSteps);
         throw new FormatException(
             $"Line 1: the model \"{header.History}\" is unknown. The known models are {config.Name} and {locks.Name}.");
     }

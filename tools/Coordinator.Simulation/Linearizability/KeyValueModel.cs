@@ -1,43 +1,43 @@
 namespace Coordinator.Simulation.Linearizability;
 
-internal abstract record KeyValueInput(string Key)
+internal abstract record KeyValueOperationInput(string Key)
 {
-    public sealed record Get(string Key) : KeyValueInput(Key);
+    public sealed record Get(string Key) : KeyValueOperationInput(Key);
 
-    public sealed record Put(string Key, string Value) : KeyValueInput(Key);
+    public sealed record Put(string Key, string Value) : KeyValueOperationInput(Key);
 
-    public sealed record Append(string Key, string Value) : KeyValueInput(Key);
+    public sealed record Append(string Key, string Value) : KeyValueOperationInput(Key);
 }
 
-internal abstract record KeyValueOutput
+internal abstract record KeyValueOperationOutput
 {
-    public sealed record Value(string Found) : KeyValueOutput;
+    public sealed record Value(string Found) : KeyValueOperationOutput;
 
-    public sealed record Done : KeyValueOutput;
+    public sealed record Done : KeyValueOperationOutput;
 }
 
 /// <summary>Models keys with text values that are initially empty and support get, put and append.</summary>
-internal sealed class KeyValueModel : SequentialModel<KeyValueInput, KeyValueOutput, string>
+internal sealed class KeyValueModel : SequentialModel<KeyValueOperationInput, KeyValueOperationOutput, string>
 {
     public override string Name => "key-value";
 
     public override string Initial => "";
 
-    public override string? KeyOf(KeyValueInput input) => input.Key;
+    public override string? KeyOf(KeyValueOperationInput input) => input.Key;
 
-    public override bool TryStep(string state, KeyValueInput input, KeyValueOutput? output, out string next)
+    public override bool TryStep(string state, KeyValueOperationInput input, KeyValueOperationOutput? output, out string next)
     {
         next = state;
         switch (input, output)
         {
-            case (KeyValueInput.Get, null):
+            case (KeyValueOperationInput.Get, null):
                 return true;
-            case (KeyValueInput.Get, KeyValueOutput.Value value):
+            case (KeyValueOperationInput.Get, KeyValueOperationOutput.Value value):
                 return value.Found == state;
-            case (KeyValueInput.Put put, null or KeyValueOutput.Done):
+            case (KeyValueOperationInput.Put put, null or KeyValueOperationOutput.Done):
                 next = put.Value;
                 return true;
-            case (KeyValueInput.Append append, null or KeyValueOutput.Done):
+            case (KeyValueOperationInput.Append append, null or KeyValueOperationOutput.Done):
                 next = state + append.Value;
                 return true;
             default:
@@ -45,18 +45,18 @@ internal sealed class KeyValueModel : SequentialModel<KeyValueInput, KeyValueOut
         }
     }
 
-    public override string Describe(KeyValueInput input, KeyValueOutput? output)
+    public override string Describe(KeyValueOperationInput input, KeyValueOperationOutput? output)
     {
         string asked = input switch
         {
-            KeyValueInput.Put put => $"put \"{put.Value}\"",
-            KeyValueInput.Append append => $"append \"{append.Value}\"",
+            KeyValueOperationInput.Put put => $"put \"{put.Value}\"",
+            KeyValueOperationInput.Append append => $"append \"{append.Value}\"",
             _ => "get",
         };
         return output switch
         {
-            KeyValueOutput.Value value => $"{asked}: \"{value.Found}\"",
-            KeyValueOutput.Done => $"{asked}: ok",
+            KeyValueOperationOutput.Value value => $"{asked}: \"{value.Found}\"",
+            KeyValueOperationOutput.Done => $"{asked}: ok",
             _ => $"{asked}: unknown",
         };
     }

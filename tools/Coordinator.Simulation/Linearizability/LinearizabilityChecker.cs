@@ -20,7 +20,7 @@ internal static class LinearizabilityChecker
     /// <summary>Checks a history.</summary>
     /// <param name="maxSteps">The budget per key, in calls to the model. A key that exceeds it is undecided.</param>
     /// <exception cref="FormatException">The events do not form a valid history.</exception>
-    public static CheckResult Check<TInput, TOutput, TState>(
+    public static LinearizabilityResult Check<TInput, TOutput, TState>(
         SequentialModel<TInput, TOutput, TState> model, IReadOnlyList<HistoryEvent<TInput, TOutput>> history,
         long maxSteps = StepsMaxDefault)
         where TInput : class
@@ -30,7 +30,7 @@ internal static class LinearizabilityChecker
         IEnumerable<string> keys = operations.Select(o => model.KeyOf(o.Input)).OfType<string>().Distinct();
         ILookup<string?, HistoryOperation<TInput, TOutput>> byKey = operations.ToLookup(o => model.KeyOf(o.Input));
         List<HistoryOperation<TInput, TOutput>> everywhere = byKey[null].ToList();
-        return new CheckResult(keys.Select(key => new LinearizationSearch<TInput, TOutput, TState>(
+        return new LinearizabilityResult(keys.Select(key => new LinearizationSearch<TInput, TOutput, TState>(
             model, model.Resolve(byKey[key].Concat(everywhere).OrderBy(o => o.Invocation).ToList()), maxSteps)
             .Run(key)).ToList());
     }

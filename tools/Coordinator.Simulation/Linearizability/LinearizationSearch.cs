@@ -17,9 +17,9 @@ internal sealed class LinearizationSearch<TInput, TOutput, TState>
     private readonly HistoryOperation<TInput, TOutput>[] unknown;
     private readonly int[] twinBefore;
     private readonly OperationTimeline timeline;
-    private readonly RevisionOrTokenOrder ranks;
-    private readonly LinearizedSet placed;
-    private readonly HashSet<(LinearizedSet.Fingerprint, TState)> tried = [];
+    private readonly OperationRankTracker ranks;
+    private readonly LinearizedOperationSet placed;
+    private readonly HashSet<(LinearizedOperationSet.Fingerprint, TState)> tried = [];
     private readonly long maxSteps;
     private long steps;
     private Placement? top;
@@ -35,8 +35,8 @@ internal sealed class LinearizationSearch<TInput, TOutput, TState>
         unknown = operations.Where(o => !o.OutcomeIsKnown).ToArray();
         twinBefore = TwinsBefore(unknown);
         timeline = new OperationTimeline(known.Select(o => (o.Invocation, o.Return)).ToArray());
-        ranks = new RevisionOrTokenOrder(known.Select(o => model.RankOf(o.Input, o.Output)).ToArray());
-        placed = new LinearizedSet(known.Length, unknown.Length);
+        ranks = new OperationRankTracker(known.Select(o => model.RankOf(o.Input, o.Output)).ToArray());
+        placed = new LinearizedOperationSet(known.Length, unknown.Length);
     }
 
     private sealed record Placement(Placement? Before, CandidateOperation Candidate, TState State);
@@ -45,7 +45,7 @@ internal sealed class LinearizationSearch<TInput, TOutput, TState>
 
     private TState State => top is null ? model.Initial : top.State;
 
-    public KeyCheckResult Run(string key)
+    public KeyLinearizabilityResult Run(string key)
     {
         CandidateOperation? after = null;
         // The search succeeds when all operations with a known outcome are placed. Any remaining operations with an
@@ -170,7 +170,7 @@ internal sealed class LinearizationSearch<TInput, TOutput, TState>
         furthestTop = top;
     }
 
-    private KeyCheckResult Result(string key, LinearizabilityVerdict verdict)
+    private KeyLinearizabilityResult Result(string key, LinearizabilityVerdict verdict)
     {
         List<LinearizedOperation> order = [];
         for (Placement? at = verdict == LinearizabilityVerdict.Linearizable ? top : furthestTop; at is not null; at = at.Before)
@@ -181,7 +181,7 @@ internal sealed class LinearizationSearch<TInput, TOutput, TState>
             .Where(o => o.Invocation < furthest && !ids.Contains(o.Id))
             .OrderBy(o => o.Return).ThenBy(o => o.Invocation)
             .Select(o => new LinearizedOperation(o.Id, Line(o), "")).ToList();
-        return new KeyCheckResult(key, verdict, known.Length + unknown.Length, steps, order, stuck);
+        return new KeyLinearizabilityResult(key, verdict, known.Length + unknown.Length, steps, order, stuck);
     }
 
     private HistoryOperation<TInput, TOutput> Of(CandidateOperation candidate) =>

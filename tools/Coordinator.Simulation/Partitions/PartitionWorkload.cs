@@ -19,5 +19,5 @@ internal static class PartitionWorkload
 
     /// <summary>Creates an instance, or returns <see langword="null"/> for an ordinary client.</summary>
     public static SimulatedClient? CreateClient(SimulatedWorld world, int number, NodeClock clock, Prng random) =>
-        number < UsualClients ? null : new PartitionInstance(world, number, clock, random.Fork());
+        number < UsualClients ? null : new SimulatedPartitionHost(world, number, clock, random.Fork());
 }

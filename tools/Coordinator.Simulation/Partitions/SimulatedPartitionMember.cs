@@ -10,15 +10,15 @@ using Coordinator.Simulation.Rollouts;
 namespace Coordinator.Simulation.Partitions;
 
 /// <summary>
-/// Drives the production <see cref="PartitionMemberMachine"/> on the simulated cluster. Until
+/// Drives the production <see cref="PartitionMemberStateMachine"/> on the simulated cluster. Until
 /// <see cref="StopNewWork"/>, members disagree about the partition count, and their work fails or is slow to stop.
 /// </summary>
 internal sealed class SimulatedPartitionMember
 {
     private readonly SimulatedWorld _world;
     private readonly Prng _random;
-    private readonly AsyncClient _client;
-    private readonly PartitionMemberMachine _machine;
+    private readonly AsyncClientStateMachineAdapter _client;
+    private readonly PartitionMemberStateMachine _machine;
     private readonly Action _stopped;
     private readonly Dictionary<string, HeldGrant> _held = [];
     private readonly SortedDictionary<string, Work> _working = new(StringComparer.Ordinal);
@@ -30,8 +30,8 @@ internal sealed class SimulatedPartitionMember
     public SimulatedPartitionMember(SimulatedWorld world, int number, string id, Prng random, Action stopped)
     {
         (_world, Id, _random, _stopped) = (world, id, random, stopped);
-        _client = new AsyncClient(world, number, random.Fork()) { Lost = OnLost };
-        _machine = new PartitionMemberMachine(PartitionWorkload.Service, id, id, new PartitionSettings
+        _client = new AsyncClientStateMachineAdapter(world, number, random.Fork()) { Lost = OnLost };
+        _machine = new PartitionMemberStateMachine(PartitionWorkload.Service, id, id, new PartitionSettings
         {
             SettlingPeriod = TimeSpan.FromMilliseconds(random.Between(0, 2_000)),
             MaxConcurrentMoves = 1 + random.Below(3),
@@ -83,7 +83,7 @@ internal sealed class SimulatedPartitionMember
 
     private async Task WatchAsync()
     {
-        string prefix = PartitionKeys.PrefixOf(PartitionWorkload.Service);
+        string prefix = PartitionedServiceKeyNames.PrefixOf(PartitionWorkload.Service);
         while (true)
         {
             await TryAsync(async () =>
@@ -153,7 +153,7 @@ internal sealed class SimulatedPartitionMember
     }
 
     // The exactly-once invariant needs unique values. Readers ignore the bytes after the compressed record.
-    private byte[] MakeUnique(byte[] value) => [.. value, .. ConfigArguments.Utf8($"{Id}:{++_writes}")];
+    private byte[] MakeUnique(byte[] value) => [.. value, .. ConfigArgumentValidator.Utf8($"{Id}:{++_writes}")];
 
     private void Write(PartitionMemberAction step, Command command) => _client.Process.Start(async () =>
     {
@@ -164,8 +164,10 @@ internal sealed class SimulatedPartitionMember
     private async Task AcquireAsync(string partition)
     {
         CallResult? completion = null;
-        AcquireRequest request = new() { Kind = HoldingKind.Lock, Names = [PartitionKeys.LockOf(PartitionWorkload.Service, partition)], Label = Id };
-        bool hasResponse = await TryAsync(async () => completion = await _client.SubmitAsync(new AcquireOperation(request, PartitionOwner.AcquireWait)));
+        AcquireRequest request =
+            new() { Kind = HoldingKind.Lock, Names = [PartitionedServiceKeyNames.LockOf(PartitionWorkload.Service, partition)], Label = Id };
+        bool hasResponse =
+            await TryAsync(async () => completion = await _client.SubmitAsync(new AcquireOperation(request, PartitionOwnershipStateMachine.AcquireWait)));
         if (completion is CallResult.Acquired { Holding: { Node: not null } holding })
         {
             _held.Add(partition, holding);

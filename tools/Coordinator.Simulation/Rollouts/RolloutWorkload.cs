@@ -53,7 +53,7 @@ internal static class RolloutWorkload
     public static SimulatedClient? CreateClient(SimulatedWorld world, int number, NodeClock clock, Prng random) => number switch
     {
         < UsualClients => null,
-        < UsualClients + RolloutClients => new RolloutClient(world, number, clock, random.Fork()),
+        < UsualClients + RolloutClients => new SimulatedRolloutClient(world, number, clock, random.Fork()),
         _ => new SimulatedSettingsConsumer(world, number, clock, random.Fork()),
     };
 }

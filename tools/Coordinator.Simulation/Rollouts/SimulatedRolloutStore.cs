@@ -10,7 +10,7 @@ namespace Coordinator.Simulation.Rollouts;
 /// Implements the rollout store on the simulated cluster. Instance reports are read directly from the instances instead
 /// of from the leader's silo.
 /// </summary>
-internal sealed class SimulatedRolloutStore(SimulatedWorld world, AsyncClient client) : IRolloutStore
+internal sealed class SimulatedRolloutStore(SimulatedWorld world, AsyncClientStateMachineAdapter client) : IRolloutStore
 {
     public string Name => "releaser";
 

@@ -11,10 +11,10 @@ namespace Coordinator.Simulation.Rollouts;
 /// </summary>
 internal sealed class SimulatedSettingsConsumer(SimulatedWorld world, int number, NodeClock clock, Prng random) : SimulatedClient(number, clock)
 {
-    private AsyncClient _client = null!;
+    private AsyncClientStateMachineAdapter _client = null!;
     private bool _isResting;
 
-    public InstanceProcess Process { get; private set; } = null!;
+    public SimulatedApplicationProcess Process { get; private set; } = null!;
 
     public override bool IsIdle => _client.Process.IsKilled;
 
@@ -49,8 +49,8 @@ internal sealed class SimulatedSettingsConsumer(SimulatedWorld world, int number
 
     private void Start(string prefix, IReadOnlyList<string> labels, InstanceSettingsCache? copy)
     {
-        _client = new AsyncClient(world, Number, random.Fork());
-        Process = new InstanceProcess(world, _client, $"instance {Number}", prefix, labels, random.Fork()) { Copy = copy };
+        _client = new AsyncClientStateMachineAdapter(world, Number, random.Fork());
+        Process = new SimulatedApplicationProcess(world, _client, $"instance {Number}", prefix, labels, random.Fork()) { Copy = copy };
         _client.Process.Start(Process.RunAsync);
         _client.Process.After(random.Between(200, 25_000) * 1_000, Kill);
     }

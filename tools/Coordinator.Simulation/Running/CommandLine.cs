@@ -6,7 +6,7 @@ namespace Coordinator.Simulation.Running;
 /// <summary>The command-line entry point of the simulator.</summary>
 /// <remarks>
 /// The exit code is 0 on success, 1 if an invariant was violated, and 2 for invalid arguments. For the exit codes of
-/// <c>--check</c>, see <see cref="HistoryCheck"/>.
+/// <c>--check</c>, see <see cref="HistoryFileCheckCommand"/>.
 /// </remarks>
 internal static class CommandLine
 {
@@ -45,7 +45,7 @@ internal static class CommandLine
             return 2;
         }
         if (asked.Check is { } history)
-            return HistoryCheck.Run(history, asked.Model, output, errors);
+            return HistoryFileCheckCommand.Run(history, asked.Model, output, errors);
         PlantedBug[] planted = [.. PlantedBugs.All.Where(bug => bug.Name.Contains(asked.Only ?? "", StringComparison.OrdinalIgnoreCase))];
         if (planted.Length == 0)
         {

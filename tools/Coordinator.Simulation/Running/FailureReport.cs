@@ -10,12 +10,12 @@ internal static class FailureReport
 {
     private const string Program = "dotnet run -c Release --project tools/Coordinator.Simulation --";
 
-    public static string ReplayCommand(ulong seed, PlantedBug bug, ShrinkSelection reduction) =>
+    public static string ReplayCommand(ulong seed, PlantedBug bug, RetainedFaultsAndClients reduction) =>
         $"{Program} --seed {seed}{Planted(bug)}{reduction.ToArguments()} --trace";
 
     public static string ShrinkCommand(ulong seed, PlantedBug bug) => $"{Program} --shrink {seed}{Planted(bug)}";
 
-    public static void Print(ulong seed, PlantedBug bug, ShrinkSelection reduction, InvariantViolation violation, TextWriter output)
+    public static void Print(ulong seed, PlantedBug bug, RetainedFaultsAndClients reduction, InvariantViolation violation, TextWriter output)
     {
         output.WriteLine($"seed {seed}: {violation.Message}");
         if (violation.InnerException is { } inner)

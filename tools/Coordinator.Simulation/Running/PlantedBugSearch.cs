@@ -43,7 +43,7 @@ internal static class PlantedBugSearch
     public static (ulong? Seed, string Invariant) Hunt(PlantedBug bug, long limit)
     {
         var others = new SortedSet<string>(StringComparer.Ordinal);
-        ulong first = bug.Seed >= RegisterSimulation.FirstSeed ? RegisterSimulation.FirstSeed
+        ulong first = bug.Seed >= PaxosRegisterSimulation.FirstSeed ? PaxosRegisterSimulation.FirstSeed
             : bug.Seed >= FailoverSimulation.FirstSeed ? FailoverSimulation.FirstSeed
             : bug.Seed >= PartitionWorkload.FirstSeed ? PartitionWorkload.FirstSeed
             : bug.Seed >= RolloutWorkload.FirstSeed ? RolloutWorkload.FirstSeed

@@ -16,7 +16,7 @@ internal static class SeedRunner
     /// </summary>
     public const long SeedsForFullCoverage = 300;
 
-    public static int RunOne(ulong seed, PlantedBug bug, ShrinkSelection reduction, bool traces, TextWriter output)
+    public static int RunOne(ulong seed, PlantedBug bug, RetainedFaultsAndClients reduction, bool traces, TextWriter output)
     {
         try
         {
@@ -35,7 +35,7 @@ internal static class SeedRunner
 
     public static int Shrink(ulong seed, PlantedBug bug, long maxRuns, TextWriter output)
     {
-        if (new Shrinker(seed, bug, maxRuns).Shrink() is not { } shrunk)
+        if (new FailingRunShrinker(seed, bug, maxRuns).Shrink() is not { } shrunk)
         {
             output.WriteLine($"seed {seed}: passed; there is nothing to shrink");
             return 0;
@@ -63,7 +63,7 @@ internal static class SeedRunner
             }
             catch (InvariantViolation violation)
             {
-                FailureReport.Print(seed, PlantedBug.None, ShrinkSelection.None, violation, output);
+                FailureReport.Print(seed, PlantedBug.None, RetainedFaultsAndClients.None, violation, output);
                 return 1;
             }
         }

@@ -20,7 +20,7 @@ internal sealed record SimulationOptions
 
     public string? Model { get; init; }
 
-    public ShrinkSelection Reduction { get; init; } = ShrinkSelection.None;
+    public RetainedFaultsAndClients Reduction { get; init; } = RetainedFaultsAndClients.None;
 
     public bool Trace { get; init; }
 

@@ -26,7 +26,7 @@ internal static class SimulationRun
     /// <summary>Runs the simulation for one seed.</summary>
     /// <exception cref="InvariantViolation">The run detected a bug.</exception>
     public static RunResult Run(
-        ulong seed, PlantedBug bug, TextWriter? traceOutput = null, bool hashesTrace = false, ShrinkSelection? reduction = null)
+        ulong seed, PlantedBug bug, TextWriter? traceOutput = null, bool hashesTrace = false, RetainedFaultsAndClients? reduction = null)
     {
         if (!PlantedBugBuild.Is(bug))
             throw new ArgumentException($"This build does not contain the planted bug \"{bug.Name}\".", nameof(bug));
@@ -36,13 +36,13 @@ internal static class SimulationRun
         {
             if (seed >= FailoverSimulation.FirstSeed)
             {
-                if (seed >= RegisterSimulation.FirstSeed)
-                    new RegisterSimulation(seed, events).Run();
+                if (seed >= PaxosRegisterSimulation.FirstSeed)
+                    new PaxosRegisterSimulation(seed, events).Run();
                 else
                     new FailoverSimulation(seed, events, trace).Run();
                 return new RunResult(new CoverageCounter(), events.NowUs, Peers: 0, events.Executed, trace.Hash, trace.Lines);
             }
-            SimulatedWorld world = Run(seed, bug, reduction ?? ShrinkSelection.None, events, trace);
+            SimulatedWorld world = Run(seed, bug, reduction ?? RetainedFaultsAndClients.None, events, trace);
             return new RunResult(world.Coverage, events.NowUs, world.Scenario.Peers, events.Executed, trace.Hash, trace.Lines);
         }
         catch (InvariantViolation violation)
@@ -65,12 +65,12 @@ internal static class SimulationRun
         return (scenario, FaultPlan.Draw(scenario, random.Fork()));
     }
 
-    private static SimulatedWorld Run(ulong seed, PlantedBug bug, ShrinkSelection reduction, EventQueue events, Trace trace)
+    private static SimulatedWorld Run(ulong seed, PlantedBug bug, RetainedFaultsAndClients reduction, EventQueue events, Trace trace)
     {
         var random = new Prng(seed);
         (Scenario drawn, IReadOnlyList<PlannedFault> plan) = Plan(seed, random);
         Scenario scenario = reduction.Of(drawn);
-        SimulatedWorld world = WorldBuilder.Build(scenario, bug, random, events, trace);
+        SimulatedWorld world = SimulatedWorldBuilder.Build(scenario, bug, random, events, trace);
         world.Clients.RemoveAll(client => !reduction.KeepsClient(client.Number));
         trace.Add($"seed {seed}: {scenario.Peers} peers, {world.Clients.Count} clients, shared database {scenario.SharesDatabase}, "
             + $"drift {scenario.MaxDrift}, {scenario.Options}, {scenario.Network}, faults {string.Join(' ', scenario.Faults)}");

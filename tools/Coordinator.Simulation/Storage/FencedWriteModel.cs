@@ -9,13 +9,13 @@ namespace Coordinator.Simulation.Storage;
 /// </summary>
 internal static class FencedWriteModel
 {
-    public static bool Admits(SimulatedRow row, PeerWrite write) =>
+    public static bool Admits(SimulatedPeerRow row, PeerWrite write) =>
         row.Epoch == write.Epoch
         && row.WriteSeq == write.WriteSeq - 1
         && AdmitsHardState(row, write)
         && AdmitsLog(row, write);
 
-    public static void Apply(SimulatedRow row, PeerWrite write, PlantedStorageBugs plants)
+    public static void Apply(SimulatedPeerRow row, PeerWrite write, PlantedStorageBugs plants)
     {
         List<Entry> tail = plants.KeepsConflictingTail && !write.ReplaceLog && write.Entries.Count > 0
             ? row.Log.FindAll(entry => entry.Index > write.Entries[^1].Index)
@@ -24,7 +24,7 @@ internal static class FencedWriteModel
         row.Log.AddRange(tail);
     }
 
-    private static bool AdmitsHardState(SimulatedRow row, PeerWrite write)
+    private static bool AdmitsHardState(SimulatedPeerRow row, PeerWrite write)
     {
         HardState old = row.HardState;
         HardState wanted = write.HardState;
@@ -33,7 +33,7 @@ internal static class FencedWriteModel
             && wanted.Commit <= LastAfter(row, write);
     }
 
-    private static bool AdmitsLog(SimulatedRow row, PeerWrite write)
+    private static bool AdmitsLog(SimulatedPeerRow row, PeerWrite write)
     {
         if (!write.ReplaceLog && write.Entries.Count > 0
             && (write.Entries[0].Index <= row.HardState.Commit || write.Entries[0].Index > row.LastIndex + 1))
@@ -47,7 +47,7 @@ internal static class FencedWriteModel
             && write.CompactThrough <= pointerAfter;
     }
 
-    private static long LastAfter(SimulatedRow row, PeerWrite write) =>
+    private static long LastAfter(SimulatedPeerRow row, PeerWrite write) =>
         write.Entries.Count > 0 ? write.Entries[^1].Index
         : write.ReplaceLog ? write.Snapshot!.Index
         : row.LastIndex;

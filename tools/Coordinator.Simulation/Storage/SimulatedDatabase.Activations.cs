@@ -6,16 +6,16 @@ namespace Coordinator.Simulation.Storage;
 internal sealed partial class SimulatedDatabase
 {
     /// <summary>Takes over the peer from its current activation, if any (safety rule 2).</summary>
-    public void Activate(PeerKey key, Action<ActivationResponse> response) => Send(
-        response, new ActivationResponse.Unavailable(), reply => WhenUnlocked(key, () => TakeOver(key, reply), reply));
+    public void Activate(PeerKey key, Action<StorageActivationResult> response) => Send(
+        response, new StorageActivationResult.Unavailable(), reply => WhenUnlocked(key, () => TakeOver(key, reply), reply));
 
     /// <summary>Reactivates the peer after a write that is not known to have committed (safety rule 4).</summary>
     /// <param name="mark">A unique value that identifies this attempt.</param>
     /// <param name="earlier">The values that identify the earlier attempts that received no response.</param>
     public void Reactivate(
         PeerKey key, long epoch, long acknowledgedWriteSeq, long mark, IReadOnlyList<long> earlier,
-        Action<ActivationResponse> response) => Send(
-            response, new ActivationResponse.Unavailable(),
+        Action<StorageActivationResult> response) => Send(
+            response, new StorageActivationResult.Unavailable(),
             reply =>
             {
                 void Execute() => TakeBack(key, epoch, acknowledgedWriteSeq, mark, earlier, reply);
@@ -97,7 +97,7 @@ internal sealed partial class SimulatedDatabase
     /// Models an UPDATE whose WHERE clause matches the row. The UPDATE waits for the row lock and then checks the
     /// latest version of the row again.
     /// </summary>
-    private void WhenUnlocked(PeerKey key, Action execute, Action<ActivationResponse> reply)
+    private void WhenUnlocked(PeerKey key, Action execute, Action<StorageActivationResult> reply)
     {
         long generation = _generation;
         if (Find(key) is { } row && row.LockedUntilUs >= events.NowUs)
@@ -107,20 +107,20 @@ internal sealed partial class SimulatedDatabase
                 if (generation == _generation)
                     WhenUnlocked(key, execute, reply);
                 else
-                    reply(new ActivationResponse.Unavailable());
+                    reply(new StorageActivationResult.Unavailable());
             });
             return;
         }
         execute();
     }
 
-    private void TakeOver(PeerKey key, Action<ActivationResponse> reply)
+    private void TakeOver(PeerKey key, Action<StorageActivationResult> reply)
     {
         if (Find(key) is not { } row)
         {
-            if (!_bootstrapRows.TryGetValue(key.Peer.Value, out SimulatedRow? first))
+            if (!_bootstrapRows.TryGetValue(key.Peer.Value, out SimulatedPeerRow? first))
             {
-                reply(new ActivationResponse.Missing());
+                reply(new StorageActivationResult.Missing());
                 return;
             }
             _rows.Add(key.Peer.Value, row = first.Copy());
@@ -130,29 +130,29 @@ internal sealed partial class SimulatedDatabase
 
     private void TakeBack(
         PeerKey key, long epoch, long acknowledgedWriteSeq, long mark, IReadOnlyList<long> earlier,
-        Action<ActivationResponse> reply)
+        Action<StorageActivationResult> reply)
     {
         if (Find(key) is not { } row)
         {
-            reply(new ActivationResponse.Missing());
+            reply(new StorageActivationResult.Missing());
             return;
         }
         bool isMine = IsMine(row, epoch, earlier);
         bool wentBack = row.Epoch < epoch || row.WriteSeq < acknowledgedWriteSeq;
         if (wentBack && !Plants.ReactivationIgnoresRollback)
-            reply(new ActivationResponse.RolledBack($"{row.Epoch}.{row.WriteSeq} is stored, {epoch}.{acknowledgedWriteSeq} was acknowledged"));
+            reply(new StorageActivationResult.RolledBack($"{row.Epoch}.{row.WriteSeq} is stored, {epoch}.{acknowledgedWriteSeq} was acknowledged"));
         else if (Plants.ReactivationOnlyLooks && isMine)
             Load(key, row.Epoch, reply);
         else if (isMine || wentBack)
             Take(row, mark, reply);
         else
-            reply(new ActivationResponse.Superseded(row.Epoch));
+            reply(new StorageActivationResult.Superseded(row.Epoch));
     }
 
-    private static bool IsMine(SimulatedRow row, long epoch, IReadOnlyList<long> earlier) =>
+    private static bool IsMine(SimulatedPeerRow row, long epoch, IReadOnlyList<long> earlier) =>
         row.Epoch == epoch || (row.Epoch > epoch && earlier.Contains(row.ActivationMark));
 
-    private void Take(SimulatedRow row, long mark, Action<ActivationResponse> reply)
+    private void Take(SimulatedPeerRow row, long mark, Action<StorageActivationResult> reply)
     {
         row.Epoch++;
         row.ActivationMark = mark;
@@ -164,7 +164,7 @@ internal sealed partial class SimulatedDatabase
         Later(Delay(), () =>
         {
             if (generation != _generation || !IsUp)
-                reply(new ActivationResponse.Unavailable());
+                reply(new StorageActivationResult.Unavailable());
             else
                 Load(row.Key, epoch, reply);
         });
@@ -173,19 +173,19 @@ internal sealed partial class SimulatedDatabase
     /// <summary>
     /// Loads the peer in one consistent read. This happens only after the activation has committed (safety rule 2).
     /// </summary>
-    private void Load(PeerKey key, long epoch, Action<ActivationResponse> reply)
+    private void Load(PeerKey key, long epoch, Action<StorageActivationResult> reply)
     {
         if (Find(key) is not { } row)
-            reply(new ActivationResponse.Missing());
+            reply(new StorageActivationResult.Missing());
         else if (row.Epoch > epoch)
-            reply(new ActivationResponse.Superseded(row.Epoch));
+            reply(new StorageActivationResult.Superseded(row.Epoch));
         else if (row.Epoch < epoch)
-            reply(new ActivationResponse.RolledBack($"epoch {row.Epoch} is stored, {epoch} was committed"));
+            reply(new StorageActivationResult.RolledBack($"epoch {row.Epoch} is stored, {epoch} was committed"));
         else
-            reply(new ActivationResponse.Activated(Loaded(row)));
+            reply(new StorageActivationResult.Activated(Loaded(row)));
     }
 
-    private LoadedPeer Loaded(SimulatedRow row)
+    private LoadedPeer Loaded(SimulatedPeerRow row)
     {
         if (row.IsDamaged)
             return LoadedPeer.Damaged(row.Key, row.StorageId, "A page cannot be read.") with { Moment = Moment };

@@ -133,7 +133,7 @@ internal sealed partial class SimulatedDatabase
         ended(WriteOutcome.Committed);
     }
 
-    private bool Admits(SimulatedRow row, PeerWrite write) => Plants.FenceWithoutWriteSeq
+    private bool Admits(SimulatedPeerRow row, PeerWrite write) => Plants.FenceWithoutWriteSeq
         ? row.Epoch == write.Epoch
         : FencedWriteModel.Admits(row, write);
 

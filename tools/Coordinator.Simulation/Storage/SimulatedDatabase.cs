@@ -12,9 +12,9 @@ namespace Coordinator.Simulation.Storage;
 internal sealed partial class SimulatedDatabase(
     string name, EventQueue events, Prng random, Trace trace, CoverageCounter happenings)
 {
-    private readonly SortedDictionary<long, SimulatedRow> _rows = [];
-    private readonly SortedDictionary<long, SimulatedRow> _bootstrapRows = [];
-    private SortedDictionary<long, SimulatedRow>? _backup;
+    private readonly SortedDictionary<long, SimulatedPeerRow> _rows = [];
+    private readonly SortedDictionary<long, SimulatedPeerRow> _bootstrapRows = [];
+    private SortedDictionary<long, SimulatedPeerRow>? _backup;
     private DatabaseMoment _backupMoment;
     private long _lastMark;
     private readonly List<(long DelayUs, Action Action)> _held = [];
@@ -39,13 +39,13 @@ internal sealed partial class SimulatedDatabase(
     /// <summary>
     /// Gets or sets the callback that is invoked as each write commits. It receives the row as it was before the write.
     /// </summary>
-    public Action<SimulatedRow, PeerWrite>? OnWriteCommitted { get; set; }
+    public Action<SimulatedPeerRow, PeerWrite>? OnWriteCommitted { get; set; }
 
     /// <summary>
     /// Gets or sets the callback that is invoked when the database rejects a write from the current activation because
     /// the write's content is invalid. The callback receives the peer's row and the write.
     /// </summary>
-    public Action<SimulatedRow, PeerWrite>? Rejecting { get; set; }
+    public Action<SimulatedPeerRow, PeerWrite>? Rejecting { get; set; }
 
     /// <summary>Gets or sets the callback that is invoked as each activation commits.</summary>
     public Action<PeerKey, long>? Activating { get; set; }
@@ -53,7 +53,7 @@ internal sealed partial class SimulatedDatabase(
     /// <summary>
     /// Inserts a peer's row. Only bootstrap and the creation of a joining peer insert rows (safety rule 1).
     /// </summary>
-    public void Bootstrap(SimulatedRow row)
+    public void Bootstrap(SimulatedPeerRow row)
     {
         _rows.Add(row.Key.Peer.Value, row);
         if (Plants.ActivationInserts)
@@ -65,7 +65,7 @@ internal sealed partial class SimulatedDatabase(
     /// </summary>
     public void Remove(PeerKey key) => _rows.Remove(key.Peer.Value);
 
-    public SimulatedRow? Find(PeerKey key) => _rows.GetValueOrDefault(key.Peer.Value);
+    public SimulatedPeerRow? Find(PeerKey key) => _rows.GetValueOrDefault(key.Peer.Value);
 
     public long NewMark() => ++_lastMark;
 
@@ -73,7 +73,7 @@ internal sealed partial class SimulatedDatabase(
     {
         IsUp = false;
         _generation++;
-        foreach (SimulatedRow row in _rows.Values)
+        foreach (SimulatedPeerRow row in _rows.Values)
             row.LockedUntilUs = 0;
     }
 
@@ -99,7 +99,7 @@ internal sealed partial class SimulatedDatabase(
     /// <summary>
     /// Returns the row from the latest backup, or <see langword="null"/> if the backup does not contain it.
     /// </summary>
-    public SimulatedRow? FindInBackup(PeerKey key) => _backup?.GetValueOrDefault(key.Peer.Value);
+    public SimulatedPeerRow? FindInBackup(PeerKey key) => _backup?.GetValueOrDefault(key.Peer.Value);
 
     /// <summary>
     /// Simulates an operator restoring the backup. Connections break, and all later changes are lost.
@@ -118,7 +118,7 @@ internal sealed partial class SimulatedDatabase(
     public void FailOver()
     {
         _generation++;
-        foreach (SimulatedRow row in _rows.Values)
+        foreach (SimulatedPeerRow row in _rows.Values)
             row.LockedUntilUs = 0;
         Moment = Moment with { Timeline = Moment.Timeline + 1 };
     }
@@ -136,17 +136,17 @@ internal sealed partial class SimulatedDatabase(
             row.LockedUntilUs = Math.Max(row.LockedUntilUs, events.NowUs + durationUs);
     }
 
-    private void Replace(SortedDictionary<long, SimulatedRow> rows)
+    private void Replace(SortedDictionary<long, SimulatedPeerRow> rows)
     {
         _rows.Clear();
-        foreach ((long peer, SimulatedRow row) in rows)
+        foreach ((long peer, SimulatedPeerRow row) in rows)
             _rows.Add(peer, row);
     }
 
-    private static SortedDictionary<long, SimulatedRow> Copy(SortedDictionary<long, SimulatedRow> rows)
+    private static SortedDictionary<long, SimulatedPeerRow> Copy(SortedDictionary<long, SimulatedPeerRow> rows)
     {
-        var copy = new SortedDictionary<long, SimulatedRow>();
-        foreach ((long peer, SimulatedRow row) in rows)
+        var copy = new SortedDictionary<long, SimulatedPeerRow>();
+        foreach ((long peer, SimulatedPeerRow row) in rows)
             copy.Add(peer, row.Copy());
         return copy;
     }

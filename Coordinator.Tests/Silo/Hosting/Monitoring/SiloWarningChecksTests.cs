@@ -178,7 +178,7 @@ public sealed class SiloWarningChecksTests : IDisposable
     [Fact]
     public async Task A_warning_is_shown_when_the_silo_lacks_the_secret_key_of_another_silo()
     {
-        await using StateMachineGateway group = new() { SecretKeys = () => [new SiloSecretKey("other", 7)] };
+        await using StateMachineGateway group = new() { SecretKeys = () => [new SiloEncryptionKeyId("other", 7)] };
         using EventLog log = new(_events);
         SiloWarnings warnings = new();
         await using SiloWarningChecks lacking = new([], null, warnings, log, _time) { SecretKeys = [6], Host = new HostOf(group) };

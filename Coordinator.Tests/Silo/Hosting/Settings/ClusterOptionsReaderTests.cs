@@ -27,9 +27,9 @@ public sealed class ClusterOptionsReaderTests
         Assert.Equal(new IPEndPoint(IPAddress.Loopback, 7501), cluster.LinkListen);
         Assert.Equal(
             [
-                new ClusterSilo("a", new Uri("ws://127.0.0.1:7500"), new Uri("http://127.0.0.1:7400")),
-                new ClusterSilo("b", new Uri("ws://127.0.0.1:7501"), new Uri("http://127.0.0.1:7401")),
-                new ClusterSilo("c", new Uri("ws://127.0.0.1:7502"), new Uri("http://127.0.0.1:7402")),
+                new ConfiguredSilo("a", new Uri("ws://127.0.0.1:7500"), new Uri("http://127.0.0.1:7400")),
+                new ConfiguredSilo("b", new Uri("ws://127.0.0.1:7501"), new Uri("http://127.0.0.1:7401")),
+                new ConfiguredSilo("c", new Uri("ws://127.0.0.1:7502"), new Uri("http://127.0.0.1:7402")),
             ],
             cluster.Silos);
     }
@@ -113,7 +113,7 @@ public sealed class ClusterOptionsReaderTests
         {
             File.WriteAllText(file, """{ "Coordinator": { "Listen": "http://127.0.0.1:1", "DataFolder": "/from/the/file" } }""");
             CoordinatorOptions options = OptionsReader.Read(
-                SiloConfiguration.Load(["--config", file, "--listen", "http://127.0.0.1:2"]));
+                SiloConfigurationLoader.Load(["--config", file, "--listen", "http://127.0.0.1:2"]));
             Assert.Equal(2, options.Listen.Port);
             Assert.Equal("/from/the/file", options.DataFolder);
         }
@@ -126,7 +126,7 @@ public sealed class ClusterOptionsReaderTests
     [Fact]
     public void A_missing_config_file_is_named_in_the_error()
     {
-        StartupException rejection = Assert.Throws<StartupException>(() => SiloConfiguration.Load(["--config=/nowhere/silo.json"]));
+        StartupException rejection = Assert.Throws<StartupException>(() => SiloConfigurationLoader.Load(["--config=/nowhere/silo.json"]));
         Assert.Contains("/nowhere/silo.json", rejection.Message, StringComparison.Ordinal);
     }
 
@@ -141,12 +141,12 @@ public sealed class ClusterOptionsReaderTests
             File.WriteAllText(file, """{ "Coordinator": { "DataFolder": "/süd" } }""", Encoding.GetEncoding(encoding));
             if (isRead)
             {
-                Assert.Equal("/süd", OptionsReader.Read(SiloConfiguration.Load(["--config", file])).DataFolder);
+                Assert.Equal("/süd", OptionsReader.Read(SiloConfigurationLoader.Load(["--config", file])).DataFolder);
             }
             else
             {
                 Assert.Contains("not encoded in UTF-8",
-                    Assert.Throws<StartupException>(() => SiloConfiguration.Load(["--config", file])).Message, StringComparison.Ordinal);
+                    Assert.Throws<StartupException>(() => SiloConfigurationLoader.Load(["--config", file])).Message, StringComparison.Ordinal);
             }
         }
         finally
@@ -162,7 +162,7 @@ public sealed class ClusterOptionsReaderTests
         try
         {
             File.WriteAllText(file, """{ /* für uns */ "Coordinator": { "DataFolder": "/data" } }""", Encoding.Latin1);
-            Assert.Equal("/data", OptionsReader.Read(SiloConfiguration.Load(["--config", file])).DataFolder);
+            Assert.Equal("/data", OptionsReader.Read(SiloConfigurationLoader.Load(["--config", file])).DataFolder);
         }
         finally
         {

@@ -86,7 +86,7 @@ public sealed class TypedValuesTests : IDisposable
     {
         string file = Path.Combine(_folder, "silo.json");
         File.WriteAllText(file, text);
-        StartupException rejection = Assert.Throws<StartupException>(() => SiloConfiguration.Load(["--config", file]));
+        StartupException rejection = Assert.Throws<StartupException>(() => SiloConfigurationLoader.Load(["--config", file]));
         Assert.Equal(ExitCode.BadOptions, rejection.ExitCode);
         Assert.StartsWith(file, rejection.Message, StringComparison.Ordinal);
         Assert.Contains(place, rejection.Message, StringComparison.Ordinal);

@@ -31,9 +31,9 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
     public bool IsEnabled => Policy.Enabled;
 
     /// <summary>The lookup index of <see cref="Policy"/>.</summary>
-    public PolicyIndex Index { get; private set; } = new(new AccessPolicy());
+    public AccessPolicyIndex Index { get; private set; } = new(new AccessPolicy());
 
-    public void Replace(AccessPolicy policy) => (Policy, Index) = (policy, new PolicyIndex(policy));
+    public void Replace(AccessPolicy policy) => (Policy, Index) = (policy, new AccessPolicyIndex(policy));
 
     /// <summary>Returns the principal for an identity.</summary>
     /// <param name="identity">
@@ -99,7 +99,7 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
     {
         if (!Index.ReportPrefixes.Any(other => prefix.StartsWith(other, StringComparison.Ordinal) || other.StartsWith(prefix, StringComparison.Ordinal)))
             return true;
-        List<AccessGrant> grants = who.GrantsOf(Index).FindAll(grant => PolicyIndex.IsOfReports(grant) && Covers(grant, prefix));
+        List<AccessGrant> grants = who.GrantsOf(Index).FindAll(grant => AccessPolicyIndex.IsOfReports(grant) && Covers(grant, prefix));
         return grants.Count > 0 && labels.All(label => grants.Exists(grant => grant.Labels.Contains(label)));
     }
 

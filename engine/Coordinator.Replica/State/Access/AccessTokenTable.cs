@@ -33,11 +33,11 @@ internal sealed class AccessTokenTable
 
     public AccessToken? Find(ByteString hash) => _byHash.GetValueOrDefault(hash);
 
-    public StoredResult Create(CreateAccessToken create, string createdBy, in ApplyContext context)
+    public StoredCommandResult Create(CreateAccessToken create, string createdBy, in EntryApplyContext context)
     {
         // If the token already exists, this command is a retry by a silo that did not receive the first response.
         if (Find(create.Hash) is { } known)
-            return StoredResult.Done(known.Id);
+            return StoredCommandResult.Done(known.Id);
         long forgettableMs = create.CreatedUnixMs - RetentionMs;
         if (context.Level < FeatureLevels.HoldsApart)
             Forget(forgettableMs);
@@ -46,19 +46,19 @@ internal sealed class AccessTokenTable
         else if (_byId.Count >= MaxTokens && FindFirstEnded(forgettableMs) is { } ended)
             Remove(ended);
         if (_byId.Count >= MaxTokens)
-            return StoredResult.Rejected(ErrorCode.TooManyTokens);
+            return StoredCommandResult.Rejected(ErrorCode.TooManyTokens);
         Add(new AccessToken(
             context.Index, create.Hash, create.Identity, [.. create.Groups], create.CreatedUnixMs, create.ExpiresUnixMs, createdBy,
             create.Note));
-        return StoredResult.Done(context.Index);
+        return StoredCommandResult.Done(context.Index);
     }
 
-    public StoredResult End(long id, out AccessToken? ended)
+    public StoredCommandResult End(long id, out AccessToken? ended)
     {
         if (!_byId.TryGet(id, out ended))
-            return StoredResult.Rejected(ErrorCode.TokenNotFound);
+            return StoredCommandResult.Rejected(ErrorCode.TokenNotFound);
         Remove(ended);
-        return StoredResult.Done(id);
+        return StoredCommandResult.Done(id);
     }
 
     public void Add(AccessToken token)

@@ -101,7 +101,7 @@ internal sealed class AuditLog : ILargeStateSection
 
     /// <summary>Appends a record.</summary>
     /// <param name="kept">The number of records to retain, or 0 for <see cref="DefaultRetainedRecords"/>.</param>
-    public void Add(Identity? who, string sessionMetadata, AuditedChange change, in ApplyContext context, int kept)
+    public void Add(Identity? who, string sessionMetadata, AuditedChange change, in EntryApplyContext context, int kept)
     {
         // Reuse the previous strings, so that thousands of records from one caller share them.
         string caller = NameOf(who, context.Level);

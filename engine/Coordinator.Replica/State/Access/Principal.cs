@@ -8,7 +8,7 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal sealed class Principal(string name, IReadOnlyList<string> groups, bool isOperator)
 {
-    private PolicyIndex? _policy;
+    private AccessPolicyIndex? _policy;
     private List<AccessGrant> _grants = [];
     private QuotaLimits? _limits;
 
@@ -44,19 +44,19 @@ internal sealed class Principal(string name, IReadOnlyList<string> groups, bool 
     /// </remarks>
     public Principal AfterUseBy(Principal who) => who.Name == name || (name.Length == 0 && !who.IsOperator) ? who : this;
 
-    public List<AccessGrant> GrantsOf(PolicyIndex policy)
+    public List<AccessGrant> GrantsOf(AccessPolicyIndex policy)
     {
         Follow(policy);
         return _grants;
     }
 
-    public QuotaLimits LimitsOf(PolicyIndex policy)
+    public QuotaLimits LimitsOf(AccessPolicyIndex policy)
     {
         Follow(policy);
         return _limits ??= policy.LimitsOf(name, groups);
     }
 
-    private void Follow(PolicyIndex policy)
+    private void Follow(AccessPolicyIndex policy)
     {
         if (!ReferenceEquals(_policy, policy))
             (_grants, _limits, _policy) = (policy.GrantsOf(name, groups), null, policy);

@@ -34,11 +34,11 @@ internal static class QuotaQueries
         foreach (Session session in state.Sessions.ById.All())
             owners[session.Owner.Name] = session.Owner;
         var page = new StateQueries.Page(list.Limit);
-        BlockSortedMap<string, QuotaCount, OrdinalKeyComparer>.Cursor identities =
+        BlockSortedMap<string, QuotaUsageCounts, OrdinalKeyComparer>.Cursor identities =
             list.HasAfterIdentity ? state.Quotas.Identities.After(list.AfterIdentity) : state.Quotas.Identities.All();
         while (identities.MoveNext())
         {
-            QuotaCount use = identities.Current;
+            QuotaUsageCounts use = identities.Current;
             Principal owner = owners.GetValueOrDefault(use.Identity) is { IsOperator: false } known
                 ? known
                 : state.Access.PrincipalOf(use.Identity, [], isOperator: false);
@@ -59,7 +59,7 @@ internal static class QuotaQueries
     private static bool IsOwn(AccessControl access, Principal who, string prefix) =>
         Array.Exists(Kinds, kind => access.Allows(who, Permission.Write, kind, prefix) || access.Allows(who, Permission.Hold, kind, prefix));
 
-    private static QuotaUse Describe(QuotaCount use, QuotaLimits limits)
+    private static QuotaUse Describe(QuotaUsageCounts use, QuotaLimits limits)
     {
         var reported = new QuotaUse { Identity = use.Identity };
         if (use.Prefix is { } prefix)

@@ -11,12 +11,12 @@ namespace Coordinator.Replica.State;
 /// </remarks>
 internal sealed class QuotaUsageTracker
 {
-    private readonly Dictionary<string, QuotaCount> _prefixes = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, QuotaCount>.AlternateLookup<ReadOnlySpan<char>> _prefixesBySpan;
-    private readonly List<(QuotaCount Use, QuotaKind Kind, long Amount)> _steps = [];
-    private BlockSortedMap<string, QuotaCount, OrdinalKeyComparer> _identities = new();
+    private readonly Dictionary<string, QuotaUsageCounts> _prefixes = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, QuotaUsageCounts>.AlternateLookup<ReadOnlySpan<char>> _prefixesBySpan;
+    private readonly List<(QuotaUsageCounts Use, QuotaKind Kind, long Amount)> _steps = [];
+    private BlockSortedMap<string, QuotaUsageCounts, OrdinalKeyComparer> _identities = new();
     private AccessPolicy _policy = new();
-    private PolicyIndex _index = new(new AccessPolicy());
+    private AccessPolicyIndex _index = new(new AccessPolicy());
 
     /// <summary>
     /// The distinct lengths of the prefixes that have quotas, in ascending order. Finding the quotas for a name takes
@@ -29,10 +29,10 @@ internal sealed class QuotaUsageTracker
     public QuotaUsageTracker() => _prefixesBySpan = _prefixes.GetAlternateLookup<ReadOnlySpan<char>>();
 
     /// <summary>The identities with nonzero usage.</summary>
-    public BlockSortedMap<string, QuotaCount, OrdinalKeyComparer> Identities => _identities;
+    public BlockSortedMap<string, QuotaUsageCounts, OrdinalKeyComparer> Identities => _identities;
 
     /// <summary>The usage of each prefix, in policy order.</summary>
-    public IEnumerable<QuotaCount> Prefixes => _policy.Quotas.Where(quota => quota.HasPrefix).Select(quota => _prefixes[quota.Prefix]);
+    public IEnumerable<QuotaUsageCounts> Prefixes => _policy.Quotas.Where(quota => quota.HasPrefix).Select(quota => _prefixes[quota.Prefix]);
 
     /// <summary>Returns whether any quota applies to a caller. Operators have no quotas.</summary>
     /// <param name="caller">The caller, or <see langword="null"/> if the request has no identity.</param>
@@ -45,10 +45,10 @@ internal sealed class QuotaUsageTracker
     {
         (_policy, _index) = (state.Access.Policy, state.Access.Index);
         _countsRollouts = state.FeatureLevel >= FeatureLevels.GuardedReleases;
-        _identities = new BlockSortedMap<string, QuotaCount, OrdinalKeyComparer>();
+        _identities = new BlockSortedMap<string, QuotaUsageCounts, OrdinalKeyComparer>();
         _prefixes.Clear();
         foreach (AccessQuota quota in _policy.Quotas.Where(quota => quota.HasPrefix))
-            _prefixes.Add(quota.Prefix, new QuotaCount("", quota.Prefix, QuotaLimits.OfPrefix(quota)));
+            _prefixes.Add(quota.Prefix, new QuotaUsageCounts("", quota.Prefix, QuotaLimits.OfPrefix(quota)));
         _lengths = [.. _prefixes.Keys.Select(prefix => prefix.Length).Distinct().Order()];
         if (!IsCounting)
             return;
@@ -74,7 +74,7 @@ internal sealed class QuotaUsageTracker
     /// <inheritdoc cref="CountSession"/>
     public void Count(LockClaim claim, int times)
     {
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
             Count(part, !claim.IsHolding, times);
     }
 
@@ -83,7 +83,7 @@ internal sealed class QuotaUsageTracker
     /// to a write lock adds nothing, because its read lock is already counted.
     /// </summary>
     /// <inheritdoc cref="CountSession"/>
-    public void Count(LockClaimPart part, bool waits, int times)
+    public void Count(PerResourceLockClaim part, bool waits, int times)
     {
         if (!IsCounting || (waits && part.Claim.IsUpgrade))
             return;
@@ -107,7 +107,8 @@ internal sealed class QuotaUsageTracker
         string settings = ReleaseNames.SettingsOf(key);
         for (int i = 0; i < _lengths.Length && _lengths[i] <= settings.Length; i++)
         {
-            if (!_prefixesBySpan.TryGetValue(settings.AsSpan(0, _lengths[i]), out QuotaCount? use) || key.StartsWith(use.Prefix!, StringComparison.Ordinal))
+            if (!_prefixesBySpan.TryGetValue(settings.AsSpan(0, _lengths[i]), out QuotaUsageCounts? use)
+                || key.StartsWith(use.Prefix!, StringComparison.Ordinal))
                 continue;
             Add(use, QuotaKind.Keys, times);
             Add(use, QuotaKind.Bytes, times * record.SizeWith(key));
@@ -147,26 +148,26 @@ internal sealed class QuotaUsageTracker
         count(this);
         _isTrying = false;
         long[] after = [.. _steps.Select(step => step.Use[step.Kind])];
-        foreach ((QuotaCount use, QuotaKind kind, long amount) in _steps)
+        foreach ((QuotaUsageCounts use, QuotaKind kind, long amount) in _steps)
             use[kind] -= amount;
         ExceededQuota? exceeded = null;
         for (int i = 0; i < after.Length && exceeded is null; i++)
         {
             // Only an increase in usage can exceed a quota. If a quota was lowered below an owner's current usage, the
             // owner can still reduce the usage.
-            (QuotaCount use, QuotaKind kind, _) = _steps[i];
+            (QuotaUsageCounts use, QuotaKind kind, _) = _steps[i];
             if (after[i] > use[kind] && (use.Limits ?? owner.LimitsOf(_index))[kind] is { } limit && after[i] > limit)
                 exceeded = Describe(use, kind, limit);
         }
-        foreach ((QuotaCount use, _, _) in _steps)
+        foreach ((QuotaUsageCounts use, _, _) in _steps)
             RemoveIfUnused(use);
         _steps.Clear();
         return exceeded;
     }
 
     /// <summary>Returns the usage of a principal. An operator has no quotas, so its usage is always empty.</summary>
-    public QuotaCount UseOf(Principal owner) =>
-        !owner.IsOperator && _identities.TryGet(owner.Name, out QuotaCount? use) ? use : new QuotaCount(owner.Name);
+    public QuotaUsageCounts UseOf(Principal owner) =>
+        !owner.IsOperator && _identities.TryGet(owner.Name, out QuotaUsageCounts? use) ? use : new QuotaUsageCounts(owner.Name);
 
     /// <summary>
     /// Recounts everything and describes any difference from the tracked usage. Returns <see langword="null"/> if the
@@ -183,9 +184,9 @@ internal sealed class QuotaUsageTracker
     public override string ToString()
     {
         var text = new System.Text.StringBuilder();
-        foreach (QuotaCount use in _identities.All())
+        foreach (QuotaUsageCounts use in _identities.All())
             text.Append(use).Append('\n');
-        foreach (QuotaCount use in Prefixes)
+        foreach (QuotaUsageCounts use in Prefixes)
             text.Append(use).Append('\n');
         return text.ToString();
     }
@@ -196,7 +197,7 @@ internal sealed class QuotaUsageTracker
     /// </summary>
     private static string? IdentityOf(Principal owner) => owner.IsOperator ? null : owner.Name;
 
-    private static ExceededQuota Describe(QuotaCount use, QuotaKind kind, long limit)
+    private static ExceededQuota Describe(QuotaUsageCounts use, QuotaKind kind, long limit)
     {
         var exceeded = new ExceededQuota { Kind = kind, Limit = limit, Identity = use.Identity };
         if (use.Prefix is { } prefix)
@@ -217,12 +218,12 @@ internal sealed class QuotaUsageTracker
             Add(UseOf(identity), kind, amount);
         for (int i = 0; i < _lengths.Length && _lengths[i] <= name?.Length; i++)
         {
-            if (_prefixesBySpan.TryGetValue(name.AsSpan(0, _lengths[i]), out QuotaCount? use))
+            if (_prefixesBySpan.TryGetValue(name.AsSpan(0, _lengths[i]), out QuotaUsageCounts? use))
                 Add(use, kind, amount);
         }
     }
 
-    private void Add(QuotaCount use, QuotaKind kind, long amount)
+    private void Add(QuotaUsageCounts use, QuotaKind kind, long amount)
     {
         use[kind] += amount;
         if (_isTrying)
@@ -231,14 +232,14 @@ internal sealed class QuotaUsageTracker
             RemoveIfUnused(use);
     }
 
-    private QuotaCount UseOf(string identity)
+    private QuotaUsageCounts UseOf(string identity)
     {
-        if (!_identities.TryGet(identity, out QuotaCount? use))
-            _identities.Add(identity, use = new QuotaCount(identity));
+        if (!_identities.TryGet(identity, out QuotaUsageCounts? use))
+            _identities.Add(identity, use = new QuotaUsageCounts(identity));
         return use;
     }
 
-    private void RemoveIfUnused(QuotaCount use)
+    private void RemoveIfUnused(QuotaUsageCounts use)
     {
         if (use.Prefix is null && use.IsNothing)
             _identities.Remove(use.Identity);

@@ -24,7 +24,7 @@ internal sealed class ConfigArchive
     /// <summary>The oldest readable revision, and the earliest time that can be looked up (0 if none can).</summary>
     public TimestampedRevision Oldest { get; set; }
 
-    public ArchivedVersions Versions { get; } = new();
+    public ArchivedConfigVersionIndex Versions { get; } = new();
 
     public SecretPrefixSet Secrets { get; } = new();
 
@@ -52,8 +52,8 @@ internal sealed class ConfigArchive
     {
         if (change.Before is not { SessionId: 0 } before || !IsSetting(change.Key))
             return;
-        Versions.Add(new ArchivedVersion(
-            change.After is null ? ArchivedVersionKind.Deleted : ArchivedVersionKind.Replaced, change.Key, before,
+        Versions.Add(new ArchivedConfigVersion(
+            change.After is null ? ArchivedConfigVersionKind.Deleted : ArchivedConfigVersionKind.Replaced, change.Key, before,
             new TimestampedRevision(before.ModifyRevision, before.ModifyUnixMs), new TimestampedRevision(change.Revision, change.UnixMs), change.LogTimeUs,
             change.BeforeHash));
     }
@@ -100,7 +100,7 @@ internal sealed class ConfigArchive
         (RetentionUs, MaxBytes, Oldest) = (saved.RetentionUs, saved.MaxBytes, saved.Oldest);
         AddSecretPrefixes(saved.Secrets.All, saved.Secrets.KeyId);
         Restores.AddRange(saved.Restores);
-        foreach (ArchivedVersion version in saved.Versions.Copy())
+        foreach (ArchivedConfigVersion version in saved.Versions.Copy())
             Versions.Add(version);
     }
 }

@@ -8,7 +8,7 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal sealed class ConfigCommands(ConfigStore store)
 {
-    private readonly ConfigTransactions _transactions = new(store);
+    private readonly ConfigTransactionExecutor _transactions = new(store);
 
     public static bool Knows(Command.OperationOneofCase operation) => operation
         is Command.OperationOneofCase.PutConfig or Command.OperationOneofCase.DeleteConfig
@@ -17,7 +17,7 @@ internal sealed class ConfigCommands(ConfigStore store)
 
     /// <summary>Executes a configuration command.</summary>
     /// <param name="session">The command's session, or <see langword="null"/> if it has none.</param>
-    public StoredResult Execute(Command command, Session? session, in ApplyContext context) => command.OperationCase switch
+    public StoredCommandResult Execute(Command command, Session? session, in EntryApplyContext context) => command.OperationCase switch
     {
         Command.OperationOneofCase.PutConfig => Put(command.PutConfig, session, context),
         Command.OperationOneofCase.DeleteConfig => Delete(command.DeleteConfig, session, context),
@@ -34,7 +34,7 @@ internal sealed class ConfigCommands(ConfigStore store)
     public IReadOnlyList<ConfigOperationResult> TakeOperations() => _transactions.TakeOperations();
 
     /// <summary>Deletes all keys that are bound to a session, in one revision.</summary>
-    public void EndSession(Session session, in ApplyContext context)
+    public void EndSession(Session session, in EntryApplyContext context)
     {
         var draft = new PendingConfigRevision(store, context.UnixMs);
         draft.DeleteKeysOf(session.Id);
@@ -43,28 +43,28 @@ internal sealed class ConfigCommands(ConfigStore store)
 
     /// <summary>Names the keys that a rollback cannot restore, or returns null if no single key prevents it.</summary>
     public string? DescribeLoss(RollBackConfig rollBack) => store.IsBeforeBuffer(rollBack.Revision) && store.Archive.Covers(rollBack.Revision)
-        && ArchiveQueries.FindLost(store, rollBack.Prefix, rollBack.Revision) is [_, ..] lost
-            ? $"Nothing was rolled back. {ArchiveQueries.Describe(lost, rollBack.Revision)}"
+        && ConfigArchiveQueries.FindLost(store, rollBack.Prefix, rollBack.Revision) is [_, ..] lost
+            ? $"Nothing was rolled back. {ConfigArchiveQueries.Describe(lost, rollBack.Revision)}"
             : null;
 
-    private StoredResult Put(PutConfig put, Session? session, in ApplyContext context)
+    private StoredCommandResult Put(PutConfig put, Session? session, in EntryApplyContext context)
     {
         if (!IsAsExpected(
                 store.Find(put.Key),
                 put.HasExpectedVersion ? put.ExpectedVersion : null,
                 put.HasExpectedModifyRevision ? put.ExpectedModifyRevision : null))
         {
-            return StoredResult.Rejected(ErrorCode.ConditionFailed);
+            return StoredCommandResult.Rejected(ErrorCode.ConditionFailed);
         }
 
         var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller);
         if (draft.Put(put, session) is not ErrorCode.Ok and var error)
-            return StoredResult.Rejected(error);
-        StoredResult result = Commit(draft, context);
+            return StoredCommandResult.Rejected(error);
+        StoredCommandResult result = Commit(draft, context);
         return result.Error == ErrorCode.Ok ? result with { Version = draft.Find(put.Key)!.Version } : result;
     }
 
-    private StoredResult Delete(DeleteConfig delete, Session? session, in ApplyContext context)
+    private StoredCommandResult Delete(DeleteConfig delete, Session? session, in EntryApplyContext context)
     {
         ConfigRecord? before = store.Find(delete.Key);
         if (!IsAsExpected(
@@ -72,36 +72,36 @@ internal sealed class ConfigCommands(ConfigStore store)
                 delete.HasExpectedVersion ? delete.ExpectedVersion : null,
                 delete.HasExpectedModifyRevision ? delete.ExpectedModifyRevision : null))
         {
-            return StoredResult.Rejected(ErrorCode.ConditionFailed);
+            return StoredCommandResult.Rejected(ErrorCode.ConditionFailed);
         }
 
         if (before is null)
-            return StoredResult.Rejected(ErrorCode.KeyNotFound);
+            return StoredCommandResult.Rejected(ErrorCode.KeyNotFound);
         var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller);
         draft.Delete(delete.Key, session, out _);
         return Commit(draft, context);
     }
 
-    private StoredResult SetRetention(long retentionUs)
+    private StoredCommandResult SetRetention(long retentionUs)
     {
         store.SetRetention(retentionUs);
-        return new StoredResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
+        return new StoredCommandResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
     }
 
-    private StoredResult Compact(long revision)
+    private StoredCommandResult Compact(long revision)
     {
         if (revision > store.Revision)
-            return StoredResult.Rejected(ErrorCode.RevisionInFuture);
+            return StoredCommandResult.Rejected(ErrorCode.RevisionInFuture);
         if (revision <= store.OldestRevision)
-            return StoredResult.Rejected(ErrorCode.Compacted);
+            return StoredCommandResult.Rejected(ErrorCode.Compacted);
         store.Compact(revision);
-        return new StoredResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
+        return new StoredCommandResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
     }
 
-    private StoredResult RollBack(RollBackConfig rollBack, in ApplyContext context)
+    private StoredCommandResult RollBack(RollBackConfig rollBack, in EntryApplyContext context)
     {
         if (store.GetUnreadableReason(rollBack.Revision) is { } unreadable)
-            return StoredResult.Rejected(unreadable);
+            return StoredCommandResult.Rejected(unreadable);
         if (store.IsBeforeBuffer(rollBack.Revision))
             return RollBackFromArchive(rollBack, context);
         var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller);
@@ -114,27 +114,27 @@ internal sealed class ConfigCommands(ConfigStore store)
                 continue;
             ErrorCode error = RollBack(draft, keys.Key, then);
             if (error != ErrorCode.Ok)
-                return StoredResult.Rejected(error);
+                return StoredCommandResult.Rejected(error);
         }
         return Commit(draft, context);
     }
 
-    private StoredResult RollBackFromArchive(RollBackConfig rollBack, in ApplyContext context)
+    private StoredCommandResult RollBackFromArchive(RollBackConfig rollBack, in EntryApplyContext context)
     {
-        if (ArchiveQueries.FindLost(store, rollBack.Prefix, rollBack.Revision).Count > 0)
-            return StoredResult.Rejected(ErrorCode.Compacted);
+        if (ConfigArchiveQueries.FindLost(store, rollBack.Prefix, rollBack.Revision).Count > 0)
+            return StoredCommandResult.Rejected(ErrorCode.Compacted);
         var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller);
         // The archive does not list the keys that were created since, so visit both the former and the current keys.
         foreach (long revision in (ReadOnlySpan<long>)[rollBack.Revision, 0])
         {
-            var keys = new ConfigCursor(store, rollBack.Prefix, "", revision);
+            var keys = new ConfigKeyEnumerator(store, rollBack.Prefix, "", revision);
             while (keys.MoveNext())
             {
                 if (!ConfigArchive.IsSetting(keys.Key))
                     continue;
                 ConfigRecord? then = keys.Current.ModifyRevision <= rollBack.Revision ? keys.Current : store.FindAt(keys.Key, rollBack.Revision);
                 if (RollBack(draft, keys.Key, then) is not ErrorCode.Ok and var rejection)
-                    return StoredResult.Rejected(rejection);
+                    return StoredCommandResult.Rejected(rejection);
             }
         }
         return Commit(draft, context);
@@ -151,12 +151,12 @@ internal sealed class ConfigCommands(ConfigStore store)
         return isSame ? ErrorCode.Ok : draft.PutAgain(key, then);
     }
 
-    private StoredResult Commit(PendingConfigRevision draft, in ApplyContext context)
+    private StoredCommandResult Commit(PendingConfigRevision draft, in EntryApplyContext context)
     {
         if (store.FindExceeded(draft, context.Caller) is { } exceeded)
-            return StoredResult.Exceeds(exceeded);
+            return StoredCommandResult.Exceeds(exceeded);
         store.Commit(draft, context.LogTimeUs);
-        return new StoredResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
+        return new StoredCommandResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
     }
 
     // A null argument means that the version or revision is not checked. A missing key has version 0 and revision 0.

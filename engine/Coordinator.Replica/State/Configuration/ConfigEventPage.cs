@@ -8,10 +8,10 @@ namespace Coordinator.Replica.State;
 /// The previous record, or <see langword="null"/> if there was none or it was not requested.
 /// </param>
 /// <param name="UnixMs">The wall-clock time, or 0 if none was recorded.</param>
-internal readonly record struct KeyEvent(string Key, ConfigRecord? Current, ConfigRecord? Previous, long UnixMs);
+internal readonly record struct ConfigKeyChangeEvent(string Key, ConfigRecord? Current, ConfigRecord? Previous, long UnixMs);
 
 /// <summary>All changes that one revision made to the requested keys, in key order. The list is never empty.</summary>
-internal sealed record RevisionEvents(long Revision, IReadOnlyList<KeyEvent> Events);
+internal sealed record ConfigRevisionEvents(long Revision, IReadOnlyList<ConfigKeyChangeEvent> Events);
 
 /// <summary>A batch of configuration change events for a watch.</summary>
 /// <param name="Error">
@@ -23,7 +23,7 @@ internal sealed record RevisionEvents(long Revision, IReadOnlyList<KeyEvent> Eve
 /// no more events exist, this is the group's current revision plus one.
 /// </param>
 internal readonly record struct ConfigEventPage(
-    ErrorCode Error, IReadOnlyList<RevisionEvents> Revisions, long NextRevision)
+    ErrorCode Error, IReadOnlyList<ConfigRevisionEvents> Revisions, long NextRevision)
 {
     /// <summary>
     /// The maximum number of changes that are examined for one batch of watch events. This limit bounds the duration of
@@ -105,8 +105,8 @@ internal readonly record struct ConfigEventPage(
     /// </param>
     private sealed class Reader(int maxBytes, bool withPrevious, long throughRevision = 0)
     {
-        private readonly List<RevisionEvents> _revisions = [];
-        private List<KeyEvent> _events = [];
+        private readonly List<ConfigRevisionEvents> _revisions = [];
+        private List<ConfigKeyChangeEvent> _events = [];
         private long _bytes;
         private int _looked;
         private long _revision;
@@ -124,9 +124,9 @@ internal readonly record struct ConfigEventPage(
         public void Add(ConfigChange change)
         {
             if (_revisions.Count == 0 || _revisions[^1].Revision != change.Revision)
-                _revisions.Add(new RevisionEvents(change.Revision, _events = []));
+                _revisions.Add(new ConfigRevisionEvents(change.Revision, _events = []));
             ConfigRecord? previous = withPrevious ? change.Before : null;
-            _events.Add(new KeyEvent(change.Key, change.After, previous, change.UnixMs));
+            _events.Add(new ConfigKeyChangeEvent(change.Key, change.After, previous, change.UnixMs));
             _bytes += EventBytes + change.Key.Length + LengthOf(change.After) + LengthOf(previous);
         }
 

@@ -9,7 +9,7 @@ internal static class ConfigQueries
     {
         if (get.HasArchivedAfter)
         {
-            ArchiveQueries.ListChanges(store, get.Key, get.ArchivedAfter, response);
+            ConfigArchiveQueries.ListChanges(store, get.Key, get.ArchivedAfter, response);
             return ErrorCode.Ok;
         }
         if (GetUnreadableReason(store, get.Revision, response) is { } unreadable)
@@ -17,7 +17,7 @@ internal static class ConfigQueries
         ConfigRecord? record = get.Revision == 0 ? store.Find(get.Key) : store.FindAt(get.Key, get.Revision);
         if (record is null && store.IsBeforeBuffer(get.Revision))
         {
-            if (ArchiveQueries.FindLostOfKey(store, get.Key, get.Revision) is [_, ..] lost)
+            if (ConfigArchiveQueries.FindLostOfKey(store, get.Key, get.Revision) is [_, ..] lost)
                 return RejectAsLost(lost, get.Revision, response);
             if (!ConfigArchive.IsSetting(get.Key) || store.Find(get.Key)?.CreateRevision <= get.Revision)
                 return RejectAsUnbuffered(store, response);
@@ -37,7 +37,7 @@ internal static class ConfigQueries
             // A listing of the current keys must not continue in the archive, which lacks some kinds of keys.
             if (list.AfterKey.Length > 0 && !list.History)
                 return RejectAsUnbuffered(store, response);
-            if (ArchiveQueries.FindLost(store, list.Prefix, list.Revision) is [_, ..] lost)
+            if (ConfigArchiveQueries.FindLost(store, list.Prefix, list.Revision) is [_, ..] lost)
                 return RejectAsLost(lost, list.Revision, response);
         }
         if (list.CountOnly && list.Revision == 0)
@@ -47,7 +47,7 @@ internal static class ConfigQueries
             return ErrorCode.Ok;
         }
         var page = new StateQueries.Page(list.Limit);
-        var records = new ConfigCursor(store, list.Prefix, list.AfterKey, list.Revision);
+        var records = new ConfigKeyEnumerator(store, list.Prefix, list.AfterKey, list.Revision);
         while (records.MoveNext())
         {
             if (list.CountOnly)
@@ -68,7 +68,7 @@ internal static class ConfigQueries
 
     public static QueryAnswer FindRevision(ConfigStore store, FindRevision find, QueryAnswer response)
     {
-        if ((store.History.FindAt(find.UnixMs, out long other) ?? ArchiveQueries.FindAt(store, find.UnixMs, out other)) is not { } found)
+        if ((store.History.FindAt(find.UnixMs, out long other) ?? ConfigArchiveQueries.FindAt(store, find.UnixMs, out other)) is not { } found)
         {
             response.Error = ErrorCode.Compacted;
             (response.CompactedRevision, response.RevisionUnixMs) = store.Archive.IsEnabled ? store.Archive.Oldest : store.History.Oldest;
@@ -105,10 +105,10 @@ internal static class ConfigQueries
         return entry;
     }
 
-    private static ErrorCode RejectAsLost(List<ArchivedVersion> lost, long revision, QueryAnswer response)
+    private static ErrorCode RejectAsLost(List<ArchivedConfigVersion> lost, long revision, QueryAnswer response)
     {
         response.CompactedRevision = lost.Max(marker => marker.End.Revision);
-        response.Message = ArchiveQueries.Describe(lost, revision);
+        response.Message = ConfigArchiveQueries.Describe(lost, revision);
         return ErrorCode.Compacted;
     }
 

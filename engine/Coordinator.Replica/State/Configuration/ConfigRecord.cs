@@ -62,7 +62,7 @@ internal class ConfigRecord
         ByteString value, string contentType, long version, long createRevision, long modifyRevision, long sessionId, string? writer = null,
         long modifyUnixMs = 0) =>
         sessionId != 0 ? new SessionBoundConfigRecord(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, sessionId, writer)
-        : writer is not null ? new ConfigRecordWithWriter(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, writer)
+        : writer is not null ? new ConfigRecordWithAuthor(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, writer)
         : new ConfigRecord(value, contentType, version, createRevision, modifyRevision, modifyUnixMs);
 
     /// <summary>Returns the number of bytes that count against a quota for this key.</summary>
@@ -100,7 +100,7 @@ internal class ConfigRecord
 /// A configuration record that stores the identity of its writer. Like <see cref="SessionBoundConfigRecord"/>, it is a
 /// separate type so that plain records use no memory for the additional field.
 /// </summary>
-internal class ConfigRecordWithWriter(
+internal class ConfigRecordWithAuthor(
     ByteString value, string contentType, long version, long createRevision, long modifyRevision, long modifyUnixMs, string? writer)
     : ConfigRecord(value, contentType, version, createRevision, modifyRevision, modifyUnixMs)
 {
@@ -111,7 +111,7 @@ internal class ConfigRecordWithWriter(
 internal sealed class SessionBoundConfigRecord(
     ByteString value, string contentType, long version, long createRevision, long modifyRevision, long modifyUnixMs, long sessionId,
     string? writer)
-    : ConfigRecordWithWriter(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, writer)
+    : ConfigRecordWithAuthor(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, writer)
 {
     public override long SessionId { get; } = sessionId;
 }

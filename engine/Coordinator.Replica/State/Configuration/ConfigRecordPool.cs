@@ -16,7 +16,7 @@ internal sealed class ConfigRecordPool
     private WeakReference<RecordMap>[] _maps = [];
 
     /// <summary>The keys that were parsed from each snapshot array, for replicas that load the same array.</summary>
-    public ConditionalWeakTable<byte[], ParsedKeys> Parsed { get; } = [];
+    public ConditionalWeakTable<byte[], ParsedSnapshotConfigKeys> Parsed { get; } = [];
 
     /// <summary>Offers a map's records. Overlapping calls may leave one map out, which only costs memory.</summary>
     public void Add(RecordMap map) => _maps = [.. _maps.Where(one => one.TryGetTarget(out _)), new WeakReference<RecordMap>(map)];
@@ -39,4 +39,4 @@ internal sealed class ConfigRecordPool
 
 /// <summary>The immutable result of parsing the keys of a snapshot.</summary>
 /// <param name="End">The position in the snapshot that follows the keys.</param>
-internal sealed record ParsedKeys(RecordMap Records, ulong Hash, long Bytes, int End);
+internal sealed record ParsedSnapshotConfigKeys(RecordMap Records, ulong Hash, long Bytes, int End);

@@ -71,7 +71,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
     {
         ConfigRecord? record = History.ChangedSince(key, Math.Max(asked, History.CompactedRevision), out ConfigRecord? then) ? then : Find(key);
         return !IsBeforeBuffer(asked) || record?.ModifyRevision <= asked ? record
-            : Archive.Versions.Keys.TryGet(key, out ArchivedKey? archived) ? archived.FindAt(asked)
+            : Archive.Versions.Keys.TryGet(key, out ArchivedConfigKey? archived) ? archived.FindAt(asked)
             : null;
     }
 
@@ -166,7 +166,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
     }
 
     /// <summary>Adds all records of a snapshot to an empty store. The caller recounts the quota usage.</summary>
-    public void Restore(ParsedKeys parsed)
+    public void Restore(ParsedSnapshotConfigKeys parsed)
     {
         _records.CopyFrom(parsed.Records);
         (_recordsHash, _recordBytes, SharesRecords) = (parsed.Hash, parsed.Bytes, _records.Count > 0);
@@ -175,7 +175,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
             Bind(records.Key, records.Current);
     }
 
-    public ParsedKeys ToParsedKeys(int end) => new(_records.Copy(), _recordsHash, _recordBytes, end);
+    public ParsedSnapshotConfigKeys ToParsedKeys(int end) => new(_records.Copy(), _recordsHash, _recordBytes, end);
 
     /// <summary>Interns a content type, because a few content types are shared by many keys.</summary>
     public string InternContentType(string contentType)

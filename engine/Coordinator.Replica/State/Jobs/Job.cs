@@ -41,7 +41,7 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
     /// The replaced schedules that were in effect after <see cref="DueAfterMs"/>, oldest first. The followers compute
     /// from them which runs were missed before a schedule change.
     /// </summary>
-    public List<ReplacedSchedule> Earlier { get; } = [];
+    public List<PreviousJobSchedule> Earlier { get; } = [];
 
     /// <summary>
     /// The identity that first registered the job, or <see langword="null"/> for an operator, which has no quotas.
@@ -66,7 +66,7 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
     public long UnknownUntilMs { get; set; }
 
     /// <summary>The due times of the runs that have been started, in Unix time.</summary>
-    public StartedDueTimeRanges Started { get; } = new();
+    public StartedJobRunDueTimes Started { get; } = new();
 
     /// <summary>The Unix time of the next run for display, or 0 if there is none.</summary>
     public long NextDueMs { get; set; }
@@ -164,7 +164,7 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
 }
 
 /// <summary>A schedule that applies to the due times after <paramref name="SinceMs"/> until it was replaced.</summary>
-internal sealed record ReplacedSchedule(string Text, long SinceMs, long UntilMs);
+internal sealed record PreviousJobSchedule(string Text, long SinceMs, long UntilMs);
 
 /// <summary>The reason for a run. Snapshots store these values.</summary>
 internal enum JobRunKind : byte

@@ -75,7 +75,7 @@ internal static class JobQueries
     /// Finds the session's jobs that changed after <paramref name="seenIndex"/>. The cost is proportional to the number
     /// of changed jobs or to the number of the session's jobs, whichever is smaller.
     /// </summary>
-    private static List<(long Index, string Name, Job? Job)> FindChanged(CoordinationState state, Session session, SessionJobs jobs, long seenIndex)
+    private static List<(long Index, string Name, Job? Job)> FindChanged(CoordinationState state, Session session, SessionJobRegistrations jobs, long seenIndex)
     {
         List<(long, string, Job?)> changed =
             [.. jobs.Since(seenIndex).Select(job => (Math.Max(job.SinceIndex, job.Job?.ChangedIndex ?? 0), job.Name, job.Job))];
@@ -121,7 +121,7 @@ internal static class JobQueries
         };
         for (int i = job.Past.Count - 1; i >= 0 && info.Runs.Count < runs; i--)
             info.Runs.Add(Describe(job.Past[i], nowUs));
-        foreach (ReplacedSchedule earlier in job.Earlier)
+        foreach (PreviousJobSchedule earlier in job.Earlier)
             info.EarlierSchedules.Add(new EarlierSchedule { Schedule = earlier.Text, SinceUnixMs = earlier.SinceMs, UntilUnixMs = earlier.UntilMs });
         return info;
     }

@@ -29,7 +29,7 @@ internal static class JobRestorer
             LastSuccessUs = before.LastSuccessUs,
             LastUsedUs = before.LastUsedUs,
             ChangedIndex = before.ChangedIndex,
-            DueUs = ApplyContext.After(heldBackUntilUs, JobTable.ReturnUs),
+            DueUs = EntryApplyContext.After(heldBackUntilUs, JobTable.ReturnUs),
         };
         foreach (TimeRange started in before.Started.Ranges)
             job.Started.Add(started);

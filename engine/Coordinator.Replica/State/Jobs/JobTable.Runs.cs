@@ -21,18 +21,18 @@ internal sealed partial class JobTable
     private const long LossWaitMaxUs = 300_000_000;
 
     /// <summary>Pauses, resumes, triggers, reruns or removes a job.</summary>
-    public StoredResult Change(ChangeJob change, in ApplyContext context)
+    public StoredCommandResult Change(ChangeJob change, in EntryApplyContext context)
     {
         if (Find(change.Name) is not { } job)
-            return StoredResult.Rejected(ErrorCode.JobNotFound);
+            return StoredCommandResult.Rejected(ErrorCode.JobNotFound);
         AlignWithClock(job, change.AsOfUnixMs, firstDueMs: 0, context);
         switch (change.Change)
         {
             case JobChange.Remove when job.Followers.Count > 0 || job.Run is not null:
-                return StoredResult.Rejected(ErrorCode.JobInUse);
+                return StoredCommandResult.Rejected(ErrorCode.JobInUse);
             case JobChange.Remove:
                 Remove(job);
-                return StoredResult.Done();
+                return StoredCommandResult.Done();
             case JobChange.Pause:
                 job.IsPaused = true;
                 break;
@@ -48,12 +48,12 @@ internal sealed partial class JobTable
                 break;
             case JobChange.Rerun:
                 if (ManualRunQueue.Rerun(job, change, context) is not ErrorCode.Ok and var rejected)
-                    return StoredResult.Rejected(rejected);
+                    return StoredCommandResult.Rejected(rejected);
                 break;
         }
         NoteChange(job, context);
         size.Count(job);
-        return StoredResult.Done();
+        return StoredCommandResult.Done();
     }
 
     /// <summary>
@@ -64,7 +64,7 @@ internal sealed partial class JobTable
     /// An attempt that might have started in a lost log entry is recorded as lost instead. The request's own policy for
     /// lost runs then decides whether another attempt follows.
     /// </remarks>
-    public ErrorCode Admit(AcquireLock acquire, in ApplyContext context)
+    public ErrorCode Admit(AcquireLock acquire, in EntryApplyContext context)
     {
         StartRun start = acquire.Run;
         if (Find(acquire.Name) is not { } job)
@@ -102,7 +102,7 @@ internal sealed partial class JobTable
 
     /// <summary>Records the start of a run.</summary>
     /// <param name="token">The token of the lock that was granted for it.</param>
-    public void Start(AcquireLock acquire, long token, in ApplyContext context)
+    public void Start(AcquireLock acquire, long token, in EntryApplyContext context)
     {
         Job job = Find(acquire.Name)!;
         StartRun start = acquire.Run;
@@ -115,7 +115,7 @@ internal sealed partial class JobTable
     /// Ends the run whose lock is being released. Does nothing if the lock was not acquired for a run.
     /// </summary>
     /// <param name="result">The run's result, or <see langword="null"/> if none was reported.</param>
-    public void End(LockResource resource, long token, RunResult? result, in ApplyContext context)
+    public void End(LockResource resource, long token, RunResult? result, in EntryApplyContext context)
     {
         if (FindRun(resource, token) is not { Run: { } run } job)
             return;
@@ -140,7 +140,7 @@ internal sealed partial class JobTable
     /// <summary>
     /// Queues a job run again because the client never received the lock for it, and therefore did no work.
     /// </summary>
-    public void TakeBack(LockResource resource, long token, in ApplyContext context)
+    public void TakeBack(LockResource resource, long token, in EntryApplyContext context)
     {
         if (FindRun(resource, token) is not { Run: { } run } job)
             return;
@@ -175,13 +175,13 @@ internal sealed partial class JobTable
         if (losses > 1)
             afterUs = Math.Min(FirstLossWaitUs << Math.Min(losses - 2, 5), LossWaitMaxUs);
         JobRunAttempt next = run with { Attempt = run.Attempt + 1, Failures = run.Failures + failed, Losses = losses };
-        job.AddWaiting(new WaitingJobRun(next, ApplyContext.After(nowUs, afterUs)));
+        job.AddWaiting(new WaitingJobRun(next, EntryApplyContext.After(nowUs, afterUs)));
     }
 
     private Job? FindRun(LockResource resource, long token) =>
         resource.Kind == HoldingKind.Lock && ByName.Count > 0 && Find(resource.Name) is { } job && job.Run?.Token == token ? job : null;
 
-    private static ErrorCode FindRejection(Job job, WaitingJobRun? waiting, StartRun start, in ApplyContext context)
+    private static ErrorCode FindRejection(Job job, WaitingJobRun? waiting, StartRun start, in EntryApplyContext context)
     {
         if (job.IsPaused && waiting is not { Due.IsManual: true })
             return ErrorCode.JobPaused;
@@ -195,7 +195,7 @@ internal sealed partial class JobTable
     }
 
     /// <summary>Marks a due time as started, and returns its attempt.</summary>
-    private JobRunAttempt Take(Job job, StartRun start, in ApplyContext context)
+    private JobRunAttempt Take(Job job, StartRun start, in EntryApplyContext context)
     {
         JobRunAttempt run = job.FindWaiting(start.DueUnixMs)?.Due ?? new JobRunAttempt(start.DueUnixMs, Attempt: 1, JobRunKind.Scheduled);
         // Unless the run is an additional one, it supersedes the waiting runs that were due earlier, except for reruns.
@@ -211,7 +211,7 @@ internal sealed partial class JobTable
     /// Returns the Unix time at which a run ended, or 0 if it has no result. A result can reach the leader long after
     /// the end of the run, for example after an outage.
     /// </summary>
-    private static long EndOf(ActiveJobRun run, RunResult? result, in ApplyContext context) =>
+    private static long EndOf(ActiveJobRun run, RunResult? result, in EntryApplyContext context) =>
         result is { TookUs: > 0 } && context.Level >= FeatureLevels.JobReruns
             ? Math.Min(result.AsOfUnixMs, run.StartedMs + (result.TookUs / 1000))
             : result?.AsOfUnixMs ?? 0;
@@ -227,7 +227,7 @@ internal sealed partial class JobTable
     /// <param name="firstDueMs">
     /// The due time that a crontab command supplied when it registered the job, or 0 if there is none.
     /// </param>
-    private void AlignWithClock(Job job, long unixMs, long firstDueMs, in ApplyContext context)
+    private void AlignWithClock(Job job, long unixMs, long firstDueMs, in EntryApplyContext context)
     {
         // The job is new, or was restored below feature level 11. Its next registration sets both times.
         if (job is { DueAfterMs: 0, SkippedToMs: 0 })

@@ -40,12 +40,12 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
     /// is notified when the job changes. If the request sets <c>Once</c>, only the job is stored and the session is not
     /// registered for it.
     /// </summary>
-    public StoredResult Put(Session session, PutJob put, in ApplyContext context)
+    public StoredCommandResult Put(Session session, PutJob put, in EntryApplyContext context)
     {
         ulong schedule = StateHash.Of(put.Schedule);
         bool isOneMore = !put.Once && session.Jobs?.Contains(put.Name) != true;
         if (isOneMore && session.Jobs?.Count >= MaxFollowed)
-            return StoredResult.Rejected(ErrorCode.TooManyJobs);
+            return StoredCommandResult.Rejected(ErrorCode.TooManyJobs);
         Job job = Find(put.Name) ?? new Job(context.Index, put.Name) { Owner = session.Owner.IsOperator ? null : session.Owner.Name };
         if (job.Version == 0 && Add(job, session, context) is { } rejected)
             return rejected;
@@ -61,7 +61,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
             if (job.Replaced.Contains(schedule) && !put.Restore && (put.Once || job.IsFollowed))
             {
                 size.Count(job);
-                return StoredResult.Rejected(ErrorCode.ScheduleReplaced);
+                return StoredCommandResult.Rejected(ErrorCode.ScheduleReplaced);
             }
             ActivateSchedule(job, put, context);
         }
@@ -73,21 +73,21 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
             NoteChange(job, context);
         }
         size.Count(job);
-        return StoredResult.Done(job.Version);
+        return StoredCommandResult.Done(job.Version);
     }
 
     /// <summary>Ends a session's registration for one job, if it has one. A run in progress continues.</summary>
-    public StoredResult Unregister(Session session, string name, in ApplyContext context)
+    public StoredCommandResult Unregister(Session session, string name, in EntryApplyContext context)
     {
         if (Find(name) is { } job && job.Followers.ContainsKey(session.Id))
             Unfollow(session, job, hasExpired: false, context);
-        return StoredResult.Done();
+        return StoredCommandResult.Done();
     }
 
     /// <summary>Removes a session's registrations from all of its jobs.</summary>
-    public void EndAllOf(Session session, SessionEndReason reason, in ApplyContext context)
+    public void EndAllOf(Session session, SessionEndReason reason, in EntryApplyContext context)
     {
-        foreach (SessionJob followed in session.Jobs?.All.ToArray() ?? [])
+        foreach (SessionJobEntry followed in session.Jobs?.All.ToArray() ?? [])
         {
             if (followed.Job is { } job)
                 Unfollow(session, job, hasExpired: reason == SessionEndReason.Expired, context);
@@ -98,14 +98,14 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
     /// Removes a session from the jobs that its owner is no longer allowed to run. The session is notified, so that it
     /// can register them again if it regains permission.
     /// </summary>
-    public void EndForbidden(Session session, AccessControl access, in ApplyContext context)
+    public void EndForbidden(Session session, AccessControl access, in EntryApplyContext context)
     {
-        foreach (SessionJob followed in session.Jobs?.All.ToArray() ?? [])
+        foreach (SessionJobEntry followed in session.Jobs?.All.ToArray() ?? [])
         {
             if (followed.Job is not { } job || access.Allows(session.Owner, Permission.Hold, HoldingKind.Lock, job.Name))
                 continue;
             Unfollow(session, job, hasExpired: false, context);
-            session.Jobs!.Set(new SessionJob(job.Name, Job: null, context.Index));
+            session.Jobs!.Set(new SessionJobEntry(job.Name, Job: null, context.Index));
             context.Effects.JobsFollowed.Add(session.Id);
         }
     }
@@ -114,7 +114,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
     /// Stops waiting for an instance with the job's current schedule to return after its session expired. If no other
     /// session uses that schedule, an earlier schedule can be registered again.
     /// </summary>
-    public void EndReturn(Job job, in ApplyContext context)
+    public void EndReturn(Job job, in EntryApplyContext context)
     {
         StopReturn(job);
         if (!job.IsFollowed)
@@ -128,7 +128,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
         _byChange.Add(job);
         quotas.Count(job, 1);
         foreach (JobRegistration follower in job.Followers.Values)
-            (follower.Session.Jobs ??= new()).Set(new SessionJob(job.Name, job, follower.SinceIndex));
+            (follower.Session.Jobs ??= new()).Set(new SessionJobEntry(job.Name, job, follower.SinceIndex));
         job.PresentFollowers = CountPresent(job);
         if (job.DueUs != long.MaxValue)
             due.Add(job);
@@ -141,25 +141,25 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
     /// </summary>
     public void ShortenRegistrationDeadline(long heldBackUntilUs, long nowUs)
     {
-        long returnUs = ApplyContext.After(heldBackUntilUs, ReturnUs);
+        long returnUs = EntryApplyContext.After(heldBackUntilUs, ReturnUs);
         foreach (Job job in ByName.All())
         {
             if (job.DueUs != returnUs)
                 continue;
             due.Remove(job);
-            job.DueUs = ApplyContext.After(nowUs, ReturnUs);
+            job.DueUs = EntryApplyContext.After(nowUs, ReturnUs);
             due.Add(job);
         }
     }
 
     /// <summary>Adds a job.</summary>
     /// <returns>The error, or <see langword="null"/> if the job was added.</returns>
-    private StoredResult? Add(Job job, Session session, in ApplyContext context)
+    private StoredCommandResult? Add(Job job, Session session, in EntryApplyContext context)
     {
         if (quotas.Binds(context.Caller) && quotas.FindExceeded(session.Owner, ledger => ledger.Count(job, 1)) is { } exceeded)
-            return StoredResult.Exceeds(exceeded);
+            return StoredCommandResult.Exceeds(exceeded);
         if (ByName.Count >= MaxJobs && !MakeRoom())
-            return StoredResult.Rejected(ErrorCode.TooManyJobs);
+            return StoredCommandResult.Rejected(ErrorCode.TooManyJobs);
         ByName.Add(job.Name, job);
         quotas.Count(job, 1);
         return null;
@@ -198,12 +198,12 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
         size.Forget(job);
     }
 
-    private void ActivateSchedule(Job job, PutJob put, in ApplyContext context)
+    private void ActivateSchedule(Job job, PutJob put, in EntryApplyContext context)
     {
         ulong before = job.ScheduleHash;
         bool isFirst = job.Version == 0;
         if (!isFirst && context.Level >= FeatureLevels.JobReruns && put.AsOfUnixMs > Math.Max(job.DueAfterMs, job.ScheduleSinceMs))
-            job.Earlier.Add(new ReplacedSchedule(job.Schedule, job.ScheduleSinceMs, put.AsOfUnixMs));
+            job.Earlier.Add(new PreviousJobSchedule(job.Schedule, job.ScheduleSinceMs, put.AsOfUnixMs));
         if (job.Earlier.Count > RetainedSchedules)
             job.Earlier.RemoveAt(0);
         job.Schedule = put.Schedule;
@@ -219,17 +219,17 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
         NoteChange(job, context);
     }
 
-    private static void Follow(Session session, Job job, ulong schedule, in ApplyContext context)
+    private static void Follow(Session session, Job job, ulong schedule, in EntryApplyContext context)
     {
         if (job.Followers.TryGetValue(session.Id, out JobRegistration? known) && known.Schedule == schedule)
             return;
         job.Followers[session.Id] = new JobRegistration(session, schedule, context.Index);
-        (session.Jobs ??= new()).Set(new SessionJob(job.Name, job, context.Index));
+        (session.Jobs ??= new()).Set(new SessionJobEntry(job.Name, job, context.Index));
         job.PresentFollowers += (schedule == job.ScheduleHash ? 1 : 0) - (known?.Schedule == job.ScheduleHash ? 1 : 0);
         context.Effects.JobsFollowed.Add(session.Id);
     }
 
-    private void Unfollow(Session session, Job job, bool hasExpired, in ApplyContext context)
+    private void Unfollow(Session session, Job job, bool hasExpired, in EntryApplyContext context)
     {
         job.Followers.Remove(session.Id, out JobRegistration? follower);
         session.Jobs!.Remove(job.Name);
@@ -244,10 +244,10 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
             NoteChange(job, context);
     }
 
-    private void AwaitReturn(Job job, in ApplyContext context)
+    private void AwaitReturn(Job job, in EntryApplyContext context)
     {
         due.Remove(job);
-        job.DueUs = ApplyContext.After(context.LogTimeUs, ReturnUs);
+        job.DueUs = EntryApplyContext.After(context.LogTimeUs, ReturnUs);
         due.Add(job);
     }
 
@@ -257,7 +257,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
         job.DueUs = long.MaxValue;
     }
 
-    private void NoteChange(Job job, in ApplyContext context)
+    private void NoteChange(Job job, in EntryApplyContext context)
     {
         if (job.ChangedIndex == context.Index)
             return;

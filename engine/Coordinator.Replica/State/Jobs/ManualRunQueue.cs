@@ -16,7 +16,7 @@ internal static class ManualRunQueue
     /// </summary>
     public const int MaxRequested = MaxReruns + 3;
 
-    public static void RunNow(Job job, ChangeJob change, in ApplyContext context)
+    public static void RunNow(Job job, ChangeJob change, in EntryApplyContext context)
     {
         if (job.AllWaiting.FirstOrDefault(waiting => waiting.Due.Kind is JobRunKind.Manual or JobRunKind.Extra) is { } asked)
         {
@@ -35,7 +35,7 @@ internal static class ManualRunQueue
     /// <summary>
     /// Queues a further attempt for a due time. The attempt has all retries of the job available again.
     /// </summary>
-    public static ErrorCode Rerun(Job job, ChangeJob change, in ApplyContext context)
+    public static ErrorCode Rerun(Job job, ChangeJob change, in EntryApplyContext context)
     {
         long dueMs = change.DueUnixMs;
         WaitingJobRun? waiting = job.FindWaiting(dueMs);

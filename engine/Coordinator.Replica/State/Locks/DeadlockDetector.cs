@@ -34,7 +34,7 @@ internal sealed class DeadlockDetector
         if (claim.IsConcurrent || self.Waits.Count > 0 || self.Holdings.Count == 0)
             return false;
         var graph = new DeadlockDetector(level);
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
             graph.Follow(part, claim.IsUpgrade ? null : part.Resource.Queue.Last);
         return graph.Reaches(self);
     }
@@ -47,13 +47,13 @@ internal sealed class DeadlockDetector
                 return true;
             if (session.Waits.Count != 1 || session.Waits.First!.Value.IsConcurrent)
                 continue;
-            foreach (LockClaimPart part in session.Waits.First.Value.Parts)
+            foreach (PerResourceLockClaim part in session.Waits.First.Value.Parts)
                 Follow(part, part.Place.Previous);
         }
         return false;
     }
 
-    private void Follow(LockClaimPart part, LinkedListNode<LockClaimPart>? ahead)
+    private void Follow(PerResourceLockClaim part, LinkedListNode<PerResourceLockClaim>? ahead)
     {
         // An upgrade waits for all holders except its own session, so its result cannot be shared with other waiters.
         if (part.Claim.IsUpgrade || _askedOf.Add((part.Resource, part.Mode, part.Permits)))
@@ -84,9 +84,9 @@ internal sealed class DeadlockDetector
         return id;
     }
 
-    private void VisitHolders(LockClaimPart part)
+    private void VisitHolders(PerResourceLockClaim part)
     {
-        foreach (LockClaimPart holder in BlockingHoldersOf(part))
+        foreach (PerResourceLockClaim holder in BlockingHoldersOf(part))
         {
             // Skip a cached lock. It may not block the waiting request, because its session releases the lock on
             // demand.
@@ -96,17 +96,17 @@ internal sealed class DeadlockDetector
     }
 
     /// <summary>Returns the holders that must release before <paramref name="part"/> can be granted.</summary>
-    public static IEnumerable<LockClaimPart> BlockingHoldersOf(LockClaimPart part)
+    public static IEnumerable<PerResourceLockClaim> BlockingHoldersOf(PerResourceLockClaim part)
     {
-        LinkedListNode<LockClaimPart>? first = part.Resource.Holders.First;
+        LinkedListNode<PerResourceLockClaim>? first = part.Resource.Holders.First;
         Dictionary<Session, int>? permits = null;
-        for (LinkedListNode<LockClaimPart>? node = first; node is not null && part.Mode == LockMode.Permits; node = node.Next)
+        for (LinkedListNode<PerResourceLockClaim>? node = first; node is not null && part.Mode == LockMode.Permits; node = node.Next)
         {
             Session session = node.Value.Claim.Session!;
             permits ??= [];
             permits[session] = permits.GetValueOrDefault(session) + node.Value.Permits;
         }
-        for (LinkedListNode<LockClaimPart>? node = first; node is not null; node = node.Next)
+        for (LinkedListNode<PerResourceLockClaim>? node = first; node is not null; node = node.Next)
         {
             Session? session = node.Value.Claim.Session;
             bool isNeeded = part.Mode switch

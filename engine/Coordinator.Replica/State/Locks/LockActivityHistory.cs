@@ -21,7 +21,7 @@ internal sealed class LockActivityHistory
     public long SinceUnixMs { get; set; }
 
     /// <summary>Records a request that is about to be granted, or whose wait ends without a grant.</summary>
-    public void Record(LockClaim claim, bool isGranted, in ApplyContext context)
+    public void Record(LockClaim claim, bool isGranted, in EntryApplyContext context)
     {
         LockResource resource = claim.Parts[0].Resource;
         // A candidate waits for as long as the leader is healthy, which would hide all other wait times.
@@ -35,7 +35,7 @@ internal sealed class LockActivityHistory
             return;
         long waitedUs = context.LogTimeUs - claim.SinceUs;
         sample.Waits++;
-        sample.TotalWaitUs = ApplyContext.After(sample.TotalWaitUs, waitedUs);
+        sample.TotalWaitUs = EntryApplyContext.After(sample.TotalWaitUs, waitedUs);
         sample.MaxWaitUs = Math.Max(sample.MaxWaitUs, waitedUs);
     }
 

@@ -86,7 +86,7 @@ internal sealed class LockClaim : ExpiringItem
     /// One part for each requested resource, in request order. After the grant, the list contains only the resources
     /// that are still held.
     /// </summary>
-    public List<LockClaimPart> Parts { get; } = new(1);
+    public List<PerResourceLockClaim> Parts { get; } = new(1);
 
     /// <summary>
     /// The reservation that a waiting multi-resource request places on its free resources, or <see langword="null"/>

@@ -41,7 +41,7 @@ internal static class LockQueries
     private static int AddWaiters(LockInfo info, LockResource resource, long nowUs, LockClaim? upTo, int maxBytes)
     {
         int bytes = 0;
-        for (LinkedListNode<LockClaimPart>? node = resource.Queue.First; node is not null; node = node.Next)
+        for (LinkedListNode<PerResourceLockClaim>? node = resource.Queue.First; node is not null; node = node.Next)
         {
             bool isLast = ReferenceEquals(node.Value.Claim, upTo);
             if (bytes > maxBytes && !isLast)
@@ -61,12 +61,12 @@ internal static class LockQueries
     private static void AddHolders(LockInfo info, LockResource resource, long nowUs, int maxBytes, GetLock asked)
     {
         int left = maxBytes;
-        for (LinkedListNode<LockClaimPart>? node = resource.Holders.First; asked.SessionId != 0 && node is not null; node = node.Next)
+        for (LinkedListNode<PerResourceLockClaim>? node = resource.Holders.First; asked.SessionId != 0 && node is not null; node = node.Next)
         {
             if (IsOwn(node.Value))
                 left -= DescribeHolder(node.Value, nowUs).CalculateSize() + ItemOverhead;
         }
-        for (LinkedListNode<LockClaimPart>? node = resource.Holders.First; node is not null; node = node.Next)
+        for (LinkedListNode<PerResourceLockClaim>? node = resource.Holders.First; node is not null; node = node.Next)
         {
             if (left <= 0 && !IsOwn(node.Value))
             {
@@ -81,7 +81,7 @@ internal static class LockQueries
                 holder.RemainingUs = RemainingUs(LockTable.EndOfHold(node.Value, asked.AcquireRequestId), nowUs);
         }
 
-        bool IsOwn(LockClaimPart part) => asked.SessionId != 0 && part.Claim.Session?.Id == asked.SessionId;
+        bool IsOwn(PerResourceLockClaim part) => asked.SessionId != 0 && part.Claim.Session?.Id == asked.SessionId;
     }
 
     /// <summary>
@@ -138,7 +138,7 @@ internal static class LockQueries
         var held = new List<SessionHolding>();
         foreach (LockClaim claim in session.Holdings)
         {
-            foreach (LockClaimPart part in claim.Parts)
+            foreach (PerResourceLockClaim part in claim.Parts)
             {
                 held.Add(new SessionHolding
                 {
@@ -169,7 +169,7 @@ internal static class LockQueries
             RemainingUs = RemainingUs(claim.DueUs, nowUs),
         }));
 
-    private static LockHolder DescribeHolder(LockClaimPart part, long nowUs)
+    private static LockHolder DescribeHolder(PerResourceLockClaim part, long nowUs)
     {
         LockClaim claim = part.Claim;
         var holder = new LockHolder
@@ -198,7 +198,7 @@ internal static class LockQueries
         return holder;
     }
 
-    private static LockWaiter DescribeWaiter(LockClaimPart part, long nowUs) => new()
+    private static LockWaiter DescribeWaiter(PerResourceLockClaim part, long nowUs) => new()
     {
         SessionId = part.Claim.Session!.Id,
         EntryIndex = part.Claim.Id,

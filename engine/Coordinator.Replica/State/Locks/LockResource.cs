@@ -19,10 +19,10 @@ internal sealed class LockResource(HoldingKind kind, string name)
     public string Name { get; } = name;
 
     /// <summary>The holders, ordered by ascending token.</summary>
-    public LinkedList<LockClaimPart> Holders { get; } = new();
+    public LinkedList<PerResourceLockClaim> Holders { get; } = new();
 
     /// <summary>The waiters in log order, except that an upgrade is first.</summary>
-    public LinkedList<LockClaimPart> Queue { get; } = new();
+    public LinkedList<PerResourceLockClaim> Queue { get; } = new();
 
     /// <summary>The number of claims in <see cref="Queue"/> that have a <see cref="LockClaim.Reservation"/>.</summary>
     public int ReservationCount { get; set; }
@@ -36,7 +36,7 @@ internal sealed class LockResource(HoldingKind kind, string name)
     /// The holder of the upgradeable read lock, which is the only holder that can upgrade. If this is
     /// <see langword="null"/>, any reader can try to upgrade.
     /// </summary>
-    public LockClaimPart? Upgradeable { get; set; }
+    public PerResourceLockClaim? Upgradeable { get; set; }
 
     /// <summary>The highest token granted since the resource was added to the table.</summary>
     public long LastToken { get; set; }
@@ -52,7 +52,7 @@ internal sealed class LockResource(HoldingKind kind, string name)
     /// Returns whether the current holders and any lock delay allow this resource to be granted to a request. The queue
     /// order is not considered.
     /// </summary>
-    public bool HasRoomFor(LockClaimPart part)
+    public bool HasRoomFor(PerResourceLockClaim part)
     {
         if (Delay is not null)
             return false;

@@ -46,9 +46,9 @@ internal static class LockSearch
     private static bool Has(LockResource resource, string text, ref int looks) =>
         Has(resource.Name, text) || Has(resource.Holders, text, ref looks) || Has(resource.Queue, text, ref looks);
 
-    private static bool Has(LinkedList<LockClaimPart> claims, string text, ref int looks)
+    private static bool Has(LinkedList<PerResourceLockClaim> claims, string text, ref int looks)
     {
-        for (LinkedListNode<LockClaimPart>? node = claims.First; node is not null; node = node.Next)
+        for (LinkedListNode<PerResourceLockClaim>? node = claims.First; node is not null; node = node.Next)
         {
             looks--;
             LockClaim claim = node.Value.Claim;

@@ -7,25 +7,25 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal sealed partial class LockTable
 {
-    public StoredResult Acquire(Session session, AcquireLock acquire, long requestId, in ApplyContext context)
+    public StoredCommandResult Acquire(Session session, AcquireLock acquire, long requestId, in EntryApplyContext context)
     {
         LockClaim claim = CreateClaim(session, acquire, requestId, context);
         if (claim.IsUpgrade && UpgradeRejection(session, claim.Parts[0].Resource) is { } noUpgrade)
             return noUpgrade;
         for (int i = 0; i < claim.Parts.Count; i++)
         {
-            LockClaimPart part = claim.Parts[i];
+            PerResourceLockClaim part = claim.Parts[i];
             // A session can have several grants of a semaphore, but only one grant of a lock.
             if (part.Mode != LockMode.Permits && !claim.IsUpgrade && OwnClaimTo(part, acquire, requestId, context) is { } own)
                 return own;
             if (!part.Resource.IsIdle && part.Resource.Limit != LimitOf(acquire, i))
-                return StoredResult.Rejected(ErrorCode.LimitMismatch);
+                return StoredCommandResult.Rejected(ErrorCode.LimitMismatch);
         }
         // An upgrade to a write lock replaces the session's read lock, so it does not count toward the limit of grants
         // per session.
         bool isOneMore = !claim.IsUpgrade || context.Level < FeatureLevels.HoldsApart;
         if (isOneMore && session.ResourceCount + claim.Parts.Count > settings.HoldingsPerSession)
-            return StoredResult.Rejected(ErrorCode.TooManyHoldings);
+            return StoredCommandResult.Rejected(ErrorCode.TooManyHoldings);
 
         bool isFree = IsFree(claim, context);
         if (!isFree)
@@ -35,15 +35,15 @@ internal sealed partial class LockTable
         // A lock with a minimum hold time stays blocked even after its session has ended. The per-session limits do not
         // cover such blocked locks, so limit their total number.
         if (claim.AtLeastUs > 0 && DelayedCount >= MaxDelayedResources)
-            return StoredResult.Rejected(ErrorCode.ConfigurationFull);
+            return StoredCommandResult.Rejected(ErrorCode.ConfigurationFull);
         if (!claim.IsUpgrade && quotas.Binds(context.Caller) && FindExceeded(claim, session.Owner, waits: !isFree) is { } exceeded)
-            return StoredResult.Exceeds(exceeded);
+            return StoredCommandResult.Exceeds(exceeded);
         for (int i = 0; i < claim.Parts.Count; i++)
             Adopt(claim.Parts[i].Resource, LimitOf(acquire, i));
         if (isFree)
             return Grant(claim, context);
         Enqueue(claim, context.LogTimeUs);
-        return StoredResult.Queued;
+        return StoredCommandResult.Queued;
     }
 
     /// <summary>
@@ -58,7 +58,7 @@ internal sealed partial class LockTable
     private ExceededQuota? FindExceeded(LockClaim claim, Principal owner, bool waits) =>
         quotas.FindExceeded(owner, ledger => claim.Parts.ForEach(part => ledger.Count(part, waits, 1)));
 
-    private LockClaim CreateClaim(Session session, AcquireLock acquire, long requestId, in ApplyContext context)
+    private LockClaim CreateClaim(Session session, AcquireLock acquire, long requestId, in EntryApplyContext context)
     {
         var claim = new LockClaim(context.Index, session)
         {
@@ -74,7 +74,7 @@ internal sealed partial class LockTable
             IsConcurrent = acquire.Concurrent,
             IsCacheable = CanBeCached(acquire),
             SinceUs = context.LogTimeUs,
-            DueUs = acquire.WaitUs > 0 ? ApplyContext.After(context.LogTimeUs, acquire.WaitUs) : long.MaxValue,
+            DueUs = acquire.WaitUs > 0 ? EntryApplyContext.After(context.LogTimeUs, acquire.WaitUs) : long.MaxValue,
         };
         claim.Parts.Add(CreatePart(claim, acquire.Kind, acquire.Name, acquire.Shared, acquire.Permits));
         if (acquire.Upgradeable)
@@ -86,7 +86,7 @@ internal sealed partial class LockTable
 
     // If the resource does not exist yet, create it but do not add it to the table. It is added only when the acquire
     // request is granted or queued.
-    private LockClaimPart CreatePart(LockClaim claim, HoldingKind kind, string name, bool isShared, int permits) => new(
+    private PerResourceLockClaim CreatePart(LockClaim claim, HoldingKind kind, string name, bool isShared, int permits) => new(
         claim,
         Find(kind, name) ?? new LockResource(kind, name),
         kind == HoldingKind.Semaphore ? LockMode.Permits : isShared ? LockMode.Shared : LockMode.Exclusive,
@@ -106,7 +106,7 @@ internal sealed partial class LockTable
     /// Returns the result for a session that already holds or waits for the lock, or <see langword="null"/> if it does
     /// neither.
     /// </summary>
-    private StoredResult? OwnClaimTo(LockClaimPart part, AcquireLock acquire, long requestId, in ApplyContext context)
+    private StoredCommandResult? OwnClaimTo(PerResourceLockClaim part, AcquireLock acquire, long requestId, in EntryApplyContext context)
     {
         if (part.Claim.Session!.FirstHoldingOf(part.Resource) is { } held)
         {
@@ -116,18 +116,18 @@ internal sealed partial class LockTable
         // Reject the request if the session is already waiting for this lock, because a second request could be granted
         // only after the session itself released the lock. The request cannot be a retry, because retries were already
         // recognized by their request ID.
-        return part.Claim.Session.WaitsFor(part.Resource) ? StoredResult.Rejected(ErrorCode.LockAlreadyHeld) : null;
+        return part.Claim.Session.WaitsFor(part.Resource) ? StoredCommandResult.Rejected(ErrorCode.LockAlreadyHeld) : null;
     }
 
-    private StoredResult Reenter(LockClaimPart held, AcquireLock acquire, long requestId, in ApplyContext context)
+    private StoredCommandResult Reenter(PerResourceLockClaim held, AcquireLock acquire, long requestId, in EntryApplyContext context)
     {
         if (held.Holds >= settings.ReentriesPerHolding)
-            return StoredResult.Rejected(ErrorCode.TooManyReentries);
+            return StoredCommandResult.Rejected(ErrorCode.TooManyReentries);
         bool isApart = context.Level >= FeatureLevels.HoldsApart;
         // Give a reentrant acquisition its own end time only if the client asks for it. Older clients assume that the
         // maximum hold time of the first acquisition applies to all of them.
         long endsUs = context.Level >= FeatureLevels.HoldTimesApart && acquire.OwnEnd ? EndOfHold(acquire.MaxHoldUs, context.LogTimeUs) : 0;
-        (held.Reentries ??= []).Add(new Reentry(requestId, isApart && acquire.Shared, endsUs));
+        (held.Reentries ??= []).Add(new ReentrantAcquisition(requestId, isApart && acquire.Shared, endsUs));
         SetEnd(held.Claim);
         size.Count(held.Claim);
         // Use the longest lock delay of all reentrant acquisitions. If the holder dies, there is no way to know which
@@ -137,8 +137,8 @@ internal sealed partial class LockTable
         return Entered(held, requestId);
     }
 
-    private static StoredResult Entered(LockClaimPart held, long requestId) =>
-        WithCurrentState(new StoredResult(ErrorCode.Ok, Outcome.Granted, held.Claim.Token, held.Floor, Holds: held.Holds), held, requestId);
+    private static StoredCommandResult Entered(PerResourceLockClaim held, long requestId) =>
+        WithCurrentState(new StoredCommandResult(ErrorCode.Ok, Outcome.Granted, held.Claim.Token, held.Floor, Holds: held.Holds), held, requestId);
 
     /// <summary>
     /// Completes the result of a reentrant acquire request with the response fields that are computed from the current
@@ -147,25 +147,25 @@ internal sealed partial class LockTable
     /// <param name="entered">
     /// The lock that was reentered, or <see langword="null"/> if that acquisition has been released.
     /// </param>
-    public static StoredResult WithCurrentState(StoredResult result, LockClaimPart? entered, long requestId) => result with
+    public static StoredCommandResult WithCurrentState(StoredCommandResult result, PerResourceLockClaim? entered, long requestId) => result with
     {
         HasOwnEnd = entered?.Reentries?.Find(reentry => reentry.RequestId == requestId) is { EndsUs: not 0 },
         IsAwaited = entered is { Resource.Queue.Count: > 0 },
     };
 
-    private static StoredResult AlreadyHeld(LockClaimPart held) =>
-        StoredResult.Rejected(ErrorCode.LockAlreadyHeld) with { Token = held.Claim.Token, Floor = held.Floor };
+    private static StoredCommandResult AlreadyHeld(PerResourceLockClaim held) =>
+        StoredCommandResult.Rejected(ErrorCode.LockAlreadyHeld) with { Token = held.Claim.Token, Floor = held.Floor };
 
-    private bool IsFree(LockClaim claim, in ApplyContext context)
+    private bool IsFree(LockClaim claim, in EntryApplyContext context)
     {
         if (_gracePeriodDeadline is not null)
             return false;
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
         {
             if (!Fits(part))
                 return false;
         }
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
         {
             if (!claim.IsUpgrade && !PassesQueue(part, context))
                 return false;
@@ -173,49 +173,49 @@ internal sealed partial class LockTable
         return true;
     }
 
-    private static bool Fits(LockClaimPart part) => part.Mode != LockMode.Permits || !part.Resource.IsIdle
+    private static bool Fits(PerResourceLockClaim part) => part.Mode != LockMode.Permits || !part.Resource.IsIdle
         ? part.Resource.HasRoomFor(part)
         : part.Resource.Delay is null;
 
     /// <summary>
     /// Returns the reason why an acquire request cannot join the wait queue, or <see langword="null"/> if it can.
     /// </summary>
-    private StoredResult? LineRejection(LockClaim claim, AcquireLock acquire, in ApplyContext context)
+    private StoredCommandResult? LineRejection(LockClaim claim, AcquireLock acquire, in EntryApplyContext context)
     {
         // A request with a wait time of zero normally fails here. However, if another session has only cached the lock,
         // the request waits briefly for its release. A request that starts a job run never waits. Its next attempt
         // succeeds, because the other session has been asked to release the lock.
         if (acquire.WaitUs == 0 && (acquire.Run is not null || !AwaitsCachedLocks(claim, context)))
             return NotGranted;
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
         {
             if (part.Resource.Queue.Count >= settings.WaitersPerResource)
-                return StoredResult.Rejected(ErrorCode.TooManyWaiters);
+                return StoredCommandResult.Rejected(ErrorCode.TooManyWaiters);
         }
         return DeadlockDetector.ClosesCycle(claim, context.Level)
-            ? StoredResult.Rejected(ErrorCode.DeadlockDetected)
+            ? StoredCommandResult.Rejected(ErrorCode.DeadlockDetected)
             : null;
     }
 
-    private static StoredResult? UpgradeRejection(Session session, LockResource resource)
+    private static StoredCommandResult? UpgradeRejection(Session session, LockResource resource)
     {
         if (session.FirstHoldingOf(resource) is not { } held)
-            return StoredResult.Rejected(ErrorCode.LockNotHeld);
+            return StoredCommandResult.Rejected(ErrorCode.LockNotHeld);
         if (held.Mode == LockMode.Exclusive)
             return AlreadyHeld(held);
         // Reject the upgrade if another reader is already upgrading or holds the upgradeable lock. The two readers
         // would otherwise wait for each other to release.
         return resource.Queue.First is { Value.Claim.IsUpgrade: true } || (resource.Upgradeable ?? held) != held
-            ? StoredResult.Rejected(ErrorCode.UpgradeInProgress)
+            ? StoredCommandResult.Rejected(ErrorCode.UpgradeInProgress)
             : null;
     }
 
     // Replaces the session's read lock with the write lock that it upgraded to. The write lock has a new fencing token
     // (safety rule 18) and keeps the reentrancy count.
-    private void ReplaceUpgraded(LockClaim upgrade, in ApplyContext context)
+    private void ReplaceUpgraded(LockClaim upgrade, in EntryApplyContext context)
     {
-        LockClaimPart part = upgrade.Parts[0];
-        LockClaimPart shared = upgrade.Session!.FirstHoldingOf(part.Resource)
+        PerResourceLockClaim part = upgrade.Parts[0];
+        PerResourceLockClaim shared = upgrade.Session!.FirstHoldingOf(part.Resource)
             ?? throw new InvalidOperationException(
                 $"Entry {context.Index} upgrades '{part.Resource.Name}', which session {upgrade.Session.Id} does not hold.");
         part.Reentries = shared.Reentries;
@@ -234,16 +234,16 @@ internal sealed partial class LockTable
     /// upgraded becomes the write lock's first acquisition. The other acquisitions remain marked as needing only shared
     /// access.
     /// </summary>
-    private static void TakeOver(LockClaimPart shared, LockClaimPart upgraded, in ApplyContext context)
+    private static void TakeOver(PerResourceLockClaim shared, PerResourceLockClaim upgraded, in EntryApplyContext context)
     {
         LockClaim before = shared.Claim;
         LockClaim upgrade = upgraded.Claim;
         upgrade.LockDelayUs = Math.Max(upgrade.LockDelayUs, before.LockDelayUs);
         long endsUs = context.Level >= FeatureLevels.HoldTimesApart ? EndOfOwn(before) : 0;
-        List<Reentry> holds =
+        List<ReentrantAcquisition> holds =
             [.. (shared.Reentries ?? []).Select(reentry => reentry with { IsShared = true, EndsUs = reentry.EndsUs == 0 ? endsUs : reentry.EndsUs })];
         if (!shared.IsOwnOver)
-            holds.Insert(0, new Reentry(before.RequestId, IsShared: true, endsUs));
+            holds.Insert(0, new ReentrantAcquisition(before.RequestId, IsShared: true, endsUs));
         int own = upgrade.UpgradedRequestId == 0 ? 0 : holds.FindIndex(hold => hold.RequestId == upgrade.UpgradedRequestId);
         holds.RemoveAt(Math.Max(own, 0));
         upgraded.Reentries = holds.Count == 0 ? null : holds;

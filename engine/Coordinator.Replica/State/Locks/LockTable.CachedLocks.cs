@@ -22,9 +22,9 @@ internal sealed partial class LockTable
         Kept: true, Kind: HoldingKind.Lock, Shared: false, Also.Count: 0, MaxHoldUs: 0, Concurrent: true, Reentrant: false, Upgrade: false,
     };
 
-    private void RequestCachedLocks(LockClaim claim, in ApplyContext context)
+    private void RequestCachedLocks(LockClaim claim, in EntryApplyContext context)
     {
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
         {
             if (part.Resource.Holders.First?.Value is { Claim.IsCacheable: true, ReleaseRequest: null } kept)
                 RequestFromHolder(kept, reason: "", context);
@@ -35,12 +35,12 @@ internal sealed partial class LockTable
     /// Returns whether an acquire request is blocked only by cached locks whose holders were just asked to release
     /// them. If so, sets the request's deadline to the time by which those holders should have responded.
     /// </summary>
-    private bool AwaitsCachedLocks(LockClaim claim, in ApplyContext context)
+    private bool AwaitsCachedLocks(LockClaim claim, in EntryApplyContext context)
     {
         if (_gracePeriodDeadline is not null)
             return false;
         long untilUs = 0;
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
         {
             if (part.Resource.Queue.Count > 0)
                 return false;
@@ -48,7 +48,7 @@ internal sealed partial class LockTable
                 continue;
             if (part.Resource.Holders.First?.Value is not { Claim.IsCacheable: true, ReleaseRequest: { } asked })
                 return false;
-            untilUs = Math.Max(untilUs, ApplyContext.After(asked.SinceUs, CachedLockWaitUs));
+            untilUs = Math.Max(untilUs, EntryApplyContext.After(asked.SinceUs, CachedLockWaitUs));
         }
         claim.DueUs = untilUs;
         return untilUs > context.LogTimeUs;

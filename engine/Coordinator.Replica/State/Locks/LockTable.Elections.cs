@@ -7,33 +7,33 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal sealed partial class LockTable
 {
-    public StoredResult Proclaim(Session session, Proclaim proclaim)
+    public StoredCommandResult Proclaim(Session session, Proclaim proclaim)
     {
         if (FindHeld(session, HoldingKind.Election, proclaim.Name, proclaim.Token) is not { } held)
-            return StoredResult.Rejected(ErrorCode.LockNotHeld);
+            return StoredCommandResult.Rejected(ErrorCode.LockNotHeld);
         held.Claim.Value = proclaim.Value;
         size.Count(held.Claim);
         NoteElection(held.Resource);
-        return StoredResult.Done(held.Claim.Token);
+        return StoredCommandResult.Done(held.Claim.Token);
     }
 
     /// <summary>
     /// Ends the current leader's leadership and grants it to the chosen candidate in the same log entry, regardless of
     /// that candidate's position in the queue.
     /// </summary>
-    public StoredResult HandOver(Session session, HandOver handOver, in ApplyContext context)
+    public StoredCommandResult HandOver(Session session, HandOver handOver, in EntryApplyContext context)
     {
         if (FindHeld(session, HoldingKind.Election, handOver.Name, handOver.Token) is not { } held)
-            return StoredResult.Rejected(ErrorCode.LockNotHeld);
-        LinkedList<LockClaimPart> line = held.Resource.Queue;
-        LinkedListNode<LockClaimPart>? candidate = line.First;
+            return StoredCommandResult.Rejected(ErrorCode.LockNotHeld);
+        LinkedList<PerResourceLockClaim> line = held.Resource.Queue;
+        LinkedListNode<PerResourceLockClaim>? candidate = line.First;
         while (candidate is not null && candidate.Value.Claim.Session!.Id != handOver.ToSessionId)
             candidate = candidate.Next;
         if (candidate is null)
-            return StoredResult.Rejected(ErrorCode.CandidateNotFound);
+            return StoredCommandResult.Rejected(ErrorCode.CandidateNotFound);
         line.Remove(candidate);
         line.AddFirst(candidate);
         EndPart(held, HoldingEnd.HandedOver, context);
-        return new StoredResult(ErrorCode.Ok, Outcome.Released, held.Claim.Token);
+        return new StoredCommandResult(ErrorCode.Ok, Outcome.Released, held.Claim.Token);
     }
 }

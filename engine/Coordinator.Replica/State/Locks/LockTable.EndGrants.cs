@@ -5,7 +5,7 @@ namespace Coordinator.Replica.State;
 /// <summary>Ends grants, whatever the cause, and frees their resources.</summary>
 internal sealed partial class LockTable
 {
-    private void EndHolding(LockClaim claim, HoldingEnd end, in ApplyContext context)
+    private void EndHolding(LockClaim claim, HoldingEnd end, in EntryApplyContext context)
     {
         while (claim.Parts.Count > 0)
             EndPart(claim.Parts[0], end, context);
@@ -16,7 +16,7 @@ internal sealed partial class LockTable
     /// Whether to ignore the minimum hold time, because the release is forced or the client never received the grant.
     /// </param>
     /// <param name="endedBy">The caller that forced the release.</param>
-    private void EndPart(LockClaimPart part, HoldingEnd end, in ApplyContext context, bool isFreeAtOnce = false, string endedBy = "")
+    private void EndPart(PerResourceLockClaim part, HoldingEnd end, in EntryApplyContext context, bool isFreeAtOnce = false, string endedBy = "")
     {
         LockClaim claim = part.Claim;
         if (context.Level >= FeatureLevels.TimesOfDay)
@@ -37,11 +37,11 @@ internal sealed partial class LockTable
             && part.Resource.Queue.First?.Value.Claim is { IsUpgrade: true } upgrade
             && ReferenceEquals(upgrade.Session, claim.Session))
         {
-            EndWait(upgrade, StoredResult.Rejected(ErrorCode.LockNotHeld), context);
+            EndWait(upgrade, StoredCommandResult.Rejected(ErrorCode.LockNotHeld), context);
         }
     }
 
-    private void RemoveHolder(LockClaimPart part)
+    private void RemoveHolder(PerResourceLockClaim part)
     {
         LockClaim claim = part.Claim;
         part.Resource.Holders.Remove(part.Place);
@@ -61,18 +61,18 @@ internal sealed partial class LockTable
         Forget(claim.Lease);
     }
 
-    private void EndOverdueHolding(LockClaim claim, in ApplyContext context)
+    private void EndOverdueHolding(LockClaim claim, in EntryApplyContext context)
     {
         long nowUs = context.LogTimeUs;
-        LockClaimPart[] over = [.. claim.Parts.Where(part => claim.Lease is not null || EndOf(part) <= nowUs)];
-        foreach (LockClaimPart part in over)
+        PerResourceLockClaim[] over = [.. claim.Parts.Where(part => claim.Lease is not null || EndOf(part) <= nowUs)];
+        foreach (PerResourceLockClaim part in over)
         {
             ReportHoldingEnded(
                 part, claim.Lease is null ? HoldingEndReason.MaxHoldPassed : HoldingEndReason.LeaseExpired, context);
         }
         if (claim.Lease is not null)
             ApplyLockDelay(claim, context);
-        foreach (LockClaimPart part in over)
+        foreach (PerResourceLockClaim part in over)
             EndPart(part, claim.Lease is null ? HoldingEnd.MaxHold : HoldingEnd.LeaseExpired, context);
         if (claim.Parts.Count > 0)
             SetEnd(claim);

@@ -14,8 +14,8 @@ internal sealed partial class LockTable
     /// <summary>The log time at which the grace period ends, or 0 if there is none.</summary>
     public long HeldBackUntilUs => _gracePeriodDeadline?.DueUs ?? 0;
 
-    private StoredResult NotGranted =>
-        _gracePeriodDeadline is null ? StoredResult.NotAcquired : StoredResult.Rejected(ErrorCode.GrantsHeldBack);
+    private StoredCommandResult NotGranted =>
+        _gracePeriodDeadline is null ? StoredCommandResult.NotAcquired : StoredCommandResult.Rejected(ErrorCode.GrantsHeldBack);
 
     public void HoldBack(long untilUs)
     {
@@ -27,14 +27,14 @@ internal sealed partial class LockTable
     /// Ends the grace period after a restore early. Job deadlines that were based on the original end of the grace
     /// period move earlier too.
     /// </summary>
-    public StoredResult EndHoldBack(in ApplyContext context)
+    public StoredCommandResult EndHoldBack(in EntryApplyContext context)
     {
         if (_gracePeriodDeadline is not null)
         {
             jobs.ShortenRegistrationDeadline(_gracePeriodDeadline.DueUs, context.LogTimeUs);
             EndHoldBack();
         }
-        return StoredResult.Done();
+        return StoredCommandResult.Done();
     }
 
     private void EndHoldBack()

@@ -26,13 +26,13 @@ internal sealed partial class LockTable
     /// Acquires a lease. If a live lease has the same nonce, the request is a retry and that lease is returned. The
     /// lease is also renewed, because the owner measures the TTL from the time it sent the retry.
     /// </summary>
-    public ApplyResult AcquireLease(AcquireLease acquire, Principal owner, in ApplyContext context)
+    public ApplyResult AcquireLease(AcquireLease acquire, Principal owner, in EntryApplyContext context)
     {
         if (FindRepeated(acquire) is { } live)
         {
             return live.Parts[0].Resource.Name == acquire.Name && live.Label == acquire.Owner
                 ? Renewed(live, Outcome.Granted, owner, context)
-                : StoredResult.Rejected(ErrorCode.RequestMismatch).ToApplyResult();
+                : StoredCommandResult.Rejected(ErrorCode.RequestMismatch).ToApplyResult();
         }
         var claim = new LockClaim(context.Index, session: null)
         {
@@ -41,30 +41,30 @@ internal sealed partial class LockTable
             LockDelayUs = acquire.LockDelayUs,
             Lease = new LeaseTerms(acquire.TtlUs, NonceOf(acquire), owner),
         };
-        LockClaimPart part = CreatePart(claim, HoldingKind.Lease, acquire.Name, isShared: false, permits: 0);
+        PerResourceLockClaim part = CreatePart(claim, HoldingKind.Lease, acquire.Name, isShared: false, permits: 0);
         claim.Parts.Add(part);
         if (_gracePeriodDeadline is not null || !part.Resource.HasRoomFor(part))
             return NotGranted.ToApplyResult();
         if (LeaseCount >= settings.LeasesMax)
-            return StoredResult.Rejected(ErrorCode.TooManyLeases).ToApplyResult();
+            return StoredCommandResult.Rejected(ErrorCode.TooManyLeases).ToApplyResult();
         if (quotas.Binds(context.Caller) && FindExceeded(claim, owner, waits: false) is { } exceeded)
-            return StoredResult.Exceeds(exceeded).ToApplyResult();
+            return StoredCommandResult.Exceeds(exceeded).ToApplyResult();
         Adopt(part.Resource, limit: 0);
         Remember(claim);
         return WithTtl(claim, Grant(claim, context));
     }
 
-    public ApplyResult RenewLease(RenewLease renew, Principal owner, in ApplyContext context) =>
+    public ApplyResult RenewLease(RenewLease renew, Principal owner, in EntryApplyContext context) =>
         FindLease(renew.Name, renew.LeaseId) is { } lease
             ? Renewed(lease, Outcome.Done, owner, context)
-            : StoredResult.Rejected(ErrorCode.LeaseNotFound).ToApplyResult();
+            : StoredCommandResult.Rejected(ErrorCode.LeaseNotFound).ToApplyResult();
 
-    public ApplyResult ReleaseLease(ReleaseLease release, in ApplyContext context)
+    public ApplyResult ReleaseLease(ReleaseLease release, in EntryApplyContext context)
     {
         if (FindLease(release.Name, release.LeaseId) is not { } lease)
-            return StoredResult.Rejected(ErrorCode.LeaseNotFound).ToApplyResult();
+            return StoredCommandResult.Rejected(ErrorCode.LeaseNotFound).ToApplyResult();
         EndHolding(lease, HoldingEnd.Released, context);
-        return new StoredResult(ErrorCode.Ok, Outcome.Released, lease.Token).ToApplyResult();
+        return new StoredCommandResult(ErrorCode.Ok, Outcome.Released, lease.Token).ToApplyResult();
     }
 
     /// <summary>Extends the live leases in a keep-alive batch, in the same way as sessions.</summary>
@@ -73,7 +73,7 @@ internal sealed partial class LockTable
         foreach (RenewLease renewed in keepAlive.Leases)
         {
             if (FindLease(renewed.Name, renewed.LeaseId) is { } lease
-                && ApplyContext.After(keepAlive.AsOfUs, lease.Lease!.TtlUs) is var endUs && endUs > lease.DueUs)
+                && EntryApplyContext.After(keepAlive.AsOfUs, lease.Lease!.TtlUs) is var endUs && endUs > lease.DueUs)
             {
                 due.Postpone(lease, endUs);
             }
@@ -95,7 +95,7 @@ internal sealed partial class LockTable
     private static UInt128? NonceOf(AcquireLease acquire) =>
         acquire.Nonce.IsEmpty ? null : BinaryPrimitives.ReadUInt128BigEndian(acquire.Nonce.Span);
 
-    private ApplyResult Renewed(LockClaim lease, Outcome outcome, Principal owner, in ApplyContext context)
+    private ApplyResult Renewed(LockClaim lease, Outcome outcome, Principal owner, in EntryApplyContext context)
     {
         LeaseTerms terms = lease.Lease!;
         quotas.Count(lease, -1);
@@ -103,14 +103,14 @@ internal sealed partial class LockTable
         quotas.Count(lease, 1);
         // Never move the lease's deadline earlier. A keep-alive batch may already have set a later deadline, because
         // keep-alive batches extend leases without advancing the log time.
-        due.Postpone(lease, Math.Max(lease.DueUs, ApplyContext.After(context.LogTimeUs, terms.TtlUs)));
+        due.Postpone(lease, Math.Max(lease.DueUs, EntryApplyContext.After(context.LogTimeUs, terms.TtlUs)));
         return Reported(lease, outcome);
     }
 
     private static ApplyResult Reported(LockClaim lease, Outcome outcome) =>
-        WithTtl(lease, new StoredResult(ErrorCode.Ok, outcome, lease.Token, lease.Parts[0].Floor));
+        WithTtl(lease, new StoredCommandResult(ErrorCode.Ok, outcome, lease.Token, lease.Parts[0].Floor));
 
-    private static ApplyResult WithTtl(LockClaim lease, StoredResult result)
+    private static ApplyResult WithTtl(LockClaim lease, StoredCommandResult result)
     {
         CommandResult reported = result.ToCommandResult();
         reported.TtlUs = lease.Lease!.TtlUs;

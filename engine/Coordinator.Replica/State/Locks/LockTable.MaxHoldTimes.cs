@@ -8,22 +8,22 @@ namespace Coordinator.Replica.State;
 internal sealed partial class LockTable
 {
     private static long EndOfHold(long maxHoldUs, long sinceUs) =>
-        maxHoldUs > 0 ? ApplyContext.After(sinceUs, maxHoldUs) : long.MaxValue;
+        maxHoldUs > 0 ? EntryApplyContext.After(sinceUs, maxHoldUs) : long.MaxValue;
 
     /// <summary>
     /// Returns the log time at which the maximum hold time of one acquire request ends, regardless of the session's
     /// other reentrant acquisitions of the lock.
     /// </summary>
-    public static long EndOfHold(LockClaimPart part, long acquireRequestId) =>
+    public static long EndOfHold(PerResourceLockClaim part, long acquireRequestId) =>
         part.Reentries?.Find(reentry => reentry.RequestId == acquireRequestId) is { EndsUs: not 0 } entered ? entered.EndsUs : EndOfOwn(part.Claim);
 
     private static long EndOfOwn(LockClaim claim) => EndOfHold(claim.MaxHoldUs, claim.SinceUs);
 
-    private static long EndOf(LockClaimPart part)
+    private static long EndOf(PerResourceLockClaim part)
     {
         long own = EndOfOwn(part.Claim);
         long last = part.IsOwnOver ? 0 : own;
-        foreach (Reentry reentry in part.Reentries ?? [])
+        foreach (ReentrantAcquisition reentry in part.Reentries ?? [])
             last = Math.Max(last, reentry.EndsUs == 0 ? own : reentry.EndsUs);
         return last;
     }
@@ -31,7 +31,7 @@ internal sealed partial class LockTable
     private static long EndOf(LockClaim claim)
     {
         long first = long.MaxValue;
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
             first = Math.Min(first, EndOf(part));
         return first;
     }
@@ -52,7 +52,7 @@ internal sealed partial class LockTable
     /// Returns whether a lock must end after one of its reentrant acquisitions was released. This is the case if no
     /// acquisitions remain, or if all remaining ones have already passed their maximum hold time.
     /// </summary>
-    private bool IsLeftByAll(LockClaimPart part, in ApplyContext context)
+    private bool IsLeftByAll(PerResourceLockClaim part, in EntryApplyContext context)
     {
         if (part.Holds > 0 && EndOf(part) > context.LogTimeUs)
         {

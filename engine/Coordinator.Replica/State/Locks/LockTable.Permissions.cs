@@ -6,20 +6,20 @@ namespace Coordinator.Replica.State;
 internal sealed partial class LockTable
 {
     /// <summary>Ends the grants and waits that the session's owner is no longer allowed to have.</summary>
-    public void EndForbidden(Session session, AccessControl access, in ApplyContext context)
+    public void EndForbidden(Session session, AccessControl access, in EntryApplyContext context)
     {
         for (LinkedListNode<LockClaim>? wait = session.Waits.First; wait is not null;)
         {
             LockClaim claim = wait.Value;
             wait = wait.Next;
             if (!claim.Parts.TrueForAll(part => CanHold(access, session.Owner, part)))
-                EndWait(claim, StoredResult.Rejected(ErrorCode.PermissionDenied), context);
+                EndWait(claim, StoredCommandResult.Rejected(ErrorCode.PermissionDenied), context);
         }
         foreach (LockClaim claim in session.HoldingsInOrder())
             EndForbiddenParts(claim, session.Owner, access, context);
     }
 
-    public void EndForbiddenLeases(AccessControl access, in ApplyContext context)
+    public void EndForbiddenLeases(AccessControl access, in EntryApplyContext context)
     {
         var leases = new List<LockClaim>();
         foreach (LockResource resource in Of(HoldingKind.Lease).All())
@@ -31,9 +31,9 @@ internal sealed partial class LockTable
             EndForbiddenParts(lease, lease.Lease!.Owner, access, context);
     }
 
-    private void EndForbiddenParts(LockClaim claim, Principal owner, AccessControl access, in ApplyContext context)
+    private void EndForbiddenParts(LockClaim claim, Principal owner, AccessControl access, in EntryApplyContext context)
     {
-        foreach (LockClaimPart part in claim.Parts.ToArray())
+        foreach (PerResourceLockClaim part in claim.Parts.ToArray())
         {
             if (CanHold(access, owner, part))
                 continue;
@@ -42,6 +42,6 @@ internal sealed partial class LockTable
         }
     }
 
-    private static bool CanHold(AccessControl access, Principal owner, LockClaimPart part) =>
+    private static bool CanHold(AccessControl access, Principal owner, PerResourceLockClaim part) =>
         access.Allows(owner, Permission.Hold, part.Resource.Kind, part.Resource.Name);
 }

@@ -11,7 +11,7 @@ internal sealed partial class LockTable
     /// have a separate limit. Beyond that limit, such a command is accepted only if it actually releases or downgrades
     /// a lock. The number of locks that the session holds therefore bounds these extra results.
     /// </remarks>
-    public bool HasRoomFor(Command command, RequestFingerprint fingerprint, Session session, in ApplyContext context)
+    public bool HasRoomFor(Command command, RequestFingerprint fingerprint, Session session, in EntryApplyContext context)
     {
         if (context.Level < FeatureLevels.ReleasesAlwaysPass || !fingerprint.IsReleaseOrDowngrade)
             return HasRoom(session.Requests, context);
@@ -22,7 +22,7 @@ internal sealed partial class LockTable
             : EndsExclusive(session, command.DowngradeLock);
     }
 
-    private bool HasRoom(RequestResultTable requests, in ApplyContext context)
+    private bool HasRoom(RequestResultTable requests, in EntryApplyContext context)
     {
         int apart = context.Level >= FeatureLevels.ReleasesAlwaysPass ? requests.ReleaseRequestCount : 0;
         return requests.Count - apart < settings.OpenRequestsPerSession;
@@ -32,12 +32,12 @@ internal sealed partial class LockTable
         FindHeld(session, HoldingKind.Lock, downgrade.Name, downgrade.Token) is { Mode: LockMode.Exclusive } held
         && (downgrade.AcquireRequestId == 0 || held.IsExclusiveFor(downgrade.AcquireRequestId));
 
-    public StoredResult Release(Session session, ReleaseLock release, in ApplyContext context)
+    public StoredCommandResult Release(Session session, ReleaseLock release, in EntryApplyContext context)
     {
         long acquire = AcquireOf(release, context);
         if (FindReleased(session, release, context, out bool isAmbiguous) is not { } held)
-            return StoredResult.Rejected(isAmbiguous ? ErrorCode.HoldingAmbiguous : ErrorCode.LockNotHeld);
-        var released = new StoredResult(ErrorCode.Ok, Outcome.Released, held.Claim.Token);
+            return StoredCommandResult.Rejected(isAmbiguous ? ErrorCode.HoldingAmbiguous : ErrorCode.LockNotHeld);
+        var released = new StoredCommandResult(ErrorCode.Ok, Outcome.Released, held.Claim.Token);
         if (release.Unused)
             jobs.TakeBack(held.Resource, held.Claim.Token, context);
         else if (release.Result is not null)
@@ -62,10 +62,10 @@ internal sealed partial class LockTable
     public bool IsUncontended(Session session, ReleaseLock release) =>
         Find(release.Kind, release.Name) is { Queue.Count: 0 } resource && session.FirstHoldingOf(resource) is not null;
 
-    public StoredResult Downgrade(Session session, DowngradeLock downgrade, in ApplyContext context)
+    public StoredCommandResult Downgrade(Session session, DowngradeLock downgrade, in EntryApplyContext context)
     {
         if (FindHeld(session, HoldingKind.Lock, downgrade.Name, downgrade.Token) is not { } held)
-            return StoredResult.Rejected(ErrorCode.LockNotHeld);
+            return StoredCommandResult.Rejected(ErrorCode.LockNotHeld);
         if (held.Mode == LockMode.Exclusive && (context.Level < FeatureLevels.HoldsApart || downgrade.AcquireRequestId == 0))
         {
             MakeShared(held, context);
@@ -76,18 +76,18 @@ internal sealed partial class LockTable
             held.ShareHold(downgrade.AcquireRequestId);
             ShareUnlessNeeded(held, context);
         }
-        return StoredResult.Done(held.Claim.Token);
+        return StoredCommandResult.Done(held.Claim.Token);
     }
 
     /// <summary>
     /// Fails a waiting upgrade request if the read lock acquisition that it would upgrade has been released.
     /// </summary>
-    private void EndUpgradeOf(LockClaimPart held, long acquireRequestId, in ApplyContext context)
+    private void EndUpgradeOf(PerResourceLockClaim held, long acquireRequestId, in EntryApplyContext context)
     {
         if (acquireRequestId != 0 && held.Resource.Queue.First?.Value.Claim is { IsUpgrade: true } upgrade
             && ReferenceEquals(upgrade.Session, held.Claim.Session) && upgrade.UpgradedRequestId == acquireRequestId)
         {
-            EndWait(upgrade, StoredResult.Rejected(ErrorCode.LockNotHeld), context);
+            EndWait(upgrade, StoredCommandResult.Rejected(ErrorCode.LockNotHeld), context);
         }
     }
 
@@ -95,7 +95,7 @@ internal sealed partial class LockTable
     /// Downgrades a lock to shared after one of its reentrant acquisitions was released or downgraded, unless another
     /// acquisition by the session still needs exclusive access.
     /// </summary>
-    private void ShareUnlessNeeded(LockClaimPart held, in ApplyContext context)
+    private void ShareUnlessNeeded(PerResourceLockClaim held, in EntryApplyContext context)
     {
         if (context.Level < FeatureLevels.HoldsApart || held.Resource.Kind != HoldingKind.Lock)
             return;
@@ -109,7 +109,7 @@ internal sealed partial class LockTable
     }
 
     /// <summary>Makes a lock shared, or upgradeable if that was its mode before an upgrade.</summary>
-    private void MakeShared(LockClaimPart held, in ApplyContext context)
+    private void MakeShared(PerResourceLockClaim held, in EntryApplyContext context)
     {
         bool isUpgradeable = held.Claim.WasUpgradeable && !held.IsOwnOver;
         held.Mode = isUpgradeable ? LockMode.Upgradeable : LockMode.Shared;
@@ -125,7 +125,7 @@ internal sealed partial class LockTable
     /// The outcome is stored as the result of the acquire request. A retried cancellation therefore gets the same
     /// result, and a session can cancel even if its request table is full.
     /// </remarks>
-    public StoredResult Cancel(Session session, CancelWait cancel, in ApplyContext context)
+    public StoredCommandResult Cancel(Session session, CancelWait cancel, in EntryApplyContext context)
     {
         bool byRequest = cancel.TargetCase == CancelWait.TargetOneofCase.RequestId;
         LockClaim? claim = byRequest
@@ -137,12 +137,12 @@ internal sealed partial class LockTable
             return byRequest ? CancelWithoutClaim(session, cancel, context) : NotWaiting;
         if (!claim.IsHolding)
         {
-            EndWait(claim, StoredResult.Cancelled(), context);
-            return StoredResult.Cancelled();
+            EndWait(claim, StoredCommandResult.Cancelled(), context);
+            return StoredCommandResult.Cancelled();
         }
         if (!cancel.ReleaseIfGranted)
             return GrantedThen(claim, context);
-        StoredResult givenBack = StoredResult.Cancelled(claim.Token);
+        StoredCommandResult givenBack = StoredCommandResult.Cancelled(claim.Token);
         if (context.Level >= FeatureLevels.HoldsApart)
             givenBack = givenBack with { Holds = ReleaseCanceled(claim, context) };
         // The canceled request is an upgrade that was already granted. Undo only the upgrade, so that the caller still
@@ -159,8 +159,8 @@ internal sealed partial class LockTable
     /// Returns the result that the request had when it was granted. The current state may differ, because one of the
     /// request's resources may have been revoked since.
     /// </summary>
-    private static StoredResult GrantedThen(LockClaim claim, in ApplyContext context) =>
-        context.Level >= FeatureLevels.HoldsApart && claim.Session!.Requests.TryGet(claim.RequestId, out StoredRequest stored)
+    private static StoredCommandResult GrantedThen(LockClaim claim, in EntryApplyContext context) =>
+        context.Level >= FeatureLevels.HoldsApart && claim.Session!.Requests.TryGet(claim.RequestId, out RequestResultEntry stored)
         && stored.Result.Outcome == Outcome.Granted
             ? stored.Result with { IsCacheable = claim.IsCacheable }
             : Granted(claim);
@@ -170,7 +170,7 @@ internal sealed partial class LockTable
     /// of those resources are kept.
     /// </summary>
     /// <returns>The number of acquisitions that remain on the first resource.</returns>
-    private int ReleaseCanceled(LockClaim claim, in ApplyContext context)
+    private int ReleaseCanceled(LockClaim claim, in EntryApplyContext context)
     {
         if (claim.IsUpgrade)
         {
@@ -178,8 +178,8 @@ internal sealed partial class LockTable
             ShareUnlessNeeded(claim.Parts[0], context);
             return 0;
         }
-        LockClaimPart first = claim.Parts[0];
-        foreach (LockClaimPart part in claim.Parts.Where(part => !part.IsOwnOver).ToArray())
+        PerResourceLockClaim first = claim.Parts[0];
+        foreach (PerResourceLockClaim part in claim.Parts.Where(part => !part.IsOwnOver).ToArray())
         {
             part.IsOwnOver = true;
             jobs.TakeBack(part.Resource, claim.Token, context);
@@ -195,27 +195,27 @@ internal sealed partial class LockTable
     }
 
     /// <summary>Ends grants by force and records each one in <paramref name="audit"/>.</summary>
-    public StoredResult ForceRelease(ForceRelease force, string caller, ForcedReleaseLog audit, in ApplyContext context)
+    public StoredCommandResult ForceRelease(ForceRelease force, string caller, ForcedReleaseLog audit, in EntryApplyContext context)
     {
-        List<LockClaimPart> held = HeldBy(force.Kind, force.Name, force.Token);
-        foreach (LockClaimPart part in held)
+        List<PerResourceLockClaim> held = HeldBy(force.Kind, force.Name, force.Token);
+        foreach (PerResourceLockClaim part in held)
         {
             audit.Add(RecordOf(force, part.Claim, caller, context));
             ReportHoldingEnded(part, HoldingEndReason.Forced, context);
             EndPart(part, HoldingEnd.Forced, context, isFreeAtOnce: true, caller);
         }
         if (held.Count > 0)
-            return StoredResult.Done();
+            return StoredCommandResult.Done();
         if (context.Level < FeatureLevels.LeastHolds || force.Token != 0 || Find(force.Kind, force.Name)?.Delay is not { } delay)
-            return StoredResult.Rejected(ErrorCode.LockNotFound);
+            return StoredCommandResult.Rejected(ErrorCode.LockNotFound);
         audit.Add(RecordOf(force, null, caller, context));
         EndDelay(delay);
-        return StoredResult.Done();
+        return StoredCommandResult.Done();
     }
 
     /// <summary>Creates the audit record for a forced release.</summary>
     /// <param name="claim">The released grant, or <see langword="null"/> if only a lock delay was ended.</param>
-    private static ForcedReleaseRecord RecordOf(ForceRelease force, LockClaim? claim, string caller, in ApplyContext context) => new()
+    private static ForcedReleaseRecord RecordOf(ForceRelease force, LockClaim? claim, string caller, in EntryApplyContext context) => new()
     {
         EntryIndex = context.Index,
         AtUs = context.LogTimeUs,
@@ -230,15 +230,15 @@ internal sealed partial class LockTable
         Reason = force.Reason,
     };
 
-    public StoredResult RequestRelease(RequestRelease request, in ApplyContext context)
+    public StoredCommandResult RequestRelease(RequestRelease request, in EntryApplyContext context)
     {
-        List<LockClaimPart> held = HeldBy(request.Kind, request.Name, request.Token);
-        foreach (LockClaimPart part in held)
+        List<PerResourceLockClaim> held = HeldBy(request.Kind, request.Name, request.Token);
+        foreach (PerResourceLockClaim part in held)
             RequestFromHolder(part, request.Reason, context);
-        return held.Count == 0 ? StoredResult.Rejected(ErrorCode.LockNotFound) : StoredResult.Done();
+        return held.Count == 0 ? StoredCommandResult.Rejected(ErrorCode.LockNotFound) : StoredCommandResult.Done();
     }
 
-    private void RequestFromHolder(LockClaimPart held, string reason, in ApplyContext context)
+    private void RequestFromHolder(PerResourceLockClaim held, string reason, in EntryApplyContext context)
     {
         held.ReleaseRequest = new PendingReleaseRequest(reason, context.LogTimeUs);
         size.Count(held.Claim);
@@ -247,10 +247,10 @@ internal sealed partial class LockTable
             held.Resource.Kind, held.Resource.Name, held.Claim.Session?.Id ?? 0, held.Claim.Token, reason));
     }
 
-    private static long AcquireOf(ReleaseLock release, in ApplyContext context) =>
+    private static long AcquireOf(ReleaseLock release, in EntryApplyContext context) =>
         context.Level >= FeatureLevels.HoldsApart ? release.AcquireRequestId : 0;
 
-    private LockClaimPart? FindReleased(Session session, ReleaseLock release, in ApplyContext context, out bool isAmbiguous)
+    private PerResourceLockClaim? FindReleased(Session session, ReleaseLock release, in EntryApplyContext context, out bool isAmbiguous)
     {
         isAmbiguous = false;
         return release.Kind == HoldingKind.Semaphore
@@ -258,10 +258,10 @@ internal sealed partial class LockTable
             : FindHeld(session, release.Kind, release.Name, release.Token);
     }
 
-    private static StoredResult NotWaiting => StoredResult.Rejected(ErrorCode.NotWaiting);
+    private static StoredCommandResult NotWaiting => StoredCommandResult.Rejected(ErrorCode.NotWaiting);
 
     /// <summary>Finds a session's grant on a resource that a session can hold only once.</summary>
-    private LockClaimPart? FindHeld(Session session, HoldingKind kind, string name, long token) =>
+    private PerResourceLockClaim? FindHeld(Session session, HoldingKind kind, string name, long token) =>
         Find(kind, name) is { } resource && session.FirstHoldingOf(resource) is { } held && held.Claim.IsKnownBy(token) ? held : null;
 
     /// <summary>
@@ -272,13 +272,13 @@ internal sealed partial class LockTable
     /// Matching grants with the same permit count are interchangeable. The fencing token alone does not identify a
     /// grant, because grants from the same log entry share a token.
     /// </remarks>
-    private LockClaimPart? FindPermits(Session session, ReleaseLock release, long acquireRequestId, out bool isAmbiguous)
+    private PerResourceLockClaim? FindPermits(Session session, ReleaseLock release, long acquireRequestId, out bool isAmbiguous)
     {
         isAmbiguous = false;
         if (Find(HoldingKind.Semaphore, release.Name) is not { } resource)
             return null;
-        LockClaimPart? found = null;
-        foreach (LockClaimPart part in session.HoldingsOf(resource))
+        PerResourceLockClaim? found = null;
+        foreach (PerResourceLockClaim part in session.HoldingsOf(resource))
         {
             if ((release.Token != 0 && release.Token != part.Claim.Token) || (release.Permits != 0 && release.Permits != part.Permits))
                 continue;
@@ -294,10 +294,10 @@ internal sealed partial class LockTable
         return isAmbiguous ? null : found;
     }
 
-    private List<LockClaimPart> HeldBy(HoldingKind kind, string name, long token)
+    private List<PerResourceLockClaim> HeldBy(HoldingKind kind, string name, long token)
     {
-        var held = new List<LockClaimPart>();
-        for (LinkedListNode<LockClaimPart>? node = Find(kind, name)?.Holders.First; node is not null; node = node.Next)
+        var held = new List<PerResourceLockClaim>();
+        for (LinkedListNode<PerResourceLockClaim>? node = Find(kind, name)?.Holders.First; node is not null; node = node.Next)
         {
             if (token == 0 || token == node.Value.Claim.Token)
                 held.Add(node.Value);
@@ -305,35 +305,35 @@ internal sealed partial class LockTable
         return held;
     }
 
-    private StoredResult CancelWithoutClaim(Session session, CancelWait cancel, in ApplyContext context)
+    private StoredCommandResult CancelWithoutClaim(Session session, CancelWait cancel, in EntryApplyContext context)
     {
         RequestResultTable requests = session.Requests;
         if (session.FindReentry(cancel.RequestId) is { } entered)
             return CancelReentry(session, entered, cancel, context);
         if (cancel.RequestId < requests.AnsweredBelow)
             return NotWaiting;
-        if (requests.TryGet(cancel.RequestId, out StoredRequest stored))
+        if (requests.TryGet(cancel.RequestId, out RequestResultEntry stored))
         {
             return stored.Fingerprint.Kind != Command.OperationOneofCase.AcquireLock
-                ? StoredResult.Rejected(ErrorCode.RequestMismatch)
+                ? StoredCommandResult.Rejected(ErrorCode.RequestMismatch)
                 : stored.Result.Outcome == Outcome.Cancelled ? stored.Result : NotWaiting;
         }
         // The cancellation arrived before the acquire request that it cancels. Store a canceled result, so that the
         // request is not executed when it arrives. Otherwise, the caller would hold a lock that it believes is
         // canceled, and would never release it (safety rule 16).
         if (!HasRoom(requests, context))
-            return StoredResult.Rejected(ErrorCode.TooManyOpenRequests);
-        requests.Add(new StoredRequest(cancel.RequestId, RequestFingerprint.AnyAcquire, StoredResult.Cancelled(), WaitIndex: 0));
-        return StoredResult.Cancelled();
+            return StoredCommandResult.Rejected(ErrorCode.TooManyOpenRequests);
+        requests.Add(new RequestResultEntry(cancel.RequestId, RequestFingerprint.AnyAcquire, StoredCommandResult.Cancelled(), WaitIndex: 0));
+        return StoredCommandResult.Cancelled();
     }
 
-    private StoredResult CancelReentry(Session session, LockClaimPart entered, CancelWait cancel, in ApplyContext context)
+    private StoredCommandResult CancelReentry(Session session, PerResourceLockClaim entered, CancelWait cancel, in EntryApplyContext context)
     {
         if (!cancel.ReleaseIfGranted)
             return Entered(entered, cancel.RequestId);
         entered.EndHold(cancel.RequestId, prefersNameless: false);
         bool isEnd = IsLeftByAll(entered, context);
-        StoredResult givenBack = StoredResult.Cancelled(entered.Claim.Token) with { Holds = entered.Holds };
+        StoredCommandResult givenBack = StoredCommandResult.Cancelled(entered.Claim.Token) with { Holds = entered.Holds };
         session.Requests.Complete(cancel.RequestId, givenBack);
         if (isEnd)
         {

@@ -9,19 +9,19 @@ namespace Coordinator.Replica.State;
 /// </remarks>
 internal sealed partial class LockTable
 {
-    public StoredResult SetLimit(SetSemaphoreLimit change, in ApplyContext context)
+    public StoredCommandResult SetLimit(SetSemaphoreLimit change, in EntryApplyContext context)
     {
         if (Find(HoldingKind.Semaphore, change.Name) is not { IsIdle: false } semaphore)
-            return StoredResult.Rejected(ErrorCode.LockNotFound);
+            return StoredCommandResult.Rejected(ErrorCode.LockNotFound);
         semaphore.Limit = change.Limit;
-        LinkedListNode<LockClaimPart>? next = semaphore.Queue.First;
+        LinkedListNode<PerResourceLockClaim>? next = semaphore.Queue.First;
         while (next is { Value: { } part })
         {
             next = next.Next;
             if (part.Permits > change.Limit)
-                EndWait(part.Claim, StoredResult.Rejected(ErrorCode.LimitMismatch), context);
+                EndWait(part.Claim, StoredCommandResult.Rejected(ErrorCode.LimitMismatch), context);
         }
         Touch(semaphore);
-        return StoredResult.Done();
+        return StoredCommandResult.Done();
     }
 }

@@ -40,7 +40,7 @@ internal sealed partial class LockTable
     public void TakeEnded(LockTable saved, long unixMs, long logTimeUs)
     {
         Ended.Take(saved.Ended);
-        foreach (LockClaimPart part in saved.Claims().Where(claim => claim.IsHolding).SelectMany(claim => claim.Parts))
+        foreach (PerResourceLockClaim part in saved.Claims().Where(claim => claim.IsHolding).SelectMany(claim => claim.Parts))
             Ended.Add(part, HoldingEnd.Restored, endedBy: "", unixMs, logTimeUs);
     }
 
@@ -64,9 +64,9 @@ internal sealed partial class LockTable
     public bool HasGrantableWaiter(LockResource resource) =>
         resource.Queue.First is { } first && CanBeGranted(first.Value.Claim);
 
-    private static void AddFirstParts(LinkedList<LockClaimPart> parts, List<LockClaim> claims)
+    private static void AddFirstParts(LinkedList<PerResourceLockClaim> parts, List<LockClaim> claims)
     {
-        for (LinkedListNode<LockClaimPart>? node = parts.First; node is not null; node = node.Next)
+        for (LinkedListNode<PerResourceLockClaim>? node = parts.First; node is not null; node = node.Next)
         {
             if (ReferenceEquals(node.Value.Claim.Parts[0], node.Value))
                 claims.Add(node.Value.Claim);

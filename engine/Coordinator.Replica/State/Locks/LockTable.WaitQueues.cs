@@ -11,7 +11,7 @@ internal sealed partial class LockTable
     /// Grants the resources that became free. The request at the head of each queue is served first, followed by the
     /// requests that may overtake a waiting multi-resource request.
     /// </summary>
-    public void Serve(in ApplyContext context)
+    public void Serve(in EntryApplyContext context)
     {
         ServeHeads(context);
         while (_passing.Min is { } claim)
@@ -29,7 +29,7 @@ internal sealed partial class LockTable
     }
 
     /// <summary>Grants the claims that are first in all of their queues, and removes unused resources.</summary>
-    private void ServeHeads(in ApplyContext context)
+    private void ServeHeads(in EntryApplyContext context)
     {
         while (_touched.Min is { } resource)
         {
@@ -51,9 +51,9 @@ internal sealed partial class LockTable
     /// Returns whether a request is allowed to overtake all waiters that are ahead of it for one resource (safety rule
     /// 20). If the request is not queued yet, all current waiters are ahead of it.
     /// </summary>
-    private static bool PassesQueue(LockClaimPart part, in ApplyContext context)
+    private static bool PassesQueue(PerResourceLockClaim part, in EntryApplyContext context)
     {
-        for (LinkedListNode<LockClaimPart>? ahead = part.Resource.Queue.First; ahead is not null && ahead != part.Place; ahead = ahead.Next)
+        for (LinkedListNode<PerResourceLockClaim>? ahead = part.Resource.Queue.First; ahead is not null && ahead != part.Place; ahead = ahead.Next)
         {
             if (context.Level < FeatureLevels.YieldingReservations || ahead.Value.Claim.Reservation is not { } reservation)
                 return false;
@@ -67,7 +67,7 @@ internal sealed partial class LockTable
         return true;
     }
 
-    private void Yield(MultiLockReservation reservation, in ApplyContext context)
+    private void Yield(MultiLockReservation reservation, in EntryApplyContext context)
     {
         due.Remove(reservation);
         reservation.Yield(context);
@@ -77,7 +77,7 @@ internal sealed partial class LockTable
         // compute a different hash.
         if (context.Level < FeatureLevels.YieldingReservations)
             return;
-        foreach (LockClaimPart part in reservation.Claim.Parts)
+        foreach (PerResourceLockClaim part in reservation.Claim.Parts)
             Touch(part.Resource);
     }
 
@@ -92,7 +92,7 @@ internal sealed partial class LockTable
     {
         if (_gracePeriodDeadline is not null)
             return false;
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
         {
             if (!ReferenceEquals(part.Resource.Queue.First, part.Place) || !part.Resource.HasRoomFor(part))
                 return false;
@@ -112,7 +112,7 @@ internal sealed partial class LockTable
             claim.Parts.ForEach(part => part.Resource.ReservationCount++);
             Schedule(claim.Reservation);
         }
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
         {
             if (claim.IsUpgrade)
                 part.Resource.Queue.AddFirst(part.Place);
@@ -136,7 +136,7 @@ internal sealed partial class LockTable
             claim.Parts.ForEach(part => part.Resource.ReservationCount--);
             due.Remove(reservation);
         }
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
         {
             part.Resource.Queue.Remove(part.Place);
             quotas.Count(part, waits: true, -1);

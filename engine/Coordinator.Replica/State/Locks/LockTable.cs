@@ -49,7 +49,7 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
     /// <summary>
     /// Removes a waiting request from its queues and completes it with <paramref name="result"/>, without granting it.
     /// </summary>
-    public void EndWait(LockClaim claim, StoredResult result, in ApplyContext context)
+    public void EndWait(LockClaim claim, StoredCommandResult result, in EntryApplyContext context)
     {
         Activity.Record(claim, isGranted: false, context);
         Dequeue(claim);
@@ -59,7 +59,7 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
     /// <summary>
     /// Handles an item whose deadline has passed, such as a bounded wait, a maximum hold time, a lease or a lock delay.
     /// </summary>
-    public void EndDue(ExpiringItem item, in ApplyContext context)
+    public void EndDue(ExpiringItem item, in EntryApplyContext context)
     {
         if (item is LockDelay delay)
             EndDelay(delay);
@@ -74,10 +74,10 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
     }
 
     /// <summary>Ends all waits and grants of a session. Other waiters are served at the end of the entry.</summary>
-    public void EndAllOf(Session session, SessionEndReason reason, in ApplyContext context)
+    public void EndAllOf(Session session, SessionEndReason reason, in EntryApplyContext context)
     {
         while (session.Waits.First is { } wait)
-            EndWait(wait.Value, StoredResult.Rejected(ErrorCode.SessionNotFound), context);
+            EndWait(wait.Value, StoredCommandResult.Rejected(ErrorCode.SessionNotFound), context);
         foreach (LockClaim holding in session.HoldingsInOrder())
         {
             if (reason == SessionEndReason.Expired)
@@ -93,7 +93,7 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
         _ => HoldingEnd.SessionClosed,
     };
 
-    private StoredResult Grant(LockClaim claim, in ApplyContext context)
+    private StoredCommandResult Grant(LockClaim claim, in EntryApplyContext context)
     {
         Activity.Record(claim, isGranted: true, context);
         if (claim.IsUpgrade)
@@ -102,9 +102,9 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
         claim.IsCacheable &= claim.Parts[0].Resource.Queue.Count == 0;
         claim.SinceUs = context.LogTimeUs;
         claim.GrantedUnixMs = context.UnixMs;
-        claim.DueUs = claim.Lease is { } lease ? ApplyContext.After(context.LogTimeUs, lease.TtlUs)
+        claim.DueUs = claim.Lease is { } lease ? EntryApplyContext.After(context.LogTimeUs, lease.TtlUs)
             : EndOf(claim);
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
         {
             LockResource resource = part.Resource;
             bool isAfterLast = context.Index > resource.LastToken
@@ -124,7 +124,7 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
     {
         HeldCount++;
         size.Count(claim);
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
         {
             LockResource resource = part.Resource;
             AddHolder(part);
@@ -147,9 +147,9 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
     // Inserts the holder in order of fencing token and then of request index, which is the order that loading a
     // snapshot produces. Appending is not sufficient, because one log entry can grant a later request before an earlier
     // one.
-    private static void AddHolder(LockClaimPart part)
+    private static void AddHolder(PerResourceLockClaim part)
     {
-        LinkedListNode<LockClaimPart>? previous = part.Resource.Holders.Last;
+        LinkedListNode<PerResourceLockClaim>? previous = part.Resource.Holders.Last;
         while (previous is { Value.Claim: var other } && other.Token == part.Claim.Token && other.Id > part.Claim.Id)
             previous = previous.Previous;
         if (previous is null)
@@ -172,23 +172,23 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
             _electionsChanged.Add(resource);
     }
 
-    private static StoredResult Granted(LockClaim claim)
+    private static StoredCommandResult Granted(LockClaim claim)
     {
         long[]? alsoFloors = claim.Parts.Count > 1 ? new long[claim.Parts.Count - 1] : null;
         for (int i = 1; i < claim.Parts.Count; i++)
             alsoFloors![i - 1] = claim.Parts[i].Floor;
-        return new StoredResult(
+        return new StoredCommandResult(
             ErrorCode.Ok, Outcome.Granted, claim.Token, claim.Parts[0].Floor, AlsoFloors: alsoFloors, IsCacheable: claim.IsCacheable);
     }
 
-    private static void ReportWaitEnded(LockClaim claim, StoredResult result, in ApplyContext context)
+    private static void ReportWaitEnded(LockClaim claim, StoredCommandResult result, in EntryApplyContext context)
     {
         Session session = claim.Session!;
         session.Requests.Complete(claim.RequestId, result);
         context.Effects.WaitsEnded.Add(new WaitEnded(claim.Id, session.Id, claim.RequestId, result.ToCommandResult()));
     }
 
-    private static void ReportHoldingEnded(LockClaimPart part, HoldingEndReason reason, in ApplyContext context)
+    private static void ReportHoldingEnded(PerResourceLockClaim part, HoldingEndReason reason, in EntryApplyContext context)
     {
         NoteNotice(part.Claim, context);
         context.Effects.HoldingsEnded.Add(new HoldingEnded(
@@ -201,7 +201,7 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
             reason));
     }
 
-    private static void NoteNotice(LockClaim claim, in ApplyContext context)
+    private static void NoteNotice(LockClaim claim, in EntryApplyContext context)
     {
         if (claim.Session is { } session)
             session.NoticeIndex = context.Index;

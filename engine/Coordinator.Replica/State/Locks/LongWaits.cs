@@ -36,7 +36,7 @@ public readonly record struct LongWaits(int Deadlocked, long LongestUs)
                 longestUs = Math.Max(longestUs, waitedUs);
                 if (waitedUs < SettledUs)
                     continue;
-                foreach (LockClaimPart part in wait.Value.Parts)
+                foreach (PerResourceLockClaim part in wait.Value.Parts)
                 {
                     var demand = new WaiterGroupNode(part.Resource, part.Mode, part.Permits, session.FirstHoldingOf(part.Resource) is null ? null : session);
                     edges.Add((session, demand));
@@ -50,7 +50,7 @@ public readonly record struct LongWaits(int Deadlocked, long LongestUs)
         return new LongWaits(FindCycleNodes(edges).OfType<Session>().Count(), longestUs);
     }
 
-    private static IEnumerable<Session> HoldersFor(LockClaimPart part, WaiterGroupNode demand, long nowUs) => DeadlockDetector.BlockingHoldersOf(part)
+    private static IEnumerable<Session> HoldersFor(PerResourceLockClaim part, WaiterGroupNode demand, long nowUs) => DeadlockDetector.BlockingHoldersOf(part)
         .Where(holder => nowUs - holder.Claim.SinceUs >= SettledUs)
         .Select(holder => holder.Claim.Session).OfType<Session>().Where(session => session != demand.Own);
 

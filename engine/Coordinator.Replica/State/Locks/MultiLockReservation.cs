@@ -29,13 +29,13 @@ internal sealed class MultiLockReservation : ExpiringItem
     /// Lets other requests overtake the waiting request for the rest of the current log entry, and schedules the next
     /// time at which it does so.
     /// </summary>
-    public void Yield(in ApplyContext context)
+    public void Yield(in EntryApplyContext context)
     {
         _yieldIndex = context.Index;
         DueUs = ReservationRules.NextYieldUs(Claim.SinceUs, context.LogTimeUs);
     }
 
-    public bool IsInForce(in ApplyContext context) =>
+    public bool IsInForce(in EntryApplyContext context) =>
         context.LogTimeUs - Claim.SinceUs >= ReservationRules.DelayUs && _yieldIndex != context.Index;
 
     /// <summary>
@@ -48,7 +48,7 @@ internal sealed class MultiLockReservation : ExpiringItem
     /// </remarks>
     public bool IsBehind(Session session)
     {
-        foreach (LockClaimPart part in Claim.Parts)
+        foreach (PerResourceLockClaim part in Claim.Parts)
         {
             if (session.HoldingsOf(part.Resource).Any(held => IsEarlier(held.Claim)))
                 return true;

@@ -26,10 +26,10 @@ internal sealed class PastGrantHistory
     /// <summary>The number of the next record.</summary>
     public long NextNumber { get; set; } = 1;
 
-    public void Add(LockClaimPart part, HoldingEnd end, string endedBy, in ApplyContext context) =>
+    public void Add(PerResourceLockClaim part, HoldingEnd end, string endedBy, in EntryApplyContext context) =>
         Add(part, end, endedBy, context.UnixMs, context.LogTimeUs);
 
-    public void Add(LockClaimPart part, HoldingEnd end, string endedBy, long unixMs, long logTimeUs)
+    public void Add(PerResourceLockClaim part, HoldingEnd end, string endedBy, long unixMs, long logTimeUs)
     {
         LockClaim claim = part.Claim;
         PastGrantBuffer list = logTimeUs - claim.SinceUs >= LongUs ? Long : Short;

@@ -68,8 +68,8 @@ internal readonly record struct RequestFingerprint(Command.OperationOneofCase Ki
 /// <param name="WaitIndex">
 /// The log index of the request if it is an acquire request that is still waiting, and otherwise 0.
 /// </param>
-internal readonly record struct StoredRequest(
-    long RequestId, RequestFingerprint Fingerprint, StoredResult Result, long WaitIndex)
+internal readonly record struct RequestResultEntry(
+    long RequestId, RequestFingerprint Fingerprint, StoredCommandResult Result, long WaitIndex)
 {
     /// <summary>Hashes all fields that a snapshot stores.</summary>
     public ulong Hash()
@@ -94,7 +94,7 @@ internal sealed class RequestResultTable
 {
     private const int MaxKeptCapacity = 64;
 
-    private StoredRequest[] _items = [];
+    private RequestResultEntry[] _items = [];
     private int _start;
     private StateSizeEstimator? _size;
 
@@ -113,10 +113,10 @@ internal sealed class RequestResultTable
     /// <summary>The ID below which the client has acknowledged all responses. It only increases.</summary>
     public long AnsweredBelow { get; private set; }
 
-    public ReadOnlySpan<StoredRequest> Items => _items.AsSpan(_start, Count);
+    public ReadOnlySpan<RequestResultEntry> Items => _items.AsSpan(_start, Count);
 
     /// <summary>Returns a view of the current requests that later changes to the table do not affect.</summary>
-    public ReadOnlyMemory<StoredRequest> Share()
+    public ReadOnlyMemory<RequestResultEntry> Share()
     {
         _isShared |= Count > 0;
         return _items.AsMemory(_start, Count);
@@ -153,14 +153,14 @@ internal sealed class RequestResultTable
             (_items, _isShared) = ([], false);
     }
 
-    public bool TryGet(long requestId, out StoredRequest stored)
+    public bool TryGet(long requestId, out RequestResultEntry stored)
     {
         int slot = Find(requestId);
         stored = slot < 0 ? default : _items[_start + slot];
         return slot >= 0;
     }
 
-    public void Add(in StoredRequest request)
+    public void Add(in RequestResultEntry request)
     {
         int slot = ~Find(request.RequestId);
         if (slot < 0 || request.RequestId < AnsweredBelow)
@@ -181,13 +181,13 @@ internal sealed class RequestResultTable
     /// <summary>
     /// Stores the final result of a request. Does nothing if the client has already acknowledged the request.
     /// </summary>
-    public void Complete(long requestId, StoredResult result)
+    public void Complete(long requestId, StoredCommandResult result)
     {
         int slot = Find(requestId);
         if (slot < 0)
             return;
         EndSharing();
-        StoredRequest waiting = _items[_start + slot], completed = waiting with { Result = result, WaitIndex = 0 };
+        RequestResultEntry waiting = _items[_start + slot], completed = waiting with { Result = result, WaitIndex = 0 };
         _items[_start + slot] = completed;
         Hash += completed.Hash() - waiting.Hash();
     }
@@ -200,7 +200,7 @@ internal sealed class RequestResultTable
 
     private void MakeRoom()
     {
-        StoredRequest[] roomy = _start > _items.Length / 2 && !_isShared ? _items : new StoredRequest[Math.Max(4, _items.Length * 2)];
+        RequestResultEntry[] roomy = _start > _items.Length / 2 && !_isShared ? _items : new RequestResultEntry[Math.Max(4, _items.Length * 2)];
         Items.CopyTo(roomy);
         (_items, _isShared) = (roomy, false);
         _start = 0;

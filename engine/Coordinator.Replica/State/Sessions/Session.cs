@@ -47,7 +47,7 @@ internal sealed class Session(long id) : ExpiringItem(id)
     public int ResourceCount { get; set; }
 
     /// <summary>The session's scheduled jobs, or <see langword="null"/> if it has never registered one.</summary>
-    public SessionJobs? Jobs { get; set; }
+    public SessionJobRegistrations? Jobs { get; set; }
 
     /// <summary>
     /// Returns the session's granted acquire requests in log order, which is the same on every replica.
@@ -69,11 +69,11 @@ internal sealed class Session(long id) : ExpiringItem(id)
     /// Returns the lock that the given acquire request acquired reentrantly, or <see langword="null"/> if there is
     /// none.
     /// </summary>
-    public LockClaimPart? FindReentry(long requestId)
+    public PerResourceLockClaim? FindReentry(long requestId)
     {
         for (LinkedListNode<LockClaim>? node = Holdings.First; node is not null; node = node.Next)
         {
-            foreach (LockClaimPart part in node.Value.Parts)
+            foreach (PerResourceLockClaim part in node.Value.Parts)
             {
                 if (part.Reentries?.Exists(reentry => reentry.RequestId == requestId) == true)
                     return part;
@@ -86,7 +86,7 @@ internal sealed class Session(long id) : ExpiringItem(id)
     {
         for (LinkedListNode<LockClaim>? node = Waits.First; node is not null; node = node.Next)
         {
-            foreach (LockClaimPart part in node.Value.Parts)
+            foreach (PerResourceLockClaim part in node.Value.Parts)
             {
                 if (ReferenceEquals(part.Resource, resource))
                     return true;
@@ -98,16 +98,16 @@ internal sealed class Session(long id) : ExpiringItem(id)
     /// <summary>
     /// Returns the session's earliest grant of a resource, or <see langword="null"/> if it holds none.
     /// </summary>
-    public LockClaimPart? FirstHoldingOf(LockResource resource) => HoldingsOf(resource).MinBy(part => part.Claim.Id);
+    public PerResourceLockClaim? FirstHoldingOf(LockResource resource) => HoldingsOf(resource).MinBy(part => part.Claim.Id);
 
     /// <summary>Returns the session's grants of a resource. Their order is not part of the replicated state.</summary>
-    public IEnumerable<LockClaimPart> HoldingsOf(LockResource resource)
+    public IEnumerable<PerResourceLockClaim> HoldingsOf(LockResource resource)
     {
         // Scan either the resource's holders or the session's grants, whichever list is shorter. Either one can be
         // long.
         if (resource.Holders.Count <= Holdings.Count)
         {
-            for (LinkedListNode<LockClaimPart>? node = resource.Holders.First; node is not null; node = node.Next)
+            for (LinkedListNode<PerResourceLockClaim>? node = resource.Holders.First; node is not null; node = node.Next)
             {
                 if (ReferenceEquals(node.Value.Claim.Session, this))
                     yield return node.Value;
@@ -116,7 +116,7 @@ internal sealed class Session(long id) : ExpiringItem(id)
         }
         for (LinkedListNode<LockClaim>? node = Holdings.First; node is not null; node = node.Next)
         {
-            foreach (LockClaimPart part in node.Value.Parts)
+            foreach (PerResourceLockClaim part in node.Value.Parts)
             {
                 if (ReferenceEquals(part.Resource, resource))
                     yield return part;

@@ -34,7 +34,7 @@ internal sealed class SessionTable(StateSettings settings, DeadlineHeap due, Quo
     /// Creates a session. A retry with the nonce of a live session renews and returns that session, because the client
     /// counts the TTL from when it sent this attempt.
     /// </summary>
-    public CommandResult Create(Command command, Principal owner, in ApplyContext context)
+    public CommandResult Create(Command command, Principal owner, in EntryApplyContext context)
     {
         CreateSession create = command.CreateSession;
         if (FindRepeated(create) is { } live)
@@ -51,7 +51,7 @@ internal sealed class SessionTable(StateSettings settings, DeadlineHeap due, Quo
             Metadata = create.Metadata,
             Owner = owner,
             CreatedUs = context.LogTimeUs,
-            DueUs = ApplyContext.After(context.LogTimeUs, create.TtlUs),
+            DueUs = EntryApplyContext.After(context.LogTimeUs, create.TtlUs),
         };
         Add(session);
         return Created(session);
@@ -103,7 +103,7 @@ internal sealed class SessionTable(StateSettings settings, DeadlineHeap due, Quo
 
     private void KeepAlive(Session session, long asOfUs)
     {
-        long deadline = ApplyContext.After(asOfUs, session.TtlUs);
+        long deadline = EntryApplyContext.After(asOfUs, session.TtlUs);
         if (deadline > session.DueUs)
             due.Postpone(session, deadline);
     }

@@ -60,7 +60,7 @@ internal static class AccessSnapshotSection
 
     public static Principal ReadPrincipal(CoordinationState state, SnapshotReader reader)
     {
-        string name = StateSnapshot.ReadLabel(reader, "an owner");
+        string name = StateSnapshotSerializer.ReadLabel(reader, "an owner");
         if (state.FeatureLevel < FeatureLevels.AccessRights)
             return state.Access.PrincipalOf(name, [], isOperator: false);
         bool isOperator = reader.Flag("whether an owner is an operator");
@@ -106,7 +106,7 @@ internal static class AccessSnapshotSection
         {
             policy.Bindings.Add(new AccessBinding
             {
-                Role = StateSnapshot.ReadLabel(reader, "a binding's role"),
+                Role = StateSnapshotSerializer.ReadLabel(reader, "a binding's role"),
                 Identities = { ReadTexts(reader, "a bound identity", AccessRules.BoundMax) },
                 Groups = { ReadTexts(reader, "a bound group", AccessRules.BoundMax) },
                 Everybody = reader.Flag("whether a binding applies to all callers"),
@@ -131,7 +131,7 @@ internal static class AccessSnapshotSection
 
     private static AccessRole ReadRole(SnapshotReader reader)
     {
-        var role = new AccessRole { Name = StateSnapshot.ReadLabel(reader, "a role") };
+        var role = new AccessRole { Name = StateSnapshotSerializer.ReadLabel(reader, "a role") };
         int grants = reader.Count("a role's number of grants", AccessRules.GrantsMax);
         for (int i = 0; i < grants; i++)
         {
@@ -171,12 +171,12 @@ internal static class AccessSnapshotSection
             var token = new AccessToken(
                 reader.Int64("a token's ID", previousId + 1, state.AppliedIndex),
                 ReadHash(reader),
-                StateSnapshot.ReadLabel(reader, "a token's identity"),
+                StateSnapshotSerializer.ReadLabel(reader, "a token's identity"),
                 ReadTexts(reader, "a token's group", AccessRules.GroupsMax),
                 reader.Int64("a token's creation time", 0, long.MaxValue),
                 reader.Int64("a token's expiration time", 0, long.MaxValue),
-                StateSnapshot.ReadLabel(reader, "a token's creator"),
-                StateSnapshot.ReadLabel(reader, "a token's note"));
+                StateSnapshotSerializer.ReadLabel(reader, "a token's creator"),
+                StateSnapshotSerializer.ReadLabel(reader, "a token's note"));
             reader.Require(state.AccessTokens.Find(token.Hash) is null, "two access tokens have the same hash.");
             state.AccessTokens.Add(token);
             previousId = token.Id;
@@ -212,16 +212,16 @@ internal static class AccessSnapshotSection
                 number + i,
                 reader.Int64("an audit record's log index", 1, state.AppliedIndex),
                 reader.Int64("an audit record's log time", 0, state.LogTimeUs),
-                StateSnapshot.ReadLabel(reader, "an audit record's caller"),
-                StateSnapshot.ReadLabel(reader, "an audit record's address"),
+                StateSnapshotSerializer.ReadLabel(reader, "an audit record's caller"),
+                StateSnapshotSerializer.ReadLabel(reader, "an audit record's address"),
                 new AuditedChange(
-                    StateSnapshot.ReadLabel(reader, "an audit record's action"),
+                    StateSnapshotSerializer.ReadLabel(reader, "an audit record's action"),
                     reader.Text("an audit record's name"),
                     reader.Int64("an audit record's old version", 0, long.MaxValue),
                     reader.Int64("an audit record's new version", 0, long.MaxValue)),
                 ReadHash(reader),
-                StateSnapshot.ReadTimeOfDay(state, reader, "an audit record's wall-clock time"),
-                state.FeatureLevel >= FeatureLevels.TimesOfDay ? StateSnapshot.ReadLabel(reader, "an audit record's session metadata") : ""));
+                StateSnapshotSerializer.ReadTimeOfDay(state, reader, "an audit record's wall-clock time"),
+                state.FeatureLevel >= FeatureLevels.TimesOfDay ? StateSnapshotSerializer.ReadLabel(reader, "an audit record's session metadata") : ""));
         }
         reader.Require(state.Audit.LastHash.Equals(lastHash), "the hash of the last audit record does not match the audit log's hash.");
     }
@@ -237,7 +237,7 @@ internal static class AccessSnapshotSection
     {
         string[] texts = new string[reader.Count($"the length of the list that contains {field}", max)];
         for (int i = 0; i < texts.Length; i++)
-            texts[i] = StateSnapshot.ReadLabel(reader, field);
+            texts[i] = StateSnapshotSerializer.ReadLabel(reader, field);
         return texts;
     }
 

@@ -48,8 +48,8 @@ internal static class ConfigHistorySnapshotSection
         ConfigStore store = state.Config;
         long revision = reader.Int64("a change's revision", store.History.CompactedRevision + 1, store.Revision);
         long logTimeUs = reader.Int64("a change's log time", 0, newer.LogTimeUs);
-        long unixMs = StateSnapshot.ReadTimeOfDay(state, reader, "a change's wall-clock time");
-        string key = StateSnapshot.ReadName(reader, "a changed key", previous: null);
+        long unixMs = StateSnapshotSerializer.ReadTimeOfDay(state, reader, "a change's wall-clock time");
+        string key = StateSnapshotSerializer.ReadName(reader, "a changed key", previous: null);
         ConfigRecord? before = reader.Flag("whether a key existed before a change") ? ConfigSnapshotSection.ReadRecord(state, reader) : null;
         bool isInOrder = revision == newer.Revision
             ? logTimeUs == newer.LogTimeUs && unixMs == newer.UnixMs && string.CompareOrdinal(key, newer.Key) < 0

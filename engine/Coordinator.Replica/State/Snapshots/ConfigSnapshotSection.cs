@@ -20,7 +20,7 @@ internal static class ConfigSnapshotSection
         {
             Parse(state, reader);
         }
-        else if (pool.Parsed.TryGetValue(source, out ParsedKeys? parsed))
+        else if (pool.Parsed.TryGetValue(source, out ParsedSnapshotConfigKeys? parsed))
         {
             state.Config.Restore(parsed);
             reader.Position = parsed.End;
@@ -38,7 +38,7 @@ internal static class ConfigSnapshotSection
         string? previousKey = null;
         for (int i = 0; i < count; i++)
         {
-            previousKey = StateSnapshot.ReadName(reader, "a key", previousKey);
+            previousKey = StateSnapshotSerializer.ReadName(reader, "a key", previousKey);
             ConfigRecord record = ReadRecord(state, reader);
             if (record.SessionId != 0)
                 RequireSession(state, previousKey, record.SessionId, reader);
@@ -68,18 +68,18 @@ internal static class ConfigSnapshotSection
         ConfigStore store = state.Config;
         // Copy the value, so that it does not keep the whole snapshot buffer alive.
         ByteString value = ByteString.CopyFrom(reader.Bytes("a value", Limits.ValueBytesMax));
-        string contentType = store.InternContentType(StateSnapshot.ReadLabel(reader, "a content type"));
+        string contentType = store.InternContentType(StateSnapshotSerializer.ReadLabel(reader, "a content type"));
         long version = reader.Int64("a version", 1, store.Revision);
         long created = reader.Int64("a create revision", 1, store.Revision);
         long modified = reader.Int64("a modify revision", created, store.Revision);
         long sessionId = reader.Int64("a key's session", 0, long.MaxValue);
-        long modifyUnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "a key's modification time");
+        long modifyUnixMs = StateSnapshotSerializer.ReadTimeOfDay(state, reader, "a key's modification time");
         // Each write of a key increments its version and creates a new revision. The version therefore cannot have
         // grown by more than the revision has.
         if (version == 1 ? modified != created : version - 1 > modified - created)
             reader.Fail($"a key cannot have version {version} with create revision {created} and modify revision {modified}.");
         string? owner = state.FeatureLevel >= FeatureLevels.Quotas && reader.Flag("whether a key has a writer")
-            ? state.Access.PrincipalOf(StateSnapshot.ReadLabel(reader, "a key's writer"), [], isOperator: false).Name
+            ? state.Access.PrincipalOf(StateSnapshotSerializer.ReadLabel(reader, "a key's writer"), [], isOperator: false).Name
             : null;
         return ConfigRecord.Of(value, contentType, version, created, modified, sessionId, owner, modifyUnixMs);
     }

@@ -52,14 +52,16 @@ internal static class ForcedReleaseSnapshotSection
             EntryIndex = entryIndex,
             AtUs = atUs,
             Kind = kind,
-            Name = StateSnapshot.ReadName(reader, "a forced release's name", previous: null),
+            Name = StateSnapshotSerializer.ReadName(reader, "a forced release's name", previous: null),
             SessionId = reader.Int64("a forced release's session", 0, state.AppliedIndex),
             Token = reader.Int64("a forced release's token", state.FeatureLevel >= FeatureLevels.LeastHolds ? 0 : 1, state.AppliedIndex),
-            Label = StateSnapshot.ReadLabel(reader, "a forced release's label"),
-            Caller = StateSnapshot.ReadLabel(reader, "a forced release's caller"),
-            Reason = StateSnapshot.ReadLabel(reader, "a forced release's reason"),
-            UnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "a forced release's wall-clock time"),
-            SessionMetadata = state.FeatureLevel >= FeatureLevels.TimesOfDay ? StateSnapshot.ReadLabel(reader, "a forced release's session metadata") : "",
+            Label = StateSnapshotSerializer.ReadLabel(reader, "a forced release's label"),
+            Caller = StateSnapshotSerializer.ReadLabel(reader, "a forced release's caller"),
+            Reason = StateSnapshotSerializer.ReadLabel(reader, "a forced release's reason"),
+            UnixMs = StateSnapshotSerializer.ReadTimeOfDay(state, reader, "a forced release's wall-clock time"),
+            SessionMetadata = state.FeatureLevel >= FeatureLevels.TimesOfDay
+                ? StateSnapshotSerializer.ReadLabel(reader, "a forced release's session metadata")
+                : "",
         };
     }
 }

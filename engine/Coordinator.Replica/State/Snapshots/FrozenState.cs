@@ -21,14 +21,14 @@ public sealed class FrozenState
 
     // The stored request results of each session, with the offset in `_beginning` at which they are inserted when the
     // snapshot is written.
-    private readonly List<(int At, ReadOnlyMemory<StoredRequest> Results)> _results = [];
+    private readonly List<(int At, ReadOnlyMemory<RequestResultEntry> Results)> _results = [];
 
     // The large lists, such as the audit log, with the offset in `_beginning` at which each is inserted. They all come
     // after the request results.
     private readonly List<(int At, IReadOnlyList<Action<SnapshotWriter>> Pieces)> _lists = [];
     private readonly BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer> _records;
     private readonly ConfigChange[] _changes;
-    private readonly ArchivedVersion[] _archived;
+    private readonly ArchivedConfigVersion[] _archived;
     private readonly int _level;
     private readonly ulong? _sharedHash;
 
@@ -40,7 +40,7 @@ public sealed class FrozenState
         _level = state.FeatureLevel;
         _beginning = new ArrayBufferWriter<byte>(expectedBytes);
         var writer = new SnapshotWriter(_beginning);
-        StateSnapshot.WriteUpToConfig(
+        StateSnapshotSerializer.WriteUpToConfig(
             state, writer,
             results =>
             {
@@ -107,7 +107,7 @@ public sealed class FrozenState
     private IEnumerable<bool> WriteParts(SnapshotWriter writer)
     {
         int written = 0;
-        foreach ((int at, ReadOnlyMemory<StoredRequest> results) in _results)
+        foreach ((int at, ReadOnlyMemory<RequestResultEntry> results) in _results)
         {
             while (WriteBeginning(writer, ref written, at))
                 yield return false;
@@ -138,9 +138,9 @@ public sealed class FrozenState
         }
         if (_level >= FeatureLevels.SettingsArchive)
             writer.Int32(_archived.Length);
-        foreach (ArchivedVersion version in _archived)
+        foreach (ArchivedConfigVersion version in _archived)
         {
-            ArchiveSnapshotSection.Write(version, _level, writer);
+            ConfigArchiveSnapshotSection.Write(version, _level, writer);
             yield return false;
         }
         // Damaged memory in a shared record would reach the snapshots of all peers, where no comparison could find it
@@ -160,8 +160,8 @@ public sealed class FrozenState
             hash += records.Current.HashWith(records.Key);
         foreach (ConfigChange change in _changes)
             hash += new ConfigChange(change.Key, change.Revision, change.LogTimeUs, change.UnixMs, change.Before, change.After).Hash();
-        foreach (ArchivedVersion version in _archived)
-            hash += new ArchivedVersion(version.Kind, version.Key, version.Record, version.Start, version.End, version.EndLogTimeUs).Hash;
+        foreach (ArchivedConfigVersion version in _archived)
+            hash += new ArchivedConfigVersion(version.Kind, version.Key, version.Record, version.Start, version.End, version.EndLogTimeUs).Hash;
         return hash;
     }
 

@@ -21,11 +21,11 @@ internal static class JobSnapshotSection
             if (state.FeatureLevel >= FeatureLevels.JobReruns)
                 WriteMissedRuns(job, writer);
         }
-        List<(long Session, SessionJob Job)> lost = [];
+        List<(long Session, SessionJobEntry Job)> lost = [];
         foreach (Session session in state.Sessions.ById.All())
             lost.AddRange((session.Jobs?.All ?? []).Where(job => job.Job is null).Select(job => (session.Id, job)));
         writer.Int32(lost.Count);
-        foreach ((long session, SessionJob job) in lost)
+        foreach ((long session, SessionJobEntry job) in lost)
         {
             writer.Int64(session);
             writer.Text(job.Name);
@@ -41,7 +41,7 @@ internal static class JobSnapshotSection
         string? previousName = null;
         for (int i = 0; i < count; i++)
         {
-            previousName = StateSnapshot.ReadName(reader, "a job's name", previousName);
+            previousName = StateSnapshotSerializer.ReadName(reader, "a job's name", previousName);
             Job job = ReadJob(state, reader, previousName);
             ReadFollowers(state, reader, job);
             if (state.FeatureLevel >= FeatureLevels.JobReruns)
@@ -119,7 +119,7 @@ internal static class JobSnapshotSection
             writer.Flag(requested.IsUnknown);
         }
         writer.Int32(job.Earlier.Count);
-        foreach (ReplacedSchedule earlier in job.Earlier)
+        foreach (PreviousJobSchedule earlier in job.Earlier)
         {
             writer.Text(earlier.Text);
             writer.Int64(earlier.SinceMs);
@@ -150,8 +150,8 @@ internal static class JobSnapshotSection
     {
         var job = new Job(reader.Int64("a job's log index", 1, state.AppliedIndex), name)
         {
-            Owner = reader.Flag("whether a job has an owner") ? StateSnapshot.ReadLabel(reader, "a job's owner") : null,
-            Schedule = StateSnapshot.ReadLabel(reader, "a schedule"),
+            Owner = reader.Flag("whether a job has an owner") ? StateSnapshotSerializer.ReadLabel(reader, "a job's owner") : null,
+            Schedule = StateSnapshotSerializer.ReadLabel(reader, "a schedule"),
             Version = reader.Int64("a schedule's version", 1, state.AppliedIndex),
             ScheduleSinceMs = ReadTime(reader, "the time at which a schedule was set"),
             DueAfterMs = ReadTime(reader, "the time after which a job is due"),
@@ -164,7 +164,7 @@ internal static class JobSnapshotSection
             ChangedIndex = reader.Int64("a job's last change", 1, state.AppliedIndex),
             DueUs = reader.Int64("the time until which a replaced schedule is rejected", state.LogTimeUs, long.MaxValue),
         };
-        int started = reader.Count("a job's number of started time ranges", StartedDueTimeRanges.MaxRanges);
+        int started = reader.Count("a job's number of started time ranges", StartedJobRunDueTimes.MaxRanges);
         for (long i = 0, fromMs = 1; i < started; i++)
         {
             var range = new TimeRange(reader.Int64("the start of a started time range", fromMs, AccessRules.UnixMsMax),
@@ -200,8 +200,8 @@ internal static class JobSnapshotSection
         int earlier = reader.Count("a number of earlier schedules", JobTable.RetainedSchedules);
         for (int i = 0; i < earlier; i++)
         {
-            job.Earlier.Add(new ReplacedSchedule(
-                StateSnapshot.ReadLabel(reader, "an earlier schedule"),
+            job.Earlier.Add(new PreviousJobSchedule(
+                StateSnapshotSerializer.ReadLabel(reader, "an earlier schedule"),
                 ReadTime(reader, "the time at which an earlier schedule was set"),
                 ReadTime(reader, "the time at which a schedule was replaced")));
         }
@@ -231,7 +231,7 @@ internal static class JobSnapshotSection
     private static ActiveJobRun ReadRun(CoordinationState state, SnapshotReader reader) => new(
         ReadDue(state, reader),
         reader.Int64("a run's token", 1, state.AppliedIndex),
-        StateSnapshot.ReadLabel(reader, "a run's instance"),
+        StateSnapshotSerializer.ReadLabel(reader, "a run's instance"),
         reader.Int64("a run's start in log time", 0, state.LogTimeUs),
         ReadTime(reader, "a run's start in Unix time"),
         reader.Flag("whether a lost run is restarted"));
@@ -243,7 +243,7 @@ internal static class JobSnapshotSection
             reader.Int64("a run's end in log time", 0, state.LogTimeUs),
             ReadTime(reader, "a run's end in Unix time"),
             (RunOutcome)reader.Byte("a run's outcome"),
-            StateSnapshot.ReadLabel(reader, "a run's message"));
+            StateSnapshotSerializer.ReadLabel(reader, "a run's message"));
         reader.Require(Enum.IsDefined(past.Outcome), $"a run has the unknown outcome {(int)past.Outcome}.");
         return past;
     }
@@ -274,14 +274,14 @@ internal static class JobSnapshotSection
         for (int i = 0; i < count; i++)
         {
             long id = reader.Int64("a session that has lost a job", Math.Max(1, previous.Id), state.AppliedIndex);
-            string name = StateSnapshot.ReadName(reader, "a lost job's name", id == previous.Id ? previous.Name : null);
+            string name = StateSnapshotSerializer.ReadName(reader, "a lost job's name", id == previous.Id ? previous.Name : null);
             long sinceIndex = reader.Int64("the index at which a job was lost", 1, state.AppliedIndex);
             if (state.Sessions.Find(id) is not { } session || session.Jobs?.Contains(name) == true || session.Jobs?.Count >= JobTable.MaxFollowed)
             {
                 reader.Fail($"the record that session {id} lost job '{name}' is inconsistent.");
                 return;
             }
-            (session.Jobs ??= new()).Set(new SessionJob(name, Job: null, sinceIndex));
+            (session.Jobs ??= new()).Set(new SessionJobEntry(name, Job: null, sinceIndex));
             previous = (id, name);
         }
     }

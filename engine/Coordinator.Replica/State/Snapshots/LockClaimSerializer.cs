@@ -46,7 +46,7 @@ internal static class LockClaimSerializer
         writer.Int64(claim.Token);
         writer.Int64(claim.UpgradedFrom);
         writer.Int32(claim.Parts.Count);
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
             Write(part, level, writer);
     }
 
@@ -61,9 +61,9 @@ internal static class LockClaimSerializer
         {
             Lease = session is null ? ReadLease(state, reader) : null,
             RequestId = reader.Int64("a claim's request ID", 0, session is null ? 0 : long.MaxValue),
-            Label = StateSnapshot.ReadLabel(reader, "a claim's label"),
-            TraceId = StateSnapshot.ReadLabel(reader, "a claim's trace ID"),
-            Value = StateSnapshot.ReadLabel(reader, "a claim's value"),
+            Label = StateSnapshotSerializer.ReadLabel(reader, "a claim's label"),
+            TraceId = StateSnapshotSerializer.ReadLabel(reader, "a claim's trace ID"),
+            Value = StateSnapshotSerializer.ReadLabel(reader, "a claim's value"),
             SinceUs = reader.Int64("a claim's start time", 0, state.LogTimeUs),
             DueUs = reader.Int64("a claim's deadline", state.LogTimeUs, long.MaxValue),
             MaxHoldUs = reader.Int64("a maximum hold time", 0, Limits.HoldMax.Ticks / TimeSpan.TicksPerMicrosecond),
@@ -76,7 +76,7 @@ internal static class LockClaimSerializer
             AtLeastUs = state.FeatureLevel >= FeatureLevels.LeastHolds
                 ? reader.Int64("a minimum hold time", 0, Limits.HoldMax.Ticks / TimeSpan.TicksPerMicrosecond)
                 : 0,
-            GrantedUnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "a claim's grant time"),
+            GrantedUnixMs = StateSnapshotSerializer.ReadTimeOfDay(state, reader, "a claim's grant time"),
         };
         claim.Token = reader.Int64("a token", 0, state.AppliedIndex);
         if (!claim.IsHolding && claim.GrantedUnixMs != 0)
@@ -113,7 +113,7 @@ internal static class LockClaimSerializer
                 : state.Access.PrincipalOf("", [], isOperator: false));
     }
 
-    private static void Write(LockClaimPart part, int level, SnapshotWriter writer)
+    private static void Write(PerResourceLockClaim part, int level, SnapshotWriter writer)
     {
         writer.Byte((byte)part.Resource.Kind);
         writer.Text(part.Resource.Name);
@@ -126,7 +126,7 @@ internal static class LockClaimSerializer
             writer.Flag(part.IsOwnShared);
         }
         writer.Int32(part.Reentries?.Count ?? 0);
-        foreach (Reentry reentry in part.Reentries ?? [])
+        foreach (ReentrantAcquisition reentry in part.Reentries ?? [])
         {
             writer.Int64(reentry.RequestId);
             if (level >= FeatureLevels.HoldsApart)
@@ -146,8 +146,8 @@ internal static class LockClaimSerializer
         int count = reader.Count("a claim's number of resources", Limits.ResourcesPerRequestMax);
         for (int i = 0; i < count; i++)
         {
-            LockClaimPart part = ReadPart(state, reader, claim);
-            foreach (LockClaimPart other in claim.Parts)
+            PerResourceLockClaim part = ReadPart(state, reader, claim);
+            foreach (PerResourceLockClaim other in claim.Parts)
                 reader.Require(!ReferenceEquals(other.Resource, part.Resource), "a claim lists a resource twice.");
             claim.Parts.Add(part);
         }
@@ -160,7 +160,7 @@ internal static class LockClaimSerializer
             reader.Fail($"the claim of entry {claim.Id} has lease terms that do not match its resource kind.");
     }
 
-    private static LockClaimPart ReadPart(CoordinationState state, SnapshotReader reader, LockClaim claim)
+    private static PerResourceLockClaim ReadPart(CoordinationState state, SnapshotReader reader, LockClaim claim)
     {
         var kind = (HoldingKind)reader.Byte("a resource's kind");
         if (!Enum.IsDefined(kind))
@@ -184,7 +184,7 @@ internal static class LockClaimSerializer
         int permits = reader.Count("permits", claim.IsHolding ? MaxPermitsHeld(state, resource) : resource.Limit);
         if ((permits > 0) != (mode == LockMode.Permits))
             reader.Fail($"the permit count {permits} is not valid for {kind} '{name}'.");
-        var part = new LockClaimPart(claim, resource, mode, permits)
+        var part = new PerResourceLockClaim(claim, resource, mode, permits)
         {
             Floor = reader.Int64("a token floor", claim.IsHolding ? 1 : 0, claim.Token),
         };
@@ -192,12 +192,13 @@ internal static class LockClaimSerializer
         if (reader.Flag("whether a release was requested"))
         {
             part.ReleaseRequest = new PendingReleaseRequest(
-                StateSnapshot.ReadLabel(reader, "the reason for a release request"), reader.Int64("the time of a release request", 0, state.LogTimeUs));
+                StateSnapshotSerializer.ReadLabel(reader, "the reason for a release request"),
+                reader.Int64("the time of a release request", 0, state.LogTimeUs));
         }
         return part;
     }
 
-    private static void ReadReentries(CoordinationState state, SnapshotReader reader, LockClaimPart part)
+    private static void ReadReentries(CoordinationState state, SnapshotReader reader, PerResourceLockClaim part)
     {
         bool canReenter = part.Claim.IsHolding && part.Resource.Kind == HoldingKind.Lock;
         bool isApart = state.FeatureLevel >= FeatureLevels.HoldsApart;
@@ -209,7 +210,7 @@ internal static class LockClaimSerializer
             long requestId = reader.Int64("a reentrant hold's request ID", 0, long.MaxValue);
             bool isShared = isApart && reader.Flag("whether a reentrant hold is shared");
             long endsUs = state.FeatureLevel >= FeatureLevels.HoldTimesApart ? reader.Int64("a reentrant hold's deadline", 0, long.MaxValue) : 0;
-            (part.Reentries ??= []).Add(new Reentry(requestId, isShared, endsUs));
+            (part.Reentries ??= []).Add(new ReentrantAcquisition(requestId, isShared, endsUs));
         }
         if (part.Holds == 0)
             reader.Fail($"the claim of entry {part.Claim.Id} has no holds on {part.Resource.Kind} '{part.Resource.Name}'.");

@@ -60,7 +60,7 @@ internal static class LockSnapshotSection
         string? previousName = null;
         for (int i = 0; i < count; i++)
         {
-            previousName = StateSnapshot.ReadName(reader, "a resource's name", previousName);
+            previousName = StateSnapshotSerializer.ReadName(reader, "a resource's name", previousName);
             var resource = new LockResource(kind, previousName)
             {
                 Limit = reader.Count("a semaphore's limit", kind == HoldingKind.Semaphore ? Limits.PermitsMax : 0),
@@ -76,7 +76,7 @@ internal static class LockSnapshotSection
     {
         if (claim.Session is null)
             reader.Fail($"the lease of entry {claim.Id} is waiting, but leases cannot wait.");
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
         {
             if (claim.IsUpgrade && part.Resource.Queue.First is { Value.Claim.IsUpgrade: true })
                 reader.Fail($"two holders of '{part.Resource.Name}' are waiting for an upgrade.");
@@ -90,7 +90,7 @@ internal static class LockSnapshotSection
     {
         if (state.Holdings.HeldBackUntilUs != 0)
             reader.Fail($"the claim of entry {claim.Id} was granted during the grace period.");
-        foreach (LockClaimPart part in claim.Parts)
+        foreach (PerResourceLockClaim part in claim.Parts)
         {
             LockResource resource = part.Resource;
             bool fits = part.Mode switch

@@ -72,14 +72,14 @@ internal static class PastGrantSnapshotSection
             End = end,
             IsShared = reader.Flag("whether an ended grant was shared"),
             Permits = reader.Int32("an ended grant's permit count"),
-            Name = StateSnapshot.ReadName(reader, "an ended grant's name", previous: null),
+            Name = StateSnapshotSerializer.ReadName(reader, "an ended grant's name", previous: null),
             SessionId = reader.Int64("an ended grant's session", 0, long.MaxValue),
-            SessionMetadata = StateSnapshot.ReadLabel(reader, "an ended grant's session metadata"),
-            Label = StateSnapshot.ReadLabel(reader, "an ended grant's label"),
+            SessionMetadata = StateSnapshotSerializer.ReadLabel(reader, "an ended grant's session metadata"),
+            Label = StateSnapshotSerializer.ReadLabel(reader, "an ended grant's label"),
             Token = reader.Int64("an ended grant's token", 0, long.MaxValue),
-            FromUnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "an ended grant's start time"),
-            ToUnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "an ended grant's end time"),
-            EndedBy = StateSnapshot.ReadLabel(reader, "the caller that ended a grant"),
+            FromUnixMs = StateSnapshotSerializer.ReadTimeOfDay(state, reader, "an ended grant's start time"),
+            ToUnixMs = StateSnapshotSerializer.ReadTimeOfDay(state, reader, "an ended grant's end time"),
+            EndedBy = StateSnapshotSerializer.ReadLabel(reader, "the caller that ended a grant"),
         };
     }
 }

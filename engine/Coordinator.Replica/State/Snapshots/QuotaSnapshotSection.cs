@@ -60,7 +60,7 @@ internal static class QuotaSnapshotSection
         {
             Kind = (QuotaKind)reader.Int32("an exceeded quota's kind"),
             Limit = reader.Int64("an exceeded quota's limit", 0, long.MaxValue),
-            Identity = StateSnapshot.ReadLabel(reader, "an exceeded quota's identity"),
+            Identity = StateSnapshotSerializer.ReadLabel(reader, "an exceeded quota's identity"),
         };
         reader.Require(Enum.IsDefined(quota.Kind), $"{(int)quota.Kind} is not a valid quota kind.");
         if (ReadPrefix(reader) is { } prefix)

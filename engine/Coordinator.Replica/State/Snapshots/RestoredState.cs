@@ -85,10 +85,10 @@ public static class RestoredState
         // lost.
         long? lostUntilMs = keepsHistory ? null : Math.Min(start / 1000, Contracts.AccessRules.UnixMsMax);
         foreach (Job job in saved.Jobs.ByName.All())
-            state.Jobs.Restore(JobRestorer.Of(job, saved.FeatureLevel, ApplyContext.After(saved.LogTimeUs, holdBackUs), lostUntilMs));
+            state.Jobs.Restore(JobRestorer.Of(job, saved.FeatureLevel, EntryApplyContext.After(saved.LogTimeUs, holdBackUs), lostUntilMs));
         state.Quotas.Restart(state);
         if (holdBackUs > 0)
-            state.Holdings.HoldBack(ApplyContext.After(saved.LogTimeUs, holdBackUs));
+            state.Holdings.HoldBack(EntryApplyContext.After(saved.LogTimeUs, holdBackUs));
         return state;
     }
 

@@ -22,9 +22,9 @@ internal static class SessionSnapshotSection
         writer.Int32(session.Requests.Count);
     }
 
-    public static void Write(ReadOnlySpan<StoredRequest> requests, SnapshotWriter writer)
+    public static void Write(ReadOnlySpan<RequestResultEntry> requests, SnapshotWriter writer)
     {
-        foreach (ref readonly StoredRequest request in requests)
+        foreach (ref readonly RequestResultEntry request in requests)
             Write(request, writer);
     }
 
@@ -41,7 +41,7 @@ internal static class SessionSnapshotSection
         }
     }
 
-    private static void Write(in StoredRequest request, SnapshotWriter writer)
+    private static void Write(in RequestResultEntry request, SnapshotWriter writer)
     {
         writer.Int64(request.RequestId);
         writer.Int32((int)request.Fingerprint.Kind);
@@ -78,7 +78,7 @@ internal static class SessionSnapshotSection
             DueUs = dueUs,
             CreatedUs = createdUs,
             Nonce = nonce,
-            Metadata = StateSnapshot.ReadLabel(reader, "a session's metadata"),
+            Metadata = StateSnapshotSerializer.ReadLabel(reader, "a session's metadata"),
             Owner = AccessSnapshotSection.ReadPrincipal(state, reader),
             NoticeIndex = reader.Int64("a session's notice index", id, state.AppliedIndex),
         };
@@ -102,7 +102,7 @@ internal static class SessionSnapshotSection
         }
     }
 
-    private static StoredRequest ReadRequest(CoordinationState state, SnapshotReader reader, long id)
+    private static RequestResultEntry ReadRequest(CoordinationState state, SnapshotReader reader, long id)
     {
         var kind = (Command.OperationOneofCase)reader.Int32("a request's kind");
         var fingerprint = new RequestFingerprint(kind, (ulong)reader.Int64("a request's name hash"));
@@ -110,7 +110,7 @@ internal static class SessionSnapshotSection
         var outcome = (Outcome)reader.Int32("a request's outcome");
         if (!Enum.IsDefined(kind) || !Enum.IsDefined(error) || !Enum.IsDefined(outcome))
             reader.Fail($"request {id} has an unknown kind ({(int)kind}), error ({(int)error}) or outcome ({(int)outcome}).");
-        var result = new StoredResult(
+        var result = new StoredCommandResult(
             error,
             outcome,
             reader.Int64("a request's token", 0, state.AppliedIndex),
@@ -123,7 +123,7 @@ internal static class SessionSnapshotSection
         long waitIndex = reader.Int64("a request's wait index", 0, state.AppliedIndex);
         if ((outcome == Outcome.Queued) != (waitIndex != 0))
             reader.Fail($"the outcome of request {id} does not match its wait index.");
-        return new StoredRequest(id, fingerprint, result, waitIndex);
+        return new RequestResultEntry(id, fingerprint, result, waitIndex);
     }
 
     private static long[]? ReadAlsoFloors(CoordinationState state, SnapshotReader reader)

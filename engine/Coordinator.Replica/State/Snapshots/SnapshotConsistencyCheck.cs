@@ -43,13 +43,13 @@ internal static class SnapshotConsistencyCheck
         if (session.ResourceCount - upgrades > state.Settings.HoldingsPerSession)
             reader.Fail($"session {session.Id} holds or waits for {session.ResourceCount} resources, which exceeds the limit.");
         int waitsInTable = 0;
-        foreach (ref readonly StoredRequest request in session.Requests.Items)
+        foreach (ref readonly RequestResultEntry request in session.Requests.Items)
             waitsInTable += request.WaitIndex != 0 ? 1 : 0;
         foreach (LockClaim wait in session.Waits)
         {
             if (wait.RequestId == 0 || wait.RequestId < session.Requests.AnsweredBelow)
                 continue;
-            if (!session.Requests.TryGet(wait.RequestId, out StoredRequest stored) || stored.WaitIndex != wait.Id)
+            if (!session.Requests.TryGet(wait.RequestId, out RequestResultEntry stored) || stored.WaitIndex != wait.Id)
                 reader.Fail($"the wait of entry {wait.Id} is missing from its session's request table.");
             waitsInTable--;
         }

@@ -77,10 +77,10 @@ internal static class SnapshotHeader
         TimestampedRevision oldest = default;
         if (level >= FeatureLevels.TimesOfDay)
         {
-            origin = origin with { UnixMs = reader.Int64("the wall-clock time", 0, StateSnapshot.MaxUnixMs) };
+            origin = origin with { UnixMs = reader.Int64("the wall-clock time", 0, StateSnapshotSerializer.MaxUnixMs) };
             oldest = new TimestampedRevision(
                 reader.Int64("the oldest revision with a time", 0, origin.Revision),
-                reader.Int64("the oldest known time", 0, origin.UnixMs == 0 ? 0 : StateSnapshot.MaxUnixMs));
+                reader.Int64("the oldest known time", 0, origin.UnixMs == 0 ? 0 : StateSnapshotSerializer.MaxUnixMs));
             reader.Require(
                 oldest.UnixMs == 0 ? oldest.Revision == 0 : oldest.Revision >= origin.CompactedRevision,
                 "the oldest revision with a time is inconsistent with the history.");

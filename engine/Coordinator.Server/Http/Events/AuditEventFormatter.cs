@@ -23,14 +23,14 @@ internal sealed class AuditEventFormatter : IWatchEventFormatter
         // The Last-Event-ID header overrides the "after" parameter, because a reconnecting browser repeats its original
         // parameters.
         long? after = fields.NonNegativeNumber("after");
-        if (EventStreams.LastEventId(context, fields) is { } last)
+        if (EventStreamServer.LastEventId(context, fields) is { } last)
             after = last;
         if (after == long.MaxValue)
             fields.Reject(ErrorCode.InvalidRequest, "\"after\" is too large to be the number of an audit record.");
         return new Watch
         {
             Audit = new WatchAudit { FromNumber = after is { } known and < long.MaxValue ? known + 1 : 0 },
-            SeenIndex = HttpQueries.SeenIndex(context, fields),
+            SeenIndex = HttpQueryExecutor.SeenIndex(context, fields),
         };
     }
 
@@ -40,12 +40,12 @@ internal sealed class AuditEventFormatter : IWatchEventFormatter
         if (!_hasBegun || page.Audit.Count == 0)
         {
             long reported = (page.Audit.Count > 0 ? page.Audit[0].Number : page.NextAuditNumber) - 1;
-            text.AddEvent("progress", reported, ResponseJson.Default.ProgressJson, new(Number: reported));
+            text.AddEvent("progress", reported, ResponseJsonContext.Default.ProgressJson, new(Number: reported));
         }
         _hasBegun = true;
         foreach (AuditRecord record in page.Audit)
         {
-            text.AddEvent("change", record.Number, ResponseJson.Default.AuditRecordJson, AuditRecordJson.Of(record));
+            text.AddEvent("change", record.Number, ResponseJsonContext.Default.AuditRecordJson, AuditRecordJson.Of(record));
             if (!text.HasPiece)
                 continue;
             yield return text.TakePiece();

@@ -37,10 +37,10 @@ internal sealed class ConfigEventFormatter(bool withPrevious, int groups) : IWat
         };
         // The Last-Event-ID header overrides the "from" parameter, because a reconnecting browser repeats its original
         // parameters.
-        if (EventStreams.LastEventId(context, fields) is { } last)
+        if (EventStreamServer.LastEventId(context, fields) is { } last)
             config.FromRevision = last + 1;
         events = new ConfigEventFormatter(config.WithPrevious, groups);
-        return new Watch { Config = config, SeenIndex = HttpQueries.SeenIndex(context, fields) };
+        return new Watch { Config = config, SeenIndex = HttpQueryExecutor.SeenIndex(context, fields) };
     }
 
     public IEnumerable<ReadOnlyMemory<byte>> Format(WatchPage page)
@@ -59,7 +59,7 @@ internal sealed class ConfigEventFormatter(bool withPrevious, int groups) : IWat
         foreach (ConfigEvent change in page.Events)
         {
             WriteSeparator(text, change.Entry.ModifyRevision, change.Entry.ModifyUnixMs);
-            foreach (ReadOnlyMemory<byte> piece in ConfigJson.ChangePieces(text, sessions, change, withPrevious))
+            foreach (ReadOnlyMemory<byte> piece in ConfigEntryJsonConverter.ChangePieces(text, sessions, change, withPrevious))
                 yield return piece;
         }
         if (!page.Continues)
@@ -91,5 +91,5 @@ internal sealed class ConfigEventFormatter(bool withPrevious, int groups) : IWat
     }
 
     private static void WriteProgress(ServerSentEventBuffer text, long revision) =>
-        text.AddEvent("progress", revision, ResponseJson.Default.ProgressJson, new(Revision: revision));
+        text.AddEvent("progress", revision, ResponseJsonContext.Default.ProgressJson, new(Revision: revision));
 }

@@ -26,7 +26,7 @@ internal sealed class EventStream(
     {
         HttpResponse response = context.Response;
         context.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
-        HttpResponses.SetSecurityHeaders(response.Headers);
+        HttpResponseWriter.SetSecurityHeaders(response.Headers);
         response.ContentType = ContentType;
         // Without this header, proxies buffer the response.
         response.Headers["X-Accel-Buffering"] = "no";

@@ -16,7 +16,7 @@ internal sealed class LeaderEventFormatter(string name, int groups) : IWatchEven
     {
         Election = new ObserveElection { Name = name },
         SeenIndex = Math.Max(
-            HttpQueries.SeenIndex(context, fields), EventStreams.LastEventId(context, fields) ?? 0),
+            HttpQueryExecutor.SeenIndex(context, fields), EventStreamServer.LastEventId(context, fields) ?? 0),
     };
 
     public IEnumerable<ReadOnlyMemory<byte>> Format(WatchPage page)
@@ -30,7 +30,7 @@ internal sealed class LeaderEventFormatter(string name, int groups) : IWatchEven
     }
 
     private void Format(ElectionState leader, Position position, ServerSentEventBuffer text) => text.AddEvent(
-        "leader", position.Index, ResponseJson.Default.LeaderEventJson,
+        "leader", position.Index, ResponseJsonContext.Default.LeaderEventJson,
         new(name, leader.Token == 0 ? null : new(new SessionIdFormat(groups, position.Group).Format(leader.SessionId), leader.Token, leader.Value)));
 }
 

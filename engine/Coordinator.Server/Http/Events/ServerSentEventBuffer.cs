@@ -50,7 +50,7 @@ internal sealed class ServerSentEventBuffer
     public Utf8JsonWriter NewWriter()
     {
         ClearTaken();
-        return new Utf8JsonWriter(_buffer, HttpResponses.WriterOptions);
+        return new Utf8JsonWriter(_buffer, HttpResponseWriter.WriterOptions);
     }
 
     /// <summary>

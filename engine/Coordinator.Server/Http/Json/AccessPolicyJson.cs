@@ -31,7 +31,7 @@ internal sealed record AccessPolicyJson(
             }));
         }
         foreach (RequestFields quota in fields.List("quotas"))
-            policy.Quotas.Add(Checked(fields, quota, QuotaJson.Read(quota)));
+            policy.Quotas.Add(Checked(fields, quota, QuotaJsonMapper.Read(quota)));
         return policy;
     }
 
@@ -39,7 +39,7 @@ internal sealed record AccessPolicyJson(
         policy.Enabled, policy.Version, policy.AuditKept,
         policy.Roles.Select(role => new RoleJson(role.Name, role.Grants.Select(GrantJson.Of))),
         policy.Bindings.Select(binding => new BindingJson(binding.Role, binding.Identities, binding.Groups, binding.Everybody)),
-        policy.Quotas.Select(QuotaJson.Of));
+        policy.Quotas.Select(QuotaJsonMapper.Of));
 
     private static AccessRole ReadRole(RequestFields fields)
     {

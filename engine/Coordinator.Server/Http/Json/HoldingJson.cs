@@ -35,16 +35,16 @@ internal sealed record HoldingJson(
     public static HoldingJson Of(SessionIdFormat sessions, LockInfo info, bool withKind = false) => new(
         withKind ? KindName(info.Kind) : null, info.Name,
         Limit: info.Kind == HoldingKind.Semaphore ? info.Limit : null,
-        LockDelaySeconds: info.DelayUs > 0 ? JsonFormat.Seconds(info.DelayUs) : null,
-        info.Holders.Select(holder => HolderJson.Of(sessions, info.Kind, holder)), JsonFormat.OmitZero(info.HoldersLeftOut),
+        LockDelaySeconds: info.DelayUs > 0 ? JsonValueFormatter.Seconds(info.DelayUs) : null,
+        info.Holders.Select(holder => HolderJson.Of(sessions, info.Kind, holder)), JsonValueFormatter.OmitZero(info.HoldersLeftOut),
         info.Kind == HoldingKind.Lease ? null : info.Waiters.Select(waiter => WaiterJson.Of(sessions, info.Kind, waiter)),
-        JsonFormat.OmitZero(info.WaitersLeftOut));
+        JsonValueFormatter.OmitZero(info.WaitersLeftOut));
 
     /// <summary>
     /// Formats the time until a waiting request times out, as a number of seconds or as the string "unbounded".
     /// </summary>
     public static JsonValue Remaining(long remainingUs) =>
-        remainingUs < 0 ? JsonValue.Create(AcquireReleaseResource.Unbounded) : JsonValue.Create(JsonFormat.Seconds(remainingUs));
+        remainingUs < 0 ? JsonValue.Create(AcquireReleaseEndpoints.Unbounded) : JsonValue.Create(JsonValueFormatter.Seconds(remainingUs));
 
     public static string ModeOf(bool isShared, bool isUpgradeable) =>
         isUpgradeable ? "upgradeable" : isShared ? "shared" : "exclusive";
@@ -56,23 +56,23 @@ internal sealed record HolderJson(
     string? Mode, long? Permits, string? Value, string? TraceId)
 {
     public static HolderJson Of(SessionIdFormat sessions, HoldingKind kind, LockHolder holder) => new(
-        LeaseId: kind == HoldingKind.Lease ? JsonFormat.Id(holder.Token) : null,
+        LeaseId: kind == HoldingKind.Lease ? JsonValueFormatter.Id(holder.Token) : null,
         SessionId: kind != HoldingKind.Lease ? sessions.Format(holder.SessionId) : null,
-        holder.Token, JsonFormat.Time(holder.SinceUnixMs), JsonFormat.Seconds(holder.HeldUs),
+        holder.Token, JsonValueFormatter.Time(holder.SinceUnixMs), JsonValueFormatter.Seconds(holder.HeldUs),
         Owner: kind == HoldingKind.Lease ? holder.Label : null,
         Label: kind != HoldingKind.Lease ? holder.Label : null,
         SessionMetadata: kind != HoldingKind.Lease ? holder.SessionMetadata : null,
-        RemainingSeconds: holder.RemainingUs >= 0 ? JsonFormat.Seconds(holder.RemainingUs) : null,
+        RemainingSeconds: holder.RemainingUs >= 0 ? JsonValueFormatter.Seconds(holder.RemainingUs) : null,
         Holds: holder.Holds > 1 ? holder.Holds : null,
         // The token floor is the lowest fencing token that was still held when this grant was made. It is omitted if it
         // equals the grant's own token, as it does for an exclusive lock.
         Floor: holder.Floor != 0 && holder.Floor != holder.Token ? holder.Floor : null,
         ReleaseRequested: holder.ReleaseRequested ? holder.ReleaseReason : null,
-        ReleaseRequestedSeconds: holder.ReleaseRequested ? JsonFormat.Seconds(holder.ReleaseRequestedUs) : null,
+        ReleaseRequestedSeconds: holder.ReleaseRequested ? JsonValueFormatter.Seconds(holder.ReleaseRequestedUs) : null,
         Mode: kind == HoldingKind.Lock ? HoldingJson.ModeOf(holder.Shared, holder.Upgradeable) : null,
         Permits: kind == HoldingKind.Semaphore ? holder.Permits : null,
         Value: kind == HoldingKind.Election ? holder.Value : null,
-        JsonFormat.OmitEmpty(holder.TraceId));
+        JsonValueFormatter.OmitEmpty(holder.TraceId));
 }
 
 internal sealed record WaiterJson(
@@ -80,11 +80,11 @@ internal sealed record WaiterJson(
     string? Mode, long? Permits, string? Value, string? TraceId)
 {
     public static WaiterJson Of(SessionIdFormat sessions, HoldingKind kind, LockWaiter waiter) => new(
-        sessions.Format(waiter.SessionId), waiter.EntryIndex, JsonFormat.Seconds(waiter.WaitedUs), HoldingJson.Remaining(waiter.RemainingUs),
+        sessions.Format(waiter.SessionId), waiter.EntryIndex, JsonValueFormatter.Seconds(waiter.WaitedUs), HoldingJson.Remaining(waiter.RemainingUs),
         waiter.Label, waiter.SessionMetadata,
         Resources: waiter.Resources > 1 ? waiter.Resources : null,
         Mode: kind != HoldingKind.Lock ? null : waiter.Upgrade ? "upgrade" : HoldingJson.ModeOf(waiter.Shared, waiter.Upgradeable),
         Permits: kind == HoldingKind.Semaphore ? waiter.Permits : null,
         Value: kind == HoldingKind.Election ? waiter.Value : null,
-        JsonFormat.OmitEmpty(waiter.TraceId));
+        JsonValueFormatter.OmitEmpty(waiter.TraceId));
 }

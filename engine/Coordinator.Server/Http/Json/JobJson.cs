@@ -20,26 +20,26 @@ internal sealed record JobJson(
     };
 
     public static JobJson Of(JobInfo job) => new(
-        job.Name, job.Schedule, job.ScheduleVersion, JsonFormat.Time(job.ScheduleSinceUnixMs), job.Paused,
-        JsonFormat.Time(job.DueAfterUnixMs), JsonFormat.Time(job.NextDueUnixMs),
-        LastSuccessAgoSeconds: job.LastSuccessUs >= 0 ? JsonFormat.Seconds(job.LastSuccessUs) : null,
-        Run: job.Run is { } run ? Started(run) with { RunningSeconds = JsonFormat.Seconds(run.StartedAgoUs) } : null,
+        job.Name, job.Schedule, job.ScheduleVersion, JsonValueFormatter.Time(job.ScheduleSinceUnixMs), job.Paused,
+        JsonValueFormatter.Time(job.DueAfterUnixMs), JsonValueFormatter.Time(job.NextDueUnixMs),
+        LastSuccessAgoSeconds: job.LastSuccessUs >= 0 ? JsonValueFormatter.Seconds(job.LastSuccessUs) : null,
+        Run: job.Run is { } run ? Started(run) with { RunningSeconds = JsonValueFormatter.Seconds(run.StartedAgoUs) } : null,
         Pending: job.Pending is { } pending ? Waiting(pending) : null,
         job.Runs.Select(Ended), job.InstanceCount, job.Instances, job.Followed, job.Once,
         AlsoPending: job.AlsoPending.Count > 0 ? job.AlsoPending.Select(Waiting) : null);
 
     private static RunJson Waiting(PendingRun pending) => Attempt(pending.DueUnixMs, pending.Attempt, pending.Failures, pending.AskedFor) with
     {
-        WaitSeconds = JsonFormat.Seconds(pending.WaitUs),
+        WaitSeconds = JsonValueFormatter.Seconds(pending.WaitUs),
         Rerun = pending.Rerun ? true : null,
     };
 
     private static RunJson Ended(JobRunInfo past) => Started(past) with
     {
-        EndedAt = JsonFormat.Time(past.EndedUnixMs),
-        TookSeconds = JsonFormat.Seconds(past.TookUs),
+        EndedAt = JsonValueFormatter.Time(past.EndedUnixMs),
+        TookSeconds = JsonValueFormatter.Seconds(past.TookUs),
         Outcome = Outcomes.First(outcome => outcome.Value == past.Outcome).Key,
-        Message = JsonFormat.OmitEmpty(past.Message),
+        Message = JsonValueFormatter.OmitEmpty(past.Message),
     };
 
     private static RunJson Started(JobRunInfo run) => Attempt(run.DueUnixMs, run.Attempt, run.Failures, run.AskedFor) with
@@ -47,11 +47,11 @@ internal sealed record JobJson(
         Rerun = run.Rerun ? true : null,
         Token = run.Token,
         Instance = run.Instance,
-        StartedAt = JsonFormat.Time(run.StartedUnixMs),
+        StartedAt = JsonValueFormatter.Time(run.StartedUnixMs),
     };
 
     private static RunJson Attempt(long dueUnixMs, int attempt, int failures, bool isAskedFor) =>
-        new(JsonFormat.Time(dueUnixMs), attempt, JsonFormat.OmitZero(failures), isAskedFor ? true : null);
+        new(JsonValueFormatter.Time(dueUnixMs), attempt, JsonValueFormatter.OmitZero(failures), isAskedFor ? true : null);
 }
 
 /// <summary>A pending, current or past run of a job.</summary>

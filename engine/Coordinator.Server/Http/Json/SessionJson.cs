@@ -9,7 +9,8 @@ internal sealed record SessionJson(
     int Waiting, IEnumerable<SessionHoldingJson>? Holdings = null, IEnumerable<SessionWaitJson>? WaitsFor = null)
 {
     public static SessionJson Of(SessionIdFormat sessions, SessionInfo session) => new(
-        sessions.Format(session.SessionId), JsonFormat.Seconds(session.TtlUs), JsonFormat.Seconds(session.RemainingUs), JsonFormat.Seconds(session.AgeUs),
+        sessions.Format(session.SessionId), JsonValueFormatter.Seconds(session.TtlUs), JsonValueFormatter.Seconds(session.RemainingUs),
+        JsonValueFormatter.Seconds(session.AgeUs),
         session.Metadata, session.Caller, session.Locks, session.Waiting);
 
     /// <summary>
@@ -20,11 +21,11 @@ internal sealed record SessionJson(
     {
         Holdings = HoldingsOf(session),
         WaitsFor = session.Waits.Select(wait => new SessionWaitJson(
-            HoldingJson.KindName(wait.Kind), wait.Name, wait.EntryIndex, JsonFormat.Seconds(wait.WaitedUs), HoldingJson.Remaining(wait.RemainingUs))),
+            HoldingJson.KindName(wait.Kind), wait.Name, wait.EntryIndex, JsonValueFormatter.Seconds(wait.WaitedUs), HoldingJson.Remaining(wait.RemainingUs))),
     };
 
     public static IEnumerable<SessionHoldingJson> HoldingsOf(SessionInfo session) => session.Holdings.Select(holding => new SessionHoldingJson(
-        HoldingJson.KindName(holding.Kind), holding.Name, holding.Token, JsonFormat.OmitZero(holding.RequestId),
+        HoldingJson.KindName(holding.Kind), holding.Name, holding.Token, JsonValueFormatter.OmitZero(holding.RequestId),
         holding.ReleaseRequested ? holding.ReleaseReason : null));
 }
 

@@ -62,9 +62,9 @@ internal sealed record StatusJson(
     /// groups.
     /// </param>
     private static GroupStatusJson ToJson(GroupStatus status, bool isCompact) => new(
-        status.Group, JsonFormat.OmitZero(status.LeaderId), status.Term, status.CommitIndex, status.Revision, status.Sessions, status.Voters,
+        status.Group, JsonValueFormatter.OmitZero(status.LeaderId), status.Term, status.CommitIndex, status.Revision, status.Sessions, status.Voters,
         status.VotersCaughtUp, status.FailuresTolerated, status.HeldBackUntil, status.Peers.Select(peer => ToJson(peer, isCompact)),
-        status.Notice ?? (status.VotersCaughtUp * 2 <= status.Voters ? DatabaseOutage.Summarize(status) : null), status.LimitedBy);
+        status.Notice ?? (status.VotersCaughtUp * 2 <= status.Voters ? DatabaseOutageTracker.Summarize(status) : null), status.LimitedBy);
 
     private static PeerStatusJson ToJson(PeerStatus peer, bool isCompact) => new(
         peer.PeerId, peer.State, peer.Silo, peer.Database, isCompact ? null : peer.Epoch, isCompact ? null : peer.Term, isCompact ? null : peer.LastIndex,

@@ -19,7 +19,7 @@ internal sealed record SummaryJson(
             groups.Sum(group => group.Leaders), groups.Sum(group => group.Waiters), groups.Sum(group => group.Candidates),
             groups.Sum(group => group.Jobs), groups.Sum(group => group.FailedJobs), groups.Sum(group => group.OverdueJobs),
             groups.SelectMany(group => group.JobProblems).OrderBy(job => job.Name, StringComparer.Ordinal).Take(MaxJobProblems)
-                .Select(job => new JobProblemJson(job.Name, job.Failed, JsonFormat.OmitEmpty(job.Message))),
+                .Select(job => new JobProblemJson(job.Name, job.Failed, JsonValueFormatter.OmitEmpty(job.Message))),
             responses.Sum(CountActiveRollouts), groups.Any(group => group.Approximate),
             groups.All(group => group.HasActivity) ? ActivityJson.Of(groups) : null, groups.Sum(group => group.UnregisteredJobs));
     }
@@ -35,10 +35,10 @@ internal sealed record JobProblemJson(string Name, bool Failed, string? Message)
 internal sealed record ActivityJson(DateTimeOffset? Since, IEnumerable<ActivitySampleJson> Samples)
 {
     public static ActivityJson Of(Summary[] groups) => new(
-        JsonFormat.Time(groups.Max(group => group.ActivitySinceUnixMs)),
+        JsonValueFormatter.Time(groups.Max(group => group.ActivitySinceUnixMs)),
         groups.SelectMany(group => group.Activity).GroupBy(sample => sample.UnixMs).OrderBy(same => same.Key).Select(same => new ActivitySampleJson(
             DateTimeOffset.FromUnixTimeMilliseconds(same.Key), same.Sum(sample => sample.Grants), same.Sum(sample => sample.Waits),
-            same.Sum(sample => JsonFormat.Seconds(sample.TotalWaitUs)), JsonFormat.Seconds(same.Max(sample => sample.MaxWaitUs)))));
+            same.Sum(sample => JsonValueFormatter.Seconds(sample.TotalWaitUs)), JsonValueFormatter.Seconds(same.Max(sample => sample.MaxWaitUs)))));
 }
 
 /// <summary>The grants, and the waits that ended, in the 10 seconds that start at <paramref name="At"/>.</summary>

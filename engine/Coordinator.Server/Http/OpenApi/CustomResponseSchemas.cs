@@ -13,29 +13,33 @@ internal static class CustomResponseSchemas
         (nameof(WaiterJson) or nameof(SessionWaitJson), "remainingSeconds") => new()
         {
             // Without a type, a generated client reads both forms. With "anyOf", some generators read neither.
-            ["description"] = $"A number of seconds, or \"{AcquireReleaseResource.Unbounded}\".",
-            ["x-any-of"] = new JsonArray(new JsonObject { ["type"] = "number" }, ApiField.EnumOf([AcquireReleaseResource.Unbounded])),
+            ["description"] = $"A number of seconds, or \"{AcquireReleaseEndpoints.Unbounded}\".",
+            ["x-any-of"] = new JsonArray(new JsonObject { ["type"] = "number" }, OpenApiRequestField.EnumOf([AcquireReleaseEndpoints.Unbounded])),
         },
-        (nameof(AccessPolicyJson), "quotas") => AccessOperations.Quotas.Schema(),
+        (nameof(AccessPolicyJson), "quotas") => AccessOpenApiOperations.Quotas.Schema(),
         (nameof(QuotaPageJson), "quotas") => QuotaUsage().Schema(),
-        (nameof(OperationResultJson), "entry") or (nameof(ConfigKeyChange), "previous") => ApiField.OrNull(schemas.ReferenceTo(typeof(ConfigEntry))),
+        (nameof(OperationResultJson), "entry") or (nameof(ConfigKeyChange), "previous") => OpenApiRequestField.OrNull(schemas.ReferenceTo(typeof(ConfigEntry))),
         _ when property.PropertyType == typeof(IEnumerable<ConfigEntryJson>) =>
             new() { ["type"] = "array", ["items"] = schemas.ReferenceTo(typeof(ConfigEntry)) },
         _ => null,
     };
 
-    private static ApiField QuotaUsage()
+    private static OpenApiRequestField QuotaUsage()
     {
-        ApiField[] amount = [ApiField.Number("used", "The amount in use.", min: 0).Required(), ApiField.Number("limit", "The limit, if any.", min: 0)];
-        return ApiField.List("quotas", "The usage of each quota.",
+        OpenApiRequestField[] amount =
+            [OpenApiRequestField.Number("used", "The amount in use.", min: 0).Required(), OpenApiRequestField.Number("limit", "The limit, if any.", min: 0)];
+        return OpenApiRequestField.List("quotas", "The usage of each quota.",
         [
-            ApiField.Text("prefix", "The prefix that the quota covers."), ApiField.Text("identity", "The identity that the quota covers."),
-            .. Enum.GetValues<QuotaKind>().Select(QuotaJson.NameOf)
-                .Select(kind => new ApiField(kind, $"The usage of {kind}.", () => ApiField.ObjectOf(amount))),
+            OpenApiRequestField.Text("prefix", "The prefix that the quota covers."),
+            OpenApiRequestField.Text("identity", "The identity that the quota covers."),
+            .. Enum.GetValues<QuotaKind>().Select(QuotaJsonMapper.NameOf)
+                .Select(kind => new OpenApiRequestField(kind, $"The usage of {kind}.", () => OpenApiRequestField.ObjectOf(amount))),
         ]);
     }
 
-    /// <summary>The output of <see cref="ConfigJson"/>: a key, a folder, or the previous state of a key.</summary>
+    /// <summary>
+    /// The output of <see cref="ConfigEntryJsonConverter"/>: a key, a folder, or the previous state of a key.
+    /// </summary>
     internal sealed record ConfigEntry(
         string? Key, string? Folder, string? ContentType, long? Version, long? CreateRevision, long? ModifyRevision, DateTimeOffset? ModifiedAt,
         string? SessionId, string? Value, string? ValueBase64, long? ValueBytes, bool? Secret, bool? Sensitive);
@@ -43,7 +47,7 @@ internal static class CustomResponseSchemas
     /// <summary>The "change" event of <see cref="ConfigEventFormatter"/>.</summary>
     internal sealed record ConfigChange(long Revision, DateTimeOffset? At, IEnumerable<ConfigKeyChange> Events);
 
-    /// <summary>The output of <see cref="ConfigJson.ChangePieces"/>.</summary>
+    /// <summary>The output of <see cref="ConfigEntryJsonConverter.ChangePieces"/>.</summary>
     internal sealed record ConfigKeyChange(
         string Key, bool Deleted, string? ContentType, long? Version, long? CreateRevision, long? ModifyRevision, DateTimeOffset? ModifiedAt,
         string? SessionId, string? Value, string? ValueBase64, ConfigEntry? Previous);

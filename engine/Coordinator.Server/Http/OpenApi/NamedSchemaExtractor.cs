@@ -13,8 +13,8 @@ internal sealed class NamedSchemaExtractor(JsonObject components)
         string id = Capitalize((string)operation["operationId"]!);
         foreach (JsonNode? parameter in operation["parameters"]!.AsArray())
             Name(parameter!["schema"], $"{Capitalize((string)parameter["name"]!)}Parameter");
-        Name(operation["requestBody"]?["content"]![ApiBody.JsonMediaType]?["schema"], $"{id}Request");
-        Name(operation["responses"]!["200"]!["content"]![ApiBody.JsonMediaType]?["schema"], $"{id}Response");
+        Name(operation["requestBody"]?["content"]![OpenApiResponseBody.JsonMediaType]?["schema"], $"{id}Request");
+        Name(operation["responses"]!["200"]!["content"]![OpenApiResponseBody.JsonMediaType]?["schema"], $"{id}Response");
     }
 
     /// <summary>Names the items of an object's lists after the object and the list.</summary>

@@ -9,13 +9,13 @@ internal static class OpenApiDocument
     private const string Conventions = "Durations are seconds. Session and lease IDs are strings. HEAD works wherever GET does. "
         + "The response headers X-Raft-Term, X-Raft-Index, X-Coordinator-Revision and X-Coordinator-Group identify the state that was used.";
 
-    private static readonly ApiField[] PathParameters =
+    private static readonly OpenApiRequestField[] PathParameters =
     [
-        ApiField.Text("name", "The name or key. A slash can be sent literally or as %2F."),
-        ApiField.Text("id", "The session ID."),
-        ApiField.Text("token", "The ID of the access token."),
-        ApiField.Number("group", "The Raft group.", min: 0),
-        ApiField.Number("peer", "The peer ID."),
+        OpenApiRequestField.Text("name", "The name or key. A slash can be sent literally or as %2F."),
+        OpenApiRequestField.Text("id", "The session ID."),
+        OpenApiRequestField.Text("token", "The ID of the access token."),
+        OpenApiRequestField.Number("group", "The Raft group.", min: 0),
+        OpenApiRequestField.Number("peer", "The peer ID."),
     ];
 
     /// <summary>Builds the document without "servers", which depends on the request.</summary>
@@ -40,7 +40,7 @@ internal static class OpenApiDocument
             ["components"] = new JsonObject
             {
                 ["securitySchemes"] = new JsonObject { ["bearer"] = new JsonObject { ["type"] = "http", ["scheme"] = "bearer" } },
-                ["responses"] = new JsonObject { ["Error"] = ApiErrors.DefaultResponse(schemas) },
+                ["responses"] = new JsonObject { ["Error"] = OpenApiErrorResponses.DefaultResponse(schemas) },
                 ["schemas"] = schemas.Components,
             },
         };
@@ -48,15 +48,15 @@ internal static class OpenApiDocument
 
     private static JsonObject OperationOf(HttpRoute route, ResponseSchemas schemas)
     {
-        ApiOperation operation = route.Operation;
+        OpenApiRouteDescription operation = route.Operation;
         bool hasJsonBody = route.Method is "POST" or "PUT" && !operation.HasRawBody;
-        ApiField[] fields = [.. operation.Fields.Where(field => !field.IsHeader)];
+        OpenApiRequestField[] fields = [.. operation.Fields.Where(field => !field.IsHeader)];
         string[] segments = route.Template.Split('/');
         JsonObject json = new()
         {
             ["operationId"] = operation.Id,
             ["summary"] = operation.Summary,
-            ["tags"] = ApiField.ArrayOf([segments[1] == "v1" ? segments[2] : segments[1]]),
+            ["tags"] = OpenApiRequestField.ArrayOf([segments[1] == "v1" ? segments[2] : segments[1]]),
             ["parameters"] = new JsonArray(
             [
                 .. segments.Where(segment => segment.StartsWith('{'))
@@ -67,21 +67,22 @@ internal static class OpenApiDocument
         };
         if (operation.HasRawBody)
         {
-            json["requestBody"] = new JsonObject { ["content"] = ContentOf(ApiBody.RawMediaType, schemas.SchemaOf(new(ApiBody.RawMediaType))) };
+            json["requestBody"] =
+                new JsonObject { ["content"] = ContentOf(OpenApiResponseBody.RawMediaType, schemas.SchemaOf(new(OpenApiResponseBody.RawMediaType))) };
         }
         else if (hasJsonBody && fields.Length > 0)
         {
             json["requestBody"] = new JsonObject
             {
                 ["required"] = fields.Any(field => field.IsRequired),
-                ["content"] = ContentOf(ApiBody.JsonMediaType, ApiField.ObjectOf(fields)),
+                ["content"] = ContentOf(OpenApiResponseBody.JsonMediaType, OpenApiRequestField.ObjectOf(fields)),
             };
         }
         json["responses"] = ResponsesOf(operation, schemas);
         return json;
     }
 
-    private static JsonObject ResponsesOf(ApiOperation operation, ResponseSchemas schemas)
+    private static JsonObject ResponsesOf(OpenApiRouteDescription operation, ResponseSchemas schemas)
     {
         JsonObject content = ContentOf(operation.Response.MediaType, schemas.SchemaOf(operation.Response));
         if (operation.Events.Count > 0)
@@ -93,13 +94,13 @@ internal static class OpenApiDocument
             content["text/event-stream"] = new JsonObject { ["schema"] = new JsonObject { ["type"] = "string" }, ["x-events"] = events };
         }
         JsonObject success = new() { ["description"] = "Success.", ["content"] = content };
-        foreach (ApiField header in operation.ResponseHeaders)
+        foreach (OpenApiRequestField header in operation.ResponseHeaders)
             (success["headers"] ??= new JsonObject())[header.Name] = new JsonObject { ["description"] = header.Description, ["schema"] = header.Schema() };
         JsonObject responses = new() { ["200"] = success };
         // If status 304 is a response of its own, Kiota generates a method that returns no value.
         if (operation.ResponseHeaders.Any(header => header.Name == "ETag"))
             success["description"] = "Success. The status is 304, without a body, if the ETag in If-None-Match is current.";
-        foreach ((string status, JsonObject response) in ApiErrors.ResponsesOf(operation, schemas))
+        foreach ((string status, JsonObject response) in OpenApiErrorResponses.ResponsesOf(operation, schemas))
             responses.Add(status, response);
         responses["default"] = new JsonObject { ["$ref"] = "#/components/responses/Error" };
         return responses;
@@ -107,7 +108,7 @@ internal static class OpenApiDocument
 
     private static JsonObject ContentOf(string mediaType, JsonObject schema) => new() { [mediaType] = new JsonObject { ["schema"] = schema } };
 
-    private static JsonObject ParameterOf(ApiField field, string location) => new()
+    private static JsonObject ParameterOf(OpenApiRequestField field, string location) => new()
     {
         ["name"] = field.Name,
         ["in"] = location,

@@ -9,8 +9,8 @@ namespace Coordinator.Server.Http;
 /// <summary>Generates JSON schemas from the response records. Each record becomes one named component.</summary>
 internal sealed class ResponseSchemas
 {
-    // ResponseJson is generated for serialization only, so it has no property metadata to export.
-    private readonly JsonSerializerOptions _options = new(ResponseJson.Default.Options) { TypeInfoResolver = new DefaultJsonTypeInfoResolver() };
+    // ResponseJsonContext is generated for serialization only, so it has no property metadata to export.
+    private readonly JsonSerializerOptions _options = new(ResponseJsonContext.Default.Options) { TypeInfoResolver = new DefaultJsonTypeInfoResolver() };
 
     /// <summary>The schemas of all records that have been referenced, by name.</summary>
     public JsonObject Components { get; } = [];
@@ -25,10 +25,10 @@ internal sealed class ResponseSchemas
     }
 
     /// <summary>Returns the schema of a body. A shared record keeps only the route's properties.</summary>
-    public JsonObject SchemaOf(ApiBody body)
+    public JsonObject SchemaOf(OpenApiResponseBody body)
     {
         if (body.Type is null)
-            return body.MediaType == ApiBody.JsonMediaType ? new() { ["type"] = "object" } : new() { ["type"] = "string", ["format"] = "binary" };
+            return body.MediaType == OpenApiResponseBody.JsonMediaType ? new() { ["type"] = "object" } : new() { ["type"] = "string", ["format"] = "binary" };
         if (body is not { Always: { } always, Sometimes: { } sometimes })
             return ReferenceTo(body.Type);
         JsonObject schema = Export(body.Type);
@@ -38,7 +38,7 @@ internal sealed class ResponseSchemas
         string[] required = [.. schema["required"]!.AsArray().GetValues<string>().Union(always)];
         foreach (string name in properties.Select(property => property.Key).Except(required).Except(sometimes).ToList())
             properties.Remove(name);
-        schema["required"] = ApiField.ArrayOf(required);
+        schema["required"] = OpenApiRequestField.ArrayOf(required);
         return schema;
     }
 
@@ -53,7 +53,8 @@ internal sealed class ResponseSchemas
                 schema["properties"]![property.Name] = shape;
         }
         // The exporter requires constructor parameters, as a reader would. A response instead omits its null values.
-        schema["required"] = ApiField.ArrayOf(properties.Where(property => !property.IsGetNullable || WritesNull(property)).Select(property => property.Name));
+        schema["required"] =
+            OpenApiRequestField.ArrayOf(properties.Where(property => !property.IsGetNullable || WritesNull(property)).Select(property => property.Name));
         return schema;
     }
 
@@ -68,7 +69,7 @@ internal sealed class ResponseSchemas
             schema["type"] = types.GetValues<string>().Single(name => name != "null");
         if (type == typeof(long))
             schema["format"] = "int64";
-        return context.PropertyInfo is { } property && WritesNull(property) ? ApiField.OrNull(schema) : schema;
+        return context.PropertyInfo is { } property && WritesNull(property) ? OpenApiRequestField.OrNull(schema) : schema;
     }
 
     private static bool WritesNull(JsonPropertyInfo property) =>

@@ -5,7 +5,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Server.Http;
 
-internal enum FieldKind { Text, Number, Flag, List, Texts, Other }
+internal enum RequestFieldKind { Text, Number, Flag, List, Texts, Other }
 
 /// <summary>The value of one request field.</summary>
 /// <param name="Text">
@@ -16,7 +16,7 @@ internal enum FieldKind { Text, Number, Flag, List, Texts, Other }
 /// The elements, if the value is a list of strings. An empty list is valid as either kind of list.
 /// </param>
 internal readonly record struct RequestField(
-    FieldKind Kind, string Text, IReadOnlyList<RequestFields>? Items = null, IReadOnlyList<string>? Texts = null);
+    RequestFieldKind Kind, string Text, IReadOnlyList<RequestFields>? Items = null, IReadOnlyList<string>? Texts = null);
 
 /// <summary>The named fields of one request, from its JSON body or query string.</summary>
 /// <remarks>
@@ -57,7 +57,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     {
         if (!Take(name, required, ErrorCode.InvalidRequest, out RequestField field))
             return 0;
-        if (field.Kind is FieldKind.Text or FieldKind.Number && IsCount(field.Text, out long id))
+        if (field.Kind is RequestFieldKind.Text or RequestFieldKind.Number && IsCount(field.Text, out long id))
             return id;
         return Reject(ErrorCode.InvalidRequest, $"\"{name}\" is not a valid id. Expected a positive integer.");
     }
@@ -69,7 +69,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     {
         if (!Take(name, required, ErrorCode.InvalidRequest, out RequestField field))
             return 0;
-        if (field.Kind is not (FieldKind.Text or FieldKind.Number) || SessionIdFormat.Parse(field.Text, groups) is not { } session)
+        if (field.Kind is not (RequestFieldKind.Text or RequestFieldKind.Number) || SessionIdFormat.Parse(field.Text, groups) is not { } session)
             return Reject(ErrorCode.InvalidRequest, $"\"{name}\": {SessionIdFormat.Allowed(groups)}");
         RequireGroup(session.Group, $"session {field.Text}");
         return session.Id;
@@ -121,7 +121,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     {
         if (!Take(name, required: false, ErrorCode.InvalidRequest, out RequestField field))
             return null;
-        if (field.Kind == FieldKind.Text)
+        if (field.Kind == RequestFieldKind.Text)
             return field.Text;
         Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be a string.");
         return null;
@@ -168,7 +168,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     {
         if (!Take(name, required: false, ErrorCode.InvalidRequest, out RequestField field))
             return null;
-        if (field.Text is "true" or "false" && (field.Kind == FieldKind.Flag || untyped))
+        if (field.Text is "true" or "false" && (field.Kind == RequestFieldKind.Flag || untyped))
             return field.Text == "true";
         Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be true or false.");
         return null;
@@ -219,7 +219,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     {
         if (!Take(name, required: false, ErrorCode.InvalidRequest, out RequestField field))
             return choices[0];
-        if (field.Kind is FieldKind.Text or FieldKind.Flag && choices.Contains(field.Text))
+        if (field.Kind is RequestFieldKind.Text or RequestFieldKind.Flag && choices.Contains(field.Text))
             return field.Text;
         Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be one of: {string.Join(", ", choices!)}.");
         return choices[0];
@@ -251,7 +251,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return 0;
         bool isTime = DateTimeOffset.TryParseExact(
             field.Text, "yyyy-MM-ddTHH:mm:ss.FFFFFFFK", CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out DateTimeOffset time);
-        return isTime && field.Kind == FieldKind.Text && time > DateTimeOffset.UnixEpoch
+        return isTime && field.Kind == RequestFieldKind.Text && time > DateTimeOffset.UnixEpoch
             ? time.ToUnixTimeMilliseconds()
             : Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be a time after 1970 in the format 2026-12-31T02:00:00Z.");
     }
@@ -261,7 +261,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     /// returns false and leaves the field unread.
     /// </summary>
     public bool TryTakeWord(string name, string word) =>
-        fields.TryGetValue(name, out RequestField field) && field == new RequestField(FieldKind.Text, word) && fields.Remove(name);
+        fields.TryGetValue(name, out RequestField field) && field == new RequestField(RequestFieldKind.Text, word) && fields.Remove(name);
 
     public long Reject(ErrorCode code, string message)
     {
@@ -277,7 +277,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
         return found;
     }
 
-    private bool IsNumber(RequestField field) => field.Kind == FieldKind.Number || (untyped && field.Kind == FieldKind.Text);
+    private bool IsNumber(RequestField field) => field.Kind == RequestFieldKind.Number || (untyped && field.Kind == RequestFieldKind.Text);
 
     private static bool IsCount(string text, out long count) =>
         long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out count) && count > 0;

@@ -32,13 +32,13 @@ internal static class RevisionParameter
         fields.ReadGroup(gateway.Groups);
         Query query = new() { FindRevision = new FindRevision { UnixMs = unixMs, Prefix = prefix } };
         int? group = isKey ? GroupOfName.Of(prefix, gateway.Groups) : fields.RequestedGroup;
-        QueryAnswer response = await gateway.QueryAsync(group, query, ClientInterfaceServices.CallerOf(context), context.RequestAborted);
+        QueryAnswer response = await gateway.QueryAsync(group, query, ClientApiServiceResolver.CallerOf(context), context.RequestAborted);
         if (response.Error != ErrorCode.Ok)
         {
             await ProblemDetailsWriter.WriteAsync(context, response.Error, ErrorText.WithOldestTime(response), response.LeaderHint);
             return null;
         }
-        HttpResponses.SetHeader(context, Header, response.Revision);
+        HttpResponseWriter.SetHeader(context, Header, response.Revision);
         return response.Revision;
     }
 

@@ -28,7 +28,7 @@ internal static class EntityTag
         context.Response.Headers.ETag = tag;
         if (!IsIn(context.Request.Headers.IfNoneMatch, tag))
             return false;
-        HttpResponses.SetSecurityHeaders(context.Response.Headers);
+        HttpResponseWriter.SetSecurityHeaders(context.Response.Headers);
         context.Response.StatusCode = StatusCodes.Status304NotModified;
         return true;
     }

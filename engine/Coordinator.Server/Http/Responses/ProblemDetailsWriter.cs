@@ -67,13 +67,13 @@ internal static class ProblemDetailsWriter
     public static Task WriteAsync(HttpContext context, string code, string detail, int status, string? leaderHint = null, ExceededQuota? quota = null)
     {
         ProblemJson problem = ProblemJson.Of(code, detail, status, leaderHint, quota);
-        if (EventSourceRetry.AppliesTo(context.Request, status))
-            return EventSourceRetry.WriteAsync(context, problem);
+        if (EventSourceRetryResponse.AppliesTo(context.Request, status))
+            return EventSourceRetryResponse.WriteAsync(context, problem);
         if (status == StatusCodes.Status401Unauthorized)
             context.Response.Headers.WWWAuthenticate = "Bearer";
         if (status == StatusCodes.Status503ServiceUnavailable || QuotaRules.IsWorthWaiting(quota))
             context.Response.Headers.RetryAfter = "1";
-        return HttpResponses.WriteAsync(context, ResponseJson.Default.ProblemJson, problem, status, "application/problem+json");
+        return HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.ProblemJson, problem, status, "application/problem+json");
     }
 
     /// <summary>
@@ -96,6 +96,6 @@ internal static class ProblemDetailsWriter
 internal sealed record ProblemJson(string Type, string Title, int Status, string Detail, string Code, string? Leader, ExceededQuotaJson? Quota)
 {
     public static ProblemJson Of(string code, string detail, int status, string? leaderHint, ExceededQuota? quota) => new(
-        $"urn:coordinator:error:{code}", ReasonPhrases.GetReasonPhrase(status), status, detail, code, JsonFormat.OmitEmpty(leaderHint),
+        $"urn:coordinator:error:{code}", ReasonPhrases.GetReasonPhrase(status), status, detail, code, JsonValueFormatter.OmitEmpty(leaderHint),
         quota is null ? null : ExceededQuotaJson.Of(quota));
 }

@@ -7,7 +7,7 @@ namespace Coordinator.Server.Http;
 internal static class ServerStartingResponse
 {
     public static Task WriteAsync(HttpContext context) => context.Request.Path == "/health/live"
-        ? StatusResource.LiveAsync(context)
+        ? StatusEndpoints.LiveAsync(context)
         : ProblemDetailsWriter.WriteAsync(
             context, "Starting", "The server is starting. Try again shortly. If it is waiting for a database, its log names the database.",
             StatusCodes.Status503ServiceUnavailable);

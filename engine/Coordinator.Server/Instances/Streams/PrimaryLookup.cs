@@ -13,7 +13,7 @@ namespace Coordinator.Server.Instances.Streams;
 /// </summary>
 /// <remarks>Invariant: it runs no statement while the silo is ready and its heartbeats are on time.</remarks>
 internal sealed class PrimaryLookup(
-    PrimaryStreamConnector route, InstanceHeartbeat heartbeat, OrleansGroupList groups, RemotePeerReports reports, LocalSiloCapabilities limits,
+    PrimaryStreamConnector route, InstanceHeartbeat heartbeat, OrleansRaftGroupList groups, RemotePeerReports reports, LocalSiloCapabilities limits,
     PeerDatabases databases, ILocalSiloDetails silo, ILoggerFactory loggers)
     : ILifecycleParticipant<ISiloLifecycle>
 {
@@ -53,7 +53,7 @@ internal sealed class PrimaryLookup(
             catch (Exception e)
             {
                 route.Override(null);
-                InstanceLog.PrimaryNotFound(_log, e.Message);
+                InstanceLogMessages.PrimaryNotFound(_log, e.Message);
             }
         }
     }
@@ -74,7 +74,7 @@ internal sealed class PrimaryLookup(
             return primary;
         // Without a report, only a handshake shows that the instance is reachable and has the same options.
         using CancellationTokenSource timeout = new(ReportTimeout, DedicatedTimerThread.For(TimeProvider.System));
-        using ClientStream probe = route.Open(primary, ReportTimeout, stalled: () => { }, timeout.Token);
+        using StreamToPrimaryInstance probe = route.Open(primary, ReportTimeout, stalled: () => { }, timeout.Token);
         return primary;
     }
 }

@@ -17,18 +17,19 @@ internal sealed class PrimaryStreamConnector : ISiloStatusListener, IDisposable
     public const string Host = "primary-instance";
 
     private readonly SiloTlsKeys _keys;
-    private readonly OrleansGroup _group;
+    private readonly OrleansRaftGroup _group;
     private readonly RemotePeerReports _reports;
     private readonly LocalSiloCapabilities _limits;
     private readonly PeerDatabases _databases;
     private readonly ISiloStatusOracle _silos;
-    private volatile ConcurrentDictionary<ClientStream, SiloAddress> _open = [];
+    private volatile ConcurrentDictionary<StreamToPrimaryInstance, SiloAddress> _open = [];
     private volatile Route _route = new(Changes: -1, Endpoint: null, Primary: null);
     private volatile Route? _override;
     private volatile bool _isDisposed;
 
     public PrimaryStreamConnector(
-        SiloTlsKeys keys, OrleansGroupList groups, RemotePeerReports reports, LocalSiloCapabilities limits, PeerDatabases databases, ISiloStatusOracle silos)
+        SiloTlsKeys keys, OrleansRaftGroupList groups, RemotePeerReports reports, LocalSiloCapabilities limits, PeerDatabases databases,
+        ISiloStatusOracle silos)
     {
         _keys = keys;
         (_group, _reports, _limits, _databases) = (groups[0], reports, limits, databases);
@@ -46,7 +47,7 @@ internal sealed class PrimaryStreamConnector : ISiloStatusListener, IDisposable
     public bool IsOverridden => _override is not null;
 
     /// <summary>Opens a stream to the current primary instance.</summary>
-    /// <inheritdoc cref="ClientStream(TimeSpan, Action, Action{ClientStream})"/>
+    /// <inheritdoc cref="StreamToPrimaryInstance(TimeSpan, Action, Action{StreamToPrimaryInstance})"/>
     public IMessageSocket Open(TimeSpan maxStall, Action stalled, CancellationToken aborted) =>
         Open(Primary ?? throw new IOException("No primary instance is known to accept a stream."), maxStall, stalled, aborted);
 
@@ -82,9 +83,9 @@ internal sealed class PrimaryStreamConnector : ISiloStatusListener, IDisposable
     }
 
     /// <summary>Opens a stream to the given instance.</summary>
-    public ClientStream Open(SiloAddress primary, TimeSpan maxStall, Action stalled, CancellationToken aborted)
+    public StreamToPrimaryInstance Open(SiloAddress primary, TimeSpan maxStall, Action stalled, CancellationToken aborted)
     {
-        ClientStream stream = new(maxStall, stalled, closed => _open.TryRemove(closed, out _));
+        StreamToPrimaryInstance stream = new(maxStall, stalled, closed => _open.TryRemove(closed, out _));
         try
         {
             // Register the stream before the check, so that a concurrent change cannot be missed.
@@ -103,7 +104,7 @@ internal sealed class PrimaryStreamConnector : ISiloStatusListener, IDisposable
 
     private void Abort(Func<SiloAddress, bool> isAffected)
     {
-        foreach ((ClientStream stream, SiloAddress primary) in _open)
+        foreach ((StreamToPrimaryInstance stream, SiloAddress primary) in _open)
         {
             if (isAffected(primary))
                 stream.Abort();

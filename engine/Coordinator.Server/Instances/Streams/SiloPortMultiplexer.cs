@@ -112,7 +112,7 @@ internal sealed class SiloPortMultiplexer : IConnectionListener
             {
                 Poll();
             }
-            catch (Exception e) when (StreamProtocol.IsLost(e))
+            catch (Exception e) when (InstanceStreamProtocol.IsLost(e))
             {
                 // The port was closed, a connection was reset in the backlog, or the process has no free handles.
                 Thread.Sleep(AcceptRetryDelay);
@@ -132,7 +132,7 @@ internal sealed class SiloPortMultiplexer : IConnectionListener
             Assign(socket);
         }
         while (_unassigned is [var oldest, ..]
-            && (_unassigned.Count >= MaxUnassigned || Stopwatch.GetElapsedTime(oldest.AcceptedAt) > StreamProtocol.HandshakeTimeout))
+            && (_unassigned.Count >= MaxUnassigned || Stopwatch.GetElapsedTime(oldest.AcceptedAt) > InstanceStreamProtocol.HandshakeTimeout))
         {
             _unassigned.RemoveAt(0);
             oldest.Socket.Dispose();
@@ -174,7 +174,7 @@ internal sealed class SiloPortMultiplexer : IConnectionListener
             socket.Dispose();
             return;
         }
-        if (first[0] == StreamProtocol.Preamble)
+        if (first[0] == InstanceStreamProtocol.Preamble)
             _serveStream(socket);
         else if (!_forOrleans.Writer.TryWrite(socket))
             socket.Dispose();

@@ -54,10 +54,10 @@ internal sealed class DatabaseTransportHost : SiloHost
     private readonly ILoggerFactory _loggers;
     private readonly Func<CancellationToken, Task<bool>> _isClusterLost;
     private readonly Action<InstanceFailure> _report;
-    private readonly PrimaryHeartbeats _heartbeats;
-    private readonly LinkContext _context;
-    private readonly RemoteSiloReports[] _others;
-    private readonly InstanceGateway[] _gateways;
+    private readonly PrimaryHeartbeatMonitor _heartbeats;
+    private readonly SharedSiloLinkContext _context;
+    private readonly RemoteSiloStatusCache[] _others;
+    private readonly DatabaseTransportGateway[] _gateways;
     private readonly ConcurrentDictionary<string, RemoteInstance> _remoteInstances = new(StringComparer.Ordinal);
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource<Guid> _bootstrapped = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -85,7 +85,7 @@ internal sealed class DatabaseTransportHost : SiloHost
         InstanceDatabase database, ServerOptions options, TimeSpan heartbeatTimeout, Func<CancellationToken, Task<bool>> isClusterLost,
         Action<InstanceFailure> report, ILoggerFactory loggers)
     {
-        _heartbeats = new PrimaryHeartbeats(heartbeatTimeout, () => _primaryPeers is { IsSuspended: true });
+        _heartbeats = new PrimaryHeartbeatMonitor(heartbeatTimeout, () => _primaryPeers is { IsSuspended: true });
         _database = database;
         _options = options;
         _isClusterLost = isClusterLost;
@@ -107,13 +107,13 @@ internal sealed class DatabaseTransportHost : SiloHost
             Tell = _ => { },
             ClusterKnown = _ => { },
         };
-        _others = [.. Enumerable.Range(0, options.Groups).Select(group => new RemoteSiloReports("", [], group, transport))];
-        _gateways = [.. _others.Select((others, group) => new InstanceGateway(
+        _others = [.. Enumerable.Range(0, options.Groups).Select(group => new RemoteSiloStatusCache("", [], group, transport))];
+        _gateways = [.. _others.Select((others, group) => new DatabaseTransportGateway(
             group, LeaderTimeout, others, () => _primaryPeers?.Groups.Gateways[group],
             () => _replaced.Except(RemoteInstanceFacts.Select(facts => facts.Silo).Append(_name))))];
         _gateways[0].SecretKeys = () => _primaryPeers is null
             ? _others[0].SecretKeys()
-            : [.. RemoteInstanceFacts.Where(facts => facts.SecretKey != 0).Select(facts => new SiloSecretKey(facts.Silo, facts.SecretKey))];
+            : [.. RemoteInstanceFacts.Where(facts => facts.SecretKey != 0).Select(facts => new SiloEncryptionKeyId(facts.Silo, facts.SecretKey))];
         _abandoned = new AbandonedSessionExpirer(_gateways, _bootstrapped.Task, loggers);
         _stopped = Task.Delay(Timeout.Infinite, _stopping.Token);
         _running = SingleThreadContext.RunAsync("Coordinator instance", RunAsync);
@@ -154,9 +154,9 @@ internal sealed class DatabaseTransportHost : SiloHost
 
     /// <summary>Waits until one of the tasks completes or this instance stops.</summary>
     /// <exception cref="Exception">A database connection broke.</exception>
-    private async Task WaitAsync(MessageTable table, params Task[] tasks)
+    private async Task WaitAsync(MessageTableTransport table, params Task[] tasks)
     {
-        await SingleThreadTasks.WhenAny([table.Ended, _stopped, .. tasks]);
+        await SingleThreadTaskCombinators.WhenAny([table.Ended, _stopped, .. tasks]);
         if (table.Ended.IsCompleted)
             await table.Ended;
     }
@@ -169,12 +169,12 @@ internal sealed class DatabaseTransportHost : SiloHost
             {
                 try
                 {
-                    await using MessageTable table = await MessageTable.OpenAsync(_database, Accept, _heartbeats, _stopping.Token);
+                    await using MessageTableTransport table = await MessageTableTransport.OpenAsync(_database, Accept, _heartbeats, _stopping.Token);
                     using LivenessFile? alive = LivenessFolder.Shared?.TryCreate(PrimaryInstanceRow.LivenessFileOf(table.Address));
                     await TakePartAsync(table);
                     return;
                 }
-                catch (Exception e) when ((DatabaseConnections.IsFault(e) && !IsEmptied(e)) || e is OperationCanceledException or InvalidOperationException)
+                catch (Exception e) when ((DatabaseConnectionPool.IsFault(e) && !IsEmptied(e)) || e is OperationCanceledException or InvalidOperationException)
                 {
                     _heartbeats.OnDisconnected();
                     // Wait and then reconnect. No request can be served without the database. Any Raft peers that run
@@ -195,7 +195,7 @@ internal sealed class DatabaseTransportHost : SiloHost
     }
 
     /// <summary>
-    /// Returns whether the database was emptied or dropped. <see cref="ClusterLossGuard"/> handles that case.
+    /// Returns whether the database was emptied or dropped. <see cref="MissingClusterPolicy"/> handles that case.
     /// </summary>
     private static bool IsEmptied(Exception e) =>
         e is EmptiedSchemaException or PostgresException { SqlState: PostgresErrorCodes.UndefinedTable } || InstanceDatabase.IsMissing(e);
@@ -204,7 +204,7 @@ internal sealed class DatabaseTransportHost : SiloHost
     /// Acts as the primary instance, or forwards requests to the primary, until this instance stops or the instances
     /// switch back to direct connections.
     /// </summary>
-    private async Task TakePartAsync(MessageTable table)
+    private async Task TakePartAsync(MessageTableTransport table)
     {
         while (!_stopping.IsCancellationRequested)
         {
@@ -230,9 +230,9 @@ internal sealed class DatabaseTransportHost : SiloHost
         await StopPrimaryPeersAsync();
     }
 
-    private async Task TryTakeOverAsync(MessageTable table, PrimaryInstanceRow primary)
+    private async Task TryTakeOverAsync(MessageTableTransport table, PrimaryInstanceRow primary)
     {
-        if (!await table.TakeAsync(primary, HeartbeatTimeoutSuffix.Append(_name, _heartbeats.Timeout), _stopping.Token))
+        if (!await table.TakeAsync(primary, SiloNameTimeoutCodec.Append(_name, _heartbeats.Timeout), _stopping.Token))
             return;
         _formerAddress = table.Address;
         if (primary.HasFailed)
@@ -240,7 +240,7 @@ internal sealed class DatabaseTransportHost : SiloHost
     }
 
     /// <summary>Runs the peers while this instance is the primary.</summary>
-    private async Task KeepAsync(MessageTable table)
+    private async Task KeepAsync(MessageTableTransport table)
     {
         // Starting the peers would create the missing tables, and could bootstrap a new cluster (safety rule 1).
         if (_primaryPeers is null && await _isClusterLost(_stopping.Token))
@@ -275,7 +275,7 @@ internal sealed class DatabaseTransportHost : SiloHost
     }
 
     /// <summary>Gives up the primary role, so that another instance can take it.</summary>
-    private async Task RejectAsync(MessageTable table, InstanceFailure failure, TimeSpan pause)
+    private async Task RejectAsync(MessageTableTransport table, InstanceFailure failure, TimeSpan pause)
     {
         _report(failure);
         _rejected = (Stopwatch.GetTimestamp(), pause);
@@ -285,7 +285,7 @@ internal sealed class DatabaseTransportHost : SiloHost
     }
 
     /// <summary>Forwards requests to the given primary for as long as it has that role.</summary>
-    private async Task FollowAsync(MessageTable table, PrimaryInstanceRow primary)
+    private async Task FollowAsync(MessageTableTransport table, PrimaryInstanceRow primary)
     {
         await StopPrimaryPeersAsync();
         InstanceLink link = new(table.Connect(primary.Address!.Value), primary.Name, begins: true, _context);
@@ -300,7 +300,7 @@ internal sealed class DatabaseTransportHost : SiloHost
             Task changed = table.Changed, exited = ProcessExitWatcher.NextAsync();
             if (table.PrimaryInstanceRow is not { Lives: true, HasFailed: false } now || now.Address != primary.Address || now.HasExited())
                 break;
-            await SingleThreadTasks.WhenAny(running, changed, exited, _stopped);
+            await SingleThreadTaskCombinators.WhenAny(running, changed, exited, _stopped);
         }
         // If the database stalled, the primary could not respond. A takeover would only prolong the outage.
         if (running.IsCompleted && !link.WasClosed && !table.Ended.IsCompleted && !table.HasStalled)
@@ -347,7 +347,7 @@ internal sealed class DatabaseTransportHost : SiloHost
     {
         string before = _primary;
         _primary = primary;
-        foreach ((RemoteSiloReports others, InstanceGateway gateway) in _others.Zip(_gateways))
+        foreach ((RemoteSiloStatusCache others, DatabaseTransportGateway gateway) in _others.Zip(_gateways))
         {
             if (before != primary)
                 others.Forget(before);
@@ -368,7 +368,7 @@ internal sealed class DatabaseTransportHost : SiloHost
             if (_reported is { } facts && _primaryPeers is not null)
                 link.Report(facts);
         }
-        asker.Running = SingleThreadTasks.Run(async () =>
+        asker.Running = SingleThreadTaskCombinators.Run(async () =>
         {
             await link.RunAsync();
             _remoteInstances.TryRemove(id, out _);

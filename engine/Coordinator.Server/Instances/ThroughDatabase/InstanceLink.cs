@@ -36,13 +36,13 @@ internal sealed class InstanceLink
     /// <summary>Creates the link.</summary>
     /// <param name="other">The other instance's name.</param>
     /// <param name="begins">Whether this instance opened the link and therefore sends the pings.</param>
-    public InstanceLink(MessageTableSocket socket, string other, bool begins, LinkContext context)
+    public InstanceLink(MessageTableSocket socket, string other, bool begins, SharedSiloLinkContext context)
     {
         _socket = socket;
         Other = other;
         LinkAuthentication seals = new(socket.Conversation.ToByteArray(), [], []);
         _connection = new LinkConnection(
-            new HandshakeResult(socket, other, ByteString.Empty, LinkPurpose.OpenLink, seals, begins), context, new LinkCounters());
+            new HandshakeResult(socket, other, ByteString.Empty, LinkPurpose.OpenLink, seals, begins), context, new LinkTrafficCounters());
     }
 
     public string Other { get; }
@@ -52,7 +52,7 @@ internal sealed class InstanceLink
     /// </summary>
     public bool WasClosed => _socket.WasClosed;
 
-    public static LinkContext Context(LinkHandlers handlers, ILogger log) => new(
+    public static SharedSiloLinkContext Context(LinkHandlers handlers, ILogger log) => new(
         new LinkOptions
         {
             ClusterName = "",

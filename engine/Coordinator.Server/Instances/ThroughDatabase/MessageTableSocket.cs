@@ -6,10 +6,10 @@ using Coordinator.Peers;
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// One end of a conversation, which is a logical connection between two instances through a <see cref="MessageTable"/>.
-/// An empty message marks the end of the conversation.
+/// One end of a conversation, which is a logical connection between two instances through a
+/// <see cref="MessageTableTransport"/>. An empty message marks the end of the conversation.
 /// </summary>
-internal sealed class MessageTableSocket(MessageTable table, Guid conversation, Guid other) : IMessageChannel
+internal sealed class MessageTableSocket(MessageTableTransport table, Guid conversation, Guid other) : IMessageChannel
 {
     private readonly Channel<byte[]> _received = Channel.CreateUnbounded<byte[]>();
     private volatile bool _wasClosed;

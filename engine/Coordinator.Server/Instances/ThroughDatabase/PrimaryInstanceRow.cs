@@ -15,7 +15,7 @@ namespace Coordinator.Server.Instances;
 /// themselves the primary, but the epoch in the peer's row allows only one instance to write.
 /// </remarks>
 /// <param name="Address">
-/// The primary's address in the <see cref="MessageTable"/>, or null if there is no primary.
+/// The primary's address in the <see cref="MessageTableTransport"/>, or null if there is no primary.
 /// </param>
 /// <param name="Lives">
 /// Whether the primary's database connection is open. The value is always true for a primary behind a connection
@@ -50,7 +50,7 @@ internal sealed record PrimaryInstanceRow(Guid? Address, string Name, bool Lives
     /// <summary>Whether PostgreSQL has started since the last heartbeat.</summary>
     public bool PredatesRestart { get; init; }
 
-    /// <summary>The verdict of <see cref="PrimaryHeartbeats"/> for this read.</summary>
+    /// <summary>The verdict of <see cref="PrimaryHeartbeatMonitor"/> for this read.</summary>
     public bool HasFailed { get; init; }
 
     /// <summary>Whether an invitation from <c>coordctl</c> was waiting when the row was read.</summary>
@@ -127,7 +127,7 @@ internal sealed record PrimaryInstanceRow(Guid? Address, string Name, bool Lives
 
     private static PrimaryInstanceRow Parse(NpgsqlDataReader row)
     {
-        (string name, TimeSpan? timeout) = HeartbeatTimeoutSuffix.Split(row.GetString(1));
+        (string name, TimeSpan? timeout) = SiloNameTimeoutCodec.Split(row.GetString(1));
         return new PrimaryInstanceRow(row[0] as Guid?, name, row.GetBoolean(2), row.GetInt64(3))
         {
             IsToolWaiting = row.GetBoolean(4),

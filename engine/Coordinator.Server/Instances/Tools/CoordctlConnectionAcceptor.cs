@@ -32,7 +32,7 @@ internal static class CoordctlConnectionAcceptor
     private static readonly Guid Address = new(Recipient);
 
     /// <summary>Invites an instance to start a conversation with the table's address.</summary>
-    public static Task PostAsync(MessageTable table) => table.Post(new MessageTableSocket(table, Guid.NewGuid(), Address), number: 1, [1]);
+    public static Task PostAsync(MessageTableTransport table) => table.Post(new MessageTableSocket(table, Guid.NewGuid(), Address), number: 1, [1]);
 
     /// <summary>Receives the greeting with which an instance starts the conversation.</summary>
     public static Task ReceiveGreetingAsync(MessageTableSocket socket, CancellationToken cancellationToken) =>
@@ -55,7 +55,7 @@ internal static class CoordctlConnectionAcceptor
                 foreach (Guid tool in await database.UseAsync(TakeAsync, running.Ending).WaitAsync(running.Ending))
                     conversations.Add(ServeAsync(database, tool, running, interfaces, log));
             }
-            catch (Exception e) when (DatabaseConnections.IsFault(e) || e is OperationCanceledException or InvalidOperationException)
+            catch (Exception e) when (DatabaseConnectionPool.IsFault(e) || e is OperationCanceledException or InvalidOperationException)
             {
                 // The instance reports a database outage elsewhere, and the tool reports that no instance responded.
             }
@@ -81,16 +81,16 @@ internal static class CoordctlConnectionAcceptor
         {
             // The conversation has a connection of its own, which must not replace the instance's.
             InstanceDatabase separate = new(database.ConnectionString, database.DataSource);
-            await using MessageTable table = await MessageTable.OpenAsync(separate, unexpected => unexpected.Abort(), ending.Token);
+            await using MessageTableTransport table = await MessageTableTransport.OpenAsync(separate, unexpected => unexpected.Abort(), ending.Token);
             using MessageTableSocket socket = table.Connect(tool);
             await socket.SendAsync((byte[])[1], ending.Token);
-            InstanceLog.ServesTool(log);
+            InstanceLogMessages.ServesTool(log);
             await InProcessConnection.ServeAsync(socket, running.Host.Groups, interfaces, await running.Bootstrapped, log, ending.Token);
         }
         catch (Exception e)
         {
             if (!running.Ending.IsCancellationRequested)
-                InstanceLog.ToolNotServed(log, e.Message);
+                InstanceLogMessages.ToolNotServed(log, e.Message);
         }
     }
 }

@@ -16,7 +16,7 @@ namespace Coordinator.Server.Instances;
 /// </summary>
 /// <remarks>
 /// A running instance serves the requests if one accepts an invitation (<see cref="CoordctlConnectionAcceptor"/>).
-/// Otherwise, this process serves them itself (<see cref="OfflineGateway"/>).
+/// Otherwise, this process serves them itself (<see cref="CoordctlOfflineGateway"/>).
 /// </remarks>
 internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
 {
@@ -31,8 +31,8 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
 
     private readonly InstanceDatabase _database;
     private readonly Channel<MessageTableSocket> _accepted = Channel.CreateUnbounded<MessageTableSocket>();
-    private MessageTable? _table;
-    private OfflineGateway? _offline;
+    private MessageTableTransport? _table;
+    private CoordctlOfflineGateway? _offline;
     private HttpInterfaceOptions _offlineOptions = new();
 
     private CoordctlDatabaseConnection(InstanceDatabase database) => _database = database;
@@ -44,7 +44,7 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
     /// <param name="warn">Receives warnings before this process writes without a running instance.</param>
     /// <exception cref="StartupException">The database cannot be used.</exception>
     public static async Task<CoordctlDatabaseConnection> OpenAsync(
-        string connectionString, OfflineSecretPolicy secrets, Action<string> warn, CancellationToken cancellationToken)
+        string connectionString, CoordctlOfflineSecretPolicy secrets, Action<string> warn, CancellationToken cancellationToken)
     {
         CoordctlDatabaseConnection? connection = null;
         try
@@ -57,7 +57,7 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
         {
             if (connection is not null)
                 await connection.DisposeAsync();
-            if (e is not OperationCanceledException && (DatabaseConnections.IsFault(e) || OfflineGateway.IsRejection(e)))
+            if (e is not OperationCanceledException && (DatabaseConnectionPool.IsFault(e) || CoordctlOfflineGateway.IsRejection(e)))
                 throw new StartupException(ExitCode.NoPostgres, $"Cannot use the database in --database: {e.Message}", e);
             throw;
         }
@@ -80,7 +80,7 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
             await _table.DisposeAsync();
     }
 
-    private async Task FindServerAsync(OfflineSecretPolicy secrets, Action<string> warn, CancellationToken cancellationToken)
+    private async Task FindServerAsync(CoordctlOfflineSecretPolicy secrets, Action<string> warn, CancellationToken cancellationToken)
     {
         await using NpgsqlDataSource tables = _database.OpenTables();
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken);
@@ -119,12 +119,12 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
             (false, true) => " Without --key-file, secrets cannot be written, and active rollouts of secrets are not detected.",
             (false, false) => " Without --key-file, new values are not encrypted.",
         };
-        _offline = new OfflineGateway(_database, state, objection, warn) { SecretsWarning = caveat };
+        _offline = new CoordctlOfflineGateway(_database, state, objection, warn) { SecretsWarning = caveat };
     }
 
     private async Task<bool> InviteAsync(CancellationToken cancellationToken)
     {
-        _table ??= await MessageTable.OpenAsync(_database, socket => _accepted.Writer.TryWrite(socket), cancellationToken);
+        _table ??= await MessageTableTransport.OpenAsync(_database, socket => _accepted.Writer.TryWrite(socket), cancellationToken);
         await CoordctlConnectionAcceptor.PostAsync(_table).WaitAsync(cancellationToken);
         try
         {

@@ -9,7 +9,7 @@ namespace Coordinator.Server.Links;
 /// Processes the client requests that another silo has forwarded to this silo over one link. No request is in progress
 /// after <see cref="EndAsync"/> completes.
 /// </summary>
-internal sealed class IncomingForwardedRequests(LinkOutbox outbox, LinkContext context, string silo)
+internal sealed class IncomingForwardedRequests(LinkOutbox outbox, SharedSiloLinkContext context, string silo)
 {
     // Responses up to this size are sent even if the send queue is full. This is safe because the number of pending
     // requests is limited.
@@ -42,7 +42,7 @@ internal sealed class IncomingForwardedRequests(LinkOutbox outbox, LinkContext c
             return $"Two pending requests have the same correlation id {id}.";
         }
         ForwardedCall call = new(silo, request, response => Reply(id, response), abandoned.Token);
-        _ = SingleThreadTasks.Run(() => WorkAsync(id, call, waits, work));
+        _ = SingleThreadTaskCombinators.Run(() => WorkAsync(id, call, waits, work));
         return null;
     }
 

@@ -10,7 +10,7 @@ namespace Coordinator.Server.Links;
 internal sealed record HandshakeResult(
     IMessageChannel Socket, string Silo, ByteString Process, LinkPurpose Purpose, LinkAuthentication Proofs, bool IsDialer)
 {
-    public LinkSocket OpenSocket() => IsDialer
-        ? new LinkSocket(Socket, Proofs.SealToListener(), Proofs.SealToDialer())
-        : new LinkSocket(Socket, Proofs.SealToDialer(), Proofs.SealToListener());
+    public AuthenticatedLinkSocket OpenSocket() => IsDialer
+        ? new AuthenticatedLinkSocket(Socket, Proofs.SealToListener(), Proofs.SealToDialer())
+        : new AuthenticatedLinkSocket(Socket, Proofs.SealToDialer(), Proofs.SealToListener());
 }

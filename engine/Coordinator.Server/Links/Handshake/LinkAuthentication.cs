@@ -63,7 +63,7 @@ internal sealed class LinkAuthentication
     private byte[] Compute(string role, ReadOnlySpan<byte> more)
     {
         using IncrementalHash hash = IncrementalHash.CreateHMAC(HashAlgorithmName.SHA256, _secret.Span);
-        Append(hash, Encoding.ASCII.GetBytes($"coordinator link {LinkLimits.ProtocolVersion} {role}"));
+        Append(hash, Encoding.ASCII.GetBytes($"coordinator link {LinkMessageSizeLimits.ProtocolVersion} {role}"));
         Append(hash, _transcript);
         Append(hash, more);
         return hash.GetHashAndReset();

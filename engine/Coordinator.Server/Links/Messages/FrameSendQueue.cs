@@ -42,7 +42,7 @@ internal sealed class FrameSendQueue
         while (_waiting.TryPeek(out (LinkFrame Frame, int Bytes) next))
         {
             Span<byte> left = room[written..];
-            int count = next.Bytes > LinkLimits.MaxSmallFrameBytes
+            int count = next.Bytes > LinkMessageSizeLimits.MaxSmallFrameBytes
                 ? WritePiece(next.Frame, left)
                 : WriteFrame(next.Frame, next.Bytes, left);
             if (count == 0)
@@ -74,10 +74,10 @@ internal sealed class FrameSendQueue
     /// </summary>
     public static int PieceBytes(long remaining, int room)
     {
-        int fits = Math.Min(room, LinkLimits.BulkShareBytes) - LinkLimits.PieceOverheadBytes;
+        int fits = Math.Min(room, LinkMessageSizeLimits.BulkShareBytes) - LinkMessageSizeLimits.PieceOverheadBytes;
         if (fits >= remaining)
             return (int)remaining;
-        return room < LinkLimits.MinPieceRoom ? 0 : fits;
+        return room < LinkMessageSizeLimits.MinPieceRoom ? 0 : fits;
     }
 
     private int WritePiece(LinkFrame bulky, Span<byte> room)

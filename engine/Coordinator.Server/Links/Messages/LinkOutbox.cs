@@ -13,10 +13,10 @@ namespace Coordinator.Server.Links;
 /// </summary>
 internal sealed class LinkOutbox
 {
-    private readonly LinkSocket _socket;
-    private readonly LinkContext _context;
+    private readonly AuthenticatedLinkSocket _socket;
+    private readonly SharedSiloLinkContext _context;
     private readonly string _silo;
-    private readonly LinkCounters _counters;
+    private readonly LinkTrafficCounters _counters;
     private readonly Channel<LinkSendQueueItem> _waiting =
         Channel.CreateUnbounded<LinkSendQueueItem>(new UnboundedChannelOptions { SingleReader = true });
     private readonly ConcurrentQueue<(Envelope Snapshot, long Ping)> _unconfirmed = new();
@@ -28,7 +28,7 @@ internal sealed class LinkOutbox
     private long _lastPing;
     private long _sending;
 
-    public LinkOutbox(LinkSocket socket, LinkContext context, string silo, LinkCounters counters)
+    public LinkOutbox(AuthenticatedLinkSocket socket, SharedSiloLinkContext context, string silo, LinkTrafficCounters counters)
     {
         _socket = socket;
         _context = context;
@@ -141,7 +141,7 @@ internal sealed class LinkOutbox
     {
         int bytes = envelope.Message.Snapshot!.Data.Length;
         bool isTooLarge = bytes > _context.Options.SnapshotBytesMax;
-        if (isTooLarge && _context.LogLimiter.Allows(_silo, LinkProblem.MessageTooLarge))
+        if (isTooLarge && _context.LogLimiter.Allows(_silo, LinkProblemKind.MessageTooLarge))
             _context.Log.MessageTooLarge(_silo, bytes, _context.Options.SnapshotBytesMax);
         bool fits = Interlocked.Increment(ref _snapshots) <= _context.Options.SnapshotsWaitingMax;
         if (fits && !isTooLarge && _waiting.Writer.TryWrite(new LinkSendQueueItem.Snapshot(envelope)))
@@ -189,7 +189,7 @@ internal sealed class LinkOutbox
     private void DropTooLarge(LinkFrame frame, int bytes)
     {
         FrameWritten(frame, bytes);
-        if (_context.LogLimiter.Allows(_silo, LinkProblem.MessageTooLarge))
+        if (_context.LogLimiter.Allows(_silo, LinkProblemKind.MessageTooLarge))
             _context.Log.MessageTooLarge(_silo, bytes, _context.Options.FrameBytesMax);
         _context.Handlers.Unreachable(_silo);
     }

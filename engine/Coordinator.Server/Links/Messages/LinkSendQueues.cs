@@ -33,7 +33,7 @@ internal sealed class LinkSendQueues
     {
         if (frame.Envelope is { Message: { } message } && message.Type == (int)Raft.MessageType.App)
             _appends.Add(frame, bytes);
-        else if (bytes > LinkLimits.MaxSmallFrameBytes)
+        else if (bytes > LinkMessageSizeLimits.MaxSmallFrameBytes)
             _bulky.Add(frame, bytes);
         else
             _small.Enqueue((frame, bytes));
@@ -47,7 +47,7 @@ internal sealed class LinkSendQueues
     /// <returns>The number of bytes written, or 0 if nothing is queued.</returns>
     public int WriteMessage(Span<byte> message)
     {
-        int written = WriteBulk(message[..LinkLimits.BulkShareBytes]);
+        int written = WriteBulk(message[..LinkMessageSizeLimits.BulkShareBytes]);
         while (_small.TryPeek(out (LinkFrame Frame, int Bytes) next))
         {
             int count = FrameSendQueue.WriteFrame(next.Frame, next.Bytes, message[written..]);

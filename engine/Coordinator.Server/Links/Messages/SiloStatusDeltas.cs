@@ -13,7 +13,7 @@ namespace Coordinator.Server.Links;
 /// </remarks>
 internal sealed class SiloStatusDeltas
 {
-    private const int MaxPieceBytes = LinkLimits.MaxSmallFrameBytes / 2;
+    private const int MaxPieceBytes = LinkMessageSizeLimits.MaxSmallFrameBytes / 2;
 
     private SiloFacts? _reported;
 

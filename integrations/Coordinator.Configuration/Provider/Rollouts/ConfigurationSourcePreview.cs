@@ -7,20 +7,20 @@ namespace Coordinator.Configuration.Provider;
 internal sealed class ConfigurationSourcePreview
 {
     private readonly string _prefix;
-    private readonly IReadOnlyList<RolloutChange> _changes;
+    private readonly IReadOnlyList<RolloutSettingChange> _changes;
     private readonly IReadOnlyList<(string Key, long Revision)> _revisions;
 
     /// <summary>Merges the settings.</summary>
     /// <param name="applied">The changes of the rollouts that the source uses.</param>
     /// <param name="changes">The changes to validate. Keys outside the prefix are ignored.</param>
     public ConfigurationSourcePreview(
-        string prefix, ScopedSettingsView view, SettingsTable table, IEnumerable<RolloutChange> applied, IEnumerable<RolloutChange> changes)
+        string prefix, ScopedSettingsView view, SettingsByKeyIndex table, IEnumerable<RolloutSettingChange> applied, IEnumerable<RolloutSettingChange> changes)
     {
         (_prefix, View, _revisions) = (prefix, view, table.Revisions);
         _changes = [.. changes.Where(change => change.Key.StartsWith(prefix, StringComparison.Ordinal))];
         // A canary already uses the changes that are being published. Their problems must still count as new.
-        ILookup<string, StoredValue?> values = _changes.ToLookup(change => change.Key, change => change.After);
-        RolloutChange[] others = [.. applied.Where(change => !values[change.Key].Any(value => StoredValue.AreEqual(value, change.After)))];
+        ILookup<string, RolloutSettingValue?> values = _changes.ToLookup(change => change.Key, change => change.After);
+        RolloutSettingChange[] others = [.. applied.Where(change => !values[change.Key].Any(value => RolloutSettingValue.AreEqual(value, change.After)))];
         Before = table.MergeWith(others, out _);
         After = table.MergeWith([.. others, .. _changes], out string? unreadable);
         Unreadable = unreadable;

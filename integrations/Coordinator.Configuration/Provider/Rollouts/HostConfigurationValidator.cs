@@ -43,7 +43,7 @@ internal sealed class HostConfigurationValidator(OptionsValidationRunner options
 
     private async Task<ValidationResult> RunAsync(InstanceRolloutStep.Validate step, IRolloutTarget[] affected, CancellationToken stopping)
     {
-        IReadOnlyList<RolloutChange> changes = step.Rollout.WholeChanges ?? (affected.Length == 1
+        IReadOnlyList<RolloutSettingChange> changes = step.Rollout.WholeChanges ?? (affected.Length == 1
             ? step.Rollout.Changes
             : [.. (await Task.WhenAll(affected.Select(source => source.ReadDraftAsync(step.Rollout.Id, stopping))).ConfigureAwait(false))
                 .Prepend(step.Rollout.Changes).SelectMany(part => part).DistinctBy(change => change.Key)]);
@@ -70,7 +70,7 @@ internal sealed class HostConfigurationValidator(OptionsValidationRunner options
             Task.WhenAll(affected.Select(source => source.PreviewAsync(changes, reload, cancellationToken)));
     }
 
-    private async Task<ValidationResult> EvaluateAsync(ConfigurationSourcePreview[] previews, IReadOnlyList<RolloutChange> changes)
+    private async Task<ValidationResult> EvaluateAsync(ConfigurationSourcePreview[] previews, IReadOnlyList<RolloutSettingChange> changes)
     {
         if (previews.Select(preview => preview.Unreadable).FirstOrDefault(text => text is not null) is { } unreadable)
             return new ValidationResult(ValidationErrorRedactor.RedactQuotes(unreadable));

@@ -20,10 +20,10 @@ internal interface IRolloutTarget
 
     /// <summary>Returns the settings without and with the changes.</summary>
     /// <param name="reload">Whether to read the stored keys from the cluster, in case the watch is behind.</param>
-    Task<ConfigurationSourcePreview> PreviewAsync(IReadOnlyList<RolloutChange> changes, bool reload, CancellationToken stopping);
+    Task<ConfigurationSourcePreview> PreviewAsync(IReadOnlyList<RolloutSettingChange> changes, bool reload, CancellationToken stopping);
 
     /// <summary>Reads the changes of a draft that this source is allowed to see.</summary>
-    Task<IEnumerable<RolloutChange>> ReadDraftAsync(string id, CancellationToken stopping);
+    Task<IEnumerable<RolloutSettingChange>> ReadDraftAsync(string id, CancellationToken stopping);
 
     /// <summary>
     /// Recomputes the application's settings and rewrites the local cache file after the active rollouts have changed.

@@ -9,8 +9,9 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Performs the I/O for the <see cref="InstanceRolloutMachine"/> of one application instance. It watches the rollouts,
-/// performs the machine's steps, samples the application's health and sends reports. This class is thread-safe.
+/// Performs the I/O for the <see cref="InstanceRolloutStateMachine"/> of one application instance. It watches the
+/// rollouts, performs the machine's steps, samples the application's health and sends reports. This class is
+/// thread-safe.
 /// </summary>
 [SuppressMessage("Reliability", "CA1001", Justification = "The semaphore's wait handle is not used.")]
 internal sealed class InstanceRolloutDriver
@@ -32,7 +33,7 @@ internal sealed class InstanceRolloutDriver
     private readonly string _prefix;
     private readonly IRolloutTarget _settings;
     private readonly ILogger _log;
-    private readonly InstanceRolloutMachine _machine;
+    private readonly InstanceRolloutStateMachine _machine;
     private readonly RolloutValidator _validator;
 
     /// <summary>Creates the follower.</summary>
@@ -42,21 +43,21 @@ internal sealed class InstanceRolloutDriver
         string[] all = labels?.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries) ?? [];
         (_configuration, _name, _prefix, _settings, _log) = (configuration, configuration.ClientName, prefix, settings, log);
         HasLabels = all.Length > 0;
-        _machine = new InstanceRolloutMachine(prefix, all);
+        _machine = new InstanceRolloutStateMachine(prefix, all);
         _validator = new RolloutValidator(settings, Hosts);
-        Reporter = new InstanceReporter(configuration, Describe);
+        Reporter = new SettingsUsageReporter(configuration, Describe);
     }
 
     public bool HasLabels { get; }
 
     public ApplicationHosts Hosts { get; } = new();
 
-    public InstanceReporter Reporter { get; }
+    public SettingsUsageReporter Reporter { get; }
 
-    /// <inheritdoc cref="InstanceRolloutMachine.HasAccepted"/>
+    /// <inheritdoc cref="InstanceRolloutStateMachine.HasAccepted"/>
     public bool HasAccepted => Invoke(machine => machine.HasAccepted);
 
-    /// <inheritdoc cref="InstanceRolloutMachine.HasRejected"/>
+    /// <inheritdoc cref="InstanceRolloutStateMachine.HasRejected"/>
     public bool HasRejected => Invoke(machine => machine.HasRejected);
 
     private TimeSpan Now => Stopwatch.GetElapsedTime(_createdAt);
@@ -67,8 +68,8 @@ internal sealed class InstanceRolloutDriver
     /// <inheritdoc cref="KnownRollouts.IsAhead"/>
     public bool IsAhead(long revision, bool isForOthersToo) => Invoke(machine => machine.IsAhead(revision, isForOthersToo));
 
-    /// <inheritdoc cref="InstanceRolloutMachine.ChangesAt"/>
-    public IReadOnlyList<RolloutChange> ChangesAt(long revision) => Invoke(machine => machine.ChangesAt(revision));
+    /// <inheritdoc cref="InstanceRolloutStateMachine.ChangesAt"/>
+    public IReadOnlyList<RolloutSettingChange> ChangesAt(long revision) => Invoke(machine => machine.ChangesAt(revision));
 
     /// <summary>
     /// Loads the rollouts that target this instance's labels, so that the application starts with their settings.
@@ -100,7 +101,7 @@ internal sealed class InstanceRolloutDriver
         }
     }
 
-    /// <inheritdoc cref="InstanceRolloutMachine.Start"/>
+    /// <inheritdoc cref="InstanceRolloutStateMachine.Start"/>
     public void Start(ConfigSnapshot rollouts) => Notify(machine => machine.Start(rollouts, Now));
 
     /// <summary>
@@ -140,7 +141,7 @@ internal sealed class InstanceRolloutDriver
         }
     }
 
-    /// <inheritdoc cref="InstanceRolloutMachine.HostStarting"/>
+    /// <inheritdoc cref="InstanceRolloutStateMachine.HostStarting"/>
     public void HostStarting() => Notify(machine => machine.HostStarting(Now));
 
     /// <summary>
@@ -149,13 +150,13 @@ internal sealed class InstanceRolloutDriver
     /// </summary>
     public Task AnnounceAsync() => HasAccepted ? Reporter.ReportNowAsync(AnnounceTimeout) : Task.CompletedTask;
 
-    /// <inheritdoc cref="InstanceRolloutMachine.HostStopping"/>
+    /// <inheritdoc cref="InstanceRolloutStateMachine.HostStopping"/>
     public bool HostStopping(IReadOnlyDictionary<string, string> failed) => Invoke(machine => machine.HostStopping(Redact(failed), _settings.Revision));
 
-    /// <inheritdoc cref="InstanceRolloutMachine.Crashed"/>
+    /// <inheritdoc cref="InstanceRolloutStateMachine.Crashed"/>
     public bool Crashed(string problem) => Invoke(machine => machine.Crashed(ValidationErrorRedactor.Redact(problem, machine.AllChanges), _settings.Revision));
 
-    /// <inheritdoc cref="InstanceRolloutMachine.SettingsChanged"/>
+    /// <inheritdoc cref="InstanceRolloutStateMachine.SettingsChanged"/>
     public void Changed()
     {
         Reporter.Changed(isWaitedFor: false);
@@ -201,18 +202,18 @@ internal sealed class InstanceRolloutDriver
     }
 
     /// <inheritdoc cref="IRolloutTarget.ReadDraftAsync"/>
-    public async Task<IEnumerable<RolloutChange>> ReadDraftAsync(string id, CancellationToken stopping) =>
+    public async Task<IEnumerable<RolloutSettingChange>> ReadDraftAsync(string id, CancellationToken stopping) =>
         (await ReadAsync(_configuration, ReadConsistency.Linearizable, stopping).ConfigureAwait(false)).Snapshot.Entries.Select(StoredRollout.Read)
             .SelectMany(draft => draft is { State: RolloutState.Checking } && draft.Id == id ? draft.Changes : []);
 
-    private void Notify(Action<InstanceRolloutMachine> input) => Invoke(machine =>
+    private void Notify(Action<InstanceRolloutStateMachine> input) => Invoke(machine =>
     {
         input(machine);
         return true;
     });
 
     /// <summary>Calls the machine, and then logs and reports its events.</summary>
-    private T Invoke<T>(Func<InstanceRolloutMachine, T> input)
+    private T Invoke<T>(Func<InstanceRolloutStateMachine, T> input)
     {
         T result;
         IReadOnlyList<InstanceRolloutEvent> events;
@@ -237,7 +238,7 @@ internal sealed class InstanceRolloutDriver
         failing.ToDictionary(check => check.Key, check => ValidationErrorRedactor.Redact(check.Value, _machine.AllChanges));
 
     /// <summary>Passes an input to the machine and performs the resulting steps.</summary>
-    private async Task WorkAsync(Action<InstanceRolloutMachine> input, CancellationToken stopping)
+    private async Task WorkAsync(Action<InstanceRolloutStateMachine> input, CancellationToken stopping)
     {
         await _working.WaitAsync(stopping).ConfigureAwait(false);
         try

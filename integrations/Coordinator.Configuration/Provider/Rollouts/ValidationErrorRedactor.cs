@@ -16,7 +16,7 @@ internal static partial class ValidationErrorRedactor
     private const int MinUnquotedLength = 4;
 
     /// <summary>Removes the new values of the changes, and any quoted parts of those values.</summary>
-    public static string Redact(string message, IReadOnlyList<RolloutChange> changes)
+    public static string Redact(string message, IReadOnlyList<RolloutSettingChange> changes)
     {
         string[] values = [.. changes.SelectMany(ValuesOf).Distinct().OrderByDescending(value => value.Length)];
         message = BinderValue().Replace(message, "");
@@ -29,9 +29,9 @@ internal static partial class ValidationErrorRedactor
     /// <summary>Removes the text that the errors of the JSON parser quote.</summary>
     public static string RedactQuotes(string message) => AllQuoted().Replace(message, $"'{Hidden}'");
 
-    private static IEnumerable<string> ValuesOf(RolloutChange change) =>
+    private static IEnumerable<string> ValuesOf(RolloutSettingChange change) =>
         change.After is { } after
-        && StoredSetting.Read(new ConfigEntry { Key = change.Key, Value = after.ToBytes(), ContentType = after.Type }, "value", out _) is { } setting
+        && ParsedConfigEntry.Read(new ConfigEntry { Key = change.Key, Value = after.ToBytes(), ContentType = after.Type }, "value", out _) is { } setting
             ? setting.Settings.Select(one => one.Value).OfType<string>()
             : [];
 

@@ -5,22 +5,22 @@ using Coordinator.Installation.Postgres;
 namespace Coordinator.Benchmarks.Matrix.Clusters;
 
 /// <summary>A deployment that runs on test machines. Disposing it erases the machines.</summary>
-internal abstract class TestMachineCluster(MatrixDeployment deployment, MatrixOptions options, HttpMessageHandler handler) : IAsyncDisposable
+internal abstract class TestMachineCluster(FailureMatrixTopology deployment, FailureMatrixOptions options, HttpMessageHandler handler) : IAsyncDisposable
 {
     private const int MaxExits = 5;
 
     private readonly HttpClient _http = new(handler) { Timeout = TimeSpan.FromSeconds(5) };
     private readonly Lock _logging = new();
 
-    public MatrixDeployment Deployment => deployment;
+    public FailureMatrixTopology Deployment => deployment;
 
-    public MatrixOptions Options => options;
+    public FailureMatrixOptions Options => options;
 
     public TestMachine[] Machines { get; } = [.. "abc".Union(deployment.Databases).Select(letter => new TestMachine(letter))];
 
     public TestMachine[] Servers => Machines[..3];
 
-    public ClientTimeline Timeline { get; } = new(TimeProvider.System);
+    public ClientProgressRecorder Timeline { get; } = new(TimeProvider.System);
 
     /// <summary>The port on which the servers reach each other.</summary>
     public abstract int PeerPort { get; }
@@ -36,7 +36,8 @@ internal abstract class TestMachineCluster(MatrixDeployment deployment, MatrixOp
         foreach (TestMachine machine in deployment.Databases.Select(MachineOf))
         {
             string folder = programs ??= (await PostgresBinarySearch.OfThisMachine(null).FindAsync(null, CancellationToken.None)).Folder;
-            machine.Database = new SupervisedProcess(machine, () => MachineDatabase.Command(machine, folder), line => Log($"{machine.Letter}-postgres", line));
+            machine.Database =
+                new SupervisedProcess(machine, () => TestMachinePostgresServer.Command(machine, folder), line => Log($"{machine.Letter}-postgres", line));
         }
         await RepairAsync();
         await AwaitHealthyAsync();

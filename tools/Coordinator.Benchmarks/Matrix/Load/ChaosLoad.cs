@@ -25,8 +25,8 @@ internal sealed class ChaosLoad(
     private const int Names = 2;
     private static readonly TimeSpan HangAfter = TimeSpan.FromSeconds(120);
 
-    private readonly OperationRecorder<ConfigInput, ConfigOutput> _settings = new(TimeProvider.System);
-    private readonly OperationRecorder<LockInput, LockOutput> _locks = new(TimeProvider.System);
+    private readonly OperationRecorder<ConfigOperationInput, ConfigOperationOutput> _settings = new(TimeProvider.System);
+    private readonly OperationRecorder<LockOperationInput, LockOperationOutput> _locks = new(TimeProvider.System);
     private readonly string _writers = $"{space}/writer/";
     private readonly FencedResource[] _resources =
         [.. Enumerable.Range(0, Names).Select(name => new FencedResource($"{space}/lock/{name}"))];
@@ -52,7 +52,7 @@ internal sealed class ChaosLoad(
     /// runs out of time.
     /// </summary>
     public long Failed => Ledger.Uncertain + _settings.History().Count(one => one
-        is HistoryEvent<ConfigInput, ConfigOutput>.GaveUp or HistoryEvent<ConfigInput, ConfigOutput>.HadNoEffect);
+        is HistoryEvent<ConfigOperationInput, ConfigOperationOutput>.GaveUp or HistoryEvent<ConfigOperationInput, ConfigOperationOutput>.HadNoEffect);
 
     /// <summary>Whether the watch and every fenced resource have been used.</summary>
     public bool HasResults => _watched > 0 && _resources.All(resource => resource.Updates > 0);
@@ -119,8 +119,8 @@ internal sealed class ChaosLoad(
         string[] violations = [.. Ledger.Violations, .. _watchProblems, .. _resources.SelectMany(resource => resource.Violations)];
         if (violations.Length > 0)
             throw new SafetyViolationException(string.Join('\n', violations));
-        CheckResult settings = HistoryAssert.IsLinearizable(new ConfigModel(), _settings);
-        CheckResult locks = HistoryAssert.IsLinearizable(new LockModel(), _locks);
+        LinearizabilityResult settings = HistoryAssert.IsLinearizable(new ConfigKeySequentialModel(), _settings);
+        LinearizabilityResult locks = HistoryAssert.IsLinearizable(new LockModel(), _locks);
         return $"{Ledger.Writes} writes acknowledged, 0 lost, {Ledger.Uncertain} uncertain; {_resources.Sum(resource => resource.Updates)} "
             + $"fenced updates, 0 lost, {_resources.Sum(resource => resource.Rejected)} rejected by the fence; {_watched} changes watched in order. "
             + $"Settings: {settings}. Locks: {locks}.";

@@ -8,13 +8,13 @@ internal static class HistoryAssert
     /// Asserts that the history is proven linearizable. If the assertion fails, the history is written to a file that
     /// you can pass to <c>Coordinator.Simulation --check</c>.
     /// </summary>
-    public static CheckResult IsLinearizable<TInput, TOutput, TState>(
+    public static LinearizabilityResult IsLinearizable<TInput, TOutput, TState>(
         SequentialModel<TInput, TOutput, TState> model, OperationRecorder<TInput, TOutput> recorder)
         where TInput : class
         where TOutput : class
     {
         IReadOnlyList<HistoryEvent<TInput, TOutput>> history = recorder.History();
-        CheckResult result = LinearizabilityChecker.Check(model, history);
+        LinearizabilityResult result = LinearizabilityChecker.Check(model, history);
         if (result.Verdict == LinearizabilityVerdict.Linearizable)
             return result;
         string folder = Directory.CreateDirectory(Path.Combine(AppContext.BaseDirectory, "histories")).FullName;

@@ -7,26 +7,26 @@ namespace Coordinator.Benchmarks.Matrix.Load;
 /// Writes, reads and deletes configuration keys through the client, and records the operations for a linearizability
 /// check.
 /// </summary>
-internal sealed class RecordingConfigClient(CoordinatorConfiguration configuration, OperationRecorder<ConfigInput, ConfigOutput> recorder)
+internal sealed class RecordingConfigClient(CoordinatorConfiguration configuration, OperationRecorder<ConfigOperationInput, ConfigOperationOutput> recorder)
 {
-    public Task PutAsync(int caller, string key, string value) => RecordAsync(caller, new ConfigInput.Put(key, value), async () =>
+    public Task PutAsync(int caller, string key, string value) => RecordAsync(caller, new ConfigOperationInput.Put(key, value), async () =>
     {
         ConfigRevision stored = await configuration.PutAsync(key, value, cancellationToken: CancellationToken.None);
-        return new ConfigOutput.Stored(stored.Version, stored.Revision);
+        return new ConfigOperationOutput.Stored(stored.Version, stored.Revision);
     });
 
-    public Task GetAsync(int caller, string key) => RecordAsync(caller, new ConfigInput.Get(key), async () =>
+    public Task GetAsync(int caller, string key) => RecordAsync(caller, new ConfigOperationInput.Get(key), async () =>
         await configuration.GetAsync(key) is { } entry
-            ? new ConfigOutput.Found(entry.GetString(), entry.Version, entry.ModifyRevision)
-            : new ConfigOutput.NotFound());
+            ? new ConfigOperationOutput.Found(entry.GetString(), entry.Version, entry.ModifyRevision)
+            : new ConfigOperationOutput.NotFound());
 
     /// <summary>
     /// Deletes a key and records the operation. The record has no revision, because the client does not return one.
     /// </summary>
-    public Task DeleteAsync(int caller, string key) => RecordAsync(caller, new ConfigInput.Delete(key), async () =>
-        await configuration.DeleteAsync(key) ? new ConfigOutput.Deleted(null) : new ConfigOutput.NotFound());
+    public Task DeleteAsync(int caller, string key) => RecordAsync(caller, new ConfigOperationInput.Delete(key), async () =>
+        await configuration.DeleteAsync(key) ? new ConfigOperationOutput.Deleted(null) : new ConfigOperationOutput.NotFound());
 
-    private async Task RecordAsync(int caller, ConfigInput input, Func<Task<ConfigOutput>> call)
+    private async Task RecordAsync(int caller, ConfigOperationInput input, Func<Task<ConfigOperationOutput>> call)
     {
         int operation = recorder.Invoke(caller, input);
         try

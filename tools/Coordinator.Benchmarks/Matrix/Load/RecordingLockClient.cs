@@ -8,7 +8,7 @@ namespace Coordinator.Benchmarks.Matrix.Load;
 /// session. The recorded history therefore assigns each acquire request a separate session, which holds at most one
 /// lock.
 /// </summary>
-internal sealed class RecordingLockClient(OperationRecorder<LockInput, LockOutput> recorder)
+internal sealed class RecordingLockClient(OperationRecorder<LockOperationInput, LockOperationOutput> recorder)
 {
     private long _holders;
 
@@ -21,7 +21,7 @@ internal sealed class RecordingLockClient(OperationRecorder<LockInput, LockOutpu
         CoordinatorClient client, int caller, string name, TimeSpan wait, TimeSpan timeout)
     {
         long holder = Interlocked.Increment(ref _holders);
-        int acquire = recorder.Invoke(caller, new LockInput.Acquire(name, holder));
+        int acquire = recorder.Invoke(caller, new LockOperationInput.Acquire(name, holder));
         using var leaving = new CancellationTokenSource();
         Task<LockHandle?> acquiring = client.Locks.TryAcquireAsync(name, wait, leaving.Token);
         if (await Task.WhenAny(acquiring, Task.Delay(timeout)) != acquiring)
@@ -33,7 +33,7 @@ internal sealed class RecordingLockClient(OperationRecorder<LockInput, LockOutpu
         {
             if (await acquiring is { } handle)
             {
-                recorder.Return(acquire, new LockOutput.Granted(handle.FencingToken));
+                recorder.Return(acquire, new LockOperationOutput.Granted(handle.FencingToken));
                 return new RecordingLockHandle(recorder, caller, holder, handle);
             }
             // Record the request as having no effect. The failure does not prove that the lock was held. The request
@@ -53,7 +53,7 @@ internal sealed class RecordingLockClient(OperationRecorder<LockInput, LockOutpu
         return null;
 
         // If the lock is granted anyway, the client releases it at some later time.
-        void GivesBackLater() => recorder.GiveUp(recorder.Invoke(caller, new LockInput.Release(name, holder, 0)));
+        void GivesBackLater() => recorder.GiveUp(recorder.Invoke(caller, new LockOperationInput.Release(name, holder, 0)));
     }
 }
 
@@ -62,23 +62,23 @@ internal sealed class RecordingLockClient(OperationRecorder<LockInput, LockOutpu
 /// client are recorded.
 /// </summary>
 internal sealed class RecordingLockHandle(
-    OperationRecorder<LockInput, LockOutput> recorder, int caller, long holder, LockHandle handle)
+    OperationRecorder<LockOperationInput, LockOperationOutput> recorder, int caller, long holder, LockHandle handle)
 {
     public long Token => handle.FencingToken;
 
     public async Task ReleaseAsync()
     {
-        int release = recorder.Invoke(caller, new LockInput.Release(handle.Name, holder, handle.FencingToken));
+        int release = recorder.Invoke(caller, new LockOperationInput.Release(handle.Name, holder, handle.FencingToken));
         await handle.ReleaseAsync();
         // A lost lock is released at some later time, when its session ends.
         if (handle.LostToken.IsCancellationRequested)
             recorder.GiveUp(release);
         else
-            recorder.Return(release, new LockOutput.Released(handle.FencingToken));
+            recorder.Return(release, new LockOperationOutput.Released(handle.FencingToken));
     }
 
     /// <summary>
     /// Records that the session ends at some later time. Call this method before the client is disposed.
     /// </summary>
-    public void Abandon() => recorder.GiveUp(recorder.Invoke(caller, new LockInput.EndSession(holder, handle.Name)));
+    public void Abandon() => recorder.GiveUp(recorder.Invoke(caller, new LockOperationInput.EndSession(holder, handle.Name)));
 }

@@ -1,0 +1,160 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Machine;
+
+/// <summary>Handles transient rejections, permanent rejections and protocol failures from servers.</summary>
+internal sealed partial class ClientStateMachine
+{
+    // A connection might have reached the server's request limit if at least this many acquire requests are waiting
+    // on it. Older servers accept only 1,024 open requests per connection, including waiting requests.
+    private const int MinCrowdingWaits = 900;
+
+    private void OnTransientRejection(ClientOperation operation, ErrorCode code, string message, string leaderHint)
+    {
+        // No caller is waiting for this acquire request, and it is being canceled. It is resent only if the cancel
+        // request finds no record of it in the cluster.
+        if (operation is AcquireOperation { Caller: null })
+            operation.RetryAt = TimeSpan.MaxValue;
+        else
+            _open.RetryLater(operation);
+        if (code == ErrorCode.Overloaded && operation is not AcquireOperation { IsTry: false })
+            AbandonNewestWait();
+        // A new leader might lack the releases that this command must follow. The server is healthy (safety rule 32).
+        if (code == ErrorCode.ReplicaBehind && operation is CommandOperation { OrderedTerm: not 0 })
+            RepeatReleases();
+        else
+            OnRejection(code, message, leaderHint);
+    }
+
+    /// <summary>Handles a rejection that is caused by the state of the server, not by the request.</summary>
+    private void OnRejection(ErrorCode code, string message, string leaderHint)
+    {
+        if (code is not (ErrorCode.Overloaded or ErrorCode.TooManyOpenRequests))
+            _quorum.CheckBy(_clock.Monotonic);
+        if (_link.OnRejection(code, message, leaderHint) is { } reason)
+            DropLink(reason);
+    }
+
+    /// <summary>
+    /// Makes room for one more request on the connection to an overloaded server. If waiting acquire requests use up
+    /// the connection's request limit, the server might reject the release request that would unblock them. The client
+    /// therefore abandons the newest waiting request on this connection. The abandoned request keeps its position in
+    /// the lock's queue and is resent shortly afterward.
+    /// </summary>
+    private void AbandonNewestWait()
+    {
+        AcquireOperation[] waits = [.. _open.All.OfType<AcquireOperation>().Where(acquire => acquire is { IsTry: false, IsOnWire: true })];
+        if (waits.Length < MinCrowdingWaits)
+            return;
+        AcquireOperation last = waits.MaxBy(acquire => acquire.Id)!;
+        _open.Abandon(last);
+        _open.OffWire(last);
+        // An acquire request that has no caller is being canceled. It is resent only if the cancel request finds no
+        // record of it in the cluster.
+        last.RetryAt = last.Caller is null ? TimeSpan.MaxValue : _clock.Monotonic + _options.MaxBackoff;
+        _open.Arm(last);
+    }
+
+    /// <summary>
+    /// Handles a command that was rejected because the cluster already stores the maximum number of results for the
+    /// session. When the client retries the command, it acknowledges all responses that it has received in the
+    /// meantime. The cluster can then discard the acknowledged results.
+    /// </summary>
+    private void OnFullTable(CommandOperation command)
+    {
+        // Never acknowledge this command's own request ID, because its response is still outstanding. The session's
+        // request window might already have advanced past that ID if the command is a long-waiting acquire request.
+        long answeredBelow = Math.Min(command.Session!.Window.AnsweredBelow, command.Slot!.RequestId);
+        if (command.Frame!.Command.AnsweredBelow < answeredBelow)
+        {
+            // Clone the frame, because another thread might still be reading the one that was sent.
+            command.Frame = command.Frame.Clone();
+            command.Frame.Command.AnsweredBelow = answeredBelow;
+            return;
+        }
+        // The client cannot acknowledge any more results, because all stored results are newer than the oldest open
+        // request. Until the client acknowledges a higher ID, the cluster rejects every copy of that request, including
+        // delayed copies. The client therefore reissues the request under a new ID. An acquire request that is being
+        // canceled is dropped instead.
+        if (command is CancelOperation { Acquire: { IsResolved: false, Slot: { } slot } } cancel && slot.RequestId == answeredBelow)
+            _holdings.OnCancelResponse(cancel, new CommandResult { Outcome = Outcome.Cancelled });
+        else if (command.Slot.RequestId != answeredBelow)
+            return;
+        else if (command is not AcquireOperation acquire)
+            _open.Reissue(command);
+        else if (acquire is { Caller: not null, Cancel: null })
+            _holdings.Reacquire(acquire);
+    }
+
+    /// <summary>Handles a server's report that a frame or the connection is invalid.</summary>
+    private void OnFailure(long correlationId, Failure failure)
+    {
+        if (_sessions.Current is { Phase: SessionPhase.Opening, IsCreateOnWire: true } opening
+            && opening.CorrelationId == correlationId && !ErrorClassifier.IsTransient(failure.Code))
+        {
+            _link.CancelExpectedResponse();
+            FailOpening(opening, failure.Code, failure.Message);
+        }
+        else if (_open.FindSent(correlationId) is { } operation)
+        {
+            _open.OffWire(operation);
+            OnFailedOperation(operation, failure);
+        }
+        else
+        {
+            if (failure.Code == ErrorCode.RequestTooLarge)
+                RejectTooLarge(failure);
+            DropLink($"The server rejected a frame: {failure.Code}. {failure.Message}");
+        }
+    }
+
+    private void OnFailedOperation(ClientOperation operation, Failure failure)
+    {
+        if (ErrorClassifier.IsTransient(failure.Code)
+            || operation is not (QueryOperation or WriteOperation or AcquireOperation or LeaseOperation
+                or StreamOperation or ClusterAdminOperation))
+        {
+            OnTransientRejection(operation, failure.Code, failure.Message, "");
+            return;
+        }
+        if (operation is SessionGrantsWatchOperation { Session: { } session })
+        {
+            _holdings.ObserveLater(session, failure.Code, failure.Message);
+            return;
+        }
+        _callers.Complete(operation, new CallResult.Rejected(failure.Code, failure.Message));
+        if (operation is QueryOperation query)
+            _holdings.OnRejected(query);
+        if (operation is WriteOperation { Sends: > 1 })
+            _open.CloseInDoubt(operation);
+        else if (operation is not AcquireOperation acquire)
+            _open.Close(operation);
+        // An earlier attempt of this acquire request might have been accepted and still be queued in the cluster, so
+        // cancel it.
+        else if (acquire.Sends > 1 || acquire.Cancel is not null)
+            _holdings.Withdraw(acquire);
+        else
+            _holdings.Resolve(acquire);
+    }
+
+    /// <summary>
+    /// Fails the writes whose frames exceed the request size limit. An older server counts the frame overhead against
+    /// the limit, and closes the connection without identifying the oversized frame. If the client kept resending that
+    /// frame, the server would close every new connection until the session expired.
+    /// </summary>
+    private void RejectTooLarge(Failure failure)
+    {
+        foreach (ClientOperation operation in _open.InOrder())
+        {
+            if (operation is not WriteOperation { IsOnWire: true } || operation.Frame!.CalculateSize() <= Limits.RequestBytesMax)
+                continue;
+            _callers.Complete(operation, operation.Sends > 1
+                ? new CallResult.OutcomeUnknown("The write is too large for this server. Another server may have applied an earlier attempt.")
+                : new CallResult.Rejected(failure.Code, failure.Message));
+            if (operation.Sends > 1)
+                _open.CloseInDoubt(operation);
+            else
+                _open.Close(operation);
+        }
+    }
+}

@@ -1,0 +1,182 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Machine;
+
+/// <summary>Handles the submission, cancellation and timeout of calls.</summary>
+internal sealed partial class ClientStateMachine
+{
+    /// <summary>
+    /// Starts <paramref name="operation"/>. When the operation completes, the resulting effect contains
+    /// <paramref name="caller"/>, so that the loop can find the waiting call.
+    /// </summary>
+    public void Submit(ClientOperation operation, object caller, DualClockTimestamp now)
+    {
+        Advance(now);
+        operation.Id = _open.NewId();
+        bool hasRoom = _callers.Add(operation, caller);
+        if (IsStopping)
+            _callers.Complete(operation, new CallResult.Stopped());
+        else if (!hasRoom)
+            _callers.RejectOverLimit(operation);
+        else
+            Begin(operation);
+        Work();
+    }
+
+    /// <summary>
+    /// Cancels a call. The caller's task completes immediately. If the request was already sent, the client withdraws
+    /// it in the background.
+    /// </summary>
+    public void Cancel(ClientOperation operation, DualClockTimestamp now)
+    {
+        Advance(now);
+        if (operation.Caller is not null)
+        {
+            _callers.Complete(operation, new CallResult.Cancelled());
+            Withdraw(operation);
+        }
+        Work();
+    }
+
+    /// <summary>
+    /// Fails an unsent operation that the cluster would reject. Stream and release operations are exempt and continue
+    /// to retry.
+    /// </summary>
+    public void Reject(ClientOperation operation, ErrorCode code, string message, DualClockTimestamp now)
+    {
+        Advance(now);
+        if (operation is { Caller: not null, Sends: 0 } and not (StreamOperation or ReleaseOperation or ReleaseLeaseOperation))
+        {
+            _callers.Complete(operation, new CallResult.Rejected(code, message));
+            Withdraw(operation);
+        }
+        Work();
+    }
+
+    /// <summary>
+    /// Ends a caller's wait as if it had timed out. A request that was already sent is withdrawn, except for a release,
+    /// which continues in the background.
+    /// </summary>
+    public void Abandon(ClientOperation operation, string reason, DualClockTimestamp now)
+    {
+        Advance(now);
+        // The caller might now be waiting on another release operation for the same handle. That can be a release that
+        // the client started automatically, or the release of another lock of the handle.
+        if (operation is ReleaseOperation { Caller: null } passed)
+            operation = passed.Holding.Releasing.Find(release => release.Caller is not null) ?? operation;
+        if (operation.Caller is not null)
+            Abandon(operation, reason);
+        Work();
+    }
+
+    private void Begin(ClientOperation operation)
+    {
+        if (operation.Deadline == TimeSpan.MaxValue && operation is not ReleaseOperation { WaitsWithoutTimeout: true })
+            operation.Deadline = _clock.Monotonic + _options.RequestTimeout;
+        switch (operation)
+        {
+            case { Scope: { } scope } when IsElsewhere(scope):
+                _callers.Complete(operation, new CallResult.Elsewhere(scope));
+                break;
+            case GroupCountOperation greet:
+                _groupCountWaiters.Begin(greet);
+                break;
+            case QueryOperation query:
+                _open.Add(query);
+                break;
+            case ClusterAdminOperation cluster:
+                cluster.Frame = new ClientFrame { CorrelationId = cluster.Id, Cluster = cluster.Request, TraceParent = cluster.TraceParent ?? "" };
+                _open.Add(cluster);
+                break;
+            case AcquireOperation acquire:
+                _holdings.BeginAcquire(acquire);
+                break;
+            case ReleaseOperation release:
+                _holdings.BeginRelease(release);
+                break;
+            case GrantUpdateOperation holding:
+                _holdings.BeginOperation(holding);
+                break;
+            case LeaseOperation lease:
+                _leases.Begin(lease);
+                break;
+            case CommandOperation command:
+                _open.Enqueue(command);
+                break;
+            // A watch waits for the cluster without a timeout.
+            case StreamOperation stream:
+                stream.Deadline = TimeSpan.MaxValue;
+                _open.Add(stream);
+                break;
+        }
+    }
+
+    private void OnDue(ClientOperation operation)
+    {
+        AwaitLocalStart(operation);
+        if (operation.Caller is not null && operation is AcquireOperation acquire && _holdings.OnAcquireDue(acquire))
+            return;
+        if (operation.Caller is not null && _clock.Monotonic >= operation.Deadline)
+            Abandon(operation, $"{DescribeTimeout(operation)} {_link.Problem}".TrimEnd());
+        if (_open.Contains(operation) && _open.ResendIfDue(operation))
+        {
+            // The server responds to other requests but not to this one. It might have lost contact with the quorum, so
+            // reconnect and try another server.
+            DropLink($"The server did not respond to a request within {DurationFormat.Of(_options.RequestTimeout)}.");
+            _open.Arm(operation);
+        }
+    }
+
+    private string DescribeTimeout(ClientOperation operation) => operation is AcquireOperation acquire && _clock.Monotonic >= acquire.WaitEnd
+        ? $"\"{acquire.Request.Names[0]}\" was not acquired because the cluster did not respond before the wait timed out."
+        : $"The cluster did not respond within {DurationFormat.Of(_options.RequestTimeout)}.";
+
+    private void Abandon(ClientOperation operation, string problem)
+    {
+        _callers.Complete(operation, operation switch
+        {
+            WriteOperation { Sends: > 0 } => new CallResult.OutcomeUnknown(
+                $"{problem} The write was sent and may or may not have been applied."),
+            ClusterAdminOperation { Sends: > 0, IsChange: true } => new CallResult.OutcomeUnknown(
+                $"{problem} The change was sent and may or may not have been applied. It is safe to retry."),
+            GrantUpdateOperation { IsDowngrade: true } => new CallResult.OutcomeUnknown(
+                $"{problem} The lock is now treated as shared, and the client completes the downgrade in the background."),
+            GrantUpdateOperation { Sends: > 0 } or RenewLeaseOperation { Sends: > 0 } or ReleaseLeaseOperation { Lease: null, Sends: > 0 } =>
+                new CallResult.OutcomeUnknown($"{problem} The request was sent and may or may not have been applied."),
+            ReleaseOperation or ReleaseLeaseOperation { Lease: not null } => new CallResult.Released(),
+            _ => new CallResult.TimedOut(problem, _link.Rejection, _link.IsReady),
+        });
+        Withdraw(operation);
+    }
+
+    /// <summary>Withdraws an operation whose caller has stopped waiting.</summary>
+    private void Withdraw(ClientOperation operation)
+    {
+        switch (operation)
+        {
+            case AcquireOperation acquire:
+                _holdings.Withdraw(acquire);
+                break;
+            // A release is retried until it is confirmed, so that the lock does not stay held until the session ends.
+            case ReleaseOperation:
+            case ReleaseLeaseOperation:
+            // A downgrade also continues, because the handle is already treated as a read lock.
+            case GrantUpdateOperation { IsDowngrade: true }:
+            // A lease request that was sent stays open. If the lease was granted, the client releases it as soon as the
+            // response arrives.
+            case AcquireLeaseOperation { Sends: > 0 }:
+                _open.Arm(operation);
+                break;
+            case GroupCountOperation greet:
+                _groupCountWaiters.Withdraw(greet);
+                break;
+            case StreamOperation stream:
+                _streams.Withdraw(stream);
+                break;
+            default:
+                _open.Withdraw(operation);
+                _holdings.AbandonHandover(operation);
+                break;
+        }
+    }
+}

@@ -1,0 +1,264 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Machine;
+
+/// <summary>Handles frames from the server. Duplicate, late and unknown frames are ignored.</summary>
+internal sealed partial class ClientStateMachine
+{
+    /// <summary>Handles a frame that was received on the connection identified by <paramref name="number"/>.</summary>
+    public void Received(int number, ServerFrame frame, DualClockTimestamp now)
+    {
+        Advance(now);
+        if (!IsForeign(frame) && _link.RecordFrame(number))
+            OnFrame(frame);
+        Work();
+    }
+
+    /// <summary>
+    /// Records how long ago the connection identified by <paramref name="number"/> last received data. On a slow
+    /// network, even a partial frame shows that the server is alive. This method does not advance the state machine's
+    /// clock.
+    /// </summary>
+    public void RecordIdleTime(int number, TimeSpan silence, DualClockTimestamp now) => _link.RecordPartialFrame(number, now.Monotonic - silence);
+
+    private void OnFrame(ServerFrame frame)
+    {
+        switch (frame.BodyCase)
+        {
+            case ServerFrame.BodyOneofCase.Welcome:
+                OnWelcome(frame.Welcome);
+                break;
+            case ServerFrame.BodyOneofCase.Command:
+                OnCommandResponse(frame.CorrelationId, frame.Command);
+                break;
+            case ServerFrame.BodyOneofCase.Query:
+                OnQueryResponse(frame.CorrelationId, frame.Query);
+                break;
+            case ServerFrame.BodyOneofCase.Cluster:
+                OnClusterResponse(frame.CorrelationId, frame.Cluster);
+                break;
+            case ServerFrame.BodyOneofCase.KeepAlive:
+                OnKeepAliveResponse(frame.CorrelationId, frame.KeepAlive);
+                break;
+            case ServerFrame.BodyOneofCase.SessionEnded:
+                OnSessionEnded(frame.SessionEnded);
+                break;
+            case ServerFrame.BodyOneofCase.Failure:
+                OnFailure(frame.CorrelationId, frame.Failure);
+                break;
+            case ServerFrame.BodyOneofCase.WatchPage:
+                OnWatchPage(frame.CorrelationId, frame.WatchPage);
+                break;
+            case ServerFrame.BodyOneofCase.Goodbye:
+                DropLink($"The server is closing the connection: {frame.Goodbye.Reason}");
+                break;
+        }
+    }
+
+    private void OnCommandResponse(long correlationId, CommandAnswer response)
+    {
+        CommandResult result = response.Result ?? new CommandResult { Error = ErrorCode.Internal };
+        if (_sessions.Current is { Phase: SessionPhase.Opening, IsCreateOnWire: true } opening
+            && opening.CorrelationId == correlationId)
+        {
+            OnCreateResponse(opening, response, result);
+            return;
+        }
+        ClientOperation? operation = _open.FindSent(correlationId);
+        if (operation is LeaseOperation lease)
+        {
+            OnLeaseResponse(lease, response, result);
+            return;
+        }
+        if (operation is not CommandOperation command || (result.Error == ErrorCode.Ok && result.Outcome == Outcome.Queued))
+            return;
+        _open.OffWire(command);
+        if (result.Outcome == Outcome.Ordered && command is ReleaseOperation release)
+        {
+            OnOrdered(release, response);
+            return;
+        }
+        if (!ErrorClassifier.IsTransient(result.Error) || result.Error == ErrorCode.TooManyOpenRequests)
+            command.Session!.Window.OnCompleted(command.Slot!);
+        if (ErrorClassifier.IsTransient(result.Error))
+        {
+            OnTransientRejection(command, result.Error, response.Message, response.LeaderHint);
+            if (result.Error == ErrorCode.TooManyOpenRequests)
+                OnFullTable(command);
+            return;
+        }
+        _link.OnSuccess();
+        OnServed(response.LeaderHint);
+        _quorum.OnQuorumConfirmed();
+        _cluster.Observe(response.Position);
+        if (result.Error == ErrorCode.Ok)
+            ConfirmReleases(command, response);
+        if (result.Outcome == Outcome.Granted && _holdings.IsInDoubt(command))
+            _open.RetryLater(command);
+        else if (result.Error == ErrorCode.SessionNotFound)
+            OnSessionEndedResponse(command);
+        else
+            OnFinalResponse(command, response, result);
+    }
+
+    private void OnFinalResponse(CommandOperation command, CommandAnswer response, CommandResult result)
+    {
+        Session session = command.Session!;
+        switch (command)
+        {
+            case AcquireOperation or CancelOperation or ReleaseOperation or GrantUpdateOperation or AdvanceLogTimeOperation:
+                _holdings.OnResponse(command, response, result);
+                break;
+            // Any other error code means that the server rejected the revocation before it reached the log, so send it
+            // again.
+            case AbandonRequestOperation when result.Error is not (ErrorCode.Ok or ErrorCode.NotWaiting or ErrorCode.RequestMismatch):
+                _open.Reissue(command);
+                break;
+            case AbandonRequestOperation:
+                _open.Close(command);
+                break;
+            case WriteOperation { Sends: > 1 } when result.Error == ErrorCode.RequestIdStale:
+                _callers.Complete(command,
+                    new CallResult.OutcomeUnknown("The cluster no longer stores the result of the write. The write may or may not have been applied."));
+                _open.Close(command);
+                break;
+            // The application instances did not approve this resent settings change. The server requests their
+            // approval before it passes a change to the Raft group, so this rejection does not show whether the group
+            // applied an earlier attempt.
+            case WriteOperation { Sends: > 1 } when result.Error is ErrorCode.ReleaseNotChecked or ErrorCode.ReleaseRefused:
+                _callers.Complete(command, new CallResult.OutcomeUnknown(
+                    "The instances that use these settings did not approve the resent change. An earlier attempt may have been applied."));
+                _open.CloseInDoubt(command);
+                break;
+            // A server can reject a resent write without consulting the log, while an earlier attempt is still in
+            // transit and could be applied.
+            case WriteOperation { Sends: > 1 } when result.Error != ErrorCode.Ok:
+                _callers.Complete(command, new CallResult.Responded(response, session.Id));
+                _open.CloseInDoubt(command);
+                break;
+            default:
+                _callers.Complete(command, new CallResult.Responded(response, session.Id));
+                _open.Close(command);
+                break;
+        }
+        EndWhenDrained(session);
+    }
+
+    /// <summary>
+    /// Handles a response that reports that the command's session has ended in the cluster. A write that was sent only
+    /// once was certainly not executed, so it is sent again in the next session. For a write that was sent several
+    /// times, an earlier attempt might have been executed.
+    /// </summary>
+    private void OnSessionEndedResponse(CommandOperation command)
+    {
+        Session session = command.Session!;
+        if (command is WriteOperation { Sends: 1, Caller: not null })
+            _open.SendInNextSession(command);
+        if (session.IsAlive)
+            Lose(session, "The cluster ended the session.");
+        else
+            EndWithSession(command);
+    }
+
+    private void OnLeaseResponse(LeaseOperation operation, CommandAnswer response, CommandResult result)
+    {
+        _open.OffWire(operation);
+        if (ErrorClassifier.IsTransient(result.Error))
+        {
+            _open.RetryLater(operation);
+            OnRejection(result.Error, response.Message, response.LeaderHint);
+            return;
+        }
+        _link.OnSuccess();
+        OnServed(response.LeaderHint);
+        _quorum.OnQuorumConfirmed();
+        _cluster.Observe(response.Position);
+        _leases.OnResponse(operation, response, result);
+    }
+
+    private void OnKeepAliveResponse(long correlationId, KeepAliveAnswer response)
+    {
+        if (_keepAliveSender.TakePending(correlationId) is not var (session, sent))
+            return;
+        if (response.Error == ErrorCode.SessionNotFound)
+        {
+            _quorum.OnQuorumConfirmed();
+            Lose(session, "The cluster ended the session.");
+        }
+        else if (response.Error != ErrorCode.Ok)
+        {
+            _quorum.OnRejected(response.Error);
+            OnRejection(response.Error, "", "");
+        }
+        else
+        {
+            _link.OnSuccess();
+            _quorum.OnQuorumConfirmed();
+            _keepAliveSender.Extend(session, sent, response.TtlUs);
+        }
+    }
+
+    private void OnQueryResponse(long correlationId, QueryAnswer response)
+    {
+        if (_open.FindSent(correlationId) is not QueryOperation query)
+            return;
+        _open.OffWire(query);
+        if (ErrorClassifier.IsTransient(response.Error))
+        {
+            if (_quorum.IsQuorumCheck(query))
+                _quorum.OnRejected(response.Error);
+            OnTransientRejection(query, response.Error, response.Message, response.LeaderHint);
+            return;
+        }
+        if (UnconfirmedReleases.WasOvertakenBy(query, response.Position))
+        {
+            RepeatReleases();
+            _open.RetryLater(query);
+            return;
+        }
+        // Do not count a successful quorum check as a normal successful response. The server might still reject the
+        // other requests that it rejected earlier.
+        if (_quorum.IsQuorumCheck(query))
+        {
+            _quorum.OnQuorumCheckCompleted(_open.All.Any(operation => operation is StreamOperation));
+        }
+        else
+        {
+            _link.OnSuccess();
+            OnServed(response.LeaderHint);
+        }
+        if (query.Query.Serializable)
+            _quorum.OnLocalRead();
+        else
+            _quorum.OnQuorumConfirmed();
+        _cluster.Observe(response.Position);
+        if (query.Measures is { Holding: { Node: not null, Unmeasured: not null } unmeasured } && _holdings.IsInDoubt(unmeasured.Session))
+        {
+            _open.RetryLater(query);
+            return;
+        }
+        _callers.Complete(query, IsRolledBack(query.Query, response)
+            ? new CallResult.Rejected(ErrorCode.RolledBack, ErrorText.Of(ErrorCode.RolledBack))
+            : new CallResult.Read(response, _cluster.Id));
+        _open.Close(query);
+        _holdings.OnResponse(query, response);
+    }
+
+    private static bool IsRolledBack(Query asked, QueryAnswer response) =>
+        response.Error == ErrorCode.RolledBack || (response.Position?.Index ?? 0) < asked.SeenIndex;
+
+    private void OnClusterResponse(long correlationId, ClusterAnswer response)
+    {
+        if (_open.FindSent(correlationId) is not ClusterAdminOperation cluster)
+            return;
+        _open.OffWire(cluster);
+        if (ErrorClassifier.IsTransient(response.Error))
+        {
+            OnTransientRejection(cluster, response.Error, response.Message, "");
+            return;
+        }
+        _link.OnSuccess();
+        _callers.Complete(cluster, new CallResult.Administered(response));
+        _open.Close(cluster);
+    }
+}

@@ -1,0 +1,154 @@
+using Coordinator.Contracts;
+using static Coordinator.Client.Machine.ClientStateMachineClock;
+
+namespace Coordinator.Client.Machine;
+
+/// <summary>Opens a session on demand and sends the operations that are waiting for it.</summary>
+internal sealed partial class ClientStateMachine
+{
+    private void OpenSessionIfNeeded()
+    {
+        if (_open.Unsent.Count == 0 || IsStopping)
+            return;
+        Session session = _sessions.Current ?? _sessions.Begin(_open.NewId());
+        if (session is { Phase: SessionPhase.Opening, IsCreateOnWire: false } && _clock.Monotonic >= session.CreateRetryAt)
+            SendCreate(session);
+    }
+
+    private void SendCreate(Session session)
+    {
+        // If the first attempt did create the session, half of that session's lifetime has already passed. Request a
+        // new session instead of retrying.
+        if (session.FirstSent is { } first && _clock.Now.Since(first) >= _options.Validity(session.Ttl) / 2)
+            session = _sessions.Begin(_open.NewId());
+        session.FirstSent ??= _clock.Now;
+        session.IsCreateOnWire = true;
+        _link.Expect();
+        ClientFrame frame = _open.NewFrame(session.CorrelationId);
+        frame.Command = session.BuildCreateCommand(_options.ClientName);
+        _link.Send(frame);
+    }
+
+    private void OnCreateResponse(Session session, CommandAnswer response, CommandResult result)
+    {
+        session.IsCreateOnWire = false;
+        _link.CancelExpectedResponse();
+        if (ErrorClassifier.IsTransient(result.Error))
+        {
+            session.CreateRetryAt = _clock.Monotonic + _backoff.Pause(++session.CreateFailures);
+            OnRejection(result.Error, response.Message, response.LeaderHint);
+            return;
+        }
+        _link.OnSuccess();
+        _quorum.OnQuorumConfirmed();
+        if (result.Error != ErrorCode.Ok || result.SessionId <= 0)
+        {
+            FailOpening(session, result.Error == ErrorCode.Ok ? ErrorCode.Internal : result.Error, response.Message, result.Quota);
+            return;
+        }
+        session.Id = result.SessionId;
+        session.Phase = SessionPhase.Open;
+        // The cluster might have granted a shorter TTL than the client requested.
+        if (result.TtlUs > 0)
+            session.Ttl = Earlier(session.Ttl, TimeSpan.FromMicroseconds(result.TtlUs));
+        session.Lifetime = _options.LifetimeFrom(session.FirstSent!.Value, _options.Validity(session.Ttl));
+        _effects.Add(new ClientEffect.SessionOpened(session, session.Lifetime));
+        _effects.Log(new ClientDiagnosticEvent.SessionOpened(session.Id, session.Ttl));
+        if (session.Lifetime.IsOver(_clock.Now))
+            Abandon(session, "The session's deadline passed before its creation was confirmed.");
+    }
+
+    private void FailOpening(Session session, ErrorCode code, string message, ExceededQuota? quota = null)
+    {
+        _sessions.End(session);
+        _effects.Log(new ClientDiagnosticEvent.SessionRejected(code, message));
+        CallResult.Rejected rejected = new(code, $"The client could not open a session: {message}", quota);
+        if (!_sessions.ReturnToFormer())
+        {
+            RejectUnsent(rejected);
+            return;
+        }
+        foreach (AcquireOperation acquire in _open.Unsent.OfType<AcquireOperation>().ToArray())
+            RejectUnsent(acquire, rejected);
+    }
+
+    private void RejectWithoutSession()
+    {
+        if (_sessions.IsOnlyOneLost)
+            RejectUnsent(new CallResult.Rejected(ErrorCode.SessionNotFound, Session.LossText));
+    }
+
+    private void RejectUnsent(CallResult.Rejected rejected)
+    {
+        while (_open.FirstUnsent is { } first)
+            RejectUnsent(first, rejected);
+    }
+
+    private void RejectUnsent(CommandOperation operation, CallResult.Rejected rejected)
+    {
+        _callers.Complete(operation, rejected);
+        _open.Close(operation);
+        if (operation is AcquireOperation acquire)
+            _holdings.LeaveQueues(acquire);
+    }
+
+    private void SendUnsent()
+    {
+        while (_open.FirstUnsent is { } operation && _sessions.Current is { Phase: SessionPhase.Open, Window.HasRoom: true } session)
+        {
+            _open.Dequeue(operation);
+            if (operation is OpenSessionOperation)
+            {
+                _callers.Complete(operation, new CallResult.Opened(session));
+                _open.Close(operation);
+                continue;
+            }
+            _open.Assign(operation, SessionOf(operation, session));
+            if (operation is AcquireOperation acquire)
+            {
+                acquire.Joins = acquire.FindHeld(holding => holding.Session == acquire.Session);
+                _holdings.SetWaitLimits(acquire);
+            }
+            _open.Add(operation);
+        }
+        // Unconfirmed releases occupy the request window, and can keep out the commands that would confirm them.
+        if (_open.FirstUnsent is not null && _open.Unconfirmed.NeedsRepetition)
+            RepeatReleases();
+    }
+
+    /// <summary>
+    /// Selects the session in which an operation runs. This can be an older session that has been replaced but still
+    /// holds locks or keys.
+    /// </summary>
+    private Session SessionOf(CommandOperation operation, Session current) => operation switch
+    {
+        // Use the session that already holds the lock, because only that session can reenter it. In any other session,
+        // the request would wait for this client's own lock.
+        AcquireOperation acquire when acquire.FindHeld(holding => holding.Session == current) is null =>
+            acquire.FindHeld(holding => holding.Session.IsAlive)?.Session ?? current,
+        // Bind all keys to the same session. A session with bound keys must stay open for as long as the client runs,
+        // so there should be only one.
+        WriteOperation { BindsKeys: true } =>
+            _sessions.Find(session => session is { IsAlive: true, HasKeys: true }) ?? current,
+        _ => current,
+    };
+
+    private TimeSpan NextSessionDue()
+    {
+        TimeSpan next = TimeSpan.MaxValue;
+        foreach (Session session in _sessions)
+        {
+            if (!session.IsAlive)
+            {
+                if (!session.IsCreateOnWire && _open.Unsent.Count > 0 && _link.IsReady)
+                    next = Earlier(next, session.CreateRetryAt);
+                continue;
+            }
+            TimeSpan dueIn = Earlier(session.Lifetime!.LossDueIn(_clock.Now), _options.WallCheckInterval);
+            if (_link.IsReady)
+                dueIn = Earlier(dueIn, KeepAliveSender.DueIn(session, _clock.Now));
+            next = Earlier(next, _clock.Monotonic + dueIn);
+        }
+        return next;
+    }
+}

@@ -1,0 +1,80 @@
+namespace Coordinator.Client.Machine;
+
+/// <summary>
+/// Handles the shutdown of the client. The client first notifies the application's lock holders. It then tries for a
+/// limited time to close its sessions in the cluster.
+/// </summary>
+internal sealed partial class ClientStateMachine
+{
+    private TimeSpan _stopBy = TimeSpan.MaxValue;
+    private bool _stopped;
+
+    /// <summary>
+    /// Whether a shutdown has started. The client might still be closing its sessions in the cluster.
+    /// </summary>
+    public bool IsStopping => _stopBy != TimeSpan.MaxValue;
+
+    /// <summary>
+    /// Closes all sessions and then stops the state machine. The machine also stops if the cluster does not confirm in
+    /// time.
+    /// </summary>
+    public void Shutdown(DualClockTimestamp now)
+    {
+        Advance(now);
+        if (IsStopping)
+            return;
+        _stopBy = _clock.Monotonic + _options.MaxShutdown;
+        _move.Cancel();
+        StopAll();
+        Work();
+    }
+
+    private void StopAll()
+    {
+        foreach (Session session in _sessions.ToArray())
+            StopSession(session);
+        foreach (ClientOperation operation in _open.InOrder())
+        {
+            _callers.Complete(operation, new CallResult.Stopped());
+            // Keep the operations that are still needed even though the session is being closed, such as releasing a
+            // lease or reporting a job's result.
+            if (operation is not (EndSessionOperation or AbandonRequestOperation or ReleaseOperation or ReleaseLeaseOperation
+                or AcquireLeaseOperation { Sends: > 0 }))
+            {
+                _open.Close(operation);
+            }
+        }
+        while (_open.FirstUnsent is { } unsent)
+        {
+            _callers.Complete(unsent, new CallResult.Stopped());
+            _open.Close(unsent);
+        }
+        _groupCountWaiters.Stop();
+        _holdings.Stop();
+        _streams.Stop();
+        _leases.Stop();
+    }
+
+    private void StopSession(Session session)
+    {
+        const string Reason = "The client was disposed.";
+        // Work might still be running under a lock that is marked IsLeftToExpire. Let the session expire instead of
+        // closing it, as if the process had crashed.
+        bool isToExpire = session.Holdings.Any(holding => holding.IsLeftToExpire);
+        if (isToExpire)
+        {
+            foreach (HeldGrant other in session.Holdings.Where(holding => !holding.IsLeftToExpire).ToArray())
+                _holdings.Lose(other, Reason, isOverInLog: false);
+        }
+        // Notify the application's lock holders before closing the session in the cluster. Otherwise, another client
+        // could acquire a lock while the application still believes that it holds the lock.
+        LoseAndEnd(session, Reason, isToExpire);
+    }
+
+    private void Stop()
+    {
+        _stopped = true;
+        _link.Stop();
+        _effects.Add(new ClientEffect.Stopped());
+    }
+}

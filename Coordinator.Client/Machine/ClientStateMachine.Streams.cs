@@ -1,0 +1,72 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Machine;
+
+/// <summary>
+/// Handles the batches of events that arrive for watches and other streams, and the end of those streams.
+/// </summary>
+internal sealed partial class ClientStateMachine
+{
+    /// <summary>
+    /// The maximum number of attempts to resume a stream after a quota rejection. A stream on a lost connection counts
+    /// against the quota until the server detects the loss. The attempts together last longer than that detection
+    /// takes.
+    /// </summary>
+    private const int MaxResumes = 20;
+
+    /// <summary>
+    /// Reports that the consumer of a stream has finished processing items that were delivered to it.
+    /// </summary>
+    public void Taken(StreamOperation stream, int items, long bytes, DualClockTimestamp now)
+    {
+        Advance(now);
+        _streams.OnTaken(stream, items, bytes);
+        Work();
+    }
+
+    private void OnWatchPage(long correlationId, WatchPage page)
+    {
+        if (_open.FindSent(correlationId) is not StreamOperation stream)
+            return;
+        if (page.Error != ErrorCode.Ok)
+        {
+            OnStreamEnded(stream, page);
+            return;
+        }
+        _link.OnSuccess();
+        stream.Failures = 0;
+        stream.HasBegun = true;
+        _cluster.Observe(page.Position);
+        foreach (StreamItem item in stream.Take(page))
+        {
+            if (stream is SessionGrantsWatchOperation { Session: { } session } && item is StreamItem.Session reported)
+                _holdings.OnNotices(session, page.Position, reported.Notices);
+            else
+                _streams.Deliver(stream, item);
+        }
+        _streams.PauseIfBehind(stream);
+    }
+
+    private void OnStreamEnded(StreamOperation stream, WatchPage page)
+    {
+        _open.OffWire(stream);
+        // Retry if a resumed watch exceeds the quota. The same watch might still be counted on its old connection,
+        // until the server detects within 15 s that the connection is lost.
+        bool isCountedTwice = page.Error == ErrorCode.QuotaExceeded && stream.HasBegun && stream.Failures < MaxResumes;
+        if (ErrorClassifier.IsTransient(page.Error) || isCountedTwice)
+        {
+            OnTransientRejection(stream, page.Error, page.Message, "");
+            return;
+        }
+        _link.OnSuccess();
+        // Subscribe to the session's notifications again later, unless the session has ended. The keep-alives detect
+        // and handle an ended session.
+        if (stream is SessionGrantsWatchOperation { Session: { } session } && page.Error != ErrorCode.SessionNotFound)
+        {
+            _holdings.ObserveLater(session, page.Error, page.Message);
+            return;
+        }
+        _callers.Complete(stream, new CallResult.StreamEnded(page.Error, page.Message, page.CompactedRevision, page.Quota));
+        _open.Close(stream);
+    }
+}

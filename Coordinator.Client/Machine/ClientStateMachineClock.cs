@@ -1,0 +1,64 @@
+namespace Coordinator.Client.Machine;
+
+/// <summary>
+/// The current time of the client's state machine, taken from the timestamps of its inputs. Invariant: the monotonic
+/// time never decreases, even if readings arrive out of order.
+/// </summary>
+internal sealed class ClientStateMachineClock(ClientStateMachineOptions options, DualClockTimestamp now)
+{
+    private TimeSpan _wallAhead;
+
+    // The time at which the next timer tick is due, and the last time that a tick arrived late. A late tick indicates
+    // that the client process was paused.
+    private TimeSpan _tickDue = TimeSpan.MaxValue;
+    private TimeSpan _inTimeSince = TimeSpan.MinValue;
+
+    public DualClockTimestamp Now { get; private set; } = now;
+
+    public TimeSpan Monotonic => Now.Monotonic;
+
+    /// <summary>
+    /// The time at which deadlines are next checked against the wall clock. Until then, they are checked only against
+    /// the monotonic clock.
+    /// </summary>
+    public TimeSpan WallCheckDue { get; private set; } = TimeSpan.MinValue;
+
+    /// <summary>
+    /// The end of the grace period after the client was paused or starved of CPU. During this period, the client might
+    /// still be reading buffered data, so the server is not considered unresponsive.
+    /// </summary>
+    public TimeSpan ListeningEnd =>
+        _inTimeSince == TimeSpan.MinValue ? TimeSpan.MinValue : _inTimeSince + options.ResponseTimeout;
+
+    public void Advance(DualClockTimestamp now)
+    {
+        TimeSpan monotonic = Later(now.Monotonic, Monotonic);
+        Now = now with { Monotonic = monotonic };
+        if (_tickDue != TimeSpan.MaxValue && monotonic - _tickDue > options.MaxLate)
+            _inTimeSince = monotonic;
+        _tickDue = TimeSpan.MaxValue;
+    }
+
+    /// <summary>Records the time at which the next tick is requested.</summary>
+    public TimeSpan RequestTick(TimeSpan due) => _tickDue = due;
+
+    /// <summary>
+    /// Decides whether to check deadlines against the wall clock. A deadline can pass earlier on the wall clock than on
+    /// the monotonic clock. The check runs periodically and whenever the two clocks diverge. Checking on every frame
+    /// would be too expensive for a client with thousands of leases.
+    /// </summary>
+    /// <returns>Whether to check now. If so, the next check is scheduled.</returns>
+    public bool BeginWallCheck()
+    {
+        TimeSpan ahead = Now.Wall - Monotonic;
+        if (Monotonic < WallCheckDue && (ahead - _wallAhead).Duration() < ClientStateMachineOptions.MinWallJump)
+            return false;
+        _wallAhead = ahead;
+        WallCheckDue = Monotonic + options.WallCheckInterval;
+        return true;
+    }
+
+    public static TimeSpan Earlier(TimeSpan a, TimeSpan b) => a < b ? a : b;
+
+    public static TimeSpan Later(TimeSpan a, TimeSpan b) => a > b ? a : b;
+}

@@ -1,0 +1,17 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Machine;
+
+/// <summary>
+/// An operation that describes or changes the peers of a Raft group. It needs no session. After a lost connection, the
+/// request is resent unchanged, because every such change is safe to retry.
+/// </summary>
+internal sealed class ClusterAdminOperation(ClusterRequest request) : ClientOperation
+{
+    public ClusterRequest Request { get; } = request;
+
+    public bool IsChange => Request.RequestCase is not (ClusterRequest.RequestOneofCase.Describe
+        or ClusterRequest.RequestOneofCase.ReportInstance or ClusterRequest.RequestOneofCase.FindInstances);
+
+    public override bool ExpectsPromptResponse => !IsChange;
+}

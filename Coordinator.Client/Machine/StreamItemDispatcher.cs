@@ -1,0 +1,86 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Machine;
+
+/// <summary>
+/// Delivers stream items to their consumers. If a consumer falls behind, the client suspends the watch until the
+/// consumer catches up. A suspended watch uses no extra client memory or server resources.
+/// </summary>
+internal sealed class StreamItemDispatcher(ClientStateMachineOptions options, PendingClientEffects effects, WaitingCallers callers, PendingOperations open)
+{
+    private readonly List<StreamOperation> _paused = [];
+
+    public void Deliver(StreamOperation stream, StreamItem item)
+    {
+        stream.WaitingItems++;
+        stream.WaitingBytes += item.Bytes;
+        effects.Add(new ClientEffect.Arrived(stream.Caller!, item));
+    }
+
+    public void PauseIfBehind(StreamOperation stream)
+    {
+        if (stream.WaitingItems <= options.MaxStreamItems && stream.WaitingBytes <= options.MaxStreamBytes)
+            return;
+        open.Withdraw(stream);
+        stream.IsPaused = true;
+        _paused.Add(stream);
+    }
+
+    /// <summary>Records that the consumer has finished processing delivered items.</summary>
+    public void OnTaken(StreamOperation stream, int items, long bytes)
+    {
+        stream.WaitingItems -= items;
+        stream.WaitingBytes -= bytes;
+        // Resume the watch only when the buffer is well below its limit, because each resume makes the server search
+        // its history.
+        if (stream.IsPaused && stream.WaitingItems <= options.MaxStreamItems / 4
+            && stream.WaitingBytes <= options.MaxStreamBytes / 4)
+        {
+            Unpause(stream);
+            open.Add(stream);
+        }
+    }
+
+    /// <summary>Ends a stream whose consumer has stopped reading it.</summary>
+    public void Withdraw(StreamOperation stream)
+    {
+        if (stream.IsPaused)
+            Unpause(stream);
+        else
+            open.Withdraw(stream);
+    }
+
+    /// <summary>
+    /// Ends all watches that resume from a revision, because the client is now connected to a different cluster. The
+    /// changes between that revision and the new cluster's state are unknown, so the consumers must read the data
+    /// again.
+    /// </summary>
+    public void EndForeign()
+    {
+        foreach (StreamOperation stream in open.All.OfType<StreamOperation>().Concat(_paused).Where(stream => stream.HasPosition).ToArray())
+        {
+            if (stream.IsPaused)
+                Unpause(stream);
+            else
+                open.Close(stream);
+            callers.Complete(stream, new CallResult.StreamEnded(
+                ErrorCode.Compacted,
+                "The address now belongs to a different cluster, which does not have the watch's revisions. Read the data again and restart the watch.", 0));
+        }
+    }
+
+    public void Stop()
+    {
+        foreach (StreamOperation paused in _paused.ToArray())
+        {
+            callers.Complete(paused, new CallResult.Stopped());
+            Unpause(paused);
+        }
+    }
+
+    private void Unpause(StreamOperation stream)
+    {
+        stream.IsPaused = false;
+        _paused.Remove(stream);
+    }
+}

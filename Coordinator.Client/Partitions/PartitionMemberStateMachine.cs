@@ -1,0 +1,218 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Partitions;
+
+/// <summary>
+/// Decides what one member publishes and plans. The machine is pure: its driver reports inputs, calls
+/// <see cref="Advance"/> and performs the steps. Invariant: at most one write is in flight.
+/// </summary>
+internal sealed class PartitionMemberStateMachine(string service, string id, string name, PartitionSettings settings)
+{
+    /// <summary>
+    /// The delay before a write is retried. Each member also waits this long for every older member to write a needed
+    /// plan, so that a paused member delays planning only briefly.
+    /// </summary>
+    private static readonly TimeSpan WriteDelay = TimeSpan.FromSeconds(1);
+
+    private readonly string _key = PartitionedServiceKeyNames.MembersOf(service) + id;
+    private readonly Dictionary<string, (long Joined, PartitionMemberRecord Record)> _members = [];
+    private readonly Dictionary<string, ConfigEntry> _entries = [];
+    private readonly RemovedPartitionTracker _removed = new(settings.RemovalPeriod);
+    private StoredPartitionPlan _plan = new(service);
+    private Dictionary<ulong, string>? _proposal;
+    private PartitionSet? _known;
+
+    /// <summary>The names in this member's key, or null if the next write must replace that key.</summary>
+    private PartitionSet? _written;
+    private int _rank;
+    private bool _isLoaded, _isChanged, _isRecordStale, _isWriting, _isSettled;
+    private bool _isStopping, _isExiting, _mightBeListed, _hasTriedToLeave;
+    private TimeSpan _settlesAt, _proposedAt, _memberWriteAt, _planWriteAt;
+    private int _unplanned;
+    private TimeSpan? _unassignedSince;
+
+    public PartitionOwnershipStateMachine Owner { get; } = new(settings);
+
+    public bool IsStopped => _isStopping && !MustLeave && !_isWriting && Owner.IsEmpty;
+
+    /// <summary>Whether the member has deleted its key, but the key with its changed names remains.</summary>
+    public bool HasLeftChanges => _hasTriedToLeave && !_mightBeListed && _entries.ContainsKey(ChangesKey);
+
+    public string ChangesKey => _key + PartitionedServiceKeyNames.ChangesSuffix;
+
+    // The other members assign partitions to a key that outlives its member, so a failed deletion is retried.
+    private bool MustLeave => _mightBeListed && !(_isExiting && _hasTriedToLeave);
+
+    private bool AllReadChanges => _members.Values.All(member => member.Record.ReadsChanges);
+
+    /// <summary>The time at which <see cref="Advance"/> must be called even without an input.</summary>
+    public TimeSpan NextDue { get; private set; } = TimeSpan.MaxValue;
+
+    public PartitionStatus StatusAt(TimeSpan now) =>
+        new(Owner.Owned - Owner.Blocked.Count, _unplanned + Owner.Missing, now - (_unassignedSince ?? now), Owner.Overdue,
+            Owner.Failing.Union(Owner.Unhealthy).Count());
+
+    public void SetPartitions(PartitionSet known)
+    {
+        if (_known is null || !_known.Names.SequenceEqual(known.Names))
+            (_known, _isChanged, _isRecordStale) = (known, true, true);
+        // A member that cannot read the plan knows of no owner.
+        if (!_isLoaded)
+            _unplanned = known.Ids.Count;
+    }
+
+    /// <summary>Replaces the view of the stored keys, which might be older than before after a restore.</summary>
+    public void Load(IEnumerable<ConfigEntry> entries, TimeSpan now)
+    {
+        _members.Clear();
+        _entries.Clear();
+        (_plan, _isLoaded, _isChanged) = (new StoredPartitionPlan(service), true, true);
+        RewriteRecord();
+        foreach (ConfigEntry entry in entries)
+            Apply(entry.Key, entry, now);
+    }
+
+    /// <summary>Applies a change of a stored key. The entry is <see langword="null"/> for a deletion.</summary>
+    public void Apply(string key, ConfigEntry? entry, TimeSpan now)
+    {
+        _isChanged = true;
+        if (_plan.TryApply(key, entry))
+        {
+            (_proposal, _planWriteAt) = (null, now);
+            return;
+        }
+        if (PartitionedServiceKeyNames.IsShared(service, key))
+            return;
+        if (entry is not null)
+            _entries[key] = entry;
+        else if (_entries.Remove(key) && key == ChangesKey)
+            RewriteRecord();
+        ReadMember(key.EndsWith(PartitionedServiceKeyNames.ChangesSuffix, StringComparison.Ordinal)
+            ? key[..^PartitionedServiceKeyNames.ChangesSuffix.Length]
+            : key, now);
+    }
+
+    public void Written(PartitionMemberAction write, bool hasSucceeded)
+    {
+        _isWriting = false;
+        if (write is PartitionMemberAction.WriteMember && !hasSucceeded)
+            RewriteRecord();
+        _mightBeListed &= !(hasSucceeded && write is PartitionMemberAction.WriteMember { Value: null });
+    }
+
+    /// <summary>Leaves the service, so that the other members wait for the locks while the work stops.</summary>
+    public void Stop()
+    {
+        _isStopping = true;
+        Owner.Stop();
+    }
+
+    /// <summary>Reports that the session is about to end, which deletes the member's key without a retry.</summary>
+    public void Exit() => _isExiting = true;
+
+    public List<PartitionMemberAction> Advance(TimeSpan now)
+    {
+        List<PartitionMemberAction> steps = [];
+        NextDue = TimeSpan.MaxValue;
+        if (!_isStopping && _isLoaded && _known is { } known)
+        {
+            if (!_isSettled && IsDue(_settlesAt, now))
+                _isSettled = _isChanged = true;
+            if (_isChanged || _removed.NextDue <= now)
+                Replan(known, now);
+            NextDue = _removed.NextDue < NextDue ? _removed.NextDue : NextDue;
+        }
+        Owner.Advance(now, steps);
+        NextDue = Owner.NextDue < NextDue ? Owner.NextDue : NextDue;
+        if (Owner.TakeFailingChanged())
+            RewriteRecord();
+        if (!_isWriting && NextWrite(now) is { } write)
+        {
+            _isWriting = true;
+            steps.Add(write);
+        }
+        _unassignedSince = _unplanned + Owner.Missing > 0 ? _unassignedSince ?? now : null;
+        return steps;
+    }
+
+    private void RewriteRecord() => (_isRecordStale, _written) = (true, null);
+
+    private void ReadMember(string key, TimeSpan now)
+    {
+        bool wasMember = _members.Remove(key, out (long Joined, PartitionMemberRecord Record) former);
+        ConfigEntry? entry = _entries.GetValueOrDefault(key), changes = _entries.GetValueOrDefault(key + PartitionedServiceKeyNames.ChangesSuffix);
+        if (entry is not null && PartitionRecordCodec.DecodeMember(entry, changes) is { } record
+            && key == PartitionedServiceKeyNames.MembersOf(service) + record.Id)
+            _members[key] = (entry.CreateRevision, record);
+        bool isMember = _members.TryGetValue(key, out (long Joined, PartitionMemberRecord Record) current);
+        if (isMember ? !wasMember && !current.Record.ReadsChanges : key == _key)
+            RewriteRecord();
+        // Failures and recoveries also wait for the settling period, because a shared cause affects all members.
+        if (wasMember != isMember || (isMember && _isSettled && !current.Record.Failing.SetEquals(former.Record.Failing)))
+            (_settlesAt, _isSettled) = (now + settings.SettlingPeriod, false);
+    }
+
+    private void Replan(PartitionSet known, TimeSpan now)
+    {
+        _isChanged = false;
+        Dictionary<ulong, string> plan = _plan.Owners;
+        PartitionMemberRecord[] members = [.. _members.Values.OrderBy(member => member.Joined).Select(member => member.Record)];
+        Dictionary<string, PartitionMemberRecord> live = members.ToDictionary(member => member.Id);
+        Owner.Observe(Array.FindAll(members, member => member.Id != id));
+        _rank = Array.FindIndex(members, member => member.Id == id);
+        _unplanned = known.Ids.Count(one => !plan.TryGetValue(one, out string? owner) || live.GetValueOrDefault(owner)?.Blocked.Contains(one) != false);
+        // Without a plan, each partition stays where it is, so that deleting the plan does not stop the work.
+        Owner.Assign(known, [.. known.Names.Where((partition, i) =>
+            plan.TryGetValue(known.Ids[i], out string? owner) ? owner == id : !_plan.Exists && Owner.Has(partition))]);
+        Dictionary<ulong, string> next = PartitionPlanner.Plan(members, plan, _isSettled, _removed.Update(members, plan, now));
+        if (_proposal is null)
+            _proposedAt = now;
+        bool isStored = next.Count == plan.Count && next.All(one => plan.GetValueOrDefault(one.Key) == one.Value) && (!_plan.HasChanges || AllReadChanges);
+        _proposal = _rank < 0 || isStored ? null : next;
+    }
+
+    private PartitionMemberAction? NextWrite(TimeSpan now)
+    {
+        if (_isStopping)
+        {
+            if (!MustLeave || (_hasTriedToLeave && !IsDue(_memberWriteAt, now)))
+                return null;
+            (_hasTriedToLeave, _memberWriteAt) = (true, now + WriteDelay);
+            return new PartitionMemberAction.WriteMember(_key, null);
+        }
+        if (_isRecordStale && _isLoaded && _known is not null && IsDue(_memberWriteAt, now))
+        {
+            (_isRecordStale, _mightBeListed, _memberWriteAt) = (false, true, now + WriteDelay);
+            return WriteRecord(_known);
+        }
+        if (_proposal is null || !IsDue(_proposedAt + (_rank * WriteDelay), now) || !IsDue(_planWriteAt, now))
+            return null;
+        _planWriteAt = now + WriteDelay;
+        return _plan.WriteOf(_proposal, AllReadChanges);
+    }
+
+    private PartitionMemberAction.WriteMember WriteRecord(PartitionSet known)
+    {
+        // A service's name can be so long that only the member's own key is valid.
+        if (_written is not null && AllReadChanges && ResourceName.Problem(ChangesKey) is null
+            && PartitionRecordCodec.EncodeChanges(_written.Names, known.Names) is { } changes)
+        {
+            return new PartitionMemberAction.WriteMember(ChangesKey, changes);
+        }
+        _written = known;
+        PartitionMemberRecord record = new(id, name, settings.MaxPartitions, known, Owner.Failing.Union(Owner.Blocked).ToHashSet())
+        {
+            Unhealthy = Owner.Unhealthy,
+            Blocked = Owner.Blocked,
+            ServiceIndex = settings.ServiceIndex,
+        };
+        return new PartitionMemberAction.WriteMember(_key, PartitionRecordCodec.Encode(record));
+    }
+
+    private bool IsDue(TimeSpan at, TimeSpan now)
+    {
+        if (at > now && at < NextDue)
+            NextDue = at;
+        return at <= now;
+    }
+}

@@ -1,0 +1,307 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Partitions;
+
+/// <summary>
+/// Acquires, runs and releases the partitions that the plan gives to one member. This class is pure. Invariant: work
+/// starts only under the partition's lock, and the lock is released only after the work has ended (safety rule 31).
+/// </summary>
+internal sealed class PartitionOwnershipStateMachine(PartitionSettings settings)
+{
+    /// <summary>The longest wait of one acquire. A blocked partition then goes to the end of the queue.</summary>
+    public static readonly TimeSpan AcquireWait = TimeSpan.FromSeconds(4);
+
+    // Leaves most of the client's request window to the application.
+    private const int MaxAcquires = 256;
+
+    private readonly Dictionary<string, Slot> _slots = [];
+    private readonly Queue<Slot> _toAcquire = new();
+    private readonly Queue<Slot> _toMove = new();
+    private readonly HashSet<Slot> _moving = [];
+    private readonly SortedSet<(TimeSpan At, long Number)> _timers = [];
+    private readonly Dictionary<long, Slot> _timed = [];
+    private readonly FailingPartitionPolicy _failing = new(settings.MaxRetryDelay);
+    private readonly Queue<string> _left = new();
+    private readonly List<PartitionMemberAction> _steps = [];
+    private readonly Queue<Slot> _toCancel = new();
+    private readonly HashSet<ulong> _blocked = [];
+    private bool _isBlockedChanged;
+    private long _lastNumber;
+    private int _acquires;
+
+    private enum Phase
+    {
+        Queued,
+        Acquiring,
+        AcquireDelay,
+        Running,
+        RestartDelay,
+        Done,
+        Canceling,
+        Releasing,
+    }
+
+    public IReadOnlySet<ulong> Failing => _failing.Ids;
+
+    public IReadOnlySet<ulong> Unhealthy => _failing.Unhealthy;
+
+    /// <summary>The partitions that cannot restart here, because their work has not returned since a loss.</summary>
+    public IReadOnlySet<ulong> Blocked => _blocked;
+
+    public bool IsEmpty => _slots.Count == 0;
+
+    public int Owned { get; private set; }
+
+    public int Missing => _slots.Count - Owned;
+
+    public int Overdue { get; private set; }
+
+    public TimeSpan NextDue => _timers.Count > 0 && _timers.Min.At < _failing.NextDue ? _timers.Min.At : _failing.NextDue;
+
+    public bool Has(string partition) => _slots.TryGetValue(partition, out Slot? slot) && slot.Unwanted is null;
+
+    public bool TakeFailingChanged()
+    {
+        (bool isChanged, _isBlockedChanged) = (_failing.TakeChanged() || _isBlockedChanged, false);
+        return isChanged;
+    }
+
+    public void Observe(PartitionMemberRecord[] others) => _failing.Observe(others);
+
+    /// <summary>Sets this member's share. Both sides of a move work in ordinal order, so handovers overlap.</summary>
+    public void Assign(PartitionSet known, IReadOnlyList<string> share)
+    {
+        HashSet<string> wanted = [.. share];
+        HashSet<string> names = [.. known.Names];
+        _failing.KeepOnly(known.Contains);
+        foreach (Slot slot in _slots.Values.Where(slot => !wanted.Contains(slot.Name)).OrderBy(slot => slot.Name, StringComparer.Ordinal).ToArray())
+            Drop(slot, names.Contains(slot.Name) ? PartitionStopReason.Moved : PartitionStopReason.Removed);
+        foreach (string name in share)
+        {
+            if (_slots.TryGetValue(name, out Slot? slot))
+                slot.Unwanted = null;
+            else
+                Enqueue(_slots[name] = new Slot(name, ++_lastNumber));
+        }
+    }
+
+    public void Stop()
+    {
+        foreach (Slot slot in _slots.Values.OrderBy(slot => slot.Name, StringComparer.Ordinal).ToArray())
+            Drop(slot, PartitionStopReason.Stopping);
+    }
+
+    public void Acquired(string partition, TimeSpan now)
+    {
+        Slot slot = _slots[partition];
+        _acquires--;
+        Owned++;
+        if (slot is { Unwanted: null, Failures: 0 })
+            _failing.Remove(partition);
+        if (slot.Unwanted is null)
+            Run(slot, isFirst: true, now);
+        else
+            Release(slot, reason: null);
+    }
+
+    public void NotAcquired(string partition, bool hasFailed, TimeSpan now)
+    {
+        Slot slot = _slots[partition];
+        _acquires--;
+        if (!hasFailed || slot.Unwanted is not null)
+        {
+            Enqueue(slot);
+            return;
+        }
+        slot.Phase = Phase.AcquireDelay;
+        SetTimer(slot, now + AcquireWait);
+    }
+
+    /// <summary>Reports that the cluster denies this member the lock, which another member might be granted.</summary>
+    public void Denied(string partition, TimeSpan now)
+    {
+        _failing.Add(partition);
+        NotAcquired(partition, hasFailed: true, now);
+    }
+
+    /// <summary>Reports that the lock was lost or that another client requested its release.</summary>
+    public void Lost(string partition, TimeSpan now)
+    {
+        Slot slot = _slots[partition];
+        Cancel(slot, PartitionStopReason.Lost, now);
+        _isBlockedChanged |= slot.Phase == Phase.Canceling && _blocked.Add(PartitionSet.IdOf(partition));
+    }
+
+    public void Ended(string partition, bool hasFailed, TimeSpan now)
+    {
+        Slot slot = _slots[partition];
+        if (slot.Phase == Phase.Canceling)
+        {
+            _isBlockedChanged |= _blocked.Remove(PartitionSet.IdOf(partition));
+            Release(slot, slot.Reason);
+            return;
+        }
+        if (slot.Failures == 0)
+            slot.FailingSince = now;
+        slot.Phase = hasFailed ? Phase.RestartDelay : Phase.Done;
+        SetTimer(slot, hasFailed ? now + ExponentialBackoff.GetDelay(settings.RetryDelay, settings.MaxRetryDelay, slot.Failures++) : null);
+        if (!hasFailed)
+            ForgetFailures(slot);
+        else
+            _failing.Failed(partition, slot.Failures, slot.FailingSince, slot.StartedAt);
+    }
+
+    public void Released(string partition)
+    {
+        Slot slot = _slots[partition];
+        Owned--;
+        _moving.Remove(slot);
+        Enqueue(slot);
+    }
+
+    public void Advance(TimeSpan now, List<PartitionMemberAction> steps)
+    {
+        while (_left.TryDequeue(out string? partition))
+            _failing.Left(partition, now);
+        if (_failing.NextDue <= now)
+            _failing.Expire(_slots.Keys, now);
+        while (NextDue <= now)
+            OnTimer(_timed[_timers.Min.Number], now);
+        while (_toCancel.TryDequeue(out Slot? slot))
+            Cancel(slot, PartitionStopReason.Stopping, now);
+        while (_moving.Count < settings.MaxConcurrentMoves && _toMove.TryDequeue(out Slot? slot))
+        {
+            if (slot.Unwanted is { } reason && Cancel(slot, reason, now))
+                _moving.Add(slot);
+        }
+        // Partitions that are still stopping count toward the maximum, unless they ignore their cancellation.
+        while (_acquires < MaxAcquires && Owned - Overdue + _acquires < settings.MaxPartitions && _toAcquire.TryDequeue(out Slot? slot))
+        {
+            if (_slots.GetValueOrDefault(slot.Name) != slot)
+                continue;
+            slot.Phase = Phase.Acquiring;
+            _acquires++;
+            _steps.Add(new PartitionMemberAction.Acquire(slot.Name));
+        }
+        steps.AddRange(_steps);
+        _steps.Clear();
+    }
+
+    private void OnTimer(Slot slot, TimeSpan now)
+    {
+        SetTimer(slot, null);
+        switch (slot.Phase)
+        {
+            case Phase.AcquireDelay:
+                Enqueue(slot);
+                break;
+            case Phase.RestartDelay:
+                Run(slot, isFirst: false, now);
+                break;
+            case Phase.Running:
+                ForgetFailures(slot);
+                break;
+            case Phase.Canceling:
+                // Work that ignores cancellation keeps its lock, but must not delay other moves.
+                _moving.Remove(slot);
+                slot.IsOverdue = true;
+                Overdue++;
+                _steps.Add(new PartitionMemberAction.ReportOverdue(slot.Name));
+                break;
+        }
+    }
+
+    private void ForgetFailures(Slot slot)
+    {
+        slot.Failures = 0;
+        _failing.Remove(slot.Name);
+    }
+
+    private void Drop(Slot slot, PartitionStopReason reason)
+    {
+        bool wasWanted = slot.Unwanted is null;
+        slot.Unwanted = reason;
+        if (slot.Phase is Phase.Queued or Phase.AcquireDelay)
+            Enqueue(slot);
+        else if (reason == PartitionStopReason.Stopping)
+            _toCancel.Enqueue(slot);
+        else if (wasWanted)
+            _toMove.Enqueue(slot);
+    }
+
+    /// <summary>Queues a partition whose lock is not held, or forgets it if it is no longer wanted.</summary>
+    private void Enqueue(Slot slot)
+    {
+        SetTimer(slot, null);
+        slot.Phase = Phase.Queued;
+        if (slot.Unwanted is null)
+            _toAcquire.Enqueue(slot);
+        else if (_slots.Remove(slot.Name))
+            _left.Enqueue(slot.Name);
+    }
+
+    private void Run(Slot slot, bool isFirst, TimeSpan now)
+    {
+        (slot.Phase, slot.StartedAt) = (Phase.Running, now);
+        // Earlier failures are forgotten after a long run. A partition without failures needs no timer.
+        SetTimer(slot, slot.Failures > 0 ? now + settings.MaxRetryDelay : null);
+        _steps.Add(new PartitionMemberAction.Run(slot.Name, isFirst));
+    }
+
+    private bool Cancel(Slot slot, PartitionStopReason reason, TimeSpan now)
+    {
+        if (slot.Phase is Phase.RestartDelay or Phase.Done)
+        {
+            Release(slot, reason);
+            return true;
+        }
+        if (slot.Phase != Phase.Running)
+            return false;
+        (slot.Phase, slot.Reason) = (Phase.Canceling, reason);
+        SetTimer(slot, now + settings.StopTimeout);
+        _steps.Add(new PartitionMemberAction.Cancel(slot.Name));
+        return true;
+    }
+
+    private void Release(Slot slot, PartitionStopReason? reason)
+    {
+        SetTimer(slot, null);
+        Overdue -= slot.IsOverdue ? 1 : 0;
+        (slot.Phase, slot.IsOverdue) = (Phase.Releasing, false);
+        _steps.Add(new PartitionMemberAction.Release(slot.Name, reason));
+    }
+
+    private void SetTimer(Slot slot, TimeSpan? at)
+    {
+        if (_timed.Remove(slot.Number))
+            _timers.Remove((slot.Due, slot.Number));
+        if (at is null)
+            return;
+        (slot.Due, _timed[slot.Number]) = (at.Value, slot);
+        _timers.Add((slot.Due, slot.Number));
+    }
+
+    private sealed class Slot(string name, long number)
+    {
+        public string Name => name;
+
+        public long Number => number;
+
+        public Phase Phase { get; set; }
+
+        /// <summary>Why the member must give up the partition, or <see langword="null"/> if it keeps it.</summary>
+        public PartitionStopReason? Unwanted { get; set; }
+
+        public PartitionStopReason Reason { get; set; }
+
+        public TimeSpan Due { get; set; }
+
+        public int Failures { get; set; }
+
+        public TimeSpan FailingSince { get; set; }
+
+        public TimeSpan StartedAt { get; set; }
+
+        public bool IsOverdue { get; set; }
+    }
+}

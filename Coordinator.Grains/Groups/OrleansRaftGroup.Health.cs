@@ -1,0 +1,78 @@
+using Coordinator.Contracts;
+using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Raft;
+using Orleans.Runtime;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// Reports the group's durability and database health. Any silo can report both, because every silo can reach every
+/// database.
+/// </summary>
+internal sealed partial class OrleansRaftGroup
+{
+    private static readonly TimeSpan PeersTimeout = TimeSpan.FromSeconds(20);
+
+    private readonly long _startedAt = TimeProvider.System.GetTimestamp();
+
+    /// <summary>
+    /// Returns the group's durability, or <see langword="null"/> if no peer has reported the group's member list.
+    /// </summary>
+    public Durability? GetDurability()
+    {
+        GroupStatusView view = Hosted.View();
+        if (view.Members.Count == 0)
+            return null;
+        var members = new ConfState
+        {
+            Voters = IdsOf(view, member => member.Voter),
+            VotersOutgoing = IdsOf(view, member => member.Outgoing),
+        };
+        return Durability.Of(members, voter => ServerOf(view, voter), DurabilityMarkers);
+    }
+
+    /// <summary>
+    /// Returns whether the silo is still waiting after startup for all of the group's peers to run. The wait is
+    /// normally short, because the peers of a stopped silo soon move to other silos. The wait has a time limit, because
+    /// the silo can serve requests even if one peer cannot start. For example, that peer's database might be
+    /// unavailable.
+    /// </summary>
+    public bool AwaitsPeers(GroupStatusView view) => !view.AllCaughtUp && Time.GetElapsedTime(_startedAt) < PeersTimeout;
+
+    public FailureTolerance GetTolerance(GroupStatusView view) =>
+        FailureTolerance.Of(view, member => DependenciesOf(view, new PeerId(member.PeerId))).CappedBy(GetMembershipTolerance());
+
+    public DatabaseHealth GetDatabaseHealth() => _databases.Health();
+
+    private string DurabilityMarkers => _locations.IsShared
+        ? (Options.DurabilityMarkerFolder is not null ? "the durability marker file and the clients" : "the clients")
+        : "the durability markers outside it and the clients";
+
+    private (int, string?) GetMembershipTolerance() => Options.Membership?.GetTolerance()
+        ?? (_locations.IsShared ? (int.MaxValue, null) : (0, "No peer can start or move without the database of the grain directory."));
+
+    /// <summary>Lists a voter's dependencies. A peer that runs away from its database needs two machines.</summary>
+    private IEnumerable<PeerFailureDomain> DependenciesOf(GroupStatusView view, PeerId voter)
+    {
+        SiloAddress? host = FindSilo(voter);
+        return _reports.Silos().Select(other => (other.Address, other.Facts.Machine)).Append((Address: _address, Machine: ProcessIdentity.MachineId))
+            .Where(one => one.Address.Equals(host) || _abilities.IsNextToDatabase(one.Address, new(Group, voter)))
+            .Select(one => PeerFailureDomain.Machine(one.Machine))
+            .Prepend(PeerFailureDomain.Server(host?.ToString()))
+            .Prepend(_locations.IsShared ? PeerFailureDomain.SharedDatabase : PeerFailureDomain.PostgreSql(ServerOf(view, voter)));
+    }
+
+    private static PeerId[] IdsOf(GroupStatusView view, Func<MemberFact, bool> isWanted) =>
+        [.. view.Members.Where(isWanted).Select(member => new PeerId(member.PeerId))];
+
+    /// <summary>
+    /// Returns the PostgreSQL server that stores a voter, or <see langword="null"/> if the voter is not running or its
+    /// database is unreachable.
+    /// </summary>
+    private string? ServerOf(GroupStatusView view, PeerId voter) =>
+        view.Members.FirstOrDefault(member => member.PeerId == voter.Value) is { } member
+        && view.FactOf(member) is { } fact && PeerStatusReport.Runs(fact)
+            ? RemoteSiloStatusCache.NameOf(_storage.DatabaseAt(member.Silo)?.Health.System ?? 0)
+            : null;
+}

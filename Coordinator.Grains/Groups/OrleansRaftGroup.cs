@@ -1,0 +1,159 @@
+using System.Collections.Concurrent;
+using Coordinator.Contracts;
+using Coordinator.Grains.Orleans;
+using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
+using Coordinator.Raft;
+using Coordinator.Replica.Storage;
+using Microsoft.Extensions.Logging;
+using Orleans.Runtime;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// One group in a silo of an Orleans cluster. It tracks the peers whose grains are active locally and the status of the
+/// peers on other silos.
+/// </summary>
+/// <remarks>
+/// Orleans can activate the same peer on two silos at once. The epoch in the peer's row ensures that only one of these
+/// activations can write or serve linearizable reads (safety rules 2 to 6).
+/// </remarks>
+internal sealed partial class OrleansRaftGroup : IAsyncDisposable
+{
+    private readonly OrleansRaftGroupList _groups;
+    private readonly ClusterIdentity _cluster;
+    private readonly SiloAddress _address;
+    private readonly SiloNameResolver _names;
+    private readonly SiloEligibilityEvaluator _abilities;
+    private readonly RemotePeerReports _reports;
+    private readonly AdaptivePollInterval _pace;
+    private readonly ForwardedRequestTracker _forwarded;
+    private readonly PeerStorageLocations _locations;
+    private readonly PeerDatabases _databases;
+    private readonly PeerGrainClient _grains;
+    private readonly PeerStorage _storage;
+    private readonly RemoteSiloStatusCache _others;
+    private readonly ILogger _log;
+    private readonly ConcurrentDictionary<PeerId, HostedPeer> _hostedPeers = [];
+
+    public OrleansRaftGroup(
+        int group, HostedGroups hosted, OrleansRaftGroupList groups, OrleansGroupOptions options, ClusterIdentity cluster, ILocalSiloDetails silo,
+        SiloNameResolver names, SiloEligibilityEvaluator abilities, RemotePeerReports reports, AdaptivePollInterval pace, PeerGrainClient grains,
+        ForwardedRequestTracker forwarded,
+        PeerActivationBackoff tombstones, PeerStorage storage, PeerStorageLocations locations, PeerDatabases databases, ILogger log)
+    {
+        (Group, Options, Tombstones, _groups, _cluster, _log) = (group, options, tombstones, groups, cluster, log);
+        (_address, _names, _abilities, _reports, _pace) = (silo.SiloAddress, names, abilities, reports, pace);
+        (_grains, _forwarded, _storage, _locations, _databases) = (grains, forwarded, storage, locations, databases);
+        _others = new RemoteSiloStatusCache(own: "", Members(), group, Transport(), member => LocationOf(member.Id));
+        Hosted = new HostedGroup(group, hosted, this, _others, Time, log);
+        Gateway.AddSilos = status => names.AddSilos(group, status);
+    }
+
+    /// <summary>The group number.</summary>
+    public int Group { get; }
+
+    /// <summary>The gateway, which serves requests on any silo regardless of where the leader is.</summary>
+    public GroupGateway Gateway => Hosted.Gateway;
+
+    /// <summary>The host-independent part of the group.</summary>
+    public HostedGroup Hosted { get; }
+
+    public OrleansGroupOptions Options { get; }
+
+    public TimeProvider Time { get; } = TimeProvider.System;
+
+    public PeerActivationBackoff Tombstones { get; }
+
+    /// <summary>The peers whose grains are active on this silo, including those that are not running yet.</summary>
+    public IEnumerable<HostedPeer> HostedPeers => _hostedPeers.Values;
+
+    /// <summary>The peers that are running on this silo.</summary>
+    public IReadOnlyList<PeerLoop> Peers => Hosted.Peers;
+
+    /// <summary>Stops the peers that are still on this silo.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await Hosted.DisposeAsync();
+        await Task.WhenAll(HostedPeers.Select(hosted => hosted.DisposeAsync().AsTask()));
+    }
+
+    public HostedPeer? FindHosted(PeerId peer) => _hostedPeers.GetValueOrDefault(peer);
+
+    /// <summary>Starts hosting a peer whose grain was activated on this silo.</summary>
+    public HostedPeer StartHosting(PeerKey key, Action<string> leave, Action<SiloAddress> move)
+    {
+        // An earlier activation of the peer may still be stopping. That is safe, because the new activation increments
+        // the epoch, which makes the earlier activation's writes fail.
+        var hosted = new HostedPeer(this, _storage, key, leave, move, _log);
+        _hostedPeers[key.Peer] = hosted;
+        hosted.Start();
+        Moved(key.Peer);
+        return hosted;
+    }
+
+    public void StopHosting(HostedPeer hosted)
+    {
+        if (_hostedPeers.TryRemove(KeyValuePair.Create(hosted.Key.Peer, hosted)))
+            Moved(hosted.Key.Peer);
+    }
+
+    /// <summary>Closes the connections that only peers need, if this silo is compact and runs no peer.</summary>
+    public Task CloseIdleConnectionsAsync() =>
+        Options.IsCompact && !_grains.IsStopping && _groups.All(group => group.Peers.Count == 0) && _databases.Find("") is { } database
+            ? database.CloseIdleAsync()
+            : Task.CompletedTask;
+
+    public PeerLoop Run(HostedPeer hosted, ActivatedPeer activated, PeerAddition? addition, PeerDatabase database)
+    {
+        OrleansLog.PeerActive(_log, hosted.Key.ToString(), activated.Loaded.Epoch);
+        return Hosted.CreatePeer(PeerActivator.Seeded(Options.Replica, _locations.IsShared), replica => new PeerLoop(
+            replica, activated, database, _storage.Owner, _grains.Send, Gateway.SessionEnded, () => Changed(hosted), Time, _log)
+        {
+            Addition = addition,
+            RenewsStorage = Options.RenewsStorage,
+            TurnEnded = Hosted.PeerStatusChanged,
+        });
+    }
+
+    /// <summary>Updates the list of local peers after a peer has started or stopped.</summary>
+    public void Attach(HostedPeer hosted)
+    {
+        Hosted.Attach(() => _hostedPeers.Values.Select(one => one.Loop).OfType<PeerLoop>());
+        Publish(hosted.Key.Peer);
+        // If all peers are local, as on a silo that starts alone, start the election immediately.
+        if (Hosted.Peers.Count == _locations.PeersOf(Group).Count)
+            Hosted.BeginElection();
+    }
+
+    public void Dropped(PeerKey key, string why) => OrleansLog.MessageDropped(_log, key.ToString(), why);
+
+    /// <summary>
+    /// Returns the reports of the local peers. For a peer that is active but not running yet, the report only states
+    /// that it is on this silo.
+    /// </summary>
+    public GroupFact[] Facts()
+    {
+        IReadOnlyList<GroupFact> here = Hosted.View().LocalPeers;
+        GroupFact[] facts = [.. _hostedPeers.Keys.Order().Select(peer =>
+            here.FirstOrDefault(fact => fact.PeerId == peer.Value) ?? new GroupFact { Group = Group, PeerId = peer.Value })];
+        foreach (GroupFact fact in facts)
+            fact.Place = LocationOf(PeerStatusReport.IdOf(fact));
+        return facts;
+    }
+
+    private void Changed(HostedPeer hosted)
+    {
+        hosted.Changed();
+        Gateway.LeadershipChanged();
+    }
+
+    /// <summary>Publishes that the peer's grain was activated or deactivated on this silo.</summary>
+    private void Moved(PeerId peer)
+    {
+        Hosted.Changed();
+        Publish(peer);
+        _pace.ResumeFastPolling();
+    }
+}

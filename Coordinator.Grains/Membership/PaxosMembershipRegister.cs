@@ -1,0 +1,138 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Text.Json;
+using Coordinator.Replica.Registers;
+using Copy = Coordinator.Replica.Registers.PaxosRegisterAcceptor<Coordinator.Grains.MembershipRegisterContent>;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// Stores the Orleans membership in a majority of the peer databases. This type performs the I/O of
+/// <see cref="PaxosRegisterProposer{T}"/>, and is thread-safe.
+/// </summary>
+/// <remarks>
+/// A copy is a row of <c>grain_state</c>, because a new table would prevent <c>pg_restore --clean</c> of an earlier
+/// dump. Invariant: a copy changes only by a durable compare-and-swap.
+/// </remarks>
+internal sealed class PaxosMembershipRegister(IReadOnlyList<MembershipDatabase> databases, string cluster)
+{
+    private const string OwnRow = "service = $1 AND grain_type = 'coordinator.membership'";
+    private const string Durably = "RETURNING set_config('synchronous_commit', 'on', true)";
+
+    private static readonly TimeSpan ContentionTimeout = TimeSpan.FromSeconds(10);
+
+    private readonly ConcurrentDictionary<string, Guid> _copyIds = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, IReadOnlyDictionary<string, DateTime>> _heartbeats = new(StringComparer.Ordinal);
+    private volatile PaxosRegisterValue<MembershipRegisterContent>? _recent;
+
+    /// <summary>A recently read or written membership, or <see langword="null"/> if there is none.</summary>
+    public PaxosRegisterValue<MembershipRegisterContent>? Recent => _recent;
+
+    /// <summary>The IDs of the copies in the databases that currently respond, by database name.</summary>
+    public Dictionary<string, Guid> AvailableCopies =>
+        databases.Where(one => one.Problem is null && _copyIds.ContainsKey(one.Name)).ToDictionary(one => one.Name, one => _copyIds[one.Name]);
+
+    /// <summary>Describes the databases that do not respond.</summary>
+    public string Problems => string.Concat(databases.Select(one => one.Problem is { } problem ? $" Database {one.Name}: {problem.TrimEnd('.')}." : ""));
+
+    /// <summary>Returns whether the database was last seen with a copy that counts toward the quorum.</summary>
+    public bool IsVoter(MembershipDatabase database) => _copyIds.TryGetValue(database.Name, out Guid id) && _recent?.Voters.Contains(id) == true;
+
+    /// <summary>Returns the silo's latest heartbeat that a read has found in any database.</summary>
+    public DateTime HeartbeatOf(string silo) => _heartbeats.Values.Select(known => known.GetValueOrDefault(silo)).DefaultIfEmpty().Max();
+
+    /// <summary>Returns whether any database that responds contains a membership, even an unfinished one.</summary>
+    public async Task<bool> ExistsAsync() =>
+        await MembershipDatabase.EachAsync(databases, one => ApplyAsync(one, copy => copy)).AnyAsync(one => one.Result?.Value?.Content.IsPlaceholder == false);
+
+    /// <summary>Reads or changes the register.</summary>
+    /// <param name="change">Returns the new content, or its argument for a read. It can run several times.</param>
+    /// <param name="voters">The voters to change to, or <see langword="null"/> to keep the voters.</param>
+    /// <exception cref="IOException">No quorum confirmed the operation. A change may still take effect.</exception>
+    public async Task<MembershipRegisterContent> ChangeAsync(
+        Func<MembershipRegisterContent?, MembershipRegisterContent?> change, IReadOnlyDictionary<string, Guid>? voters, CancellationToken cancellationToken)
+    {
+        long startedAt = Stopwatch.GetTimestamp();
+        while (true)
+        {
+            PaxosRegisterProposer<MembershipRegisterContent> attempt = new(databases.Count, Guid.NewGuid(), change, voters);
+            while (attempt.IsRunning)
+                await RunPhaseAsync(attempt).WaitAsync(cancellationToken);
+            if (attempt is { Phase: PaxosRegisterPhase.Succeeded, Value: { } value })
+                return value.Content.IsPlaceholder ? value.Content : (_recent = value).Content;
+            TimeSpan elapsed = Stopwatch.GetElapsedTime(startedAt);
+            if (attempt.Phase != PaxosRegisterPhase.Preempted)
+            {
+                throw new IOException("A majority of the databases that store the server membership is unavailable." + (Problems is { Length: > 0 } problems
+                    ? problems
+                    : " All configured databases respond, so the majority was emptied or is missing from Coordinator:Orleans:Databases. "
+                        + "If those databases are lost, recover from the lost quorum with 'coordctl recover plan'."));
+            }
+            if (elapsed > ContentionTimeout)
+                throw new IOException("The server membership could not be updated, because other servers kept changing it.");
+            await Task.Delay(TimeSpan.FromMilliseconds(Math.Clamp(elapsed.TotalMilliseconds, 10, 500) * Random.Shared.NextDouble()), cancellationToken);
+        }
+    }
+
+    private async Task RunPhaseAsync(PaxosRegisterProposer<MembershipRegisterContent> attempt)
+    {
+        (PaxosRegisterPhase phase, Func<Copy, Copy> request) = (attempt.Phase, attempt.Request);
+        await foreach ((MembershipDatabase database, Copy? copy) in MembershipDatabase.EachAsync(databases, one => ApplyAsync(one, request)))
+        {
+            attempt.Receive(database.Name, copy);
+            if (attempt.Phase != phase)
+                return;
+        }
+    }
+
+    private async Task<Copy> ApplyAsync(MembershipDatabase database, Func<Copy, Copy> request)
+    {
+        while (true)
+        {
+            byte[] stored = await ReadAsync(database);
+            Copy? before = Parse(stored);
+            Copy after = request(before ?? new Copy(Guid.NewGuid()));
+            if (ReferenceEquals(before, after) || await TryReplaceAsync(database, stored, after))
+            {
+                _copyIds[database.Name] = after.Id;
+                return after;
+            }
+        }
+    }
+
+    /// <summary>Reads the heartbeats and returns the stored copy, which is empty if the row is missing.</summary>
+    private async Task<byte[]> ReadAsync(MembershipDatabase database)
+    {
+        (byte[] copy, string[] silos, DateTime[] times) = (await database.QueryAsync(
+            $"""
+            SELECT coalesce((SELECT payload FROM coordinator_orleans.grain_state WHERE {OwnRow}), ''),
+                coalesce(array_agg({AdoNetMembershipTables.SiloSql}), ARRAY[]::text[]), coalesce(array_agg(alive_at), ARRAY[]::timestamptz[])
+            FROM coordinator_orleans.member WHERE deployment = $1
+            """,
+            row => (row.GetFieldValue<byte[]>(0), row.GetFieldValue<string[]>(1), row.GetFieldValue<DateTime[]>(2)), cluster))[0];
+        _heartbeats[database.Name] = silos.Zip(times).ToDictionary();
+        return copy;
+    }
+
+    private async Task<bool> TryReplaceAsync(MembershipDatabase database, byte[] stored, Copy copy) => await database.ExecuteAsync(
+        // A copy that was read before the database was emptied must not be inserted again under its old ID.
+        stored.Length > 0
+            ? $"UPDATE coordinator_orleans.grain_state SET payload = $2, version = version + 1 WHERE {OwnRow} AND payload = $3 {Durably}"
+            : $"""
+            INSERT INTO coordinator_orleans.grain_state AS s VALUES ($1, 'coordinator.membership', 0, 0, '', $2, 1)
+            ON CONFLICT (service, grain_type, key0, key1, key_text) DO UPDATE SET payload = $2 WHERE coalesce(s.payload, '') = $3 {Durably}
+            """,
+        cluster, JsonSerializer.SerializeToUtf8Bytes(copy, MembershipJsonContext.Default.Copy), stored) == 1;
+
+    private static Copy? Parse(byte[] stored)
+    {
+        try
+        {
+            return stored.Length == 0 ? null : JsonSerializer.Deserialize(stored, MembershipJsonContext.Default.Copy);
+        }
+        catch (JsonException e)
+        {
+            throw new IOException("Its copy of the server membership is damaged. Replace the database.", e);
+        }
+    }
+}

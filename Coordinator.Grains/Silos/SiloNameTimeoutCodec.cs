@@ -1,0 +1,19 @@
+using System.Globalization;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// Stores a member's heartbeat timeout after its name, as in <c>web-1#3000</c>. Earlier versions only display the name,
+/// so the timeout needs no schema change.
+/// </summary>
+internal static class SiloNameTimeoutCodec
+{
+    public static string Append(string name, TimeSpan? timeout) =>
+        timeout is { } announced ? FormattableString.Invariant($"{name}#{(int)announced.TotalMilliseconds}") : name;
+
+    /// <summary>Returns the name and the timeout, which is null if the member has announced none.</summary>
+    public static (string Name, TimeSpan? Timeout) Split(string stored) =>
+        stored.LastIndexOf('#') is >= 0 and var at && int.TryParse(stored.AsSpan(at + 1), NumberStyles.None, CultureInfo.InvariantCulture, out int ms)
+            ? (stored[..at], TimeSpan.FromMilliseconds(ms))
+            : (stored, null);
+}

@@ -1,0 +1,213 @@
+using System.Net;
+using Coordinator.Grains;
+using Coordinator.Grains.Orleans;
+using Coordinator.Tests.Postgres;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging.Abstractions;
+using Npgsql;
+using Orleans;
+using Orleans.Configuration;
+using Orleans.Runtime;
+using Orleans.Runtime.MembershipService;
+using MemberStatus = Orleans.Runtime.SiloStatus;
+
+namespace Coordinator.Tests.Orleans;
+
+/// <summary>Tests the Orleans membership in three peer databases, of which the first has the original tables.</summary>
+[Trait("Category", "Slow")]
+public sealed class MembershipStoreLocatorTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
+{
+    private const string Cluster = "test";
+
+    private readonly Dictionary<string, string> _databases = [];
+    private readonly List<MembershipStoreLocator> _stores = [];
+
+    public async Task InitializeAsync()
+    {
+        foreach (string name in (string[])["a", "b", "c"])
+            _databases[name] = server.ConnectionString(await server.CreateDatabaseAsync());
+    }
+
+    public async Task DisposeAsync()
+    {
+        foreach (MembershipStoreLocator store in _stores)
+            await store.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task An_earlier_version_shares_the_membership_until_it_is_sealed_and_any_silo_completes_the_move()
+    {
+        (MembershipStoreLocator store, IMembershipTable table) = await JoinAsync(1);
+        IMembershipTable earlier = OriginalTable();
+        await earlier.InitializeMembershipTableAsync(true, default);
+        Assert.True(await TryInsertAsync(earlier, 2));
+        GrainAddress peer = new() { GrainId = GrainId.Create("coordinator.peer", "0/2"), SiloAddress = Address(1), ActivationId = ActivationId.NewId() };
+        await store.Original.UseAsync(source => new PeerGrainDirectory(source, Cluster).Register(peer));
+
+        await AdoNetMembershipTables.SealAsync(store.Original, Cluster);
+
+        Assert.False(await TryInsertAsync(earlier, 3));
+        await Assert.ThrowsAsync<PostgresException>(() => store.Original.ExecuteAsync("UPDATE coordinator_orleans.membership SET version = version + 1"));
+        MembershipTableData moved = await table.ReadAllAsync(default);
+        Assert.Equal((true, 2, 2), (store.HasMoved, moved.Version.Version, moved.Members.Count));
+        Assert.Equal(
+            peer.ActivationId, (await store.Find("b")!.UseAsync(source => new PeerGrainDirectory(source, Cluster).Lookup(peer.GrainId)))?.ActivationId);
+    }
+
+    [Fact]
+    public async Task A_majority_completes_the_move_if_a_database_fails_after_the_seal()
+    {
+        await (await JoinAsync(1)).Store.SealAsync(default);
+
+        (MembershipStoreLocator store, IMembershipTable table) = await JoinAsync(2, without: "c");
+
+        Assert.Equal((true, 2), (store.HasMoved, (await table.ReadAllAsync(default)).Members.Count));
+        Assert.Equal(3, (await (await JoinAsync(3, without: "a")).Table.ReadAllAsync(default)).Members.Count);
+    }
+
+    [Fact]
+    public async Task The_original_membership_stays_in_use_while_a_database_prevents_the_seal()
+    {
+        (MembershipStoreLocator store, IMembershipTable table) = await JoinAsync(1, without: "c");
+        await Assert.ThrowsAsync<IOException>(() => store.MoveAsync(default));
+        Assert.True(await TryInsertAsync(table, 2));
+
+        await Create(without: null).MoveAsync(default);
+
+        Assert.Equal((2, true), ((await table.ReadAllAsync(default)).Members.Count, store.HasMoved));
+    }
+
+    [Fact]
+    public async Task A_stopped_application_silo_prevents_the_move_until_an_operator_allows_it()
+    {
+        (MembershipStoreLocator store, IMembershipTable table) = await JoinAsync(1);
+        MembershipEntry application = Entry(2);
+        application.HostName = "application";
+        Assert.True(await table.InsertRowAsync(application, (await table.ReadAllAsync(default)).Version.Next(), default));
+        await Assert.ThrowsAsync<IOException>(() => store.MoveAsync(default));
+        await store.Original.ExecuteAsync("UPDATE coordinator_orleans.member SET status = $1 WHERE port = 2", (int)MemberStatus.Dead);
+
+        string message = (await Assert.ThrowsAsync<IOException>(() => store.MoveAsync(default))).Message;
+        await store.Original.ExecuteAsync(message[message.IndexOf("DELETE", StringComparison.Ordinal)..]);
+        await store.MoveAsync(default);
+
+        Assert.True(store.HasMoved);
+    }
+
+    [Theory]
+    [InlineData("a", "b")]
+    [InlineData("c", "a")]
+    public async Task Silos_that_each_lack_a_different_database_see_each_others_rows_and_heartbeats(string first, string second)
+    {
+        await (await JoinAsync(1)).Store.MoveAsync(default);
+        (_, IMembershipTable writer) = await JoinAsync(2, without: first);
+        (_, IMembershipTable reader) = await JoinAsync(3, without: second);
+        DateTime before = (await reader.ReadAllAsync(default)).TryGet(Address(2))!.Item1.IAmAliveTime;
+
+        await writer.UpdateIAmAliveAsync(new MembershipEntry { SiloAddress = Address(2), IAmAliveTime = DateTime.UtcNow.AddHours(-1) }, default);
+
+        MembershipTableData read = await reader.ReadAllAsync(default);
+        Assert.Equal(3, read.Version.Version);
+        Assert.True(read.TryGet(Address(2))!.Item1.IAmAliveTime > before);
+    }
+
+    [Fact]
+    public async Task Only_one_of_several_concurrent_changes_to_a_version_succeeds()
+    {
+        (MembershipStoreLocator store, IMembershipTable table) = await JoinAsync(1);
+        await store.MoveAsync(default);
+        TableVersion next = (await table.ReadAllAsync(default)).Version.Next();
+
+        bool[] results = await Task.WhenAll(Enumerable.Range(2, 3).Select(silo => table.InsertRowAsync(Entry(silo), next, default)));
+
+        Assert.Single(results, isInserted => isInserted);
+    }
+
+    [Fact]
+    public async Task An_emptied_database_counts_only_after_it_has_copied_the_membership()
+    {
+        (MembershipStoreLocator store, _) = await JoinAsync(1);
+        await store.MoveAsync(default);
+        _databases["a"] = server.ConnectionString(await server.CreateDatabaseAsync());
+        MembershipStoreLocator cut = Create(without: "b");
+        await Assert.ThrowsAsync<IOException>(() => cut.Register.ChangeAsync(known => known, voters: null, default));
+
+        Dictionary<string, Guid> voters = new(store.Register.Recent!.Voters.Current) { ["a"] = cut.Register.AvailableCopies["a"] };
+        MembershipStoreLocator whole = Create(without: null);
+        do
+        {
+            await whole.Register.ChangeAsync(known => known, voters, default);
+        }
+        while (whole.Register.Recent!.Voters is var now && (now.Outgoing is not null || now.Current["a"] != voters["a"]));
+
+        Assert.Single((await cut.Register.ChangeAsync(known => known, voters: null, default)).Members);
+    }
+
+    [Fact]
+    public async Task A_mistyped_database_of_another_cluster_keeps_its_membership()
+    {
+        await (await JoinAsync(1)).Store.MoveAsync(default);
+        _databases["a"] = server.ConnectionString(await server.CreateDatabaseAsync());
+        await OrleansTables.InstallAsync(_databases["a"], default);
+        IMembershipTable foreign = OriginalTable();
+        await foreign.InitializeMembershipTableAsync(true, default);
+
+        (MembershipStoreLocator store, _) = await JoinAsync(2);
+        MembershipRegisterContent known = store.Register.Recent!.Content;
+        await AdoNetMembershipTables.WriteHeartbeatAsync(store.Original, Cluster, known.Members[0], known, store.Register.IsVoter(store.Original));
+
+        Assert.Empty((await foreign.ReadAllAsync(default)).Members);
+        Assert.True(await TryInsertAsync(foreign, 3));
+    }
+
+    [Fact]
+    public async Task An_operator_can_enable_generated_keys_after_the_move()
+    {
+        (MembershipStoreLocator store, _) = await JoinAsync(1);
+        await store.MoveAsync(default);
+        Assert.False(await store.ReadKeyDecisionAsync(default));
+
+        await store.Original.ExecuteAsync("INSERT INTO coordinator_orleans.OrleansQuery VALUES ('CoordinatorAutomaticKeys', 'true')");
+
+        Assert.True(await store.ReadKeyDecisionAsync(default));
+        Assert.True(await (await JoinAsync(2, without: "a")).Store.ReadKeyDecisionAsync(default));
+    }
+
+    private static SiloAddress Address(int silo) => SiloAddress.New(IPAddress.Loopback, silo, silo);
+
+    private static MembershipEntry Entry(int silo) => new()
+    {
+        SiloAddress = Address(silo),
+        SiloName = $"silo{silo}",
+        HostName = SiloNameTimeoutCodec.Append("host", TimeSpan.FromSeconds(3)),
+        Status = MemberStatus.Active,
+        StartTime = DateTime.UtcNow,
+        IAmAliveTime = DateTime.UtcNow,
+    };
+
+    private static async Task<bool> TryInsertAsync(IMembershipTable table, int silo) =>
+        await table.InsertRowAsync(Entry(silo), (await table.ReadAllAsync(default)).Version.Next(), default);
+
+    private MembershipStoreLocator Create(string? without)
+    {
+        Dictionary<string, string> reachable = _databases.ToDictionary(one => one.Key, one => one.Key == without ? server.ConnectionString("lost") : one.Value);
+        _stores.Add(new MembershipStoreLocator(reachable["a"], reachable, Cluster));
+        return _stores[^1];
+    }
+
+    private async Task<(MembershipStoreLocator Store, IMembershipTable Table)> JoinAsync(int silo, string? without = null)
+    {
+        MembershipStoreLocator store = Create(without);
+        await store.OpenAsync(NullLogger.Instance, default);
+        QuorumMembershipTable table = new(store, OriginalTable(), Address(silo));
+        await table.InitializeMembershipTableAsync(true, default);
+        Assert.True(await TryInsertAsync(table, silo));
+        return (store, table);
+    }
+
+    private AdoNetClusteringTable OriginalTable() => ActivatorUtilities.CreateInstance<AdoNetClusteringTable>(new ServiceCollection().AddLogging()
+        .Configure<ClusterOptions>(options => options.ClusterId = Cluster)
+        .Configure<AdoNetClusteringSiloOptions>(options =>
+            (options.Invariant, options.ConnectionString) = (OrleansTables.Invariant, OrleansTables.ConnectionString(_databases["a"]) + ";Pooling=false"))
+        .BuildServiceProvider());
+}

@@ -1,0 +1,59 @@
+using Coordinator.Grains;
+using Coordinator.Grains.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Peers;
+
+/// <summary>
+/// Creates or loads the peers of the embedded host. On the first start, one transaction creates the peers of all groups
+/// in the host's database (safety rule 1).
+/// </summary>
+internal static class EmbeddedHostBootstrapper
+{
+    /// <summary>Reads the stored cluster, or bootstraps a new one if the database is empty.</summary>
+    /// <exception cref="GroupStartException">
+    /// The database cannot be used for one of these reasons. It belongs to a server of a multi-server cluster. It has a
+    /// different number of groups. A restore was requested, but the database is not empty. This host previously stored
+    /// its peers in a different database.
+    /// </exception>
+    public static async Task<StoredCluster> ReadOrBootstrapAsync(
+        SiloGroupOptions options, PeerDatabase database, ILogger log, CancellationToken cancellationToken)
+    {
+        if (await database.ReadSiloAsync(cancellationToken) is { } silo)
+        {
+            throw new GroupStartException(
+                $"The database belongs to server {silo.SiloId} of a multi-server cluster. Start that server with Coordinator:Host = Cluster.");
+        }
+        if (await database.ReadClusterAsync(cancellationToken) is { } stored)
+        {
+            if (options.Restore is not null)
+            {
+                throw new GroupStartException(
+                    $"The database already contains cluster {stored.ClusterId}, but a restore requires an empty database. "
+                    + $"If an earlier start restored that cluster, start without --restore.");
+            }
+            if (stored.Groups != options.Groups)
+                throw GroupStartException.OtherGroups(stored.Groups, options.Groups, isStoredHere: true);
+            // A peer gets a new storage ID when it recovers from data loss, which may have happened on another machine.
+            // If such recovery is enabled, compare the cluster ID instead of the storage IDs.
+            string? problem = options.Witness.Renews
+                ? ClusterIdFile.Problem(options.Witness, stored.ClusterId, isRestored: await database.ReadRestoredAsync(cancellationToken) is not null)
+                : PreviousStorageDetector.ProblemOf(stored, options.Witness);
+            if (problem is not null)
+                throw new GroupStartException(problem);
+            int peersOfFirst = stored.Peers.Count(peer => peer.Key.Group == 0);
+            if (peersOfFirst != options.Peers)
+                PeerHostLogMessages.PeersDiffer(log, 0, peersOfFirst, options.Peers);
+            ClusterIdFile.Remember(options.Witness, stored.ClusterId);
+            return stored;
+        }
+        if (PreviousStorageDetector.BootstrapProblem(options.Witness, restores: options.Restore is not null) is { } emptied)
+            throw new GroupStartException(emptied);
+        // Create the durability markers first. The next start must recognize the cluster even if this process exits
+        // before any peer has run.
+        await new ClusterBootstrapper(options.Groups, options.State, options.Restore, options.Witness, log).CreateSharedAsync(
+            database, _ => GroupBootstrapper.LocationsIn(options.SiloId, options.Peers), prepareMarkers: true, cancellationToken);
+        return await database.ReadClusterAsync(cancellationToken)
+            ?? throw new GroupStartException("The cluster was not found in the database immediately after it was bootstrapped.");
+    }
+}

@@ -1,0 +1,53 @@
+using Coordinator.Grains;
+using Coordinator.Replica;
+using Coordinator.Replica.Storage;
+
+namespace Coordinator.Peers;
+
+/// <summary>An item in the inbox of a <see cref="PeerLoop"/>. The nested types are the only cases.</summary>
+internal abstract record PeerLoopInput
+{
+    private PeerLoopInput()
+    {
+    }
+
+    internal sealed record Tick : PeerLoopInput
+    {
+        public static readonly Tick Instance = new();
+    }
+
+    internal sealed record FromPeer(Envelope Envelope) : PeerLoopInput;
+
+    /// <summary>A request whose caller awaits a response. The number of queued requests is limited.</summary>
+    internal abstract record Request : PeerLoopInput
+    {
+        public abstract void SubmitTo(ReplicaMachine replica);
+    }
+
+    /// <summary>A request whose response is delivered through a future of type <c>TFuture</c>.</summary>
+    /// <param name="Submit">
+    /// The delegate that submits the request to the replica. The delegate is static, so that a request allocates no
+    /// closure.
+    /// </param>
+    internal sealed record Request<TFuture>(TFuture Future, Action<ReplicaMachine, TFuture> Submit) : Request
+    {
+        public override void SubmitTo(ReplicaMachine replica) => Submit(replica, Future);
+    }
+
+    /// <summary>A call that the loop makes on its replica on behalf of another thread.</summary>
+    internal sealed record Call(Action<ReplicaMachine> Create) : PeerLoopInput;
+
+    internal sealed record WriteEnded(long Epoch, WriteOutcome Outcome) : PeerLoopInput;
+
+    internal sealed record EpochRead(long Asked, bool Available, long? Stored) : PeerLoopInput;
+
+    internal sealed record SnapshotWritten(long Epoch, long Id, long? Bytes) : PeerLoopInput;
+
+    internal sealed record Reactivated(LoadedPeer Loaded) : PeerLoopInput;
+
+    internal sealed record DurabilityMarkerRecorded(StorageMark Mark) : PeerLoopInput;
+
+    internal sealed record RolledBack(string Why) : PeerLoopInput;
+
+    internal sealed record Halt(ServiceState State, string Why) : PeerLoopInput;
+}

@@ -1,0 +1,168 @@
+using Coordinator.Contracts;
+using Coordinator.Raft;
+using Coordinator.Replica.Instances;
+using Coordinator.Replica.State;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Peers;
+
+/// <summary>
+/// Executes operator requests for a group. Changes run on the leader's silo, but any silo can describe the group.
+/// </summary>
+/// <remarks>
+/// Invariant: every change that has started can be resumed from stored state. The <see cref="MembershipReconciler"/>
+/// completes the addition of peers.
+/// </remarks>
+internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider time, ILogger log) : IAsyncDisposable
+{
+    /// <summary>
+    /// How long to wait for up-to-date status reports from the other silos. The reports lag slightly, for example right
+    /// after the last silo was upgraded.
+    /// </summary>
+    private static readonly TimeSpan NewsTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan NewsInterval = TimeSpan.FromMilliseconds(50);
+
+    private readonly LeaderTransferRequester _transfer = group.TransferLeader(group.Host.LeaderTimeout);
+    private readonly PeerAdder _adder = new(group, log);
+    private readonly InstanceTable _instances = new();
+    private readonly CancellationTokenSource _stopping = new();
+
+    public async Task<ClusterAnswer> ExecuteAsync(ClusterRequest request, CancellationToken abandoned)
+    {
+        if (request.RequestCase == ClusterRequest.RequestOneofCase.Describe)
+            return Described();
+        // Reject the request if the leader is not local, so that the calling gateway looks for the leader. The embedded
+        // host skips this check, because its leader is always local or about to be elected.
+        if (!group.Host.IsAlone && group.Gateway.Leader() is null)
+            return Rejected(group.Gateway.IsReady ? ErrorCode.NotLeader : ErrorCode.NoQuorum);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, _stopping.Token);
+        try
+        {
+            return request.RequestCase switch
+            {
+                ClusterRequest.RequestOneofCase.TransferLeadership =>
+                    await _transfer.ToAsync(new PeerId(request.TransferLeadership.ToPeerId), either.Token) ?? Described(),
+                ClusterRequest.RequestOneofCase.AddPeer =>
+                    await ChangeAsync(() => _adder.AddAsync(request.AddPeer, _stopping.Token), either.Token),
+                ClusterRequest.RequestOneofCase.RemovePeer =>
+                    await ChangeAsync(() => RemoveAsync(new PeerId(request.RemovePeer.PeerId)), either.Token),
+                ClusterRequest.RequestOneofCase.ConfirmUpgrade =>
+                    await ConfirmAsync(request.ConfirmUpgrade.Level, either.Token),
+                ClusterRequest.RequestOneofCase.ReportInstance => OfInstances(table => table.Take(request.ReportInstance, Term(), NowMs())),
+                ClusterRequest.RequestOneofCase.FindInstances => OfInstances(table => table.Find(request.FindInstances, Term(), NowMs())),
+                _ => Rejected(ErrorCode.InvalidRequest, "The request type is not supported by this version."),
+            };
+        }
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested && !abandoned.IsCancellationRequested)
+        {
+            // The change may already have been proposed.
+            return Rejected(
+                ErrorCode.OutcomeUnknown, "The server is stopping, and the outcome of the request is unknown. It is safe to retry.");
+        }
+    }
+
+    /// <summary>Waits for the change in progress and prevents new changes.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelInCallerContextAsync();
+        await group.Changing.WaitAsync();
+        group.Changing.Release();
+    }
+
+    private ClusterAnswer OfInstances(Func<InstanceTable, InstanceReports> ask)
+    {
+        // Settings rollouts require this feature level. At a lower level, a silo that runs an older version could store
+        // a rollout's secret value unencrypted.
+        if (group.View().FeatureLevel < FeatureLevels.Releases)
+            return Rejected(ErrorCode.MemberNotUpgraded);
+        lock (_instances)
+            return new ClusterAnswer { Instances = ask(_instances) };
+    }
+
+    private long Term() => group.Gateway.Leader()?.Status.Term.Value ?? 0;
+
+    private long NowMs() => (long)time.GetElapsedTime(0).TotalMilliseconds;
+
+    internal static ClusterAnswer Rejected(ErrorCode code, string? message = null) =>
+        new() { Error = code, Message = string.IsNullOrEmpty(message) ? ErrorText.Of(code) : message };
+
+    internal static ClusterAnswer NoLeaderResponse(HostedGroup group) =>
+        group.Host.IsAlone
+            ? Rejected(ErrorCode.NoQuorum, "The group currently has no leader with a quorum. The change was not started.")
+            : Rejected(ErrorCode.NotLeader);
+
+    /// <summary>
+    /// Runs one change at a time. A change that has started runs to completion even if the caller disconnects.
+    /// </summary>
+    private async Task<ClusterAnswer> ChangeAsync(Func<Task<ClusterAnswer>> change, CancellationToken cancellationToken)
+    {
+        if (!await group.Changing.WaitAsync(group.Host.LeaderTimeout, cancellationToken))
+            return Rejected(ErrorCode.PeerChangeInProgress);
+        try
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            ClusterAnswer response = await change();
+            if (response.Error == ErrorCode.Ok)
+                response.Group = Described().Group;
+            return response;
+        }
+        finally
+        {
+            group.Changing.Release();
+        }
+    }
+
+    /// <summary>
+    /// Raises the group's feature level. Only an operator may request this change, because the previous Coordinator
+    /// version cannot serve the group afterward.
+    /// </summary>
+    private async Task<ClusterAnswer> ConfirmAsync(int level, CancellationToken cancellationToken)
+    {
+        long startedAt = time.GetTimestamp();
+        while (group.View().FeatureLevel < level && UpgradeReadiness.GetRejectionReason(level, group.Host.GetSupportedLevels(), group.ViewOthers()) is { } why)
+        {
+            if (time.GetElapsedTime(startedAt) >= NewsTimeout)
+                return Rejected(ErrorCode.MemberNotUpgraded, why);
+            await Task.Delay(NewsInterval, time, cancellationToken);
+        }
+        CommandAnswer response = await group.Gateway.ExecuteAsync(
+            new Command { Caller = group.Host.Caller, RaiseFeatureLevel = new RaiseFeatureLevel { Level = level } }, cancellationToken);
+        if (response.Result.Error != ErrorCode.Ok)
+            return Rejected(response.Result.Error, response.Message);
+        ClusterAnswer confirmed = Described();
+        // The peer's published status may still show the old feature level, so report the level that was just
+        // committed.
+        if (confirmed.Group is { } now)
+            now.FeatureLevel = Math.Max(now.FeatureLevel, level);
+        return confirmed;
+    }
+
+    private ClusterAnswer Described()
+    {
+        GroupStatusView view = group.View();
+        return view.Members.Count == 0
+            ? Rejected(ErrorCode.NoQuorum, group.Gateway.Notice ?? "No peer of the group is running on this server.")
+            : new ClusterAnswer { Group = GroupStatusBuilder.Of(view, group.Host.GetSupportedLevels(), group.Host.DescribeAbsent) };
+    }
+
+    private async Task<ClusterAnswer> RemoveAsync(PeerId peer)
+    {
+        // Wait for any election to finish, so that the quorum check below always runs. That check detects a lost voter
+        // as soon as the voter's connection closes, without waiting for a Raft timeout.
+        if (await group.SettledLeaderAsync(_stopping.Token) is not { Membership.ConfState.Voters: var voters })
+            return NoLeaderResponse(group);
+        if (voters.Contains(peer) && voters.Where(voter => voter != peer).ToArray() is { Length: > 0 } rest && !group.View().WouldServe(rest))
+            return Rejected(ErrorCode.QuorumAtRisk);
+        // Transfer leadership first, because the followers would notice a removed leader only after a timeout. If the
+        // transfer fails, the removal still proceeds.
+        if (group.Gateway.Leader()?.Peer == peer)
+            await _transfer.ToAsync(PeerId.None, _stopping.Token);
+        var change = new ChangePeers { Changes = { new PeerChange { Remove = peer.Value } } };
+        CommandAnswer response = await group.Gateway.ExecuteAsync(
+            new Command { Caller = group.Host.Caller, ChangePeers = change }, _stopping.Token);
+        if (response.Result.Error != ErrorCode.Ok)
+            return Rejected(response.Result.Error, response.Message);
+        PeerHostLogMessages.PeerLeaves(log, group.KeyOf(peer));
+        return new ClusterAnswer { PeerId = peer.Value };
+    }
+}

@@ -1,0 +1,155 @@
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Grains.Storage;
+using Microsoft.Extensions.Logging;
+using Npgsql;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>
+/// Tracks whether a database is unavailable, from the first failed command to the next successful one. Request routing,
+/// placement and the status all use this signal. This type is thread-safe.
+/// </summary>
+/// <remarks>
+/// Invariants: an outage is logged once when it starts and once when it ends, however many operations fail. The
+/// description never contains credentials.
+/// </remarks>
+internal sealed class DatabaseOutageTracker(string connectionString, TimeProvider time)
+{
+    private const string Separator = " is unavailable: ";
+
+    /// <summary>The key of the stall warning. The other keys are peer ids, which are positive.</summary>
+    private const long Stall = 0;
+
+    private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<long, long> _warnedAt = [];
+    private volatile string? _description;
+    private volatile string? _fullDisk;
+    private long _since;
+
+    /// <summary>Occurs when <see cref="Problem"/> changes. A handler must not block.</summary>
+    public event Action? Changed;
+
+    /// <summary>
+    /// Describes a full disk or else the outage. A full disk is reported until a write succeeds, because reads still
+    /// work, or PostgreSQL stops and later errors no longer name the cause.
+    /// </summary>
+    public string? Problem => _fullDisk ?? _description;
+
+    /// <summary>The host, port and name of the database.</summary>
+    public string Name { get; } = NameOf(connectionString);
+
+    /// <summary>Names the database and the cause. Null if the database is available.</summary>
+    public string? Description => _description;
+
+    /// <inheritdoc cref="Name"/>
+    public static string NameOf(string connectionString) => Format(DataSourceFactory.Parse(connectionString));
+
+    /// <summary>Returns whether the exception shows an unavailable database rather than one failed statement.</summary>
+    public static bool IsOutage(Exception e) => e is PostgresException reported
+        ? reported.InvariantSeverity is "FATAL" or "PANIC" || reported.IsPoolerOutage()
+        : e is not (DatabaseRefusedException or UnconfirmedException or CorruptRowException) && DatabaseConnectionPool.IsFault(e);
+
+    /// <summary>
+    /// Names the unavailable databases of a group, or returns null if none is known. The reports of the peers come
+    /// first, because a server detects an outage late if it runs no peer in that database.
+    /// </summary>
+    public static string? Summarize(GroupStatus status)
+    {
+        string[] reported =
+        [
+            .. status.Peers.Select(peer => peer.Detail).OfType<string>().Where(detail => detail.Contains(Separator, StringComparison.Ordinal))
+                .DistinctBy(detail => detail[..detail.IndexOf(Separator, StringComparison.Ordinal)]),
+        ];
+        return reported.Length > 0 ? string.Join(' ', reported) : status.Database?.Outage;
+    }
+
+    /// <summary>
+    /// Returns whether a leader should log that this database has stalled. All groups stall together, so only one of
+    /// them logs, and none does once the outage itself has been logged.
+    /// </summary>
+    public bool ShouldLogStall() => _description is null && IsWarningDue(Stall);
+
+    /// <summary>
+    /// Returns whether a leader in this database should warn of an unresponsive follower. A failed server or database
+    /// affects the same follower of all groups, so only one of them warns.
+    /// </summary>
+    public bool ShouldWarnOfSilence(long follower) => IsWarningDue(follower);
+
+    /// <summary>Reports a failed operation.</summary>
+    /// <returns><see langword="false"/> if the failure is no outage, in which case the caller must log it.</returns>
+    public bool Report(ILogger log, Exception failure)
+    {
+        if (failure is PostgresException { SqlState: PostgresErrorCodes.DiskFull } full)
+            SetFullDisk($"Database {Name}{Separator}Its disk is full ({full.MessageText}). Free up space or enlarge the disk.");
+        if (!IsOutage(failure))
+            return false;
+        Begin(log, failure);
+        return true;
+    }
+
+    /// <summary>Starts an outage, or updates the cause of the current outage.</summary>
+    public void Begin(ILogger log, Exception failure)
+    {
+        string reason = (failure is NpgsqlException { InnerException: System.Net.Sockets.SocketException socket } ? socket : failure).Message.TrimEnd('.');
+        reason = ConnectionPoolerErrors.Explain(reason, failure, Name);
+        lock (_gate)
+        {
+            string? before = _description;
+            _description = $"Database {Name}{Separator}{reason}.";
+            if (before == _description)
+                return;
+            if (before is null)
+            {
+                _since = time.GetTimestamp();
+                StorageLogMessages.DatabaseUnavailable(log, Name, reason);
+            }
+        }
+        Changed?.Invoke();
+    }
+
+    /// <summary>Reports that the database has stored a write.</summary>
+    public void EndByWrite(ILogger log)
+    {
+        SetFullDisk(null);
+        End(log);
+    }
+
+    /// <summary>Reports that the database has responded.</summary>
+    public void End(ILogger log)
+    {
+        if (_description is null)
+            return;
+        lock (_gate)
+        {
+            if (_description is null)
+                return;
+            _description = null;
+            StorageLogMessages.DatabaseAvailable(log, Name, DurationFormat.Of(time.GetElapsedTime(_since)));
+        }
+        Changed?.Invoke();
+    }
+
+    private void SetFullDisk(string? description)
+    {
+        if (Interlocked.Exchange(ref _fullDisk, description) != description)
+            Changed?.Invoke();
+    }
+
+    private bool IsWarningDue(long key)
+    {
+        lock (_gate)
+        {
+            if (_warnedAt.TryGetValue(key, out long last) && time.GetElapsedTime(last) < WarningInterval)
+                return false;
+            _warnedAt[key] = time.GetTimestamp();
+            return true;
+        }
+    }
+
+    private static string Format(NpgsqlConnectionStringBuilder settings) =>
+        $"{settings.Host}{(settings.Host?.Contains(':', StringComparison.Ordinal) == true ? "" : $":{settings.Port}")}"
+        + $"/{settings.Database ?? settings.Username}";
+}

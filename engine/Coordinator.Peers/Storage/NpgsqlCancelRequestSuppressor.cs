@@ -1,0 +1,40 @@
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using Npgsql;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>Makes Npgsql close a connection that times out, without sending a cancel request first.</summary>
+/// <remarks>
+/// Npgsql sends that request synchronously on a new connection, also after a TCP timeout, and has no setting against
+/// it. Each command to a lost machine would block a pool thread for seconds. The logger is the only code that Npgsql
+/// calls in between, so this logger fails the connection attempt that follows the event <c>CancellingCommand</c>.
+/// </remarks>
+internal sealed class NpgsqlCancelRequestSuppressor : ILoggerFactory, ILogger
+{
+    [ThreadStatic]
+    private static bool _isCanceling;
+
+    public static NpgsqlCancelRequestSuppressor Instance { get; } = new();
+
+    public ILogger CreateLogger(string categoryName) => categoryName == "Npgsql.Connection" ? this : NullLogger.Instance;
+
+    public bool IsEnabled(LogLevel logLevel) => logLevel == LogLevel.Debug || _isCanceling;
+
+    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+    {
+        bool wasCanceling = _isCanceling;
+        _isCanceling = eventId.Id == NpgsqlEventId.CancellingCommand;
+        if (wasCanceling && formatter(state, exception).StartsWith("Attempting to connect", StringComparison.Ordinal))
+            throw new IOException("Coordinator sends no cancel requests.");
+    }
+
+    public IDisposable? BeginScope<TState>(TState state)
+        where TState : notnull => null;
+
+    public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException();
+
+    public void Dispose()
+    {
+    }
+}

@@ -1,0 +1,104 @@
+using Coordinator.Grains.Storage;
+using Coordinator.Replica.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>The log messages of the storage layer. Event IDs 2000 to 2099 are reserved for it and are stable.</summary>
+internal static partial class StorageLogMessages
+{
+    [LoggerMessage(2000, LogLevel.Debug,
+        "Opened database {Database} on {Host} with schema version {Version} (found version {Found})")]
+    public static partial void Opened(ILogger log, string database, string host, int version, int found);
+
+    [LoggerMessage(2001, LogLevel.Information, "Waiting for the database: {Reason}")]
+    public static partial void OpenWaits(ILogger log, string reason);
+
+    [LoggerMessage(2002, LogLevel.Debug,
+        "Bootstrapped cluster {ClusterId} with {Peers} peers in this database")]
+    public static partial void Bootstrapped(ILogger log, Guid clusterId, int peers);
+
+    [LoggerMessage(2003, LogLevel.Debug,
+        "Activated peer {Key}: epoch {Epoch}, owner {Owner}, term {Term}, {Entries} entries")]
+    public static partial void Activated(ILogger log, PeerKey key, long epoch, string owner, long term, int entries);
+
+    // Log this as a warning and let the caller decide whether it is an error. For example, a missing row is normal for
+    // a peer that has just left its group.
+    [LoggerMessage(2004, LogLevel.Warning, "Peer {Key} was not activated: {Result}")]
+    public static partial void NotActivated(ILogger log, PeerKey key, ActivationResult result);
+
+    [LoggerMessage(2005, LogLevel.Warning, "Peer {Key} cannot be activated because its database is unavailable: {Reason}")]
+    public static partial void ActivationUnavailable(ILogger log, PeerKey key, string reason);
+
+    [LoggerMessage(2006, LogLevel.Warning, "Write {WriteSeq} of peer {Key} in epoch {Epoch} was not stored: {Outcome}")]
+    public static partial void WriteDidNotMatch(
+        ILogger log, PeerKey key, long epoch, long writeSeq, WriteOutcome outcome);
+
+    [LoggerMessage(2007, LogLevel.Warning, "Failed to send {Writes} writes to the database")]
+    public static partial void WritesNotSent(ILogger log, int writes, Exception reason);
+
+    [LoggerMessage(2008, LogLevel.Warning, "A statement with {Writes} writes ended with outcome {Outcome}")]
+    public static partial void WritesLost(ILogger log, int writes, WriteOutcome outcome, Exception reason);
+
+    [LoggerMessage(2009, LogLevel.Warning, "Failed to read the peer epochs: {Reason}")]
+    public static partial void EpochsNotRead(ILogger log, string reason);
+
+    [LoggerMessage(2010, LogLevel.Debug, "A broken connection did not close cleanly")]
+    public static partial void ConnectionNotClosed(ILogger log, Exception reason);
+
+    [LoggerMessage(2011, LogLevel.Warning, "Database {Database} is unavailable: {Reason}")]
+    public static partial void DatabaseUnavailable(ILogger log, string database, string reason);
+
+    [LoggerMessage(2025, LogLevel.Information, "Database {Database} is available again after {Duration}")]
+    public static partial void DatabaseAvailable(ILogger log, string database, string duration);
+
+    [LoggerMessage(2012, LogLevel.Critical, "Writes are blocked because the database does not meet the requirements: {Refusals}")]
+    public static partial void ServerRefused(ILogger log, string refusals);
+
+    [LoggerMessage(2013, LogLevel.Information, "The database meets the requirements again")]
+    public static partial void ServerAccepted(ILogger log);
+
+    [LoggerMessage(2040, LogLevel.Warning,
+        "PostgreSQL runs with fsync = {Fsync} and full_page_writes = {FullPageWrites}, which AllowFsyncOff accepts. "
+        + "Unless its storage is durable without these settings, a machine crash can lose locks and repeat fencing tokens")]
+    public static partial void FsyncOffAllowed(ILogger log, string fsync, string fullPageWrites);
+
+    [LoggerMessage(2014, LogLevel.Warning,
+        "A session, replication slot or standby has held a snapshot in this database for {Age} (threshold {Alarm}). "
+        + "Writes slow down until the snapshot is released")]
+    public static partial void OldSnapshot(ILogger log, string age, string alarm);
+
+    [LoggerMessage(2019, LogLevel.Warning,
+        "Other roles use this database, and this server's role cannot see the age of their snapshots, so they cannot trigger the old snapshot warning. "
+        + "Grant pg_read_all_stats to the role")]
+    public static partial void SnapshotsHidden(ILogger log);
+
+    [LoggerMessage(2020, LogLevel.Warning,
+        "The database server's clock differs from this machine's clock by {Offset}. Synchronize both clocks with NTP")]
+    public static partial void ClockDiffers(ILogger log, string offset);
+
+    [LoggerMessage(2021, LogLevel.Warning, "The database server reported a warning: {Warning}. {Hint}")]
+    public static partial void ServerWarns(ILogger log, string warning, string hint);
+
+    [LoggerMessage(2015, LogLevel.Warning,
+        "Failed to write chunk {Chunk} of snapshot {SnapshotId} of peer {Key}: {Reason}")]
+    public static partial void ChunkNotWritten(ILogger log, PeerKey key, long snapshotId, int chunk, string reason);
+
+    [LoggerMessage(2016, LogLevel.Warning, "Failed to delete old snapshots of peer {Key}. The next cleanup retries: {Reason}")]
+    public static partial void GarbageNotDeleted(ILogger log, PeerKey key, string reason);
+
+    [LoggerMessage(2017, LogLevel.Information, "Added peer {Key} with storage ID {StorageId}")]
+    public static partial void PeerAdded(ILogger log, PeerKey key, Guid storageId);
+
+    [LoggerMessage(2018, LogLevel.Information, "Removed peer {Key} and all of its data")]
+    public static partial void PeerRemoved(ILogger log, PeerKey key);
+
+    [LoggerMessage(2022, LogLevel.Warning, "Removed peer {Key}, but some of its data cannot be deleted: {Damage}")]
+    public static partial void PeerRemovedInPart(ILogger log, PeerKey key, string damage);
+
+    [LoggerMessage(2023, LogLevel.Debug, "Migrated the database schema from version {Found} to {Version}")]
+    public static partial void SchemaRaised(ILogger log, int found, int version);
+
+    [LoggerMessage(2024, LogLevel.Warning, "Failed to migrate the database schema. It stays at version {Version} until the next peer activation: {Reason}")]
+    public static partial void SchemaNotRaised(ILogger log, int version, string reason);
+}

@@ -1,0 +1,72 @@
+using Coordinator.Raft;
+
+namespace Coordinator.Replica;
+
+/// <summary>Takes snapshots of a replica's state for storage, for followers and for an operator's backup.</summary>
+internal sealed class ReplicaSnapshotManager
+{
+    private readonly ReplicaContext _replica;
+    private readonly PeerContactTracker _peers;
+    private readonly SnapshotTaker _taker = new();
+    private readonly SentSnapshotTracker _sent;
+
+    public ReplicaSnapshotManager(ReplicaContext replica, PeerContactTracker peers)
+    {
+        _replica = replica;
+        _peers = peers;
+        _sent = new SentSnapshotTracker(_taker);
+    }
+
+    /// <summary>Returns the snapshot to send to a follower.</summary>
+    /// <param name="membershipIndex">The index of the last entry that changed the membership.</param>
+    public Snapshot ToSend(long membershipIndex) => _sent.Next(_replica.State, _replica.Activation.Mirror.FirstIndex, membershipIndex);
+
+    public void Sent(Message message) => _sent.Add(message.To, message.Snapshot!.Index, _replica.NowUs);
+
+    /// <summary>Clears the record of sent snapshots when this replica becomes the leader.</summary>
+    public void ForgetSent() => _sent.Clear();
+
+    /// <summary>
+    /// Reports timed-out snapshot transfers to Raft as failed, so that the snapshots are sent again. This timeout is
+    /// the only way to detect a lost snapshot or a lost response. Called once per tick.
+    /// </summary>
+    public void ReportLost()
+    {
+        foreach (PeerId to in _sent.TakeOlderThan(_replica.Options.SnapshotTimeoutUs, _replica.NowUs))
+            _replica.Raft.ReportSnapshot(to, SnapshotStatus.Failed);
+        _sent.ForgetUnused();
+    }
+
+    /// <summary>
+    /// Protects log entries from compaction if a follower still needs them to catch up after receiving a snapshot. Call
+    /// this method before the log is compacted.
+    /// </summary>
+    public void RetainEntriesForFollowers() => _replica.Writes.NeededFrom = _replica.IsLeader
+        ? _sent.NeededFrom(_replica.Raft.GetStatus(), _replica.Options.TailEntries, HasRespondedRecently)
+        : long.MaxValue;
+
+    /// <summary>
+    /// Starts to store a snapshot. A snapshot that was received from the leader has priority. Otherwise, a snapshot of
+    /// the local state is stored if one is due.
+    /// </summary>
+    public void BeginStoring()
+    {
+        SnapshotPlanner planner = _replica.Activation.Snapshots;
+        if (_replica.Writes.Installing is { } install)
+        {
+            if (!_replica.Writes.IsInstallPrepared)
+                _replica.Effects.WriteSnapshot = planner.TryBeginInstall(install);
+            return;
+        }
+        // Do not take a snapshot while the replicated state is ahead of Raft's applied index, which can happen after a
+        // reactivation. Compaction would then remove entries that Raft has yet to deliver.
+        if (planner.IsDue && _replica.State.AppliedIndex <= _replica.Raft.AppliedIndex)
+            planner.Taken(_taker.Freeze(_replica.State));
+        _replica.Effects.WriteSnapshot = planner.TryBeginOwn(_replica.Activation.Mirror);
+    }
+
+    public SavedState Save() => SavedState.Of(_replica.State, _taker.Take(_replica.State));
+
+    private bool HasRespondedRecently(PeerId peer) =>
+        _peers.LastContactUs(peer) is { } heardUs && _replica.NowUs - heardUs < _replica.Options.SnapshotTimeoutUs;
+}

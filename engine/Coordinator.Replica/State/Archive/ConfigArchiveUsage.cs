@@ -1,0 +1,32 @@
+namespace Coordinator.Replica.State;
+
+/// <summary>The part of the archive that belongs to one key or namespace.</summary>
+internal abstract class ConfigArchiveUsage(string name)
+{
+    public string Name { get; } = name;
+
+    public long Bytes { get; set; }
+
+    public int HeapIndex { get; set; }
+
+    /// <summary>The range of revisions that covers all discarded versions, or null if none was discarded.</summary>
+    public LinkedListNode<ArchivedConfigVersion>? Lost { get; set; }
+}
+
+internal sealed class ArchivedConfigKey(string name, ArchivedConfigNamespace space) : ConfigArchiveUsage(name)
+{
+    public ArchivedConfigNamespace Namespace { get; } = space;
+
+    /// <summary>The versions that have a value, oldest first. All are newer than the discarded versions.</summary>
+    public Queue<LinkedListNode<ArchivedConfigVersion>> Versions { get; } = new(1);
+
+    public ConfigRecord? FindAt(long revision) => Versions.FirstOrDefault(node => node.Value.Covers(revision))?.Value.Record;
+}
+
+internal sealed class ArchivedConfigNamespace(string name) : ConfigArchiveUsage(name)
+{
+    public ConfigArchiveUsageHeap<ArchivedConfigKey> Keys { get; } = new();
+
+    /// <summary>Returns a key's first segment with its slash. Keys without a slash share the empty namespace.</summary>
+    public static string NameOf(string key) => key[..(key.IndexOf('/') + 1)];
+}

@@ -1,0 +1,48 @@
+using System.Text.Json.Serialization;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>
+/// The source-generated JSON serializers for all HTTP responses and events. The parameters of each response record
+/// define the names and the order of its JSON properties, so renaming a parameter changes the HTTP API. A null property
+/// is omitted unless it is marked with <c>JsonIgnoreCondition.Never</c>.
+/// </summary>
+/// <remarks>
+/// The serialization-only generation mode does not support properties of type <c>object</c> or converters on
+/// properties.
+/// </remarks>
+[JsonSourceGenerationOptions(
+    GenerationMode = JsonSourceGenerationMode.Serialization, PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+[JsonSerializable(typeof(AccessPolicyJson)), JsonSerializable(typeof(AuditPageJson)), JsonSerializable(typeof(AuditRecordJson))]
+[JsonSerializable(typeof(CallerJson)), JsonSerializable(typeof(ConfigPageJson)), JsonSerializable(typeof(EndedTokenJson))]
+[JsonSerializable(typeof(ForcedReleasePageJson)), JsonSerializable(typeof(GroupJson)), JsonSerializable(typeof(GroupResultJson))]
+[JsonSerializable(typeof(HealthJson)), JsonSerializable(typeof(HoldingJson)), JsonSerializable(typeof(HoldingPageJson))]
+[JsonSerializable(typeof(HoldingResultJson)), JsonSerializable(typeof(InstanceListJson)), JsonSerializable(typeof(JobJson))]
+[JsonSerializable(typeof(JobPageJson)), JsonSerializable(typeof(JobResultJson)), JsonSerializable(typeof(LeaderEventJson))]
+[JsonSerializable(typeof(NewTokenJson)), JsonSerializable(typeof(PastHoldingPageJson)), JsonSerializable(typeof(ProblemJson))]
+[JsonSerializable(typeof(PartitionedServiceJson)), JsonSerializable(typeof(PartitionedServicePageJson))]
+[JsonSerializable(typeof(ProgressJson)), JsonSerializable(typeof(QuotaPageJson)), JsonSerializable(typeof(RejectionListJson))]
+[JsonSerializable(typeof(ReleaseJson)), JsonSerializable(typeof(ReleaseListJson)), JsonSerializable(typeof(SearchPageJson))]
+[JsonSerializable(typeof(SessionJson)), JsonSerializable(typeof(SessionPageJson)), JsonSerializable(typeof(SessionResultJson))]
+[JsonSerializable(typeof(SummaryJson))]
+[JsonSerializable(typeof(StatusJson)), JsonSerializable(typeof(TokenPageJson)), JsonSerializable(typeof(TransactionResultJson))]
+[JsonSerializable(typeof(VersionJson))]
+internal sealed partial class ResponseJsonContext : JsonSerializerContext;
+
+// The records below are shared by several HTTP endpoints. Each endpoint sets only the properties that apply to it.
+internal sealed record SessionResultJson(
+    string SessionId, decimal? TtlSeconds = null, bool? Ended = null, bool? Cancelled = null, long? Token = null, long? Floor = null,
+    IEnumerable<HoldingJson>? WaitsFor = null, IEnumerable<SessionHoldingJson>? Holdings = null);
+
+internal sealed record HoldingResultJson(
+    string Name, string? SessionId = null, string? LeaseId = null, long? Token = null, long? Floor = null, bool? Released = null, bool? Requested = null,
+    long? Holds = null, IEnumerable<AlsoAcquireJson>? Also = null, decimal? ExpiresInSeconds = null, long? Limit = null);
+
+internal sealed record JobResultJson(
+    string Name, string? SessionId = null, long? Token = null, long? Floor = null, long? ScheduleVersion = null, bool? Ended = null, bool? Paused = null,
+    bool? Resumed = null, bool? Requested = null, bool? Removed = null);
+
+internal sealed record VersionJson(long? Revision = null, long? Version = null, Client.ReleaseCheck? Check = null);
+
+internal sealed record ProgressJson(long? Revision = null, long? Number = null);

@@ -1,0 +1,53 @@
+using Coordinator.Contracts;
+using static Coordinator.Contracts.ErrorCode;
+using static Coordinator.Server.Http.OpenApiResponseBody;
+using static Coordinator.Server.Http.OpenApiRequestField;
+using static Coordinator.Server.Http.CommonOpenApiFields;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>Describes the routes for status, health and the administration of Raft groups.</summary>
+internal static class ClusterOpenApiOperations
+{
+    private static readonly ErrorCode[] PeerErrors = [PeerNotFound, PeerChangeRefused, PeerChangeInProgress, PeerNotCaughtUp, QuorumAtRisk];
+
+    public static readonly OpenApiRouteDescription Status = new("getStatus", "Returns the status of the cluster.", Json<StatusJson>(), []);
+
+    public static readonly OpenApiRouteDescription Summarize =
+        new("getSummary", "Returns counts and the activity of the last hour.", Json<SummaryJson>(), [.. Read]);
+
+    public static readonly OpenApiRouteDescription Live = new("checkLive", "Succeeds if the process responds.", Json<HealthJson>(), []);
+
+    public static readonly OpenApiRouteDescription Started = new("checkStarted", "Succeeds once the server has been ready.", Json<HealthJson>(), []);
+
+    public static readonly OpenApiRouteDescription Ready = new("checkReady", "Succeeds if a linearizable request would be served.", Json<HealthJson>(), []);
+
+    public static readonly OpenApiRouteDescription Metrics = new("getMetrics", "Returns metrics in Prometheus format.", new("text/plain"), []);
+
+    public static readonly OpenApiRouteDescription OpenApi = new("getOpenApi", "Returns this description.", new(JsonMediaType), []);
+
+    public static readonly OpenApiRouteDescription ListPeers = new("listPeers", "Returns a group and its peers.", Json<GroupJson>(), []);
+
+    public static readonly OpenApiRouteDescription AddPeer = new(
+        "addPeer", "Adds a peer.", Json<GroupResultJson>(["peer", "role"]),
+        [Nonce, Text("silo", "The peer's server."), Number("replaces", "The voter that the peer replaces."), Flag("learner", "Adds a peer that never votes.")],
+        [SiloNotFound, SiloUnreachable, RequestMismatch, .. PeerErrors]);
+
+    public static readonly OpenApiRouteDescription RemovePeer =
+        new("removePeer", "Removes a peer.", Json<GroupResultJson>(["peer", "removed"]), [], PeerErrors);
+
+    public static readonly OpenApiRouteDescription TransferLeadership = new(
+        "transferLeadership", "Moves a group's leadership.", Json<GroupResultJson>(["leader", "term"]),
+        [Number("to", "The new leader. The default is the most up-to-date other voter.")], PeerErrors);
+
+    public static readonly OpenApiRouteDescription EndGracePeriod = new(
+        "endGracePeriod", "Ends the grace period after a restore.", Json<GroupResultJson>(["group", "grants"]),
+        [Flag("formerHoldersStopped", "Must be true.").Required()]);
+
+    public static readonly OpenApiRouteDescription ConfirmUpgrade = new(
+        "confirmUpgrade", "Irreversibly raises the feature level.", Json<GroupResultJson>(["level"]),
+        [Number("level", "The new feature level.", max: int.MaxValue).Required()]);
+
+    public static readonly OpenApiRouteDescription Snapshot = new(
+        "getSnapshot", "Downloads a group's state.", new("application/octet-stream"), [], SnapshotInProgress);
+}

@@ -1,0 +1,128 @@
+using Coordinator.Contracts;
+using static Coordinator.Contracts.ErrorCode;
+using static Coordinator.Server.Http.OpenApiResponseBody;
+using static Coordinator.Server.Http.OpenApiRequestField;
+using static Coordinator.Server.Http.CommonOpenApiFields;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>Describes the routes for configuration keys, transactions and rollouts.</summary>
+internal static class ConfigOpenApiOperations
+{
+    private static readonly ErrorCode[] ValidationErrors = [ReleaseRefused, ReleaseNotChecked];
+    private static readonly ErrorCode[] WriteErrors = [ValueTooLarge, TooManyBoundKeys, ConfigurationFull, .. ValidationErrors];
+    private static readonly OpenApiRequestField BindSession = Flag("bindSession", "Deletes the key when the session ends.");
+    private static readonly OpenApiRequestField IfNoneMatch =
+        Text("If-None-Match", "An ETag for a read, or * for a write that requires a missing key.").InHeader();
+    private static readonly OpenApiRequestField RolloutId = Text("id", "The ID of the intended rollout.");
+    private static readonly OpenApiRequestField[] Value = [Text("value", "The value as text."), Text("valueBase64", "The value as Base64.")];
+    private static readonly OpenApiResponseBody Revised = Json<VersionJson>(["revision"], ["check"]);
+
+    private static readonly OpenApiRequestField[] AtPastRevision =
+    [
+        Number("revision", "A past revision.") with { Errors = [Compacted, RevisionInFuture] }, Time("at", "A past time, instead of a revision."),
+    ];
+
+    private static readonly OpenApiRequestField[] Conditions =
+    [
+        Number("expectedVersion", "The required version. 0 means a missing key.", min: 0) with { Errors = [ConditionFailed] },
+        Number("expectedRevision", "The required modify revision. 0 means a missing key.", min: 0), Text("If-Match", "The required ETag.").InHeader(),
+        IfNoneMatch, Flag("validate", "Has the running instances validate the change first."),
+    ];
+
+    private static readonly OpenApiRequestField[] Change =
+        [Text("put", "The key to write."), .. Value, Text("contentType", "The value's media type."), Text("delete", "The key to delete.")];
+
+    private static readonly OpenApiRequestField[] Step =
+        [.. Change, BindSession, Text("deletePrefix", "The prefix to delete."), Text("get", "The key to read.")];
+
+    private static readonly OpenApiRequestField[] Validation =
+    [
+        Flag("unchecked", "Skips validation by the instances."),
+        Seconds("checkSeconds", "The time that instances have to validate the change.", RolloutEndpoints.MinCheck, RolloutEndpoints.MaxCheck),
+    ];
+
+    private static readonly OpenApiRequestField[] ReadHeaders =
+        [Text("ETag", "The value for If-Match and If-None-Match."), Number(RevisionParameter.Header, "The revision at the time in \"at\".", min: 0)];
+
+    public static readonly OpenApiRouteDescription List = new(
+        "listConfig", "Lists, counts or watches keys.", Json<ConfigPageJson>(),
+        [
+            .. Listing, .. AtPastRevision, Flag("values", "False omits the values."), Flag("secrets", "Includes the values of secrets."),
+            Flag("count", "Returns only the number of keys."), IfNoneMatch, Flag("watch", "Streams changes."), Text("key", "Watches one key."),
+            Number("from", "The revision at which a watch starts."), Flag("previous", "Adds each key's previous entry to a watch."), LastEventId,
+            Flag("history", "Allows \"after\" with a revision that is older than the watch buffer."),
+        ],
+        TooManyWatches)
+    {
+        ResponseHeaders = ReadHeaders,
+        Events = [("progress", typeof(ProgressJson)), ("change", typeof(CustomResponseSchemas.ConfigChange))],
+    };
+
+    public static readonly OpenApiRouteDescription Get = new(
+        "getConfig", "Returns a key's value with its stored content type.", new(RawMediaType), [.. AtPastRevision, .. Read, IfNoneMatch], KeyNotFound)
+    {
+        ResponseHeaders =
+        [
+            .. ReadHeaders, Number("X-Coordinator-Version", "The key's version."), Number("X-Coordinator-Create-Revision", "The revision of its creation."),
+            Number("X-Coordinator-Modify-Revision", "The revision of its last change."), Time("X-Coordinator-Modified-At", "The time of its last change."),
+            Flag("X-Coordinator-Secret", "Present for a secret."), Text("X-Coordinator-Session", "The session that the key is bound to."),
+        ],
+    };
+
+    public static readonly OpenApiRouteDescription Put = new(
+        "putConfig", "Stores the body and its content type under a key.", Json<VersionJson>(["revision", "version"], ["check"]),
+        [.. Conditions, BindSession, .. OptionalSession], WriteErrors)
+    {
+        HasRawBody = true,
+    };
+
+    public static readonly OpenApiRouteDescription Delete = new(
+        "deleteConfig", "Deletes a key.", Revised, [.. Conditions, .. OptionalSession], [KeyNotFound, .. ValidationErrors]);
+
+    public static readonly OpenApiRouteDescription Compact = new(
+        "compactConfig", "Discards the history before a revision.", Revised,
+        [Number("revision", "The oldest revision to keep.").Required(), Group, .. OptionalSession], RevisionInFuture, Compacted);
+
+    public static readonly OpenApiRouteDescription RollBack = new(
+        "rollBackConfig", "Restores the keys under a prefix.", Revised, [Prefix.Required(), .. AtPastRevision, Group, .. OptionalSession],
+        [TooManyKeys, .. WriteErrors]);
+
+    public static readonly OpenApiRouteDescription Search = new(
+        "searchKeys", "Searches key names.", Json<SearchPageJson>(["keys"], ["next"]),
+        [Text("text", "The text to search for."), Flag("folders", "Lists one level of the hierarchy."), Flag("values", "Adds small values."), .. Listing]);
+
+    public static readonly OpenApiRouteDescription Transact = new(
+        "runTransaction", "Runs \"then\" if all comparisons pass, and \"else\" otherwise.", Json<TransactionResultJson>(),
+        [
+            OpenApiRequestField.List("compare", "Each comparison tests one property of a key.",
+            [
+                Text("key", "The key.").Required(), Choice("is", "The operator. The default is =.", "=", "!=", "<", ">"),
+                Number("version", "The key's version.", min: 0), Number("createRevision", "The revision of its creation.", min: 0),
+                Number("modifyRevision", "The revision of its last change.", min: 0), Flag("exists", "Whether the key exists."), .. Value,
+            ]),
+            OpenApiRequestField.List("then", "Each operation has one of put, delete, deletePrefix and get.", Step),
+            OpenApiRequestField.List("else", "Each operation has one of put, delete, deletePrefix and get.", Step), .. OptionalSession,
+        ],
+        [TooManyOperations, DuplicateKey, NestedTransaction, TooManyKeys, AnswerTooLarge, .. WriteErrors]);
+
+    public static readonly OpenApiRouteDescription ListRollouts = new(
+        "listRollouts", "Lists rollouts.", Json<ReleaseListJson>(), [Prefix, Flag("values", "Adds the changes of each rollout.")]);
+
+    public static readonly OpenApiRouteDescription StartRollout = new(
+        "startRollout", "Validates and rolls out changes.", Json<ReleaseJson>(),
+        [Prefix, OpenApiRequestField.List("changes", "Each change is a put or a delete.", Change).Required(), Text("first", "The canary label."),
+        .. Validation],
+        [ReleaseInProgress, ConditionFailed, TooManyOperations, DuplicateKey, NestedTransaction, .. WriteErrors]);
+
+    public static readonly OpenApiRouteDescription PublishRollout = new(
+        "publishRollout", "Publishes a canary rollout to all instances.", Json<ReleaseJson>(),
+        [Prefix, RolloutId, .. Validation, Flag("ignoreCanaries", "Publishes even if a canary crashed or is unhealthy.")],
+        [ReleaseNotFound, ConditionFailed, .. WriteErrors]);
+
+    public static readonly OpenApiRouteDescription DropRollout = new(
+        "dropRollout", "Withdraws a rollout.", Json<ReleaseJson>(), [Prefix, RolloutId], ReleaseNotFound, ConditionFailed, ConfigurationFull);
+
+    public static readonly OpenApiRouteDescription ListInstances =
+        new("listInstances", "Lists the instances that use settings.", Json<InstanceListJson>(), [Prefix]);
+}

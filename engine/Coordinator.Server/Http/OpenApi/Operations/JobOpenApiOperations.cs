@@ -1,0 +1,59 @@
+using Coordinator.Contracts;
+using static Coordinator.Contracts.ErrorCode;
+using static Coordinator.Server.Http.OpenApiResponseBody;
+using static Coordinator.Server.Http.OpenApiRequestField;
+using static Coordinator.Server.Http.CommonOpenApiFields;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>Describes the routes under /v1/jobs.</summary>
+internal static class JobOpenApiOperations
+{
+    private static readonly OpenApiRequestField Runs = Number("runs", "The number of past runs to return for each job.", min: 0);
+    private static readonly OpenApiRequestField DueAt = Time("dueAt", "The scheduled time of the run.").Required();
+    private static readonly OpenApiRequestField NextDueAt = Time("nextDueAt", "The next scheduled time, for display.");
+
+    public static readonly OpenApiRouteDescription List = new(
+        "listJobs", "Lists jobs.", Json<JobPageJson>(), [Runs, Flag("abandoned", "Includes unregistered jobs."), .. Listing]);
+
+    public static readonly OpenApiRouteDescription Get = new("getJob", "Returns a job and its runs.", Json<JobJson>(), [Runs, .. Read], JobNotFound);
+
+    public static readonly OpenApiRouteDescription Remove =
+        new("removeJob", "Removes an unused job.", Json<JobResultJson>(["removed"]), [], JobNotFound, JobInUse);
+
+    public static readonly OpenApiRouteDescription Pause = new("pauseJob", "Pauses a job.", Json<JobResultJson>(["paused"]), OptionalSession, JobNotFound);
+
+    public static readonly OpenApiRouteDescription Resume = new("resumeJob", "Resumes a job.", Json<JobResultJson>(["resumed"]), OptionalSession, JobNotFound);
+
+    public static readonly OpenApiRouteDescription RunNow = new(
+        "runJobNow", "Requests a run for the current time.", Json<JobResultJson>(["requested"]), OptionalSession, JobNotFound);
+
+    public static readonly OpenApiRouteDescription Rerun = new(
+        "rerunJob", "Requests a run for a past time.", Json<JobResultJson>(["requested"]), [DueAt, .. OptionalSession],
+        JobNotFound, RunNotDue, RunAlreadyStarted, TooManyWaiters);
+
+    public static readonly OpenApiRouteDescription Schedule = new(
+        "scheduleJob", "Registers a job's schedule.", Json<JobResultJson>(["scheduleVersion"]),
+        [
+            .. InSession, Text("schedule", "The schedule, which the cluster does not interpret.").Required(),
+            Time("firstDueAt", "The first run of a new job."), NextDueAt, Flag("once", "Registers the job without following it."),
+            Flag("restore", "Reinstates a schedule that was replaced."),
+        ],
+        ScheduleReplaced, TooManyJobs);
+
+    public static readonly OpenApiRouteDescription Start = new(
+        "startJobRun", "Starts a run and acquires the job's lock.", Json<JobResultJson>(["sessionId", "token", "floor"]),
+        [
+            .. InSession, Id("scheduleVersion", "The version that scheduling returned.").Required(), DueAt, NextDueAt,
+            Text("label", "The name of the instance."), Flag("againIfLost", "Lets another instance restart a lost run."),
+        ],
+        JobNotFound, JobPaused, ScheduleReplaced, RunAlreadyStarted, RunNotDue, LockNotAcquired, LockAlreadyHeld, GrantsHeldBack, TooManyHoldings);
+
+    public static readonly OpenApiRouteDescription End = new(
+        "endJobRun", "Reports the outcome of a run.", Json<JobResultJson>(["ended"]),
+        [
+            .. InSession, Choice("outcome", "The default is succeeded.", JobRunEndpoints.Outcomes), Text("message", "Describes the outcome."), Token,
+            Seconds("retryAfterSeconds", "Retries a failed or stopped run after this time.", TimeSpan.Zero, Limits.HoldMax),
+        ],
+        LockNotHeld, InvalidHoldTime);
+}

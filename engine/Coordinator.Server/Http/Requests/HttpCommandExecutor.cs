@@ -1,0 +1,103 @@
+using Coordinator.Contracts;
+using Coordinator.Server.Access;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>Executes the commands of HTTP requests.</summary>
+internal static class HttpCommandExecutor
+{
+    /// <summary>
+    /// Creates a command with the session id and request id from the request's fields. If both ids are present, a retry
+    /// is not executed again and receives the original response (safety rule 14).
+    /// </summary>
+    /// <param name="groups">The number of Raft groups in the cluster.</param>
+    public static Command NewCommand(RequestFields fields, bool sessionRequired, int groups)
+    {
+        Command command = new()
+        {
+            SessionId = fields.Session("sessionId", sessionRequired, groups),
+            RequestId = fields.PositiveNumber("requestId"),
+            AnsweredBelow = fields.PositiveNumber("answeredBelow"),
+        };
+        // Reject a request id without a session. Otherwise, the caller would wrongly assume that retries are
+        // deduplicated.
+        if (command.SessionId == 0 && (command.RequestId > 0 || command.AnsweredBelow > 0))
+            fields.Reject(ErrorCode.InvalidRequest, "\"sessionId\" is required because request ids are scoped to a session.");
+        if (command.AnsweredBelow > command.RequestId)
+        {
+            fields.Reject(ErrorCode.InvalidRequest,
+                "\"answeredBelow\" requires \"requestId\" and must not be greater than it.");
+        }
+
+        return command;
+    }
+
+    /// <summary>Executes a command whose fields are in the body. The query string must be empty.</summary>
+    /// <inheritdoc cref="ExecuteAsync(HttpContext,ValidatingGateway,Command,RequestFields)"/>
+    public static async Task<CommandAnswer?> ExecuteAsync(
+        HttpContext context, RequestTarget target, ValidatingGateway gateway, Command command, RequestFields fields)
+    {
+        if ((QueryStringParser.Read(target.Query).Validate() ?? fields.Validate()) is not { } rejection)
+            return await ExecuteAsync(context, gateway, command, fields);
+        await ProblemDetailsWriter.WriteAsync(context, rejection);
+        return null;
+    }
+
+    /// <summary>Executes the command and sets the response headers that report the Raft log position.</summary>
+    /// <param name="fields">The request's fields, which may specify the Raft group.</param>
+    /// <returns>The response, or null if an error response has been written.</returns>
+    public static async Task<CommandAnswer?> ExecuteAsync(
+        HttpContext context, ValidatingGateway gateway, Command command, RequestFields fields)
+    {
+        Caller caller = ClientApiServiceResolver.CallerOf(context);
+        CommandAnswer response = command.AcquireLock is { WaitUs: not 0 }
+            ? await WaitAsync(context, gateway, command, fields, caller)
+            : await gateway.ExecuteAsync(fields.RequestedGroup, command, caller, context.RequestAborted);
+        HttpResponseWriter.SetPositionHeaders(context, response.Position);
+        if (response.Result.Error == ErrorCode.Ok)
+            return response;
+        await ProblemDetailsWriter.WriteAsync(context, response.Result.Error, response.Message, response.LeaderHint, quota: response.Result.Quota);
+        return null;
+    }
+
+    private static async Task<CommandAnswer> WaitAsync(
+        HttpContext context, ValidatingGateway gateway, Command command, RequestFields fields, Caller caller)
+    {
+        LongRunningRequestLimiter lasting = ClientApiServiceResolver.LongRunningRequestsOf(context);
+        if (!lasting.TryEnter())
+            return new CommandAnswer { Result = new CommandResult { Error = ErrorCode.Overloaded }, Message = lasting.Rejection };
+        try
+        {
+            return caller.NeverExpires
+                ? await gateway.ExecuteAsync(fields.RequestedGroup, command, caller, context.RequestAborted)
+                : await WaitWhileAuthenticatedAsync(context, gateway, command, fields, caller);
+        }
+        finally
+        {
+            lasting.Leave();
+        }
+    }
+
+    /// <summary>
+    /// Executes an acquire request that may wait. If the caller's credential becomes invalid, the wait is canceled as
+    /// if the caller had disconnected.
+    /// </summary>
+    private static async Task<CommandAnswer> WaitWhileAuthenticatedAsync(
+        HttpContext context, ValidatingGateway gateway, Command command, RequestFields fields, Caller caller)
+    {
+        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
+        Task<CommandAnswer> responding = gateway.ExecuteAsync(fields.RequestedGroup, command, caller, ended.Token);
+        Task outdated = caller.WhenOutdatedAsync(ClientApiServiceResolver.TimeOf(context), ended.Token);
+        await Task.WhenAny(responding, outdated);
+        await ended.CancelAsync();
+        await outdated;
+        try
+        {
+            return await responding;
+        }
+        catch (OperationCanceledException) when (!context.RequestAborted.IsCancellationRequested)
+        {
+            return new CommandAnswer { Result = new CommandResult { Error = ErrorCode.Unauthenticated }, Message = Caller.Ended };
+        }
+    }
+}

@@ -1,0 +1,100 @@
+using System.Text.Json;
+using Coordinator.Contracts;
+using Microsoft.Net.Http.Headers;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>
+/// Reads a JSON body into <see cref="RequestFields"/>. The body must be one object without duplicate names, comments or
+/// trailing commas. An empty body counts as an empty object, and a null field counts as absent.
+/// </summary>
+internal static class JsonBodyParser
+{
+    public static async Task<RequestFields> ReadAsync(HttpContext context, int maxBytes)
+    {
+        Dictionary<string, RequestField> fields = new(StringComparer.Ordinal);
+        RequestFields result = new(fields, untyped: false);
+        ReadOnlyMemory<byte>? body = await RequestBodyReader.ReadAsync(context, maxBytes);
+        if (body is null)
+        {
+            result.Reject(ErrorCode.RequestTooLarge, $"The request body exceeds the limit of {maxBytes} bytes.");
+        }
+        else if (!body.Value.IsEmpty
+            && (ContentTypeProblem(context.Request) ?? Parse(body.Value, fields)) is { } rejection)
+        {
+            result.Reject(rejection.Code, rejection.Message);
+        }
+
+        return result;
+    }
+
+    private static RequestRejection? ContentTypeProblem(HttpRequest request)
+    {
+        string? contentType = request.ContentType;
+        if (request.Headers.ContentEncoding.Count > 0)
+            return new RequestRejection(ErrorCode.UnsupportedContentType, "Content-Encoding is not supported for request bodies.");
+        if (contentType is null)
+            return null;
+        if (MediaTypeHeaderValue.TryParse(contentType, out MediaTypeHeaderValue? type)
+            && type.MediaType.Equals("application/json", StringComparison.OrdinalIgnoreCase))
+        {
+            return JsonEncodingDetector.IsKnown(type) ? null : new RequestRejection(ErrorCode.UnsupportedContentType,
+                $"The charset {type.Charset} is not supported. Send UTF-8 (with curl, add -H 'Content-Type: application/json').");
+        }
+
+        return new RequestRejection(ErrorCode.UnsupportedContentType,
+            $"The content type \"{contentType}\" is not supported. Send JSON (with curl, add -H 'Content-Type: application/json').");
+    }
+
+    private static RequestRejection? Parse(ReadOnlyMemory<byte> body, Dictionary<string, RequestField> fields)
+    {
+        if (JsonEncodingDetector.Read(body, out ReadOnlyMemory<byte> utf8) is { } rejection)
+            return rejection;
+        try
+        {
+            using JsonDocument document =
+                JsonDocument.Parse(utf8, new JsonDocumentOptions { AllowDuplicateProperties = false, MaxDepth = 8 });
+            if (document.RootElement.ValueKind != JsonValueKind.Object)
+                return new RequestRejection(ErrorCode.InvalidRequest, "The request body must be a JSON object.");
+            Add(document.RootElement, fields);
+            return null;
+        }
+        catch (JsonException e)
+        {
+            return new RequestRejection(ErrorCode.InvalidRequest, $"The request body is not valid JSON: {e.Message}");
+        }
+        catch (InvalidOperationException)
+        {
+            // The JSON reader throws this exception for an escape sequence that is not a valid character, such as the
+            // lone surrogate \ud800.
+            return new RequestRejection(ErrorCode.InvalidRequest, "The request body contains a string that is not valid Unicode.");
+        }
+    }
+
+    private static RequestFields FieldsOf(JsonElement value)
+    {
+        Dictionary<string, RequestField> fields = new(StringComparer.Ordinal);
+        Add(value, fields);
+        return new RequestFields(fields, untyped: false);
+    }
+
+    // Skip null values, which many serializers write for unset properties.
+    private static void Add(JsonElement value, Dictionary<string, RequestField> fields)
+    {
+        foreach (JsonProperty property in value.EnumerateObject().Where(one => one.Value.ValueKind != JsonValueKind.Null))
+            fields.Add(property.Name, FieldOf(property.Value));
+    }
+
+    private static RequestField FieldOf(JsonElement value) => value.ValueKind switch
+    {
+        JsonValueKind.String => new RequestField(RequestFieldKind.Text, value.GetString()!),
+        JsonValueKind.Number => new RequestField(RequestFieldKind.Number, value.GetRawText()),
+        JsonValueKind.True => new RequestField(RequestFieldKind.Flag, "true"),
+        JsonValueKind.False => new RequestField(RequestFieldKind.Flag, "false"),
+        JsonValueKind.Array when value.EnumerateArray().All(item => item.ValueKind == JsonValueKind.Object) =>
+            new RequestField(RequestFieldKind.List, "", [.. value.EnumerateArray().Select(FieldsOf)], value.GetArrayLength() == 0 ? [] : null),
+        JsonValueKind.Array when value.EnumerateArray().All(item => item.ValueKind == JsonValueKind.String) =>
+            new RequestField(RequestFieldKind.Texts, "", Texts: [.. value.EnumerateArray().Select(item => item.GetString()!)]),
+        _ => new RequestField(RequestFieldKind.Other, ""),
+    };
+}

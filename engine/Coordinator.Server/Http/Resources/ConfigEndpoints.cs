@@ -1,0 +1,192 @@
+using Coordinator.Contracts;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
+using Google.Protobuf;
+using Microsoft.Net.Http.Headers;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>
+/// Serves the /v1/config routes, which list, watch, read, write and delete configuration keys. Other routes under this
+/// path compact the key history and roll back keys. The path after /v1/config/ is the key, and the raw body is the
+/// value.
+/// </summary>
+internal sealed class ConfigEndpoints(ValidatingGateway gateway, HttpInterfaceOptions options, EventStreamServer streams)
+{
+    private const string DefaultContentType = "application/octet-stream";
+
+    public IReadOnlyList<HttpRoute> Routes =>
+    [
+        new("GET", "/v1/config", ConfigOpenApiOperations.List, (context, target, _) => ListAsync(context, target)),
+        new("GET", "/v1/config/{name}", ConfigOpenApiOperations.Get, HttpRoute.WithName(GetAsync)),
+        new("PUT", "/v1/config/{name}", ConfigOpenApiOperations.Put, HttpRoute.WithName(PutAsync)),
+        new("DELETE", "/v1/config/{name}", ConfigOpenApiOperations.Delete, HttpRoute.WithName(DeleteAsync)),
+        // These actions have no key in the path, because they apply to all keys or to a prefix.
+        new("POST", "/v1/config/compact", ConfigOpenApiOperations.Compact, (context, target, _) => CompactAsync(context, target)),
+        new("POST", "/v1/config/rollback", ConfigOpenApiOperations.RollBack, (context, target, _) => RollBackAsync(context, target)),
+    ];
+
+    private async Task CompactAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = await JsonBodyParser.ReadAsync(context, options.JsonBytesMax);
+        Command command = HttpCommandExecutor.NewCommand(fields, sessionRequired: false, gateway.Groups);
+        command.CompactConfig = new CompactConfig { Revision = fields.PositiveNumber("revision") };
+        await ChangeAsync(context, target, fields, command);
+    }
+
+    private async Task RollBackAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = await JsonBodyParser.ReadAsync(context, options.JsonBytesMax);
+        Command command = HttpCommandExecutor.NewCommand(fields, sessionRequired: false, gateway.Groups);
+        // The prefix is required even if it is empty, so that a caller who omits the field cannot roll back all keys by
+        // accident.
+        if (!fields.Has("prefix"))
+            fields.Reject(ErrorCode.InvalidRequest, "\"prefix\" is required. Use an empty prefix to roll back all keys.");
+        command.RollBackConfig = new RollBackConfig
+        {
+            Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
+        };
+        if (await RevisionParameter.ReadAsync(context, gateway, fields, command.RollBackConfig.Prefix) is not { } revision)
+            return;
+        command.RollBackConfig.Revision = revision;
+        await ChangeAsync(context, target, fields, command);
+    }
+
+    private async Task ChangeAsync(HttpContext context, RequestTarget target, RequestFields fields, Command command)
+    {
+        fields.ReadGroup(gateway.Groups);
+        if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result } response)
+            await HttpResponseWriter.WriteAsync(
+                context, ResponseJsonContext.Default.VersionJson, new(result.Revision, Check: Client.ReleaseCheck.Of(response)));
+    }
+
+    private async Task PutAsync(HttpContext context, RequestTarget target, string key)
+    {
+        RequestFields fields = QueryStringParser.Read(target.Query);
+        Command command = HttpCommandExecutor.NewCommand(fields, sessionRequired: false, gateway.Groups);
+        ConfigWritePreconditions expected = ConfigWritePreconditions.Read(context.Request, fields);
+        command.Validate = fields.Flag("validate") ?? false;
+        bool bindSession = fields.Flag("bindSession") ?? false;
+        if ((fields.Validate() ?? ContentTypeProblem(context.Request)) is { } rejection)
+        {
+            await ProblemDetailsWriter.WriteAsync(context, rejection);
+            return;
+        }
+        if (await RequestBodyReader.ReadAsync(context, Limits.ValueBytesMax) is not { } value)
+        {
+            await ProblemDetailsWriter.WriteAsync(
+                context, ErrorCode.ValueTooLarge, $"The value exceeds the limit of {Limits.ValueBytesMax} bytes.");
+            return;
+        }
+        command.PutConfig = new PutConfig
+        {
+            Key = key,
+            Value = UnsafeByteOperations.UnsafeWrap(value),
+            ContentType = context.Request.ContentType ?? DefaultContentType,
+            BindSession = bindSession,
+        };
+        if (expected.Version is { } version)
+            command.PutConfig.ExpectedVersion = version;
+        if (expected.ModifyRevision is { } revision)
+            command.PutConfig.ExpectedModifyRevision = revision;
+        if (await HttpCommandExecutor.ExecuteAsync(context, gateway, command, fields) is { Result: var result } response)
+            await HttpResponseWriter.WriteAsync(
+                context, ResponseJsonContext.Default.VersionJson, new(result.Revision, result.Version, Client.ReleaseCheck.Of(response)));
+    }
+
+    private async Task DeleteAsync(HttpContext context, RequestTarget target, string key)
+    {
+        RequestFields fields = QueryStringParser.Read(target.Query);
+        Command command = HttpCommandExecutor.NewCommand(fields, sessionRequired: false, gateway.Groups);
+        command.Validate = fields.Flag("validate") ?? false;
+        command.DeleteConfig = new DeleteConfig { Key = key };
+        ConfigWritePreconditions expected = ConfigWritePreconditions.Read(context.Request, fields);
+        if (expected.Version is { } version)
+            command.DeleteConfig.ExpectedVersion = version;
+        if (expected.ModifyRevision is { } revision)
+            command.DeleteConfig.ExpectedModifyRevision = revision;
+        if (fields.Validate() is { } rejection)
+            await ProblemDetailsWriter.WriteAsync(context, rejection);
+        else if (await HttpCommandExecutor.ExecuteAsync(context, gateway, command, fields) is { Result: var result })
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.VersionJson, new(result.Revision));
+    }
+
+    private async Task GetAsync(HttpContext context, RequestTarget target, string key)
+    {
+        RequestFields fields = QueryStringParser.Read(target.Query);
+        if (await RevisionParameter.ReadAsync(context, gateway, fields, key, isKey: true) is not { } revision)
+            return;
+        Query query = new() { GetConfig = new GetConfig { Key = key, Revision = revision } };
+        if (await HttpQueryExecutor.ExecuteAsync(context, gateway, query, fields) is not { } response)
+            return;
+        ConfigEntry entry = response.Entries[0];
+        HttpResponseWriter.SetHeader(context, "X-Coordinator-Version", entry.Version);
+        HttpResponseWriter.SetHeader(context, "X-Coordinator-Create-Revision", entry.CreateRevision);
+        HttpResponseWriter.SetHeader(context, "X-Coordinator-Modify-Revision", entry.ModifyRevision);
+        if (entry.ModifyUnixMs != 0)
+            context.Response.Headers["X-Coordinator-Modified-At"] = RevisionParameter.TextOf(entry.ModifyUnixMs);
+        if (gateway.IsSecret(key))
+            context.Response.Headers["X-Coordinator-Secret"] = "true";
+        if (entry.SessionId != 0)
+            context.Response.Headers["X-Coordinator-Session"] = gateway.SessionsOf(response.Position).Format(entry.SessionId);
+        if (EntityTag.TryRespondNotModified(context, EntityTag.OfKey(entry.ModifyRevision)))
+            return;
+        // The .NET client can store any text as the content type, including text that is not a valid header value. Use
+        // the default content type in that case.
+        context.Response.ContentType = IsMediaType(entry.ContentType) ? entry.ContentType : DefaultContentType;
+        await HttpResponseWriter.WriteBodyAsync(context, entry.Value.Memory);
+    }
+
+    private async Task ListAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = QueryStringParser.Read(target.Query);
+        if (fields.Choice("watch", "false", "true") == "true")
+        {
+            await streams.ServeAsync(context, ConfigEventFormatter.ReadWatch(context, fields, gateway.Groups, out ConfigEventFormatter events), fields, events);
+            return;
+        }
+        ListConfig list = new()
+        {
+            Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
+            AfterKey = fields.Text("after", ResourceName.PrefixProblem, ErrorCode.InvalidName),
+            Limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax),
+            KeysOnly = fields.Choice("values", "true", "false") == "false",
+            CountOnly = fields.Choice("count", "false", "true") == "true",
+            History = fields.Choice("history", "false", "true") == "true" || fields.Has("at"),
+        };
+        if (await RevisionParameter.ReadAsync(context, gateway, fields, list.Prefix) is not { } revision)
+            return;
+        list.Revision = revision;
+        bool showsSecrets = fields.Choice("secrets", "false", "true") == "true";
+        if (await HttpQueryExecutor.ExecuteAsync(context, gateway, new Query { ListConfig = list }, fields, showsSecrets) is { } response
+            && !EntityTag.TryRespondNotModified(context, EntityTag.OfListing(response.Position.Revision)))
+        {
+            IEnumerable<ConfigEntryJson> entries = response.Entries.Select(entry =>
+                new ConfigEntryJson(gateway.SessionsOf(response.Position),
+                    entry, WithValue: !list.KeysOnly, IsHidden: !showsSecrets && gateway.IsSecret(entry)));
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.ConfigPageJson, list.CountOnly
+                ? new(Count: response.Count)
+                : new(entries, response.More));
+        }
+    }
+
+    private static RequestRejection? ContentTypeProblem(HttpRequest request)
+    {
+        if (request.Headers.ContentEncoding.Count > 0)
+        {
+            return new RequestRejection(
+                ErrorCode.UnsupportedContentType, "Content-Encoding is not supported. Send the value unencoded.");
+        }
+
+        if (request.ContentType is null || IsMediaType(request.ContentType))
+            return null;
+        return new RequestRejection(ErrorCode.UnsupportedContentType,
+            $"\"{request.ContentType}\" is not a valid media type of at most {Limits.LabelBytesMax} ASCII characters.");
+    }
+
+    public static bool IsMediaType(string text) =>
+        text.Length <= Limits.LabelBytesMax && text.All(c => c is >= ' ' and <= '~')
+        && MediaTypeHeaderValue.TryParse(text, out _);
+}
+
+internal sealed record ConfigPageJson(IEnumerable<ConfigEntryJson>? Entries = null, bool? More = null, long? Count = null);

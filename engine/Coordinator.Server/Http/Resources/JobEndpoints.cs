@@ -1,0 +1,84 @@
+using Coordinator.Contracts;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>
+/// Serves the operator routes for scheduled jobs: list, get, pause, resume, run now, rerun and remove.
+/// </summary>
+internal sealed class JobEndpoints(ValidatingGateway gateway, HttpInterfaceOptions options)
+{
+    public const string Path = "/v1/jobs";
+
+    private const string One = $"{Path}/{HttpRoute.NameParameter}";
+
+    public IReadOnlyList<HttpRoute> Routes =>
+    [
+        new("GET", Path, JobOpenApiOperations.List, (context, target, _) => ListAsync(context, target)),
+        new("GET", One, JobOpenApiOperations.Get, HttpRoute.WithName(GetAsync)),
+        new("DELETE", One, JobOpenApiOperations.Remove, HttpRoute.WithName(RemoveAsync)),
+        ToRoute("pause", JobChange.Pause, JobOpenApiOperations.Pause),
+        ToRoute("resume", JobChange.Resume, JobOpenApiOperations.Resume),
+        ToRoute("run-now", JobChange.RunNow, JobOpenApiOperations.RunNow),
+        ToRoute("rerun", JobChange.Rerun, JobOpenApiOperations.Rerun),
+        .. new JobRunEndpoints(gateway, options).Routes,
+    ];
+
+    private HttpRoute ToRoute(string verb, JobChange change, OpenApiRouteDescription operation) => new(
+        "POST", $"{One}/{verb}", operation, HttpRoute.WithName(async (context, target, name) =>
+        {
+            RequestFields fields = await JsonBodyParser.ReadAsync(context, options.JsonBytesMax);
+            Command command = HttpCommandExecutor.NewCommand(fields, sessionRequired: false, gateway.Groups);
+            command.ChangeJob = new ChangeJob { Name = name, Change = change, KeepRetry = change == JobChange.RunNow };
+            if (change == JobChange.Rerun)
+                command.ChangeJob.DueUnixMs = fields.UnixMilliseconds("dueAt", required: true);
+            if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is not null)
+                await WriteDoneAsync(context, name, change);
+        }));
+
+    private async Task RemoveAsync(HttpContext context, RequestTarget target, string name)
+    {
+        RequestFields fields = await JsonBodyParser.ReadAsync(context, options.JsonBytesMax);
+        Command command = new() { ChangeJob = new ChangeJob { Name = name, Change = JobChange.Remove } };
+        if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is not null)
+            await WriteDoneAsync(context, name, JobChange.Remove);
+    }
+
+    private static Task WriteDoneAsync(HttpContext context, string name, JobChange change) => HttpResponseWriter.WriteAsync(
+        context, ResponseJsonContext.Default.JobResultJson, change switch
+        {
+            JobChange.Pause => new(name, Paused: true),
+            JobChange.Resume => new(name, Resumed: true),
+            JobChange.RunNow or JobChange.Rerun => new(name, Requested: true),
+            _ => new(name, Removed: true),
+        });
+
+    private async Task GetAsync(HttpContext context, RequestTarget target, string name)
+    {
+        RequestFields fields = QueryStringParser.Read(target.Query);
+        Query query = new() { ListJobs = new ListJobs { Name = name, Runs = RunsOf(fields, byDefault: int.MaxValue) } };
+        if (await HttpQueryExecutor.ExecuteAsync(context, gateway, query, fields) is { } response)
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.JobJson, JobJson.Of(response.Jobs[0]));
+    }
+
+    private async Task ListAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = QueryStringParser.Read(target.Query);
+        ListJobs list = new()
+        {
+            Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
+            AfterName = fields.Text("after", ResourceName.PrefixProblem, ErrorCode.InvalidName),
+            Limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax),
+            Abandoned = fields.Flag("abandoned") ?? false,
+            Runs = RunsOf(fields, byDefault: 1),
+        };
+        if (await HttpQueryExecutor.ExecuteAsync(context, gateway, new Query { ListJobs = list }, fields) is { } response)
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.JobPageJson, new(response.Jobs.Select(JobJson.Of), response.More));
+    }
+
+    /// <summary>Reads the "runs" field, which is the number of past runs to return for each job.</summary>
+    private static int RunsOf(RequestFields fields, int byDefault) => (int)Math.Min(fields.NonNegativeNumber("runs") ?? byDefault, int.MaxValue);
+}
+
+internal sealed record JobPageJson(IEnumerable<JobJson> Jobs, bool More);

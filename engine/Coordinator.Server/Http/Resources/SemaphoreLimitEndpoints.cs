@@ -1,0 +1,22 @@
+using Coordinator.Contracts;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>Serves the set-limit action, which changes the number of permits of a semaphore that is in use.</summary>
+internal sealed class SemaphoreLimitEndpoints(ValidatingGateway gateway, HttpInterfaceOptions options, string path)
+{
+    public IReadOnlyList<HttpRoute> Routes =>
+        [new("POST", $"{path}/{HttpRoute.NameParameter}/set-limit", LockOpenApiOperations.SetLimit, HttpRoute.WithName(ExecuteAsync))];
+
+    private async Task ExecuteAsync(HttpContext context, RequestTarget target, string name)
+    {
+        RequestFields fields = await JsonBodyParser.ReadAsync(context, options.JsonBytesMax);
+        Command command = HttpCommandExecutor.NewCommand(fields, sessionRequired: false, gateway.Groups);
+        int limit = (int)fields.PositiveNumber("limit", Limits.PermitsMax);
+        command.SetSemaphoreLimit = new SetSemaphoreLimit { Name = name, Limit = limit };
+        if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is not null)
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.HoldingResultJson, new(name, Limit: limit));
+    }
+}

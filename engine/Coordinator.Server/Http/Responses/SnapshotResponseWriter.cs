@@ -1,0 +1,52 @@
+using Coordinator.Contracts;
+using Coordinator.Grains.Backup;
+using Coordinator.Replica;
+using Coordinator.Server.Access;
+using Coordinator.Silo.Http;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>
+/// Sends a snapshot as a file. A client that stops reading for too long is disconnected. An incomplete file is
+/// recognizable by its missing final checksum.
+/// </summary>
+internal sealed class SnapshotResponseWriter(HttpInterfaceOptions options, TimeProvider time, ILogger logger)
+{
+    public async Task SendAsync(HttpContext context, SavedState state)
+    {
+        HttpResponse response = context.Response;
+        HttpResponseWriter.SetSecurityHeaders(response.Headers);
+        response.ContentType = "application/octet-stream";
+        response.ContentLength = SnapshotFile.LengthOf(state);
+        if (HttpMethods.IsHead(context.Request.Method))
+            return;
+        context.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
+        logger.SnapshotSent(
+            state.Group, state.Index, SnapshotFile.LengthOf(state), Caller.AddressOf(context));
+        foreach (ReadOnlyMemory<byte> piece in SnapshotFile.PiecesOf(state))
+        {
+            if (!await SendAsync(context, piece))
+            {
+                logger.SnapshotCutOff(state.Group, DurationFormat.Of(options.StreamWriteTimeout));
+                context.Abort();
+                return;
+            }
+        }
+    }
+
+    private async Task<bool> SendAsync(HttpContext context, ReadOnlyMemory<byte> piece)
+    {
+        using CancellationTokenSource timeout = new(options.StreamWriteTimeout, time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, context.RequestAborted);
+        try
+        {
+            await context.Response.Body.WriteAsync(piece, either.Token);
+            return true;
+        }
+        catch (OperationCanceledException) when (timeout.IsCancellationRequested && !context.RequestAborted.IsCancellationRequested)
+        {
+            return false;
+        }
+    }
+}

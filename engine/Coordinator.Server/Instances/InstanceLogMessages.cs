@@ -1,0 +1,97 @@
+namespace Coordinator.Server.Instances;
+
+/// <summary>
+/// Log messages of an application instance that hosts Coordinator, with stable event ids 4500 to 4549.
+/// </summary>
+internal static partial class InstanceLogMessages
+{
+    public const string Category = "Coordinator";
+
+    [LoggerMessage(4500, LogLevel.Information, "This instance joined the cluster at {Address}")]
+    public static partial void TakesPart(ILogger log, string address);
+
+    [LoggerMessage(4530, LogLevel.Warning,
+        "Every user that the application's {Policy} authorization policy admits can read all settings and break all locks at {Route}. "
+        + "Pass a policy for operators to RequireAuthorization, or read and write policies to MapCoordinator")]
+    public static partial void EveryUserAdministers(ILogger log, string? route, string policy);
+
+    [LoggerMessage(4531, LogLevel.Warning, "The sign-in of an open connection could not be checked again. The connection stays open until the sign-in expires")]
+    public static partial void SignInNotChecked(ILogger log, Exception exception);
+
+    [LoggerMessage(4532, LogLevel.Information, "coordctl connected to this instance through the database")]
+    public static partial void ServesTool(ILogger log);
+
+    [LoggerMessage(4533, LogLevel.Warning, "The connection of coordctl through the database failed: {Why}")]
+    public static partial void ToolNotServed(ILogger log, string why);
+
+    [LoggerMessage(4502, LogLevel.Warning, "Locks and settings are still unavailable after {Time}. Application startup continues without them")]
+    public static partial void IsNotReady(ILogger log, string time);
+
+    [LoggerMessage(4503, LogLevel.Warning,
+        "This instance ({Own}) cannot reach the running instance at {Address}, and locks and settings may be unavailable here. "
+        + "Allow TCP connections from here to its port {Port}, or set its Address and Port options in AddCoordinator. "
+        + "If instances cannot connect to each other, set the Connections option to ThroughDatabase in all of them (see docs/guides/in-application.md)")]
+    public static partial void DoesNotReach(ILogger log, string own, string address, int port);
+
+    [LoggerMessage(4501, LogLevel.Warning, "Locks and settings are unavailable in this instance. It keeps trying to join the cluster. Reason: {Why}")]
+    public static partial void TakesNoPart(ILogger log, string why);
+
+    [LoggerMessage(4540, LogLevel.Debug, "This instance failed to write its heartbeat: {Why}")]
+    public static partial void HeartbeatFailed(ILogger log, string why);
+
+    [LoggerMessage(4541, LogLevel.Debug, "This instance rejected a client stream on its silo port: {Why}")]
+    public static partial void StreamRejected(ILogger log, string why);
+
+    [LoggerMessage(4548, LogLevel.Debug, "This instance failed to look up or reach the primary instance: {Why}")]
+    public static partial void PrimaryNotFound(ILogger log, string why);
+
+    [LoggerMessage(4504, LogLevel.Information, "Locks and settings are available in this instance again")]
+    public static partial void ServesAgain(ILogger log);
+
+    [LoggerMessage(4549, LogLevel.Debug, "The takeover code was not compiled in advance, so this instance's first takeover will be slower")]
+    public static partial void WarmUpFailed(ILogger log, Exception exception);
+
+    [LoggerMessage(4505, LogLevel.Warning,
+        "This instance is stopping without waiting for its unavailable database. Its locks are released when its session expires. {Why}")]
+    public static partial void StopsWithoutDatabase(ILogger log, string why);
+
+    [LoggerMessage(4507, LogLevel.Information, "This instance joined the cluster through the database")]
+    public static partial void TakesPartThroughDatabase(ILogger log);
+
+    [LoggerMessage(4509, LogLevel.Information,
+        "The cluster is at feature level {Level}, so some features and fixes of this version are inactive. When all instances run this version and "
+        + "you no longer need to downgrade, call CoordinatorClient.Cluster.ConfirmUpgradeAsync({Supported}) once (see docs/operations/upgrades.md)")]
+    public static partial void UpgradeIsUnconfirmed(ILogger log, int level, int supported);
+
+    [LoggerMessage(4520, LogLevel.Information,
+        "The database contained no cluster, so cluster {ClusterId} was created. This is expected only at the first start or after a reset")]
+    public static partial void ClusterIsNew(ILogger log, Guid clusterId);
+
+    [LoggerMessage(4521, LogLevel.Information,
+        "The database was emptied or recreated. All locks are lost. This instance recovers because it runs in a development or test environment")]
+    public static partial void DatabaseWasReset(ILogger log);
+
+    [LoggerMessage(4522, LogLevel.Warning,
+        "This instance switched all instances from ThroughDatabase to direct connections, because its Connections option is set to Direct")]
+    public static partial void SwitchesToDirect(ILogger log);
+
+    [LoggerMessage(4523, LogLevel.Warning,
+        "This instance uses the stored mode ThroughDatabase, because its Connections option was only assigned the default that was read from it. "
+        + "To switch all instances to direct connections, call UseConnections(InstanceConnections.Direct) on the options")]
+    public static partial void KeepsStoredMode(ILogger log);
+
+    [LoggerMessage(4524, LogLevel.Warning, "A configuration value is ignored. {Why}")]
+    public static partial void SettingIgnored(ILogger log, string why);
+
+    [LoggerMessage(4525, LogLevel.Information,
+        "No local folder is writable, so the durability marker is kept only in memory and in the database. To keep a file too, set Coordinator:DataFolder")]
+    public static partial void KeepsNoFiles(ILogger log);
+
+    [LoggerMessage(4526, LogLevel.Warning,
+        "The durability marker in {Folder} is not used, so this start might not detect a restored or replaced database. "
+        + "To use the marker, make that folder writable and set the DataFolder option to it")]
+    public static partial void MarkerNotUsed(ILogger log, string folder);
+
+    [LoggerMessage(4506, LogLevel.Information, "This instance is still stopping. It is waiting to release its locks and to notify the other instances")]
+    public static partial void StillStops(ILogger log);
+}

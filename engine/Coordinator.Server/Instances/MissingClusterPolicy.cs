@@ -1,0 +1,216 @@
+using System.Diagnostics;
+using Coordinator.Grains;
+using Coordinator.Grains.Orleans;
+using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
+using Coordinator.Server.Orleans;
+using Npgsql;
+
+namespace Coordinator.Server.Instances;
+
+/// <summary>
+/// Decides what an application instance does when its database no longer contains its cluster, because the database was
+/// emptied, dropped or replaced.
+/// </summary>
+/// <remarks>
+/// Invariant: unless the database is resettable, a process serves only one cluster, apart from a cluster that an
+/// operator restored from a snapshot. <c>TrustStorage</c> applies only until the process has joined a cluster.
+/// </remarks>
+/// <param name="isResettable">
+/// Whether the application runs in a development or test environment, where an emptied database becomes a new cluster.
+/// </param>
+internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOptions marker, bool isResettable, ILogger log)
+{
+    private const string Advice =
+        "Restore the database, or correct the connection string. To discard all locks, jobs and settings instead, stop all instances and start them "
+        + "once with the configuration value Coordinator:TrustStorage = true. Development and test environments recover automatically.";
+
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ResetCheckInterval = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>The interval at which a resettable database is checked while the instance is ready.</summary>
+    private static readonly TimeSpan IdleCheckInterval = TimeSpan.FromSeconds(2);
+
+    /// <summary>
+    /// How long a running instance leaves a dropped database to the tool that dropped it. That tool would fail if the
+    /// instance created the database first.
+    /// </summary>
+    private static readonly TimeSpan RecreateTimeout = TimeSpan.FromSeconds(5);
+
+    private readonly Lock _gate = new();
+    private readonly byte[] _registration = Guid.NewGuid().ToByteArray();
+    private bool _hasJoined;
+
+    /// <summary>The cluster that the database must contain, or null if the instance can create one.</summary>
+    private Guid? Expected
+    {
+        get
+        {
+            lock (_gate)
+                return field;
+        }
+        set
+        {
+            lock (_gate)
+                field = value;
+        }
+    }
+
+    /// <summary>Whether the admitted database contains no cluster yet.</summary>
+    public bool IsNewCluster => Expected is null;
+
+    private bool AcceptsAnyCluster => isResettable || (marker.TrustStorage && !_hasJoined);
+
+    /// <summary>Checks the database before each start of the silo, and creates the database if it is missing.</summary>
+    /// <exception cref="DatabaseRefusedException">The database has lost its cluster. It was not changed.</exception>
+    public async Task AdmitAsync(NpgsqlDataSource tables, CancellationToken cancellationToken)
+    {
+        // Read the files first. Otherwise, a cluster that another instance on this machine creates in between would
+        // appear to be lost.
+        Guid? known = Expected ?? (marker.Folder is { } folder ? ClusterIdFile.Read(folder) : null);
+        bool wasUsed = known is not null || PreviousStorageDetector.BootstrapProblem(marker, restores: false) is not null;
+        Contents? found = await ReadAsync(tables, cancellationToken);
+        for (long since = Stopwatch.GetTimestamp(); found is null && isResettable && _hasJoined && Stopwatch.GetElapsedTime(since) < RecreateTimeout;)
+        {
+            await Task.Delay(ResetCheckInterval, cancellationToken);
+            found = await ReadAsync(tables, cancellationToken);
+        }
+        if (!AcceptsAnyCluster && FindProblem(found, known, wasUsed) is { } problem)
+            throw new DatabaseRefusedException($"The database {new NpgsqlConnectionStringBuilder(database.ConnectionString).Database} {problem}. {Advice}");
+        if (found is null)
+            await database.CreateAsync(cancellationToken);
+        if (isResettable && Expected is { } former && former != found?.ClusterId)
+            InstanceLogMessages.DatabaseWasReset(log);
+        Expected = found?.ClusterId;
+    }
+
+    /// <summary>Creates the instances' tables if they are missing, and writes this instance's first row.</summary>
+    public async Task RegisterAsync(NpgsqlDataSource tables, CancellationToken cancellationToken)
+    {
+        await OrleansTables.InstallAsync(tables, cancellationToken);
+        await InstanceKeyTable.RegisterAsync(tables, _registration, cancellationToken);
+    }
+
+    /// <summary>
+    /// Repairs an emptied schema, if that is allowed. Call this method after <see cref="RegisterAsync"/>, so that
+    /// <see cref="WaitForLossAsync"/> detects every later reset.
+    /// </summary>
+    public async Task RepairAsync(NpgsqlDataSource tables, CancellationToken cancellationToken)
+    {
+        if (!AcceptsAnyCluster)
+            return;
+        await using NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken);
+        await EmptiedSchemaDetector.RepairAsync(connection, cancellationToken);
+    }
+
+    /// <summary>Waits until the host knows its cluster, and records that cluster.</summary>
+    /// <exception cref="DatabaseRefusedException">The cluster was replaced while the host started.</exception>
+    public async Task<Guid> AcceptAsync(Task<Guid> bootstrapped, CancellationToken ending)
+    {
+        await ((Task)bootstrapped.WaitAsync(ending)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        // The host reports its own failures.
+        if (!bootstrapped.IsCompletedSuccessfully)
+            await Task.Delay(Timeout.Infinite, ending);
+        Guid clusterId = await bootstrapped;
+        if (Expected is { } expected && expected != clusterId && !AcceptsAnyCluster)
+            throw new DatabaseRefusedException($"The database {Replaced(clusterId, expected)}. {Advice}");
+        if (Expected is null)
+            InstanceLogMessages.ClusterIsNew(log, clusterId);
+        (Expected, _hasJoined) = (clusterId, true);
+        ClusterIdFile.Remember(marker, clusterId);
+        return clusterId;
+    }
+
+    /// <summary>
+    /// Waits until the database has lost the instance's data. In production, a ready instance sends no query, because
+    /// its next request would fail and end the readiness.
+    /// </summary>
+    /// <exception cref="OperationCanceledException">The token was canceled first.</exception>
+    public async Task WaitForLossAsync(Func<bool> isReady, CancellationToken cancellationToken)
+    {
+        long checkedAt = Stopwatch.GetTimestamp();
+        while (true)
+        {
+            await PollIntervalAligner.DelayAsync(isResettable ? ResetCheckInterval : CheckInterval, TimeProvider.System, cancellationToken);
+            if (isReady() && !(isResettable && Stopwatch.GetElapsedTime(checkedAt) >= IdleCheckInterval))
+                continue;
+            if (await IsLostAsync(cancellationToken))
+                return;
+            checkedAt = Stopwatch.GetTimestamp();
+        }
+    }
+
+    /// <summary>Returns whether the database has lost the instance's data, or false if it is unavailable.</summary>
+    public async Task<bool> IsLostAsync(CancellationToken cancellationToken)
+    {
+        Guid? expected = Expected;
+        if (expected is null && !isResettable)
+            return false;
+        try
+        {
+            return await database.UseAsync(connection => IsLostAsync(connection, expected, cancellationToken), cancellationToken);
+        }
+        catch (Exception e) when (DatabaseConnectionPool.IsFault(e) || e is InvalidOperationException)
+        {
+            return InstanceDatabase.IsMissing(e) || e is PostgresException { SqlState: PostgresErrorCodes.UndefinedTable };
+        }
+    }
+
+    // Each statement reads one table. A statement that locked two could deadlock with a TRUNCATE of both.
+    private async Task<bool> IsLostAsync(NpgsqlConnection connection, Guid? expected, CancellationToken cancellationToken)
+    {
+        if (expected is not null && await ReadClusterIdAsync(connection, cancellationToken) != expected)
+            return true;
+        if (!isResettable)
+            return false;
+        // The registration is the first row that the instance writes. A missing row therefore also reveals a reset
+        // during the start, when no cluster exists yet.
+        return !await InstanceKeyTable.TryRenewAsync(connection, _registration, cancellationToken);
+    }
+
+    private static string Replaced(Guid found, Guid known) => $"contains cluster {found}, but it previously contained cluster {known}";
+
+    private static string? FindProblem(Contents? found, Guid? known, bool wasUsed) => found switch
+    {
+        { IsEmptied: true } => "was emptied, or is being restored. Coordinator's tables exist, but they have lost their rows",
+        { ClusterId: { } stored, IsRestored: false } when known is { } former && former != stored => Replaced(stored, former),
+        { ClusterId: not null } => null,
+        _ when !wasUsed => null,
+        null => "does not exist, but this instance has used it before",
+        _ => "was emptied or replaced. It contains no cluster, but this instance has used it before",
+    };
+
+    /// <returns>The contents, or null if the database does not exist.</returns>
+    private static async Task<Contents?> ReadAsync(NpgsqlDataSource tables, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await using NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken);
+            Task<bool> HasAsync(string table) => IsTrueAsync(connection, $"SELECT to_regclass('coordinator.{table}') IS NOT NULL", cancellationToken);
+            return new Contents(
+                await HasAsync("cluster") ? await ReadClusterIdAsync(connection, cancellationToken) : null,
+                await EmptiedSchemaDetector.IsEmptiedAsync(connection, cancellationToken),
+                await HasAsync("restored") && await IsTrueAsync(connection, "SELECT EXISTS (SELECT FROM coordinator.restored)", cancellationToken));
+        }
+        catch (NpgsqlException e) when (InstanceDatabase.IsMissing(e))
+        {
+            return null;
+        }
+    }
+
+    private static async Task<Guid?> ReadClusterIdAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
+    {
+        await using NpgsqlCommand read = new("SELECT cluster_id FROM coordinator.cluster", connection);
+        return await read.ExecuteScalarAsync(cancellationToken) as Guid?;
+    }
+
+    private static async Task<bool> IsTrueAsync(NpgsqlConnection connection, string query, CancellationToken cancellationToken)
+    {
+        await using NpgsqlCommand command = new(query, connection);
+        return await command.ExecuteScalarAsync(cancellationToken) is true;
+    }
+
+    /// <param name="IsRestored">Whether an operator created the cluster from a snapshot file.</param>
+    private sealed record Contents(Guid? ClusterId, bool IsEmptied, bool IsRestored);
+}

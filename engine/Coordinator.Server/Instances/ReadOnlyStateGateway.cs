@@ -1,0 +1,33 @@
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Replica.State;
+
+namespace Coordinator.Server.Instances;
+
+/// <summary>
+/// A read-only gateway that is used before the silo has started. It serves queries from a copy of the state that was
+/// read from the database, and rejects commands.
+/// </summary>
+internal sealed class ReadOnlyStateGateway(CoordinationState state) : GroupGateway(state.Membership.Group)
+{
+    private const string ReadOnly = "Settings are read-only until the application has started.";
+
+    private readonly Lock _gate = new();
+
+    public Guid ClusterId => state.Membership.ClusterId;
+
+    private Position Position => new() { Group = Group, Term = state.AppliedTerm.Value, Index = state.AppliedIndex, Revision = state.Revision };
+
+    public override Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned)
+    {
+        lock (_gate)
+        {
+            QueryAnswer response = state.Query(query);
+            response.Position = Position;
+            return Task.FromResult(response);
+        }
+    }
+
+    public override Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned) => Task.FromResult(
+        new CommandAnswer { Position = Position, Result = new CommandResult { Error = ErrorCode.NoQuorum }, Message = ReadOnly });
+}

@@ -1,0 +1,165 @@
+using System.Runtime.CompilerServices;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Grains.Orleans;
+using Coordinator.Grains.Recovery;
+using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
+using Coordinator.Replica.State;
+using Microsoft.Extensions.Logging.Abstractions;
+using Npgsql;
+
+namespace Coordinator.Server.Instances;
+
+/// <summary>
+/// Serves <c>coordctl</c> while no application instance runs. Queries use a copy of the stored state and change
+/// nothing. The first other request starts the cluster's peer in this process.
+/// </summary>
+/// <remarks>
+/// The peer takes the epoch like any other activation (safety rule 2). An instance that starts meanwhile therefore
+/// fences this process, and an instance that was only paused is fenced by it. A fenced peer is started again a few
+/// times, because an application that crashes repeatedly takes the epoch at each start.
+/// </remarks>
+/// <param name="objection">The reason why this process must not run the peer, or null if it can.</param>
+/// <param name="warn">Receives the warnings for the user before the first change.</param>
+internal sealed class CoordctlOfflineGateway(InstanceDatabase database, CoordinationState state, string? objection, Action<string> warn) : GroupGateway
+{
+    private const int MaxStarts = 5;
+
+    private readonly ReadOnlyStateGateway _stored = new(state);
+    private readonly Lock _gate = new();
+    private volatile Task<PrimaryInstancePeers>? _peers;
+    private volatile bool _isStopping;
+    private volatile bool _hasForwardedCommand;
+    private bool _hasWarned;
+    private int _starts;
+
+    /// <summary>The text that is appended to the warning before the first change.</summary>
+    public string SecretsWarning { get; init; } = "";
+
+    public Guid ClusterId => state.Membership.ClusterId;
+
+    private bool CanStart => _starts < MaxStarts && !_isStopping;
+
+    private string NoCluster => $"The database {new NpgsqlConnectionStringBuilder(database.ConnectionString).Database} contains no Coordinator cluster";
+
+    /// <summary>Returns whether the exception explains why the stored cluster cannot be used.</summary>
+    public static bool IsRejection(Exception e) => e is GroupStartException or DatabaseRefusedException or CorruptRowException or RecoveryException;
+
+    public override async Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned)
+    {
+        if (_peers is not { } peers)
+            return await _stored.QueryAsync(query, abandoned);
+        GroupGateway reader = peers is { IsCompletedSuccessfully: true, Result.Ended.IsCompleted: false }
+            ? peers.Result.Groups.Gateways[0]
+            : new ReadOnlyStateGateway(await StoredStateReader.ReadAsync(database, abandoned));
+        return await reader.QueryAsync(query, abandoned);
+    }
+
+    public override async Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned)
+    {
+        if (objection is null && !Interlocked.Exchange(ref _hasWarned, true))
+        {
+            warn("No application instance is running. Changes are not validated." + SecretsWarning);
+            if (ClusterId == Guid.Empty)
+                warn($"{NoCluster} yet. This command creates one.");
+        }
+        // Only a change justifies fencing an instance that has started. An unclosed session expires.
+        (GroupGateway? peer, string why) = await FindPeerAsync(restarts: command.EndSession is null, abandoned);
+        if (peer is null)
+        {
+            // The command might repeat one that an earlier peer applied (safety rule 15).
+            ErrorCode error = _hasForwardedCommand ? ErrorCode.OutcomeUnknown : ErrorCode.InvalidRequest;
+            return new CommandAnswer { Result = new CommandResult { Error = error }, Message = why };
+        }
+        _hasForwardedCommand = true;
+        return await peer.ExecuteAsync(command, abandoned);
+    }
+
+    public override async Task<KeepAliveAnswer> KeepAliveAsync(SessionKeepAlive request, CancellationToken abandoned) =>
+        await FindPeerAsync(restarts: false, abandoned) is ({ } peer, _)
+            ? await peer.KeepAliveAsync(request, abandoned)
+            : new KeepAliveAnswer { SessionId = request.SessionId, Error = ErrorCode.NoQuorum };
+
+    public override Task<ClusterAnswer> AdministerAsync(ClusterRequest request, CancellationToken abandoned) =>
+        _peers is { IsCompletedSuccessfully: true } peers
+            ? peers.Result.Groups.Gateways[0].AdministerAsync(request, abandoned)
+            : Task.FromResult(new ClusterAnswer { Error = ErrorCode.ReleaseNotChecked, Message = objection ?? "No application instance is running." });
+
+    public override async IAsyncEnumerable<WatchPage> WatchAsync(Watch watch, [EnumeratorCancellation] CancellationToken abandoned)
+    {
+        // A read must not create a cluster, because the connection string might name the wrong database.
+        (GroupGateway? peer, string why) = ClusterId == Guid.Empty && _peers is null
+            ? (null, $"{NoCluster}.")
+            : await FindPeerAsync(restarts: false, abandoned);
+        if (peer is null)
+        {
+            yield return new WatchPage { Error = ErrorCode.InvalidRequest, Message = why };
+            yield break;
+        }
+        await foreach (WatchPage page in peer.WatchAsync(watch, abandoned))
+            yield return page;
+    }
+
+    /// <summary>Stops the peer, if it runs.</summary>
+    public async Task StopAsync()
+    {
+        lock (_gate)
+            _isStopping = true;
+        if (_peers is not { } peers)
+            return;
+        // A failed start was reported to the request that caused it.
+        await ((Task)peers).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (peers.IsCompletedSuccessfully)
+            await peers.Result.DisposeAsync();
+    }
+
+    private async Task<(GroupGateway? Peer, string Why)> FindPeerAsync(bool restarts, CancellationToken abandoned)
+    {
+        if (objection is not null)
+            return (null, objection);
+        Task<PrimaryInstancePeers> peers;
+        lock (_gate)
+        {
+            PrimaryInstancePeers? fenced = restarts && CanStart
+                && _peers is { IsCompletedSuccessfully: true, Result.Ended.IsCompleted: true } ? _peers.Result : null;
+            peers = _peers = _peers is { } known && fenced is null ? known : Task.Run(() => StartAsync(fenced), CancellationToken.None);
+        }
+        try
+        {
+            // A stopped peer rejects requests itself. It knows whether a repeated request might have been applied.
+            return ((await peers.WaitAsync(abandoned)).Groups.Gateways[0], "");
+        }
+        catch (Exception e) when (e is not OperationCanceledException && (IsRejection(e) || DatabaseConnectionPool.IsFault(e)))
+        {
+            return (null, database.Explain(e).Message);
+        }
+    }
+
+    private async Task<PrimaryInstancePeers> StartAsync(PrimaryInstancePeers? fenced)
+    {
+        if (fenced is not null)
+            await fenced.DisposeAsync();
+        await using (NpgsqlDataSource tables = database.OpenTables())
+            await OrleansTables.InstallAsync(tables, CancellationToken.None);
+        SiloGroupOptions options = new()
+        {
+            // The instances decide whether they accept a server with fsync=off.
+            Database = new() { ConnectionString = database.ConnectionString, DataSource = database.DataSource, AllowFsyncOff = true },
+            SiloId = $"coordctl@{Environment.MachineName}",
+            Peers = 1,
+        };
+        while (true)
+        {
+            _starts++;
+            try
+            {
+                return await PrimaryInstancePeers.StartAsync(options, _ => { }, NullLoggerFactory.Instance, CancellationToken.None);
+            }
+            catch (GroupStartException) when (CanStart)
+            {
+                // An instance might have taken the epoch during the start. Any other cause fails the last attempt too.
+            }
+        }
+    }
+}

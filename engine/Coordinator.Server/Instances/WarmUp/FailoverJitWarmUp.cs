@@ -1,0 +1,103 @@
+using System.Collections.Frozen;
+using System.Reflection;
+using Coordinator.Grains;
+using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
+using Coordinator.Server.Hosts;
+using Npgsql;
+
+namespace Coordinator.Server.Instances.WarmUp;
+
+/// <summary>
+/// Compiles the code that an instance needs to become the primary instance. A standby has never run that code, and
+/// compiling it during the first takeover can take so long on a busy machine that healthy sessions expire.
+/// </summary>
+/// <remarks>
+/// Invariants: nothing waits for the warm-up. It uses no table, and it logs only its own failure.
+/// </remarks>
+internal static class FailoverJitWarmUp
+{
+    /// <summary>The types that a takeover refers to, but that serve data loss, larger groups or logging.</summary>
+    private static readonly FrozenSet<Type> Unused =
+        [typeof(DataLossRecovery), typeof(DataLossRecoveryStore), typeof(EnvelopeCodec), typeof(PeerMessageSender), typeof(PeerHostLogMessages),
+            typeof(StorageLogMessages), typeof(OrleansLog)];
+
+    private static int _isStarted;
+
+    /// <summary>Starts the warm-up on a background thread, unless it has been started before.</summary>
+    public static void Start(ILogger log)
+    {
+        if (Interlocked.Exchange(ref _isStarted, 1) == 0)
+            new Thread(() => Run(log)) { IsBackground = true, Name = "Coordinator warm-up" }.UnsafeStart();
+    }
+
+    /// <summary>Runs the warm-up on the calling thread.</summary>
+    /// <returns>The methods that were compiled without being run.</returns>
+    internal static IReadOnlySet<MethodBase> Run()
+    {
+        ReplicaJitWarmUp.Run(new ServerOptions { DataFolder = "", DurabilityMarker = new(), Interfaces = new(), Peers = 1, IsCompact = true }.Replica);
+        JitPrecompiler compiler = new(IsFollowed);
+        compiler.Compile(typeof(SiloPoller), nameof(SiloPoller.CheckExitAsync));
+        compiler.Compile(typeof(PeerPlacementDirector), nameof(PeerPlacementDirector.OnAddActivation));
+        compiler.Compile(typeof(RaftPeerGrain), nameof(RaftPeerGrain.OnActivateAsync));
+        foreach (Type marker in (Type[])[
+            typeof(SinglePeerDurabilityMarker), typeof(SharedDatabaseDurabilityMarker), typeof(TableDurabilityMarker), typeof(DurabilityMarkerFile)])
+        {
+            compiler.Compile(marker, nameof(IDurabilityMarker.ReadAsync));
+            compiler.Compile(marker, nameof(IDurabilityMarker.WriteAsync));
+        }
+        compiler.Compile(typeof(DurabilityMarkerStatements), nameof(DurabilityMarkerStatements.WriteAsync));
+        // A standby's gateway has only forwarded requests so far.
+        foreach (string request in (string[])[
+            nameof(GroupGateway.KeepAliveAsync), nameof(GroupGateway.ExecuteAsync), nameof(GroupGateway.QueryAsync), nameof(GroupGateway.WatchAsync),
+            nameof(GroupGateway.OnSessionEnded)])
+        {
+            compiler.Compile(typeof(GroupGateway), request);
+        }
+        return compiler.Found;
+    }
+
+    /// <summary>
+    /// Sends the parameter types of the first writes. Npgsql creates its array converters at run time, so the
+    /// <see cref="JitPrecompiler"/> cannot reach them.
+    /// </summary>
+    /// <returns>Whether the statement succeeded.</returns>
+    public static async Task<bool> TrySendParametersAsync(DatabaseConnectionPool database, ILogger log)
+    {
+        try
+        {
+            await database.UseAsync(SelectParametersAsync, CancellationToken.None);
+            return true;
+        }
+        catch (Exception e)
+        {
+            InstanceLogMessages.WarmUpFailed(log, e);
+            return false;
+        }
+    }
+
+    private static async Task<int> SelectParametersAsync(NpgsqlConnection connection)
+    {
+        await using NpgsqlCommand select = new("SELECT $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12", connection);
+        select.Add(0).Add(0L).Add(Guid.Empty).Add<int[]>([0]).Add<long[]>([0]).Add<short[]>([0]).Add<bool[]>([false]).Add<Guid[]>([Guid.Empty])
+            .Add<int?[]>([0, null]).Add<long?[]>([0, null]).Add<byte[]?[]>([[0], null]).Add<ReadOnlyMemory<byte>[]>([new byte[1]]);
+        return await select.ExecuteNonQueryAsync();
+    }
+
+    private static bool IsFollowed(Type type) =>
+        (type.Assembly == typeof(PeerDatabase).Assembly || type.Assembly == typeof(HostedPeer).Assembly) && !Unused.Contains(type);
+
+    private static void Run(ILogger log)
+    {
+        try
+        {
+            Run();
+        }
+        // An unhandled exception would end the application's process.
+        catch (Exception e)
+        {
+            InstanceLogMessages.WarmUpFailed(log, e);
+        }
+    }
+}

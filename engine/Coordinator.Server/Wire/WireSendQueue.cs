@@ -1,0 +1,181 @@
+using System.Threading.Channels;
+using Coordinator.Client.Connection;
+using Coordinator.Contracts;
+using Coordinator.Contracts.Framing;
+using Coordinator.Peers;
+using Coordinator.Silo.Http;
+using Google.Protobuf;
+
+namespace Coordinator.Server.Wire;
+
+/// <summary>
+/// The send queue of one client connection. Any thread can add a frame, and a single loop packs the frames into
+/// messages.
+/// </summary>
+/// <remarks>
+/// Large query responses and batches of watch events have the lowest priority and are added only when the queue has
+/// room. They therefore do not delay the responses to keep-alives, releases and acquire requests. The queued bytes
+/// never exceed the configured limit. If a client stops reading, its connection is aborted and other clients are not
+/// affected.
+/// </remarks>
+internal sealed class WireSendQueue(IMessageChannel channel, HttpInterfaceOptions options) : IDisposable
+{
+    /// <summary>
+    /// A response of up to this size is queued immediately, even if the send queue has no room for large frames. Such
+    /// responses use little memory even if the connection has the maximum number of pending requests.
+    /// </summary>
+    public const int MaxSmallBytes = 4096;
+
+    private readonly Channel<(IMessage Frame, int Bytes)> _waiting =
+        Channel.CreateUnbounded<(IMessage, int)>(new UnboundedChannelOptions { SingleReader = true });
+    private readonly OutgoingFrames _frames = new();
+    private readonly byte[] _message = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);
+    private CancellationTokenSource _sendTimeout = new();
+
+    // A budget of one unit is a fair lock. Unlike SemaphoreSlim, it resumes its waiters without the thread pool.
+    private readonly ResponseMemoryBudget _turns = new(1);
+    private TaskCompletionSource? _room;
+    private long _waitingBytes;
+
+    // A goodbye could overtake the large response of a transaction, whose results would then be lost. On a connection
+    // that has such responses, the goodbye is therefore delayed until all other frames are sent.
+    private bool _hasLargeResults;
+    private IMessage? _delayedGoodbye;
+
+    /// <summary>Whether the connection was aborted because the client did not read.</summary>
+    public bool Overflowed { get; private set; }
+
+    private bool HasNoRoom => Interlocked.Read(ref _waitingBytes) >= options.WatchBytesMax;
+
+    public void Send(ServerFrame frame) => Send(frame, frame.CalculateSize());
+
+    /// <summary>Queues a frame.</summary>
+    /// <param name="bytes">The frame's size.</param>
+    public void Send(IMessage frame, int bytes)
+    {
+        if (Interlocked.Add(ref _waitingBytes, bytes) <= options.OutgoingBytesMax)
+        {
+            _waiting.Writer.TryWrite((frame, bytes));
+            return;
+        }
+        Overflowed = true;
+        _waiting.Writer.TryComplete();
+        channel.Abort();
+    }
+
+    /// <summary>
+    /// Queues an encoded batch of watch events that several watchers share. This method invokes no callbacks, so the
+    /// caller can hold a lock.
+    /// </summary>
+    /// <returns>False if the queue has no room.</returns>
+    public bool TrySendPage(long correlationId, ByteString page)
+    {
+        EncodedPageFrame frame = new() { CorrelationId = correlationId, WatchPage = page };
+        int bytes = frame.CalculateSize();
+        if (Interlocked.Read(ref _waitingBytes) + bytes > options.WatchBytesMax)
+            return false;
+        Interlocked.Add(ref _waitingBytes, bytes);
+        return _waiting.Writer.TryWrite((frame, bytes));
+    }
+
+    /// <summary>
+    /// Waits until the queue has room and then calls <paramref name="send"/>, which queues one large frame. Callers are
+    /// served one at a time, so that a thousand watches or queries cannot all fill the queue at once.
+    /// </summary>
+    public async Task WhenRoomAsync(Action send, CancellationToken abandoned)
+    {
+        using ResponseMemoryBudget.Share turn = _turns.Open();
+        await turn.ReserveAsync(1, abandoned);
+        abandoned.ThrowIfCancellationRequested();
+        await WhenRoomAsync(abandoned);
+        send();
+    }
+
+    /// <summary>
+    /// Completes when the send queue has room for a large frame. If the connection is lost, only cancellation ends the
+    /// wait.
+    /// </summary>
+    public async Task WhenRoomAsync(CancellationToken abandoned)
+    {
+        while (HasNoRoom)
+        {
+            TaskCompletionSource room = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            room = Interlocked.CompareExchange(ref _room, room, null) ?? room;
+            // Check again before waiting. A send may have completed just before the wait was registered, and that send
+            // would not have signaled the wait.
+            if (HasNoRoom)
+                await room.Task.InCallerContext().WaitAsync(abandoned);
+        }
+    }
+
+    /// <summary>Stops accepting frames. Frames that are already queued are still sent.</summary>
+    public void Complete() => _waiting.Writer.TryComplete();
+
+    /// <summary>
+    /// Runs the send loop. The loop ends when the connection is lost, or when <see cref="Complete"/> has been called
+    /// and the queue is empty.
+    /// </summary>
+    public async Task RunAsync()
+    {
+        try
+        {
+            while (await _waiting.Reader.WaitToReadAsync())
+                await SendWaitingAsync();
+        }
+        catch (Exception e) when (IMessageChannel.IsLost(e))
+        {
+            // The read loop sees the same failure and reports it.
+            _waiting.Writer.TryComplete();
+            channel.Abort();
+        }
+    }
+
+    public void Dispose() => _sendTimeout.Dispose();
+
+    private async Task SendWaitingAsync()
+    {
+        while (true)
+        {
+            while (_waiting.Reader.TryRead(out (IMessage Frame, int Bytes) next))
+                Add(next.Frame, next.Bytes);
+            if (_delayedGoodbye is not null && _frames.IsEmpty)
+            {
+                _frames.Add(_delayedGoodbye);
+                _delayedGoodbye = null;
+            }
+            long before = _frames.PendingBytes;
+            int written = _frames.WriteMessage(_message);
+            if (written == 0)
+                return;
+            ArmSendTimeout();
+            await channel.SendAsync(_message.AsMemory(0, written), _sendTimeout.Token);
+            Interlocked.Add(ref _waitingBytes, _frames.PendingBytes - before);
+            if (!HasNoRoom)
+                Interlocked.Exchange(ref _room, null)?.TrySetResult();
+        }
+    }
+
+    // Batches of watch events use the low-priority queue even if they are small, so that the batches of one watch stay
+    // in order.
+    private void Add(IMessage frame, int bytes)
+    {
+        _hasLargeResults |= bytes > MaxSmallBytes && frame is ServerFrame { Command: not null };
+        if (_hasLargeResults && frame is ServerFrame { Goodbye: not null })
+            _delayedGoodbye = frame;
+        else if (bytes > MaxSmallBytes || frame is EncodedPageFrame or ServerFrame { WatchPage: not null })
+            _frames.AddBulk(frame, bytes);
+        else
+            _frames.Add(frame, bytes);
+    }
+
+    // If the client does not read a message in time, the timeout aborts the connection.
+    private void ArmSendTimeout()
+    {
+        if (!_sendTimeout.TryReset())
+        {
+            _sendTimeout.Dispose();
+            _sendTimeout = new CancellationTokenSource();
+        }
+        _sendTimeout.CancelAfter(options.PingTimeout);
+    }
+}

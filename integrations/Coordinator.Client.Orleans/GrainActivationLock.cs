@@ -1,0 +1,154 @@
+using System.Reflection;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Orleans;
+using Orleans.Core;
+using Orleans.Runtime;
+
+namespace Coordinator.Client.Orleans;
+
+/// <summary>
+/// The lock of one activation of a fenced grain. Invariant: the lock is acquired before any state is read, and is held
+/// until the grain has been notified of its deactivation. Acquiring the lock in <see cref="Grain.OnActivateAsync"/>
+/// would be too late. Orleans reads the state before that call, so the grain could miss the previous holder's last
+/// writes.
+/// </summary>
+internal sealed class GrainActivationLock : ILifecycleObserver, IGrainMigrationParticipant
+{
+    private static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(2);
+
+    private readonly Grain _grain;
+    private readonly Func<IGrainFactory> _grains;
+    private readonly Func<string> _name;
+    private readonly Func<TimeSpan> _timeout;
+    private LockHandle? _lock;
+    private Task<bool?> _isHeldInLog = Task.FromResult<bool?>(true);
+    private CancellationTokenRegistration _lost;
+    private bool _hasMigrated;
+
+    /// <summary>
+    /// Initializes the instance and subscribes it to the grain's lifecycle. The grain's constructor calls this
+    /// constructor, so the delegates are not invoked until activation starts.
+    /// </summary>
+    public GrainActivationLock(Grain grain, Func<IGrainFactory> grains, Func<string> name, Func<TimeSpan> timeout)
+    {
+        (_grain, _grains, _name, _timeout) = (grain, grains, name, timeout);
+        // A grain that a test constructs directly has no lifecycle.
+        if (grain.GrainContext?.ObservableLifecycle is not { } lifecycle)
+            return;
+        lifecycle.Subscribe(nameof(GrainActivationLock), GrainLifecycleStage.First, this);
+        lifecycle.AddMigrationParticipant(this);
+        lifecycle.Subscribe($"{nameof(GrainActivationLock)}.State", GrainLifecycleStage.SetupState + 1, CheckStatesAsync);
+    }
+
+    public long Token => Lock.FencingToken;
+
+    public CancellationToken Lost => Lock.LostToken;
+
+    private LockHandle Lock => _lock ?? throw new InvalidOperationException("The grain has not been activated yet or has been deactivated.");
+
+    /// <summary>Acquires the grain's lock.</summary>
+    /// <exception cref="LockNotAcquiredException">Another activation still holds the lock.</exception>
+    public async Task OnStart(CancellationToken cancellationToken = default)
+    {
+        IGrainContext context = _grain.GrainContext;
+        string name = _name();
+        _lock = await _grains().GetCoordinator().Locks.AcquireAsync(
+            name, new AcquireOptions { Wait = _timeout(), Label = context.Address.ToString() }, cancellationToken)
+            .ConfigureAwait(true);
+        _lost = _lock.LostToken.UnsafeRegister(_ => End($"The lock {name} was lost."), null);
+    }
+
+    /// <summary>
+    /// Releases the grain's lock. This method also runs if the activation failed after it had acquired the lock.
+    /// </summary>
+    public async Task OnStop(CancellationToken cancellationToken = default)
+    {
+        await _lost.DisposeAsync().ConfigureAwait(true);
+        if (_lock is { } held)
+        {
+            // Do not wait for the release if no silo can confirm it, for example when the last silo stops. The lock is
+            // then released when the session ends.
+            TimeSpan timeout = _grains().ReachesOthers() ? ReleaseTimeout : TimeSpan.Zero;
+            await held.ReleaseAsync(cancellationToken).WaitAsync(timeout, CancellationToken.None)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        }
+    }
+
+    public void OnDehydrate(IDehydrationContext dehydrationContext)
+    {
+        // Orleans migrates the state automatically. The lock is not migrated.
+    }
+
+    public void OnRehydrate(IRehydrationContext rehydrationContext) => _hasMigrated = true;
+
+    /// <summary>Stores a value with the current fencing token.</summary>
+    /// <param name="write">Writes <paramref name="state"/> to storage.</param>
+    public async Task WriteAsync<T>(FencedState<T> state, T value, Func<Task> write)
+    {
+        ThrowIfLost();
+        // Comparing this activation's fencing token with the token in the loaded state is safe, because the storage
+        // provider rejects a write if the state has changed since it was read. A higher stored token does not prove
+        // that a newer activation exists. The token can come from another cluster, or from another Raft group if the
+        // lock was renamed. If the stored token is higher, query the cluster to check whether this activation still
+        // holds the lock.
+        if (state.Token > Token)
+            _isHeldInLog = Lock.IsHeldInLogAsync(CancellationToken.None);
+        // Update the state before the first await, so that interleaved calls to a reentrant grain see the new value.
+        state.Token = Token;
+        state.Value = value;
+        if (await _isHeldInLog.ConfigureAwait(true) != true)
+        {
+            string why = $"The state of {_name()} was written with a higher fencing token than this activation's token {Token}.";
+            End(why);
+            throw new FenceLostException(why);
+        }
+        try
+        {
+            await write().ConfigureAwait(true);
+        }
+        catch
+        {
+            // The stored state is now unknown, so deactivate and let the next activation read it.
+            End($"The state of {_name()} could not be written.");
+            throw;
+        }
+    }
+
+    public void ThrowIfLost()
+    {
+        if (Lost.IsCancellationRequested)
+            throw new FenceLostException($"The lock {_name()} was lost, so the activation with token {Token} is being deactivated.");
+    }
+
+    private void End(string why) =>
+        _grain.GrainContext.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, why));
+
+    /// <summary>Ensures that each state is current, and that a write cannot replace data that was not read.</summary>
+    private async Task CheckStatesAsync(CancellationToken cancellationToken)
+    {
+        foreach (IStorage storage in FindStates())
+        {
+            // A migrated state was read under the previous activation's lock, and another activation might have written
+            // since that lock was released.
+            if (_hasMigrated)
+                await storage.ReadStateAsync(cancellationToken).ConfigureAwait(true);
+            Type? typed = storage.GetType().GetInterface(typeof(IStorage<>).Name);
+            if (typed?.GetProperty(nameof(IStorage<>.State))!.GetValue(storage) is IFencedState state && storage.RecordExists)
+                FencedStateReadabilityCheck.Check(state, Token, _name(), _grain.GrainContext.ActivationServices.GetRequiredService<ILogger<FencedGrain>>());
+        }
+    }
+
+    private IEnumerable<IStorage> FindStates()
+    {
+        for (Type type = _grain.GetType(); type != typeof(Grain); type = type.BaseType!)
+        {
+            foreach (FieldInfo field in type.GetFields(
+                BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly))
+            {
+                if (field.GetValue(_grain) is IStorage state)
+                    yield return state;
+            }
+        }
+    }
+}

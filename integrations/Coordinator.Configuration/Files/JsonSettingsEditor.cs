@@ -1,0 +1,45 @@
+using System.Text.Json.Nodes;
+using Coordinator.Configuration.Provider;
+
+namespace Coordinator.Configuration;
+
+/// <summary>Edits a JSON object that one key stores. Member names are case-insensitive.</summary>
+internal static class JsonSettingsEditor
+{
+    /// <summary>
+    /// Merges the file's object into the stored object. Members that the file does not mention are kept, and a list is
+    /// replaced as a whole.
+    /// </summary>
+    /// <returns>The merged object, or null if the file changes nothing.</returns>
+    public static JsonObject? Merge(JsonObject stored, JsonObject file)
+    {
+        SettingsJsonBuilder tree = new();
+        tree.Put("", stored);
+        JsonObject before = tree.ToJson();
+        tree.Put("", file);
+        JsonObject merged = tree.ToJson();
+        return JsonNode.DeepEquals(merged, before) ? null : merged;
+    }
+
+    /// <summary>Removes the on/off values of the given feature flags from the document at a path.</summary>
+    /// <returns>Whether the document contained such a value.</returns>
+    public static bool RemoveSwitches(JsonObject document, string path, IReadOnlySet<string> flags)
+    {
+        bool isChanged = false;
+        // Rebuild the object, because removing one member at a time would move all later members each time.
+        KeyValuePair<string, JsonNode?>[] members = [.. document];
+        document.Clear();
+        foreach ((string name, JsonNode? value) in members)
+        {
+            string below = SettingPath.Join(path, name);
+            if (value is JsonValue && flags.Contains(below) && FeatureFlag.IsSwitch(value.ToString()))
+            {
+                isChanged = true;
+                continue;
+            }
+            isChanged |= value is JsonObject section && RemoveSwitches(section, below, flags);
+            document.Add(name, value);
+        }
+        return isChanged;
+    }
+}

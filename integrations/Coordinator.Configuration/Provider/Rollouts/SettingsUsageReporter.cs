@@ -1,0 +1,149 @@
+using System.Diagnostics.CodeAnalysis;
+using Coordinator.Client;
+using Coordinator.Contracts;
+
+namespace Coordinator.Configuration.Provider;
+
+/// <summary>Periodically reports to the cluster which settings this application instance is using.</summary>
+/// <remarks>
+/// A report is sent immediately if a rollout is waiting for it. Other reports are delayed by a random jitter, so that
+/// thousands of instances do not report at once. The application never waits for a report. The application is also
+/// unaffected if the cluster rejects reports, which clusters of earlier versions do.
+/// </remarks>
+/// <param name="describe">Creates the current report.</param>
+[SuppressMessage("Reliability", "CA1001", Justification = "The semaphores' wait handles are not used.")]
+internal sealed class SettingsUsageReporter(CoordinatorConfiguration configuration, Func<ReportInstance> describe)
+{
+    private static readonly TimeSpan First = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan OnTrial = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan Retry = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan UnsupportedRetryDelay = TimeSpan.FromMinutes(1);
+
+    /// <summary>
+    /// The retry delay after an error that an operator can fix, such as a missing permission. It is short because the
+    /// operator may start a rollout right after the fix.
+    /// </summary>
+    private static readonly TimeSpan RejectedRetryDelay = TimeSpan.FromSeconds(10);
+
+    private readonly SemaphoreSlim _changed = new(0);
+    private readonly SemaphoreSlim _turn = new(1);
+    private readonly TaskCompletionSource _accepted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private TimeSpan _next = First;
+    private volatile bool _isAccepted;
+    private volatile bool _isOutdated;
+    private volatile bool _hasEnded;
+
+    /// <summary>Whether the cluster accepted the last report.</summary>
+    public bool IsAccepted => _isAccepted;
+
+    /// <summary>Completes with the first accepted report, which shows that the cluster supports rollouts.</summary>
+    public Task WhenAccepted => _accepted.Task;
+
+    /// <summary>Records that the instance's state has changed since the last report.</summary>
+    /// <param name="isWaitedFor">
+    /// Whether a rollout is waiting for the new report, which is then sent immediately.
+    /// </param>
+    public void Changed(bool isWaitedFor)
+    {
+        _isOutdated = true;
+        if (isWaitedFor)
+            _changed.Release();
+    }
+
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        while (!stopping.IsCancellationRequested)
+        {
+            TimeSpan pause = await ReportAsync(isLast: false, stopping).ConfigureAwait(false);
+            TimeSpan half = pause * (0.25 + (Random.Shared.NextDouble() / 4));
+            try
+            {
+                if (!await _changed.WaitAsync(half, stopping).ConfigureAwait(false) && !_isOutdated)
+                    await _changed.WaitAsync(pause - half, stopping).ConfigureAwait(false);
+                // Drain pending signals, because the next report covers all changes so far.
+                while (_changed.Wait(0, CancellationToken.None))
+                    continue;
+            }
+            catch (OperationCanceledException)
+            {
+                return;
+            }
+        }
+    }
+
+    /// <summary>Sends a report and waits for the response, up to a timeout.</summary>
+    public async Task ReportNowAsync(TimeSpan timeout)
+    {
+        using CancellationTokenSource limit = new(timeout);
+        await ReportAsync(isLast: false, limit.Token).ConfigureAwait(false);
+    }
+
+    /// <summary>Sends the final report.</summary>
+    /// <returns>Whether the cluster accepted the report within the timeout.</returns>
+    public async Task<bool> SendFinalReportAsync(TimeSpan timeout)
+    {
+        using CancellationTokenSource limit = new(timeout);
+        await ReportAsync(isLast: true, limit.Token).ConfigureAwait(false);
+        return _isAccepted && !limit.IsCancellationRequested;
+    }
+
+    /// <summary>Sends one report.</summary>
+    /// <returns>The delay until the next report if nothing changes.</returns>
+    private async Task<TimeSpan> ReportAsync(bool isLast, CancellationToken stopping)
+    {
+        if (isLast)
+            _hasEnded = true;
+        try
+        {
+            // Send one report at a time, because servers may reorder concurrent reports. If a regular report arrived
+            // after the final one, the cluster would consider the instance running and later report it as missing.
+            await _turn.WaitAsync(stopping).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            return Retry;
+        }
+        try
+        {
+            return _hasEnded && !isLast ? _next : await SendAsync(isLast, stopping).ConfigureAwait(false);
+        }
+        finally
+        {
+            _turn.Release();
+        }
+    }
+
+    private async Task<TimeSpan> SendAsync(bool isLast, CancellationToken stopping)
+    {
+        try
+        {
+            _isOutdated = false;
+            ReportInstance report = describe();
+            TimeSpan next = report.Releases.Any(rollout => rollout.OnTrial) ? OnTrial : _next;
+            report.NextMs = (int)next.TotalMilliseconds;
+            report.Ended = isLast;
+            InstanceReports response = await configuration
+                .RequestInstancesAsync(report.Prefix, new ClusterRequest { ReportInstance = report }, stopping).ConfigureAwait(false);
+            _isAccepted = true;
+            _accepted.TrySetResult();
+            _next = TimeSpan.FromMilliseconds(Math.Max(response.NextMs, 1000));
+            return next < _next ? next : _next;
+        }
+        catch (CoordinatorException e) when (e.Code is ErrorCode.MemberNotUpgraded or ErrorCode.PermissionDenied or ErrorCode.Unauthenticated)
+        {
+            _isAccepted = false;
+            return RejectedRetryDelay;
+        }
+        catch (CoordinatorException e) when (e.Code is ErrorCode.SpansGroups or ErrorCode.InvalidRequest or ErrorCode.PeerChangeRefused)
+        {
+            _isAccepted = false;
+            return UnsupportedRetryDelay;
+        }
+        // Catch every exception, because reporting must never affect the application.
+        catch (Exception)
+        {
+            _isAccepted = false;
+            return Retry;
+        }
+    }
+}

@@ -1,0 +1,199 @@
+using Coordinator.Client;
+using Coordinator.Client.Partitions;
+using Coordinator.Client.Rollouts;
+using Coordinator.Contracts;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using ConfigEntry = Coordinator.Client.ConfigEntry;
+
+namespace Coordinator.Configuration.Provider;
+
+/// <summary>
+/// All keys under a prefix, and the settings that they produce. If two keys define the same setting, the key with the
+/// deeper path wins. At equal depth, the key that was written last wins. This type is not thread-safe.
+/// </summary>
+internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
+{
+    /// <summary>
+    /// The maximum size, in bytes, of a feature flag's on/off value. The limit is large enough for "false" in UTF-16
+    /// with a byte order mark and a line break.
+    /// </summary>
+    private const int MaxSwitchBytes = 16;
+
+    private readonly Dictionary<string, ConfigEntry> _entries = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, Used> _used = new(StringComparer.Ordinal);
+
+    /// <summary>The stored entries, with each invalid value replaced by the previous valid value.</summary>
+    public IEnumerable<ConfigEntry> Entries => _entries.Values
+        .Select(entry => _used.TryGetValue(entry.Key, out Used? used) ? used.Entry : entry)
+        .OrderBy(entry => entry.Key, StringComparer.Ordinal);
+
+    /// <summary>
+    /// The entries that are invalid or look like malformed JSON, and that have no valid previous value.
+    /// </summary>
+    public IReadOnlyList<ConfigEntry> Broken => [.. _entries.Values.Where(IsBroken)];
+
+    /// <summary>The modify revision of each stored key, even if its value is invalid.</summary>
+    public IReadOnlyList<(string Key, long Revision)> Revisions => [.. _entries.Values.Select(entry => (entry.Key, entry.ModifyRevision))];
+
+    /// <summary>Whether any entry has changed since the last merge.</summary>
+    public bool IsChanged { get; private set; }
+
+    /// <summary>Replaces all entries.</summary>
+    public void Replace(IReadOnlyCollection<ConfigEntry> entries)
+    {
+        HashSet<string> kept = [.. entries.Select(entry => entry.Key)];
+        List<string> deleted = [.. _entries.Keys.Where(key => !kept.Contains(key))];
+        List<ConfigEntry> changed =
+            [.. entries.Where(entry => !_entries.TryGetValue(entry.Key, out ConfigEntry? known) || !IsSame(known, entry))];
+        deleted.ForEach(Remove);
+        changed.ForEach(Put);
+    }
+
+    /// <summary>Adds or updates an entry. An invalid value leaves the setting unchanged.</summary>
+    public void Put(ConfigEntry entry)
+    {
+        if (PartitionedServiceKeyNames.IsRecord(entry.Key))
+            return;
+        IsChanged = true;
+        _entries[entry.Key] = entry;
+        ParsedConfigEntry? setting = ParsedConfigEntry.Read(entry, SettingPath.Of(entry.Key, prefix), out string? problem);
+        Used? former = _used.GetValueOrDefault(entry.Key);
+        // Accept a value that looks like malformed JSON, because the value may be intended as plain text. However, if
+        // the previous value was a JSON document, treat the new value as a mistake and keep the previous value.
+        if (setting is not null && (problem is null || former?.Setting.IsDocument != true))
+        {
+            _used[entry.Key] = new Used(entry, setting, IsDoubtful: problem is not null);
+            if (problem is not null)
+                SettingsLog.TakenAsText(log, entry.Key, problem);
+        }
+        else if (former is not null)
+        {
+            SettingsLog.ValueRefused(log, entry.Key, entry.ModifyRevision, problem);
+        }
+        else
+        {
+            SettingsLog.ValueLeftOut(log, entry.Key, entry.ModifyRevision, problem);
+        }
+    }
+
+    /// <summary>
+    /// Supplies a previous value as a possible replacement for the invalid value of a <see cref="Broken"/> key. Supply
+    /// the previous values from newest to oldest.
+    /// </summary>
+    /// <returns>
+    /// True if the search for this key is complete, or false if the caller should supply the next older value.
+    /// </returns>
+    public bool PutFormer(ConfigEntry former)
+    {
+        if (!_entries.TryGetValue(former.Key, out ConfigEntry? entry) || !IsBroken(entry))
+            return true;
+        if (ParsedConfigEntry.Read(former, SettingPath.Of(former.Key, prefix), out string? problem) is not { } setting)
+            return false;
+        bool isCertain = problem is null;
+        // Use the previous value in two cases. In the first case, the current value is unusable. In the second case,
+        // the current value is malformed JSON and the previous value was a valid JSON document. If the previous value
+        // was plain text, treat the current value as plain text too.
+        if (!_used.ContainsKey(former.Key) || (isCertain && setting.IsDocument))
+        {
+            IsChanged = true;
+            _used[former.Key] = new Used(former, setting, IsDoubtful: !isCertain);
+            SettingsLog.FormerUsed(log, former.Key, former.ModifyRevision, entry.ModifyRevision);
+        }
+        return isCertain;
+    }
+
+    public void Remove(string key)
+    {
+        IsChanged |= !PartitionedServiceKeyNames.IsRecord(key);
+        _entries.Remove(key);
+        _used.Remove(key);
+    }
+
+    /// <summary>
+    /// Sorts entries by increasing precedence, and skips the internal keys that store rollouts and partitions.
+    /// </summary>
+    public static IEnumerable<ConfigEntry> InOrder(IEnumerable<ConfigEntry> entries, string prefix) => entries
+        .Where(entry => !ReleaseNames.IsRelease(entry.Key) && !PartitionedServiceKeyNames.IsRecord(entry.Key))
+        .OrderBy(entry => SettingPath.Depth(SettingPath.Of(entry.Key, prefix)))
+        .ThenBy(entry => entry.ModifyRevision)
+        .ThenBy(entry => entry.Key, StringComparer.Ordinal);
+
+    /// <summary>
+    /// Sorts entries as <see cref="InOrder"/> does, and omits outdated feature flag conditions. A condition is outdated
+    /// if its flag was later set to true or false.
+    /// </summary>
+    public static IEnumerable<ConfigEntry> InEffect(IEnumerable<ConfigEntry> entries, string prefix)
+    {
+        Dictionary<string, long> switches = new(StringComparer.OrdinalIgnoreCase);
+        foreach (ConfigEntry entry in InOrder(entries, prefix))
+        {
+            string path = SettingPath.Of(entry.Key, prefix);
+            if (FeatureFlag.FlagOf(path) is { } flag && switches.TryGetValue(flag, out long switched) && switched > entry.ModifyRevision)
+                continue;
+            if (IsSwitch(entry))
+                switches[path] = entry.ModifyRevision;
+            else
+                switches.Remove(path);
+            yield return entry;
+        }
+    }
+
+    /// <summary>Returns whether the entry's value is a plain true or false.</summary>
+    public static bool IsSwitch(ConfigEntry entry) =>
+        entry.Value.Length <= MaxSwitchBytes && FeatureFlag.IsSwitch(TextDecoder.Decode(entry.Value.Span));
+
+    /// <summary>
+    /// Merges the entries into a new dictionary, because readers may still use the previous dictionary.
+    /// </summary>
+    public MergedSettings Merge()
+    {
+        MergedSettings merged = new();
+        foreach (ConfigEntry entry in InEffect(Entries, prefix))
+        {
+            if (_used.TryGetValue(entry.Key, out Used? used))
+                merged.Take(used.Setting);
+        }
+        IsChanged = false;
+        return merged;
+    }
+
+    /// <summary>
+    /// Returns the settings that would result from writing the given changes after all current entries.
+    /// </summary>
+    /// <param name="unreadable">A description of the invalid values, or null if all values are valid.</param>
+    public MergedSettings MergeWith(IReadOnlyList<RolloutSettingChange> changes, out string? unreadable)
+    {
+        unreadable = null;
+        SettingsByKeyIndex changed = new(prefix, NullLogger.Instance);
+        changed.Replace([.. Entries]);
+        foreach (RolloutSettingChange change in changes)
+        {
+            if (change.After is not { } after)
+            {
+                changed.Remove(change.Key);
+                continue;
+            }
+            ConfigEntry entry = new() { Key = change.Key, Value = after.ToBytes(), ContentType = after.Type, ModifyRevision = long.MaxValue };
+            changed.Put(entry);
+            if (!changed._used.TryGetValue(change.Key, out Used? used) || used.Entry != entry)
+            {
+                ParsedConfigEntry.Read(entry, SettingPath.Of(change.Key, prefix), out string? problem);
+                unreadable = $"{unreadable} {change.Key}: {problem}".TrimStart();
+            }
+        }
+        return changed.Merge();
+    }
+
+    private bool IsBroken(ConfigEntry entry) => !_used.TryGetValue(entry.Key, out Used? used) || used.IsDoubtful;
+
+    // Compare the values too, because a restored cluster may have assigned the same revision to a different value.
+    private static bool IsSame(ConfigEntry known, ConfigEntry entry) =>
+        known.ModifyRevision == entry.ModifyRevision && known.ContentType == entry.ContentType
+        && known.Value.Span.SequenceEqual(entry.Value.Span);
+
+    /// <summary>The setting in use for a key.</summary>
+    /// <param name="Entry">The entry that the setting was read from, which is the current or a previous value.</param>
+    /// <param name="IsDoubtful">Whether the value is text that looks like malformed JSON.</param>
+    private sealed record Used(ConfigEntry Entry, ParsedConfigEntry Setting, bool IsDoubtful);
+}

@@ -1,0 +1,72 @@
+using System.Diagnostics;
+using Coordinator.Client;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Hosting;
+
+/// <summary>
+/// One execution of a leader service, partition, job or startup task. Its span and log scope last until it is disposed.
+/// Invariant: the <see cref="WorkContext"/> is set before any application code runs in the service scope.
+/// </summary>
+internal sealed class BackgroundWorkExecution : IDisposable
+{
+    private static readonly ActivitySource Source = new(JobTelemetry.Name);
+    private static readonly Func<ILogger, string, string?, long, IDisposable?> BeginLogScope =
+        LoggerMessage.DefineScope<string, string?, long>("Work:{Work} Partition:{Partition} FencingToken:{FencingToken}");
+
+    private readonly WorkContext _context;
+    private readonly HoldingHandle _held;
+    private readonly ILogger _log;
+    private readonly IDisposable? _logScope;
+
+    /// <param name="kind">The first word of the span's name.</param>
+    public BackgroundWorkExecution(string kind, string name, string? partition, HoldingHandle held, ILogger log)
+    {
+        (_context, _held, _log) = (new WorkContext(name, partition, held.FencingToken), held, log);
+        _logScope = BeginLogScope(log, name, partition, held.FencingToken);
+        CallListeners(() => Span = Source.StartActivity($"{kind} {name}"));
+        Span?.SetTag("coordinator.work", name).SetTag("coordinator.partition", partition).SetTag("coordinator.token", held.FencingToken);
+    }
+
+    /// <summary>The span, or <see langword="null"/> if no listener samples the execution.</summary>
+    public Activity? Span { get; private set; }
+
+    /// <summary>Constructs the work in a new service scope and runs it. A failure is recorded and rethrown.</summary>
+    public async Task RunAsync<TWork>(
+        IServiceScopeFactory scopes, BackgroundWorkScopeCallbacks guards, Func<IServiceProvider, TWork> create, Func<TWork, Task> run,
+        CancellationToken stopping)
+    {
+        try
+        {
+            await using AsyncServiceScope scope = _context.CreateAsyncScope(scopes);
+            using IDisposable begun = guards.Begin(scope.ServiceProvider, _held, fences: false);
+            TWork work = create(scope.ServiceProvider);
+            using IDisposable fenced = guards.Begin(scope.ServiceProvider, _held, fences: true);
+            await run(work);
+        }
+        catch (Exception e) when (!StopExceptionClassifier.IsOrderly(e) || (_held.IsHeld && !stopping.IsCancellationRequested))
+        {
+            CallListeners(() => Span?.SetStatus(ActivityStatusCode.Error, FailureSummary.Of(e)).SetTag("error.type", e.GetType().FullName).AddException(e));
+            throw;
+        }
+    }
+
+    public void Dispose()
+    {
+        CallListeners(() => Span?.Dispose());
+        _logScope?.Dispose();
+    }
+
+    private void CallListeners(Action call)
+    {
+        try
+        {
+            call();
+        }
+        catch (Exception e)
+        {
+            BackgroundWorkLog.ListenerFailed(_log, e, _context.Name!);
+        }
+    }
+}

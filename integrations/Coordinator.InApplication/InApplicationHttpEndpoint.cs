@@ -1,0 +1,111 @@
+using Coordinator.Contracts;
+using Coordinator.Server.Access;
+using Coordinator.Server.Hosts;
+using Coordinator.Server.Http;
+using Coordinator.Silo.Http;
+using Microsoft.AspNetCore.Authorization;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Routing;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.InApplication;
+
+/// <summary>
+/// Serves Coordinator's console and its HTTP and WebSocket interfaces as an endpoint of the application. All requests
+/// are rejected until the application has configured authorization.
+/// </summary>
+/// <param name="policies">
+/// The names of the read and write policies, or null if every caller can change everything.
+/// </param>
+internal sealed class InApplicationHttpEndpoint(ILocalSilo silo, IEndpointRouteBuilder endpoints, (string Read, string Write)? policies, ILogger log)
+{
+    private const string Forgotten =
+        "No authorization is configured for the Coordinator endpoint. Call app.MapCoordinator().RequireAuthorization() "
+        + "with a policy that admits only operators. To allow everyone who can reach it, call .AllowAnonymous() instead.";
+
+    /// <summary>
+    /// The key that ASP.NET Core adds to <c>HttpContext.Items</c> when the authorization middleware has processed the
+    /// endpoint.
+    /// </summary>
+    private const string AuthorizationRan = "__AuthorizationMiddlewareWithEndpointInvoked";
+
+    private volatile Pipeline? _pipeline;
+
+    public async Task ServeAsync(HttpContext context)
+    {
+        Endpoint endpoint = context.GetEndpoint()!;
+        if (!await IsAuthorizationConfiguredAsync(endpoint, context))
+        {
+            await ProblemDetailsWriter.WriteAsync(context, ErrorCode.PermissionDenied, Forgotten);
+            return;
+        }
+        context.Features.Set(await CallerOfAsync(context));
+        HttpRequest request = context.Request;
+        (PathString pathBase, PathString path) = (request.PathBase, request.Path);
+        // Move the route prefix into PathBase. The prefix is every route segment except the last, which is the
+        // catch-all path that Coordinator's own router parses.
+        int length = LengthOf(path.Value ?? "", ((RouteEndpoint)endpoint).RoutePattern.PathSegments.Count - 1);
+        request.PathBase = pathBase.Add(path.Value![..length]);
+        request.Path = path.Value[length..];
+        try
+        {
+            await PipelineOf(silo.Running).Serve(context);
+        }
+        finally
+        {
+            (request.PathBase, request.Path) = (pathBase, path);
+        }
+    }
+
+    private async Task<Caller> CallerOfAsync(HttpContext context)
+    {
+        string[] satisfied = [];
+        bool isReadOnly = false;
+        if (policies is var (read, write))
+        {
+            isReadOnly = !await context.SatisfiesAsync(write);
+            satisfied = isReadOnly ? [read] : [read, write];
+        }
+        // An anonymous endpoint does not depend on a sign-in.
+        SignInRevalidator? signIn = context.GetEndpoint()!.Metadata.GetMetadata<IAllowAnonymous>() is null
+            ? SignInRevalidator.For(context, satisfied, log) : null;
+        return new Caller(Caller.Of(context).Identity, signIn is null ? null : signIn.IsStillValidAsync) { IsReadOnly = isReadOnly };
+    }
+
+    /// <summary>
+    /// Returns whether the application has configured authorization for the endpoint. This method does not evaluate the
+    /// policy, because ASP.NET Core enforces it before it calls the endpoint.
+    /// </summary>
+    private static async Task<bool> IsAuthorizationConfiguredAsync(Endpoint endpoint, HttpContext context) =>
+        endpoint.Metadata.GetMetadata<IAuthorizeData>() is not null || endpoint.Metadata.GetMetadata<IAllowAnonymous>() is not null
+        || (context.Items.ContainsKey(AuthorizationRan)
+            && await context.RequestServices.GetRequiredService<IAuthorizationPolicyProvider>().GetFallbackPolicyAsync() is not null);
+
+    private static int LengthOf(string path, int segments)
+    {
+        int length = 0;
+        for (; segments > 0; segments--)
+            length = path.IndexOf('/', length + 1) is var next and > 0 ? next : path.Length;
+        return length;
+    }
+
+    /// <summary>
+    /// Returns the request pipeline, which is rebuilt when the silo is replaced or when the cluster id becomes known.
+    /// </summary>
+    private Pipeline PipelineOf(SiloHost? host)
+    {
+        bool isBootstrapped = host?.IsBootstrapped == true;
+        if (_pipeline is { } known && known.Host == host && known.IsBootstrapped == isBootstrapped)
+            return known;
+        IApplicationBuilder made = endpoints.CreateApplicationBuilder();
+        if (host is null)
+            made.MapStarting();
+        else
+            host.ConfigureBehindApplication(made);
+        return _pipeline = new Pipeline(host, isBootstrapped, made.Build());
+    }
+
+    private sealed record Pipeline(SiloHost? Host, bool IsBootstrapped, RequestDelegate Serve);
+}

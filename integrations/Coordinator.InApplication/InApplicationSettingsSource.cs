@@ -1,0 +1,117 @@
+using Coordinator.Client;
+using Coordinator.Client.Connection;
+using Coordinator.Configuration.Provider;
+using Coordinator.Replica.State;
+using Coordinator.Server.Instances;
+using Coordinator.Silo.Http;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Options;
+using Npgsql;
+
+namespace Coordinator.InApplication;
+
+/// <summary>
+/// Provides Coordinator settings to the application's configuration. Before the application's host is built, the
+/// settings are read directly from the database. Once this instance's silo is running, they are read from the silo.
+/// </summary>
+/// <param name="read">Returns the options that are known without the application's services.</param>
+/// <param name="services">The application's service collection, before the service provider is built.</param>
+internal sealed class InApplicationSettingsSource(Func<InstanceOptions> read, IServiceCollection services, IHostEnvironment? environment)
+{
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
+
+    private readonly TaskCompletionSource<ILocalSilo> _running = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // The sources of a starting application share one read of the database, without keeping the state in memory.
+    private readonly WeakReference<ReadOnlyStateGateway[]> _stored = new(null!);
+    private volatile HttpInterfaceOptions _interfaces = new();
+
+    /// <summary>Whether the peers run in the application's own Orleans silos.</summary>
+    public bool IsInApplicationSilo { get; init; }
+
+    /// <summary>Returns the connection strings of the peers' own databases, if the peers do not share one.</summary>
+    public Func<IEnumerable<string>> ReadPeerDatabases { get; init; } = () => [];
+
+    public bool IsResettable => environment.IsDevelopmentOrTest();
+
+    public InApplicationCluster Service => new("the application's database", Prepare, ReadStoredAsync, OpenAsync, _running.Task, JoinBrieflyAsync)
+    {
+        IsResettable = IsResettable,
+        HasSeveralPeers = IsInApplicationSilo,
+    };
+
+    public void Follow(ILocalSilo silo) => _running.TrySetResult(silo);
+
+    /// <summary>
+    /// Validates the options and gets the encryption keys for stored secret values. The service provider does not exist
+    /// yet. This method therefore applies only the <c>Configure</c> delegates that are already registered and need no
+    /// services.
+    /// </summary>
+    private void Prepare()
+    {
+        read();
+        _interfaces = new OptionsFactory<HttpInterfaceOptions>(
+            Instances<IConfigureOptions<HttpInterfaceOptions>>(), Instances<IPostConfigureOptions<HttpInterfaceOptions>>()).Create(Options.DefaultName);
+    }
+
+    private IEnumerable<T> Instances<T>() =>
+        services.Where(service => service.ServiceType == typeof(T)).Select(service => service.ImplementationInstance).OfType<T>();
+
+    private async Task<Func<IMessageChannel>> ReadStoredAsync(TimeSpan timeout)
+    {
+        if (_running.Task.IsCompleted || !_stored.TryGetTarget(out ReadOnlyStateGateway[]? groups))
+        {
+            groups = [.. (await ReadWithRetriesAsync(timeout)).Select(state => new ReadOnlyStateGateway(state))];
+            _stored.SetTarget(groups);
+        }
+        return () => InProcessConnection.Open(groups, _interfaces, groups[0].ClusterId, NullLogger.Instance, CancellationToken.None);
+    }
+
+    private async Task<CoordinationState[]> ReadWithRetriesAsync(TimeSpan timeout)
+    {
+        using CancellationTokenSource connecting = new(timeout);
+        Exception? cause = null;
+        do
+        {
+            try
+            {
+                InstanceDatabase[] databases =
+                    [.. ReadPeerDatabases().Select(peer => new InstanceOptions { ConnectionString = peer }).DefaultIfEmpty(read()).Select(InstanceDatabase.Of)];
+                return await StoredStateReader.ReadGroupsAsync(databases, timeout, connecting.Token);
+            }
+            // The caller handles every failure like an outage, so that a cache file can replace the database.
+            catch (Exception e)
+            {
+                cause = e is OperationCanceledException ? cause : e;
+            }
+            await Task.Delay(RetryDelay, connecting.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+        while (!connecting.IsCancellationRequested);
+        throw new TimeoutException(
+            cause is null or NpgsqlException { InnerException: TimeoutException } ? "The database did not respond." : $"{cause.Message.TrimEnd('.')}.", cause);
+    }
+
+    private async Task<IMessageChannel> OpenAsync(CancellationToken cancellationToken) =>
+        await (await _running.Task.WaitAsync(cancellationToken)).OpenSocketAsync(cancellationToken);
+
+    private async Task JoinBrieflyAsync(Func<CoordinatorClient, Task> use, CancellationToken cancellationToken)
+    {
+        if (IsInApplicationSilo)
+            throw new InvalidOperationException("Its Orleans silo is not running. Drop the rollout in the console or with coordctl.");
+        InstanceOptions options = read();
+        await new InstanceSiloRunner(
+            options, _interfaces, InstanceDatabase.Of(options), IsResettable, NullLoggerFactory.Instance, ServeAsync, _ => { }, cancellationToken).RunAsync();
+
+        async Task ServeAsync(RunningHost running, CancellationTokenSource ending)
+        {
+            Guid cluster = await running.Bootstrapped.WaitAsync(ending.Token);
+            CoordinatorClientOptions connection = new();
+            InApplicationCluster.Connect(
+                connection, _ => Task.FromResult(InProcessConnection.Open(running.Host.Groups, _interfaces, cluster, NullLogger.Instance, running.Ending)));
+            await using CoordinatorClient client = new(connection);
+            await use(client);
+        }
+    }
+}

@@ -1,0 +1,261 @@
+using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
+using Coordinator.Client;
+using Coordinator.Client.Connection;
+using Coordinator.Client.Settings;
+using Coordinator.Contracts;
+using Coordinator.Server.Hosts;
+using Coordinator.Server.Instances;
+using Coordinator.Server.Instances.WarmUp;
+using Coordinator.Silo.Http;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+
+namespace Coordinator.InApplication;
+
+/// <summary>
+/// Runs the Coordinator silo inside an application instance. The silo has its own .NET host and does not affect an
+/// Orleans silo of the application.
+/// </summary>
+/// <remarks>
+/// A failure of the silo never fails the application's startup or stops the application. If the silo cannot continue,
+/// for example after a long process pause, a new silo replaces it. During shutdown, the silo keeps running until the
+/// application's other services have stopped.
+/// </remarks>
+[SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
+internal sealed class InApplicationSiloHost(
+    IOptions<InstanceOptions> options, IOptions<HttpInterfaceOptions> interfaces, InApplicationSettingsSource settings, InstanceAvailability availability,
+    IServiceProvider services, ILoggerFactory loggers)
+    : ILocalSilo, IHostedLifecycleService, IAsyncDisposable, IDisposable
+{
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan DisposeTimeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>
+    /// The time that is allowed for shutdown steps that need no database, such as notifying the other instances.
+    /// </summary>
+    private static readonly TimeSpan LastTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(10);
+
+    /// <summary>The retry delay while the database is unavailable. Such an attempt costs only a connection.</summary>
+    private static readonly TimeSpan UnavailablePause = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// The retry delay after an error that only an operator can fix. It is long because each attempt leaves a row in
+    /// Orleans' membership table for a week.
+    /// </summary>
+    private static readonly TimeSpan RejectedPause = TimeSpan.FromMinutes(1);
+
+    private readonly ILogger _log = loggers.CreateLogger(InstanceLogMessages.Category);
+    private readonly CancellationTokenSource _stopping = new();
+    private volatile TaskCompletionSource<RunningHost> _running = NewRunning();
+    private readonly Lock _gate = new();
+    private Task? _runs;
+    private volatile bool _isStopped;
+
+    // Create the InstanceDatabase only once. It detects later password changes only if it is created before the
+    // connection string in the configuration changes for the first time.
+    private InstanceDatabase? _database;
+
+    /// <summary>The running host, or null if none is running.</summary>
+    public SiloHost? Running => _running.Task is { IsCompletedSuccessfully: true } running ? running.Result.Host : null;
+
+    private Task Runs => Volatile.Read(ref _runs) ?? Task.CompletedTask;
+
+    private InstanceDatabase Database => _database ??= InstanceDatabase.Of(options.Value);
+
+    /// <summary>
+    /// Waits for a running silo and opens a connection to it for the application's client. The first call starts the
+    /// silo if the application's host has not started yet.
+    /// </summary>
+    public async Task<IMessageChannel> OpenSocketAsync(CancellationToken cancellationToken)
+    {
+        Start();
+        (SiloHost host, Task<Guid> bootstrapped, _, CancellationToken ending) = await _running.Task.WaitAsync(cancellationToken);
+        return InProcessConnection.Open(host.Groups, interfaces.Value, await bootstrapped.WaitAsync(cancellationToken), _log, ending);
+    }
+
+    /// <summary>
+    /// Starts the silo before the application's own hosted services, so that locks and settings are available to them.
+    /// If the database is rejected, or the silo is not ready within <see cref="InstanceAvailability.MaxStart"/>,
+    /// application startup continues and the first requests wait instead.
+    /// </summary>
+    public async Task StartingAsync(CancellationToken cancellationToken)
+    {
+        // A build tool starts the host. Prevent the background services from starting the silo.
+        if (DesignTimeDetector.IsActive)
+        {
+            await _stopping.CancelAsync();
+            return;
+        }
+        CoordinatorSectionBinder section = new(services.GetRequiredService<IConfiguration>());
+        section.BindStorage(new(), environment: null);
+        section.BindNetwork(new() { Address = options.Value.Address });
+        section.LogProblems(_log);
+        Start();
+        await availability.WaitForStartAsync(cancellationToken);
+        settings.Follow(this);
+    }
+
+    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <summary>Prepares for a takeover, unless this instance already runs the primary instance's code.</summary>
+    public Task StartedAsync(CancellationToken cancellationToken)
+    {
+        if (!_stopping.IsCancellationRequested && Running?.Groups.Any(group => group.Leader() is not null) != true)
+            FailoverJitWarmUp.Start(new ExceptionSafeLogger(_log));
+        return Task.CompletedTask;
+    }
+
+    public Task StoppingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <summary>
+    /// Stops the silo after all other services have stopped. The method releases the locks of those services and then
+    /// notifies the other instances that this instance is leaving.
+    /// </summary>
+    /// <remarks>
+    /// This method waits for up to the application's shutdown timeout. If the database is unavailable, the method
+    /// returns early, because Orleans would keep trying to record the shutdown for a minute. The other instances then
+    /// detect the exit themselves. The instance that takes over increments the storage epoch, which blocks any further
+    /// writes from this instance.
+    /// </remarks>
+    public async Task StoppedAsync(CancellationToken cancellationToken)
+    {
+        _isStopped = true;
+        Task ending = EndAsync();
+        for (bool isReported = false; !await EndsWithinAsync(ending, StopTimeout, cancellationToken); isReported = true)
+        {
+            if (cancellationToken.IsCancellationRequested)
+                return;
+            if (await FindFaultAsync(cancellationToken) is { } fault)
+            {
+                InstanceLogMessages.StopsWithoutDatabase(_log, fault);
+                await EndsWithinAsync(ending, LastTimeout, cancellationToken);
+                return;
+            }
+            if (!isReported)
+                InstanceLogMessages.StillStops(_log);
+        }
+    }
+
+    /// <summary>
+    /// Cancels the silo. This is needed because a host that failed to start is disposed without being stopped first.
+    /// </summary>
+    public void Dispose() => _stopping.Cancel();
+
+    /// <summary>
+    /// Cancels the silo, and briefly waits for it to leave the cluster if the host was never stopped. Otherwise, the
+    /// exit of a program that only takes a lock for a migration would look like a crash to the other instances.
+    /// </summary>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        if (_isStopped)
+            return;
+        _isStopped = true;
+        await EndsWithinAsync(Runs, DisposeTimeout, CancellationToken.None);
+    }
+
+    private void Start()
+    {
+        lock (_gate)
+        {
+            if (_runs is not null || _stopping.IsCancellationRequested)
+                return;
+            availability.BeginStart();
+            _runs = Task.Run(RunAsync, CancellationToken.None);
+        }
+    }
+
+    private async Task<string?> FindFaultAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await Database.FindFaultAsync(cancellationToken);
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            return "The database did not respond";
+        }
+    }
+
+    private static async Task<bool> EndsWithinAsync(Task ending, TimeSpan time, CancellationToken cancellationToken)
+    {
+        await ending.WaitAsync(time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return ending.IsCompleted;
+    }
+
+    private async Task EndAsync()
+    {
+        await services.GetRequiredService<CoordinatorClient>().DisposeAsync().AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _stopping.CancelAsync();
+        await Runs;
+    }
+
+    private static TaskCompletionSource<RunningHost> NewRunning() => new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    private async Task RunAsync()
+    {
+        InstanceSiloRunner? run = null;
+        TimeSpan pause = MinPause;
+        while (!_stopping.IsCancellationRequested)
+        {
+            long startedAt = Stopwatch.GetTimestamp();
+            InstanceFailure failure;
+            try
+            {
+                run ??= new InstanceSiloRunner(
+                    options.Value, interfaces.Value, Database, availability.IsResettable, loggers, ServeAsync, availability.Report, _stopping.Token)
+                {
+                    SessionTtl = services.GetRequiredService<IOptionsMonitor<CoordinatorClientOptions>>().CurrentValue.SessionTtl,
+                };
+                await run.RunAsync();
+                // The connection mode or the contents of the database have changed, so restart immediately.
+                pause = MinPause;
+                continue;
+            }
+            // Orleans reports a canceled start in many ways, and none of them is a failure.
+            catch (Exception) when (_stopping.IsCancellationRequested)
+            {
+                return;
+            }
+            catch (Exception e)
+            {
+                availability.Report(failure = InstanceFailure.Of(e));
+            }
+            pause = failure.Kind == InstanceFailureKind.DatabaseUnavailable ? UnavailablePause
+                : failure.Kind == InstanceFailureKind.ClusterRejected && !availability.IsResettable ? RejectedPause
+                : Stopwatch.GetElapsedTime(startedAt) > RejectedPause ? MinPause
+                : ExponentialBackoff.GetDelay(pause, MaxPause, doublings: 1);
+            // Add jitter, so that instances do not all retry at once after a shared failure.
+            await Task.Delay(ExponentialBackoff.ApplyJitter(pause, Random.Shared), _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Makes the host available until it fails or must stop.</summary>
+    private async Task ServeAsync(RunningHost running, CancellationTokenSource ending)
+    {
+        _running.SetResult(running);
+        Task following = availability.FollowAsync(running, Database);
+        try
+        {
+            await await Task.WhenAny(running.Host.Failed, running.Bootstrapped);
+            await running.Host.Failed.WaitAsync(ending.Token);
+        }
+        finally
+        {
+            _running = NewRunning();
+            // Close the connections before the silo stops, so that clients reconnect and wait for the next silo.
+            await ending.CancelAsync();
+            await following;
+            if (availability.IsResettable && !_stopping.IsCancellationRequested)
+                availability.BeginStart();
+        }
+    }
+}

@@ -1,0 +1,90 @@
+using System.ComponentModel;
+using System.Diagnostics;
+using Coordinator.Benchmarks.Locks;
+using Npgsql;
+
+namespace Coordinator.Benchmarks.Takeover;
+
+/// <summary>Two processes of <see cref="TakeoverBenchmarkApp"/> that share a new database.</summary>
+internal sealed class TakeoverAppProcessPair : IAsyncDisposable
+{
+    /// <summary>
+    /// Runs a program with its own process IDs and shared memory, as on another machine. An instance then has no proof
+    /// that the other instance has exited.
+    /// </summary>
+    private static readonly string[] Isolation =
+        ["unshare", "-Urpf", "--kill-child", "--mount-proc", "sh", "-c", "mount -t tmpfs tmpfs /dev/shm && exec \"$@\"", "sh"];
+
+    private readonly string _connectionString;
+    private readonly int[] _ports = [ServerProcess.FreePort(), ServerProcess.FreePort()];
+    private readonly Task<ApplicationProcess>[] _instances;
+    private int _primary;
+
+    private TakeoverAppProcessPair(ApplicationDatabase database, int? ttl, bool isIsolated)
+    {
+        _connectionString = new NpgsqlConnectionStringBuilder(database.ConnectionString) { Database = $"takeover_{Guid.NewGuid():N}" }.ConnectionString;
+        _instances = [.. _ports.Select(port => ApplicationProcess.StartAsync(
+            [TakeoverBenchmarkApp.Command, _connectionString, $"{port}", $"{ttl}"], database, isIsolated ? Isolation : []))];
+    }
+
+    /// <summary>The instance that hosted the peer at the last call of <see cref="FindPrimaryAsync"/>.</summary>
+    public ApplicationProcess Primary => _instances[_primary].Result;
+
+    public ApplicationProcess Standby => _instances[1 - _primary].Result;
+
+    /// <exception cref="NotSupportedException">The instances cannot be isolated on this machine.</exception>
+    public static async Task<TakeoverAppProcessPair> StartAsync(ApplicationDatabase database, int? ttl, bool isIsolated, CancellationToken stopped)
+    {
+        if (isIsolated)
+            await CheckIsolationAsync(stopped);
+        TakeoverAppProcessPair pair = new(database, ttl, isIsolated);
+        try
+        {
+            await Task.WhenAll(pair._instances);
+            return pair;
+        }
+        catch
+        {
+            await pair.DisposeAsync();
+            throw;
+        }
+    }
+
+    public async Task FindPrimaryAsync(CancellationToken stopped)
+    {
+        await using NpgsqlConnection connection = new(_connectionString + ";Pooling=false");
+        await connection.OpenAsync(stopped);
+        await using NpgsqlCommand read = new("SELECT silo FROM coordinator_orleans.activation", connection);
+        string silo = (string?)await read.ExecuteScalarAsync(stopped) ?? "";
+        _primary = Array.FindIndex(_ports, port => silo.Contains($":{port}@", StringComparison.Ordinal));
+        if (_primary < 0)
+            throw new InvalidOperationException($"Neither instance hosts the peer. The grain directory lists '{silo}'.");
+    }
+
+    /// <summary>Kills the instances, because an orderly stop takes longer and the database is not reused.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        foreach (Task<ApplicationProcess> started in _instances.Where(instance => instance.IsCompletedSuccessfully))
+        {
+            ApplicationProcess instance = await started;
+            await instance.KillAsync();
+            await instance.DisposeAsync();
+        }
+    }
+
+    private static async Task CheckIsolationAsync(CancellationToken stopped)
+    {
+        try
+        {
+            using Process trial = Process.Start(new ProcessStartInfo(Isolation[0], [.. Isolation[1..], "true"]) { RedirectStandardError = true })!;
+            string error = await trial.StandardError.ReadToEndAsync(stopped);
+            await trial.WaitForExitAsync(stopped);
+            if (trial.ExitCode != 0)
+                throw new NotSupportedException($"The namespaces cannot be created: {error.Trim()}");
+        }
+        catch (Win32Exception e)
+        {
+            throw new NotSupportedException($"unshare cannot be started: {e.Message}", e);
+        }
+    }
+}

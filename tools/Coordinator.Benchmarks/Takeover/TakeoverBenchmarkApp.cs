@@ -1,0 +1,141 @@
+using System.Diagnostics;
+using System.Globalization;
+using Coordinator.Client;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+
+namespace Coordinator.Benchmarks.Takeover;
+
+/// <summary>
+/// An application instance that <see cref="TakeoverBenchmark"/> runs as a child process. It reads one command per line
+/// from standard input and responds with one line.
+/// </summary>
+internal sealed class TakeoverBenchmarkApp(CoordinatorClient client)
+{
+    public const string Command = "takeover-application";
+
+    private const int LoadWorkers = 100;
+    private const int BlockingItems = 1_000;
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(20);
+
+    /// <summary>How long the probe continues after the failure, so that it also covers a delayed effect.</summary>
+    private static readonly TimeSpan ProbeTail = TimeSpan.FromMilliseconds(300);
+
+    private readonly List<LockHandle> _held = [];
+    private Task<TimeSpan>? _probe;
+    private volatile bool _isProbeEnding;
+
+    /// <summary>Runs the application. Only the main thread blocks, so the thread pool stays available.</summary>
+    /// <param name="args">The connection string, the port, and the session TTL in seconds or an empty string.</param>
+    public static int Run(string[] args)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+        builder.Configuration["ConnectionStrings:shop"] = args[0];
+        builder.AddCoordinator("shop", options =>
+        {
+            options.Port = int.Parse(args[1], CultureInfo.InvariantCulture);
+            options.DataFolder = Directory.CreateTempSubdirectory("coordinator-benchmark-instance-").FullName;
+        });
+        if (args[2].Length > 0)
+            builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = Seconds(args[2]));
+        using IHost host = builder.Build();
+        host.Start();
+        TakeoverBenchmarkApp application = new(host.Services.GetRequiredService<CoordinatorClient>());
+        application.CycleAsync("start").GetAwaiter().GetResult();
+        Console.WriteLine("ready");
+        while (Console.ReadLine() is { } line)
+            Console.WriteLine(application.ExecuteAsync(line).GetAwaiter().GetResult());
+        host.StopAsync().GetAwaiter().GetResult();
+        return 0;
+    }
+
+    private static TimeSpan Seconds(string text) => TimeSpan.FromSeconds(int.Parse(text, CultureInfo.InvariantCulture));
+
+    private async Task<string> ExecuteAsync(string line)
+    {
+        switch (line.Split(' '))
+        {
+            case ["hold"]:
+                _held.Add(await AcquireAsync("orders/42"));
+                _held[^1].LostToken.Register(() => Console.WriteLine("lost"));
+                return "held";
+            case ["probe"]:
+                await CycleAsync("probe");
+                _probe = ProbeAsync();
+                return "probing";
+            case ["report"]:
+                await Task.Delay(ProbeTail);
+                _isProbeEnding = true;
+                TimeSpan longest = await _probe!;
+                // A loss of the held lock must be reported first.
+                await Task.Delay(ProbeTail);
+                return longest.TotalSeconds.ToString(CultureInfo.InvariantCulture);
+            case ["load", var seconds]:
+                await LoadAsync(Seconds(seconds));
+                return "loaded";
+            case ["starve", var seconds]:
+                Starve(Seconds(seconds));
+                return "starved";
+            default:
+                throw new ArgumentException($"Unknown command '{line}'.", nameof(line));
+        }
+    }
+
+    /// <summary>Acquires a lock, and retries if the session is lost during the wait, as an application would.</summary>
+    private async Task<LockHandle> AcquireAsync(string name)
+    {
+        while (true)
+        {
+            try
+            {
+                return await client.Locks.AcquireAsync(name, WaitTimeout);
+            }
+            catch (CoordinatorException)
+            {
+                await Task.Delay(ProbeInterval);
+            }
+        }
+    }
+
+    private async Task CycleAsync(string name) => await (await AcquireAsync($"{name}/{Guid.NewGuid():N}")).DisposeAsync();
+
+    /// <summary>Returns the longest time that acquiring and releasing an uncontended lock took.</summary>
+    private async Task<TimeSpan> ProbeAsync()
+    {
+        TimeSpan longest = TimeSpan.Zero;
+        while (!_isProbeEnding)
+        {
+            long startedAt = Stopwatch.GetTimestamp();
+            await CycleAsync("probe");
+            longest = TimeSpan.FromTicks(Math.Max(longest.Ticks, Stopwatch.GetElapsedTime(startedAt).Ticks));
+            await Task.Delay(ProbeInterval);
+        }
+        return longest;
+    }
+
+    private Task LoadAsync(TimeSpan duration)
+    {
+        long startedAt = Stopwatch.GetTimestamp();
+        return Task.WhenAll(Enumerable.Range(0, LoadWorkers).Select(async _ =>
+        {
+            while (Stopwatch.GetElapsedTime(startedAt) < duration)
+                await CycleAsync("load");
+        }));
+    }
+
+    /// <summary>Blocks every thread that the pool has or adds, and returns when the time has passed.</summary>
+    private static void Starve(TimeSpan duration)
+    {
+        long startedAt = Stopwatch.GetTimestamp();
+        void Block()
+        {
+            if (duration - Stopwatch.GetElapsedTime(startedAt) is { Ticks: > 0 } left)
+                Thread.Sleep(left);
+        }
+
+        for (int item = 0; item < BlockingItems; item++)
+            ThreadPool.QueueUserWorkItem(_ => Block());
+        Block();
+    }
+}

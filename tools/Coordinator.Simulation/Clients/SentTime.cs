@@ -1,4 +1,0 @@
-namespace Coordinator.Simulation.Clients;
-
-/// <summary>The time at which a request was sent, on its client's clock and in real time.</summary>
-internal readonly record struct SentTime(long LocalUs, long RealUs);

@@ -1,0 +1,143 @@
+using Coordinator.Contracts;
+using Coordinator.Replica;
+using Coordinator.Replica.State;
+using Coordinator.Simulation.Clients;
+using Coordinator.Simulation.Engine;
+using Google.Protobuf;
+
+namespace Coordinator.Simulation.Cluster;
+
+/// <summary>
+/// The part of the simulated process that handles client requests. Like a real silo, it attaches the caller's identity
+/// to each request (safety rule 28). If the scenario has guest clients with limited permissions, all other clients use
+/// the operator identity.
+/// </summary>
+internal sealed partial class SimulatedPeerProcess
+{
+    private static readonly Identity Operator = new() { Name = AccessPolicyAdministrator.OperatorName, Operator = true };
+
+    private readonly List<SiloConnection> _connections = [];
+
+    /// <summary>Whether the scenario lets a silo forward requests instead of redirecting its clients.</summary>
+    public bool CanForward => _world.Scenario.OrdersReleases;
+
+    /// <summary>The running process of the leader that this replica knows, or this process if there is none.</summary>
+    public SimulatedPeerProcess KnownLeader =>
+        Machine?.GetStatus().Leader is { IsNone: false } leader && leader != Peer && _world.PeerOf(leader)?.Newest is { IsAlive: true } known ? known : this;
+
+    public CommandTicket Submit(Command command, Action<SimulatedPeerProcess, CommandAnswer> responded)
+    {
+        Command asked = command;
+        if (IsOperator(command.Identity))
+        {
+            asked = command.Clone();
+            (asked.Identity, asked.Caller) = (Operator, Operator.Name);
+        }
+        var ticket = new CommandWithCallback(asked, asked.ToByteArray(), responded);
+        Ask(machine => machine.Submit(ticket), () => responded(this, new CommandAnswer
+        {
+            Result = new CommandResult { Error = ErrorCode.NotLeader },
+            Position = new Position(),
+        }));
+        return ticket;
+    }
+
+    public void Submit(Query query, Action<SimulatedPeerProcess, QueryAnswer> responded)
+    {
+        Query asked = query;
+        if (IsOperator(query.Identity))
+        {
+            asked = query.Clone();
+            asked.Identity = Operator;
+        }
+        Ask(
+            machine => machine.Submit(new QueryWithCallback(asked, responded)),
+            () => responded(this, new QueryAnswer { Error = ErrorCode.NotLeader, Position = new Position() }));
+    }
+
+    public WatchTicket Submit(Watch watch, Action<SimulatedPeerProcess, WatchPage> responded)
+    {
+        Watch asked = watch;
+        if (IsOperator(watch.Identity))
+        {
+            asked = watch.Clone();
+            asked.Identity = Operator;
+        }
+        var ticket = new WatchWithCallback(asked, responded) { KnownIndex = _world.Invariants.KnownIndex };
+        Ask(machine => machine.Submit(ticket), () => responded(this, new WatchPage { Error = ErrorCode.NotLeader }));
+        return ticket;
+    }
+
+    public void KeepAlive(long sessionId, Action<SimulatedPeerProcess, KeepAliveAnswer> responded, Identity? guest = null)
+    {
+        var ticket = new KeepAliveWithCallback(sessionId, IsOperator(guest) ? Operator : guest, responded);
+        Ask(machine => machine.Submit(ticket), () => responded(this, new KeepAliveAnswer { SessionId = sessionId, Error = ErrorCode.NotLeader }));
+    }
+
+    private bool IsOperator(Identity? said) => said is null && _world.Scenario.Guests > 0;
+
+    /// <summary>Passes a request to this process's replica.</summary>
+    /// <param name="reject">
+    /// Rejects the request if the silo is running but has no replica yet, for example because its database is
+    /// unavailable.
+    /// </param>
+    private void Ask(Action<ReplicaMachine> request, Action reject)
+    {
+        if (Machine is null && IsAlive)
+        {
+            _world.Coverage.Count(CoverageEvent.AskedWithoutReplica);
+            _world.Events.After(_random.Between(5, 1_000), reject);
+            return;
+        }
+        Post(machine =>
+        {
+            _waker = CoverageEvent.WokenByRequest;
+            request(machine);
+        });
+    }
+
+    public void Forget(WatchTicket ticket) => Post(machine => machine.Forget(ticket));
+
+    public void Forget(CommandTicket ticket) => Post(machine => machine.Forget(ticket));
+
+    public void Accept(SiloConnection connection) => _connections.Add(connection);
+
+    public void Closed(SiloConnection connection) => _connections.Remove(connection);
+
+    /// <summary>Closes all connections, including those of clients that no longer exist.</summary>
+    public void CloseConnections()
+    {
+        foreach (SiloConnection connection in _connections.ToArray())
+            connection.Break();
+    }
+
+    private void CollectResponses(ReplicaEffects effects)
+    {
+        foreach ((CommandTicket ticket, CommandAnswer response) in effects.Completed)
+        {
+            if (ticket is CommandWithCallback mine)
+                _effects.Add(() => mine.Respond(this, response));
+        }
+        foreach ((QueryTicket ticket, QueryAnswer response) in effects.Answered)
+        {
+            // If the simulator has tampered with this peer's storage, replace its responses with an error. The product
+            // makes no guarantees about responses from a tampered state before the tampering is detected.
+            QueryAnswer heard = _peer.IsAltered
+                ? new QueryAnswer { Error = ErrorCode.NotLeader, Position = response.Position }
+                : response;
+            _effects.Add(() => ((QueryWithCallback)ticket).Respond(this, heard));
+        }
+        foreach ((WatchTicket ticket, WatchPage page) in effects.WatchesAnswered)
+        {
+            WatchPage heard = _peer.IsAltered ? new WatchPage { Error = ErrorCode.NotLeader } : page;
+            _effects.Add(() => ((WatchWithCallback)ticket).Respond(this, heard));
+        }
+        foreach ((KeepAliveTicket ticket, KeepAliveAnswer response) in effects.KeptAlive)
+            _effects.Add(() => ((KeepAliveWithCallback)ticket).Respond(this, response));
+        foreach (EndedSession ended in effects.SessionsEnded)
+        {
+            foreach (SiloConnection connection in _connections)
+                _effects.Add(() => connection.Report(ended));
+        }
+    }
+}
