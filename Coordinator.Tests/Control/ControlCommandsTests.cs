@@ -361,11 +361,8 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
         using TcpListener unresponsive = new(IPAddress.Loopback, 0);
         unresponsive.Start();
         CoordctlRunner asking = new($"http://{unresponsive.LocalEndpoint}");
-        int code = -1;
-        // Retry, because the four-second timeout is occasionally too short on a busy machine.
-        for (int tries = 0; tries < 5 && code != 0; tries++)
-            code = await asking.RunHereAsync("access", "me", "--endpoint", group.Address, "--timeout", "4s");
-        Assert.Equal(0, code);
+
+        Assert.Equal(0, await asking.RunHereAsync("access", "me", "--endpoint", group.Address));
     }
 
     [Fact]
