@@ -37,7 +37,7 @@ internal sealed class DurabilityMarkerStores
             AcceptsReset = options.AcceptsReset,
             IsShared = locations.IsShared,
             Renews = options.RenewsStorage,
-            Memory = options.CommittedPositionCache ?? new(),
+            Memory = options.StorageWritePositionCache ?? new(),
             Folder = options.DurabilityMarkerFolder,
             Rows = _copies is not null ? _copies.Of : SharedMarker,
             HasVotesOrAcksAsync = _copies is null ? null : _copies.HasVotesOrAcksAsync,

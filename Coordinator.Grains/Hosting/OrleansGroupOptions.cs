@@ -102,7 +102,7 @@ public sealed record OrleansGroupOptions
     internal bool AcceptsReset { get; init; }
 
     /// <inheritdoc cref="WitnessOptions.Memory"/>
-    internal CommittedPositionCache? CommittedPositionCache { get; init; }
+    internal StorageWritePositionCache? StorageWritePositionCache { get; init; }
 
     /// <summary>
     /// Gets a value indicating whether to accept a PostgreSQL server on which <c>fsync</c> or

@@ -17,7 +17,7 @@ namespace Coordinator.Silo.Hosting;
 /// </summary>
 /// <remarks>
 /// Invariants: a host stops before its replacement starts. A restore and <c>TrustStorage</c> apply only until the
-/// server is first ready. All hosts share <see cref="CoordinatorOptions.CommittedPositionCache"/>.
+/// server is first ready. All hosts share <see cref="CoordinatorOptions.StorageWritePositionCache"/>.
 /// </remarks>
 internal sealed class HostSupervisor(
     string connectionString, CoordinatorOptions options, ClusterRestore? restore, WebServer web, SiloWarningChecks monitor, ILogger logger, TimeProvider time)

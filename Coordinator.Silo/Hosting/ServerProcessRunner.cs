@@ -39,7 +39,7 @@ internal sealed class ServerProcessRunner : IDisposable
 
     private ServerProcessRunner(CoordinatorOptions options, ClusterRestore? restore, WebServer web)
     {
-        _options = options with { CommittedPositionCache = new() };
+        _options = options with { StorageWritePositionCache = new() };
         _restore = restore;
         _web = web;
         _logger = web.Loggers.CreateLogger("Coordinator");

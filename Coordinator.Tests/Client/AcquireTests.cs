@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Client;
 public sealed class AcquireTests
 {
     private static readonly TimeSpan FiveSeconds = TimeSpan.FromSeconds(5);
-    private readonly ClientMachineHost _host = new();
+    private readonly ClientStateMachineHost _host = new();
 
     [Fact]
     public void An_acquire_request_that_is_sent_late_carries_only_the_remaining_wait_time()
@@ -251,7 +251,7 @@ public sealed class AcquireTests
     {
         var (_, caller, _) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Disconnect();
-        _host.PassTicking(ClientMachineHost.Validity);
+        _host.PassTicking(ClientStateMachineHost.Validity);
         Assert.Single(_host.Lost);
         Assert.Empty(_host.Completed);
         _host.PassTicking(TimeSpan.FromSeconds(10));

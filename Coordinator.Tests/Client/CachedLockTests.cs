@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Client;
 public sealed class CachedLockTests
 {
     private static readonly AcquireRequest Request = new() { Names = ["a"], IsCacheable = true };
-    private readonly ClientMachineHost _host = new();
+    private readonly ClientStateMachineHost _host = new();
 
     public CachedLockTests() => _host.AcquireNow("first", 41);
 

@@ -11,8 +11,8 @@ namespace Coordinator.Tests.Client;
 /// </summary>
 internal sealed class ClientsOnReplicatedState(int level, StateSettings? settings = null)
 {
-    private readonly List<ClientMachineHost> _hosts = [];
-    private readonly Dictionary<long, (ClientMachineHost Host, ClientFrame Frame)> _waiting = [];
+    private readonly List<ClientStateMachineHost> _hosts = [];
+    private readonly Dictionary<long, (ClientStateMachineHost Host, ClientFrame Frame)> _waiting = [];
 
     public StateGroup Group { get; } =
         new(CoordinationState.Create(settings ?? StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: level));
@@ -20,7 +20,7 @@ internal sealed class ClientsOnReplicatedState(int level, StateSettings? setting
     /// <summary>Selects the frames to delay. They stay in flight until the test calls <see cref="LetGo"/>.</summary>
     public Predicate<ClientFrame> IsHeldBack { get; set; } = _ => false;
 
-    public List<(ClientMachineHost Host, ClientFrame Frame)> HeldBack { get; } = [];
+    public List<(ClientStateMachineHost Host, ClientFrame Frame)> HeldBack { get; } = [];
 
     /// <summary>
     /// The number of requests that the replicated state rejected because the session's table of request results was
@@ -28,9 +28,9 @@ internal sealed class ClientsOnReplicatedState(int level, StateSettings? setting
     /// </summary>
     public int Rejections { get; private set; }
 
-    public ClientMachineHost Add(int maxOpenRequests = 1024)
+    public ClientStateMachineHost Add(int maxOpenRequests = 1024)
     {
-        ClientMachineHost host = new(maxOpenRequests) { FirstNonce = (byte)(_hosts.Count * 50) };
+        ClientStateMachineHost host = new(maxOpenRequests) { FirstNonce = (byte)(_hosts.Count * 50) };
         _hosts.Add(host);
         return host;
     }
@@ -42,7 +42,7 @@ internal sealed class ClientsOnReplicatedState(int level, StateSettings? setting
             Serve(host, host.Take());
     }
 
-    public object Submit(ClientMachineHost host, Coordinator.Client.Machine.ClientOperation operation)
+    public object Submit(ClientStateMachineHost host, Coordinator.Client.Machine.ClientOperation operation)
     {
         object caller = host.Submit(operation);
         if (host.Link == 1 && host.Sent.Count == 0 && host.Opened.Count == 0)
@@ -54,10 +54,10 @@ internal sealed class ClientsOnReplicatedState(int level, StateSettings? setting
     /// <summary>Delivers the delayed frames, as if a stalled connection had recovered.</summary>
     public void LetGo()
     {
-        (ClientMachineHost Host, ClientFrame Frame)[] late = [.. HeldBack];
+        (ClientStateMachineHost Host, ClientFrame Frame)[] late = [.. HeldBack];
         HeldBack.Clear();
         IsHeldBack = _ => false;
-        foreach ((ClientMachineHost host, ClientFrame frame) in late)
+        foreach ((ClientStateMachineHost host, ClientFrame frame) in late)
             Serve(host, frame);
         Run();
     }
@@ -71,7 +71,7 @@ internal sealed class ClientsOnReplicatedState(int level, StateSettings? setting
             TimeSpan now = _hosts[0].Now.Monotonic;
             TimeSpan next = _hosts.Min(host => host.Machine.NextTick());
             TimeSpan step = (next < end ? next : end) - now;
-            foreach (ClientMachineHost host in _hosts)
+            foreach (ClientStateMachineHost host in _hosts)
                 host.Pass(step > TimeSpan.Zero ? step : TimeSpan.Zero);
             Apply(new Command { AdvanceTime = new AdvanceTime() });
             Run();
@@ -83,13 +83,13 @@ internal sealed class ClientsOnReplicatedState(int level, StateSettings? setting
         ApplyResult result = Group.Apply(command, (long)_hosts[0].Now.Monotonic.TotalMicroseconds);
         foreach (WaitEnded ended in Group.Effects.WaitsEnded.ToArray())
         {
-            if (_waiting.Remove(ended.EntryIndex, out (ClientMachineHost Host, ClientFrame Frame) wait))
+            if (_waiting.Remove(ended.EntryIndex, out (ClientStateMachineHost Host, ClientFrame Frame) wait))
                 wait.Host.Respond(wait.Frame, ended.Result);
         }
         return result;
     }
 
-    private void Serve(ClientMachineHost host, ClientFrame frame)
+    private void Serve(ClientStateMachineHost host, ClientFrame frame)
     {
         if (IsHeldBack(frame))
         {

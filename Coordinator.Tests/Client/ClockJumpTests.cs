@@ -12,13 +12,13 @@ public sealed class ClockJumpTests
 {
     private static readonly TimeSpan Instant = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
-    private readonly ClientMachineHost _host = new();
+    private readonly ClientStateMachineHost _host = new();
 
     [Fact]
     public void A_clock_jump_triggers_an_immediate_keep_alive_and_a_confirmed_session_survives()
     {
         var (holding, _) = _host.AcquireNow();
-        _host.Pass(ClientMachineHost.Validity / 3);
+        _host.Pass(ClientStateMachineHost.Validity / 3);
         _host.RespondToKeepAlive(_host.Take());
 
         _host.Pass(Instant, Hour);
@@ -27,9 +27,9 @@ public sealed class ClockJumpTests
         _host.Pass(Instant);
         ClientFrame question = Assert.Single(_host.Sent);
         _host.RespondToKeepAlive(_host.Take());
-        Assert.Equal(ClientMachineHost.Validity - Instant, question.KeepAlive is null ? default : holding.Session.Lifetime!.Remaining(_host.Now));
+        Assert.Equal(ClientStateMachineHost.Validity - Instant, question.KeepAlive is null ? default : holding.Session.Lifetime!.Remaining(_host.Now));
         _host.Disconnect();
-        _host.Pass(ClientMachineHost.Validity - 2 * Instant);
+        _host.Pass(ClientStateMachineHost.Validity - 2 * Instant);
         Assert.Empty(_host.Lost);
     }
 
@@ -50,7 +50,7 @@ public sealed class ClockJumpTests
     public void A_keep_alive_sent_before_a_clock_jump_does_not_confirm_the_session()
     {
         _host.AcquireNow();
-        _host.Pass(ClientMachineHost.Validity / 3);
+        _host.Pass(ClientStateMachineHost.Validity / 3);
         ClientFrame before = _host.Take();
         _host.Pass(Instant, Hour);
         _host.PassTicking(_host.Options.MaxResponse / 2);
@@ -63,8 +63,8 @@ public sealed class ClockJumpTests
     public void A_clock_jump_shorter_than_the_remaining_session_time_does_not_move_the_session_deadline()
     {
         _host.AcquireNow();
-        _host.Pass(Instant, ClientMachineHost.Validity / 2);
-        _host.PassTicking(ClientMachineHost.Validity / 2 - Instant);
+        _host.Pass(Instant, ClientStateMachineHost.Validity / 2);
+        _host.PassTicking(ClientStateMachineHost.Validity / 2 - Instant);
         Assert.Empty(_host.Lost);
         _host.PassTicking(Instant);
         Assert.Single(_host.Lost);
@@ -74,7 +74,7 @@ public sealed class ClockJumpTests
     public void A_session_is_lost_immediately_when_its_monotonic_deadline_passes()
     {
         _host.AcquireNow();
-        _host.Pass(ClientMachineHost.Validity, Hour);
+        _host.Pass(ClientStateMachineHost.Validity, Hour);
         Assert.Single(_host.Lost);
     }
 
@@ -106,7 +106,7 @@ public sealed class ClockJumpTests
 
         _host.Pass(Instant, Hour);
         _host.Respond(_host.Take(Command.OperationOneofCase.RenewLease), Outcome.Done);
-        Assert.Equal(ClientMachineHost.Validity, lease.Lifetime.Remaining(_host.Now));
+        Assert.Equal(ClientStateMachineHost.Validity, lease.Lifetime.Remaining(_host.Now));
         Assert.Empty(_host.Sent);
 
         _host.Pass(Instant, Hour);

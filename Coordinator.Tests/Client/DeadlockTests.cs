@@ -10,9 +10,9 @@ namespace Coordinator.Tests.Client;
 public sealed class DeadlockTests
 {
     private readonly StateGroup _group = new();
-    private readonly ClientMachineHost _a = new(3, 4);
-    private readonly ClientMachineHost _b = new(3, 4);
-    private readonly ClientMachineHost _c = new(3, 4);
+    private readonly ClientStateMachineHost _a = new(3, 4);
+    private readonly ClientStateMachineHost _b = new(3, 4);
+    private readonly ClientStateMachineHost _c = new(3, 4);
     private AcquireOperation? _last;
     private byte _sessions;
 
@@ -125,10 +125,10 @@ public sealed class DeadlockTests
         Assert.Equal(ErrorCode.DeadlockDetected, Assert.IsType<CallResult.Rejected>(_a.Completed[rejected]).Code);
     }
 
-    private void Hold(ClientMachineHost host, string name, bool rejectsDeadlock = false) =>
+    private void Hold(ClientStateMachineHost host, string name, bool rejectsDeadlock = false) =>
         Assert.IsType<CallResult.Acquired>(host.Completed[Acquire(host, name, rejectsDeadlock)]);
 
-    private object Acquire(ClientMachineHost host, string name, bool rejectsDeadlock = false, HoldingKind kind = HoldingKind.Lock, int limit = 0)
+    private object Acquire(ClientStateMachineHost host, string name, bool rejectsDeadlock = false, HoldingKind kind = HoldingKind.Lock, int limit = 0)
     {
         _last = new AcquireOperation(
             new AcquireRequest { Kind = kind, Names = [name], RejectsDeadlock = rejectsDeadlock, Limit = limit, Permits = Math.Min(limit, 1) },
@@ -141,9 +141,9 @@ public sealed class DeadlockTests
     }
 
     /// <summary>Passes enough time for the client to find a cycle and to confirm it.</summary>
-    private void PassLong(ClientMachineHost host) => Pass(host, host.Options.LongWait + 2 * host.Options.SessionTtl + TimeSpan.FromSeconds(1));
+    private void PassLong(ClientStateMachineHost host) => Pass(host, host.Options.LongWait + 2 * host.Options.SessionTtl + TimeSpan.FromSeconds(1));
 
-    private void Pass(ClientMachineHost host, TimeSpan time)
+    private void Pass(ClientStateMachineHost host, TimeSpan time)
     {
         for (TimeSpan passed = TimeSpan.Zero; passed <= time; passed += TimeSpan.FromSeconds(1))
         {
@@ -153,7 +153,7 @@ public sealed class DeadlockTests
     }
 
     /// <summary>Responds to the frames that the client has sent.</summary>
-    private void Serve(ClientMachineHost host)
+    private void Serve(ClientStateMachineHost host)
     {
         while (host.Sent.TryDequeue(out ClientFrame? frame))
         {

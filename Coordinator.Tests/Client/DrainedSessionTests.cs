@@ -11,7 +11,7 @@ namespace Coordinator.Tests.Client;
 /// </summary>
 public sealed class DrainedSessionTests
 {
-    private readonly ClientMachineHost _host = new();
+    private readonly ClientStateMachineHost _host = new();
 
     [Fact]
     public void A_full_session_is_closed_when_it_has_no_more_locks_or_waiting_requests()
@@ -36,7 +36,7 @@ public sealed class DrainedSessionTests
         EndWait(waiting, first);
         Assert.Empty(_host.Sent);
 
-        _host.Pass(ClientMachineHost.Validity / 3);
+        _host.Pass(ClientStateMachineHost.Validity / 3);
         Assert.Equal([7, 8], _host.Sent.Select(frame => frame.KeepAlive.SessionId).Order());
         _host.Sent.Clear();
         _host.Shutdown();

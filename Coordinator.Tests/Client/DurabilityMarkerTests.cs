@@ -8,7 +8,7 @@ namespace Coordinator.Tests.Client;
 /// </summary>
 public sealed class DurabilityMarkerTests
 {
-    private readonly ClientMachineHost _host = new();
+    private readonly ClientStateMachineHost _host = new();
 
     [Fact]
     public void Every_read_request_carries_the_highest_log_index_that_the_client_has_seen()

@@ -19,9 +19,9 @@ public sealed class FullRequestTableTests
     public void Locks_can_all_be_released_while_an_earlier_acquire_request_of_the_session_is_still_waiting(int level)
     {
         ClientsOnReplicatedState cluster = new(level);
-        ClientMachineHost leader = cluster.Add();
+        ClientStateMachineHost leader = cluster.Add();
         object leads = cluster.Submit(leader, new AcquireOperation("leader", TimeSpan.Zero));
-        ClientMachineHost client = cluster.Add();
+        ClientStateMachineHost client = cluster.Add();
         object standby = cluster.Submit(client, new AcquireOperation("leader", Timeout.InfiniteTimeSpan));
         HeldGrant[] held = [.. Enumerable.Range(0, 900).Select(i => Acquire(cluster, client, $"a/{i}"))];
         cluster.Pass(Long);
@@ -44,7 +44,7 @@ public sealed class FullRequestTableTests
     public void The_oldest_request_succeeds_after_later_requests_have_filled_the_table(int level)
     {
         ClientsOnReplicatedState cluster = new(level, new StateSettings { OpenRequestsPerSession = 4 });
-        ClientMachineHost client = cluster.Add();
+        ClientStateMachineHost client = cluster.Add();
         HeldGrant first = Acquire(cluster, client, "first");
         HeldGrant[] others = [.. Enumerable.Range(0, 6).Select(i => Acquire(cluster, client, $"a/{i}"))];
         cluster.IsHeldBack = frame => frame.Command?.ReleaseLock is { Name: "first" };
@@ -63,7 +63,7 @@ public sealed class FullRequestTableTests
     public void A_lock_can_be_acquired_after_canceling_an_attempt_that_a_full_request_table_rejected()
     {
         ClientsOnReplicatedState cluster = new(FeatureLevels.HoldsApart, new StateSettings { OpenRequestsPerSession = 4 });
-        ClientMachineHost client = cluster.Add();
+        ClientStateMachineHost client = cluster.Add();
         Acquire(cluster, client, "before");
         cluster.IsHeldBack = frame => frame.Command?.AcquireLock is { Name: "late" };
         AcquireOperation late = new("late", Timeout.InfiniteTimeSpan);
@@ -80,7 +80,7 @@ public sealed class FullRequestTableTests
         Assert.Equal(2, cluster.Group.State.HoldingCount);
     }
 
-    private static HeldGrant Acquire(ClientsOnReplicatedState cluster, ClientMachineHost client, string name)
+    private static HeldGrant Acquire(ClientsOnReplicatedState cluster, ClientStateMachineHost client, string name)
     {
         object caller = cluster.Submit(client, new AcquireOperation(name, TimeSpan.FromSeconds(5)));
         return Assert.IsType<CallResult.Acquired>(client.Completed[caller]).Holding;

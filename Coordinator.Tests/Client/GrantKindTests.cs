@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Client;
 public sealed class GrantKindTests
 {
     private static readonly TimeSpan FiveSeconds = TimeSpan.FromSeconds(5);
-    private readonly ClientMachineHost _host = new();
+    private readonly ClientStateMachineHost _host = new();
 
     [Fact]
     public void Each_reader_of_a_client_reenters_the_shared_lock_of_the_session()

@@ -16,7 +16,7 @@ public sealed class IsolatedServerTests
     /// requests with the error code <see cref="Rejection"/>, or ignores them if that property is
     /// <see langword="null"/>.
     /// </summary>
-    private sealed class CutOffSilo(ClientMachineHost host)
+    private sealed class CutOffSilo(ClientStateMachineHost host)
     {
         public ErrorCode? Rejection { get; init; }
 
@@ -56,11 +56,11 @@ public sealed class IsolatedServerTests
     [InlineData(null)]
     public void The_client_moves_its_session_and_waiting_requests_to_a_server_that_has_a_quorum(ErrorCode? rejection)
     {
-        ClientMachineHost host = new(1024, Two);
+        ClientStateMachineHost host = new(1024, Two);
         host.AcquireNow("held");
         var (_, waiting, acquire) = host.StartAcquire(Timeout.InfiniteTimeSpan, "awaited");
 
-        new CutOffSilo(host) { Rejection = rejection }.ServeFor(ClientMachineHost.Validity, readEvery: TimeSpan.FromMilliseconds(100));
+        new CutOffSilo(host) { Rejection = rejection }.ServeFor(ClientStateMachineHost.Validity, readEvery: TimeSpan.FromMilliseconds(100));
 
         Assert.Equal(Two, host.Connects);
         Assert.Empty(host.Lost);
@@ -88,7 +88,7 @@ public sealed class IsolatedServerTests
     [Fact]
     public void A_client_that_only_does_serializable_reads_leaves_a_partitioned_server()
     {
-        ClientMachineHost host = new(1024, Two);
+        ClientStateMachineHost host = new(1024, Two);
         host.Submit(new QueryOperation(new Query { Serializable = true, GetConfig = new GetConfig { Key = "k" } }));
         host.Connect();
 
@@ -136,7 +136,7 @@ public sealed class IsolatedServerTests
     [Fact]
     public void Continuous_requests_without_a_quorum_do_not_make_the_client_switch_servers_rapidly()
     {
-        ClientMachineHost host = new(1024, Two) { HasQuorum = false };
+        ClientStateMachineHost host = new(1024, Two) { HasQuorum = false };
         List<TimeSpan> connected = [];
         for (int second = 0; second < 600; second++)
         {
@@ -157,9 +157,9 @@ public sealed class IsolatedServerTests
     {
         TimeSpan[] left = [.. Enumerable.Range(1, 20).Select(seed =>
         {
-            ClientMachineHost host = new(0, 0, Two, seed: seed);
+            ClientStateMachineHost host = new(0, 0, Two, seed: seed);
             host.AcquireNow();
-            new CutOffSilo(host) { Rejection = ErrorCode.NoQuorum }.ServeFor(ClientMachineHost.Validity);
+            new CutOffSilo(host) { Rejection = ErrorCode.NoQuorum }.ServeFor(ClientStateMachineHost.Validity);
             return host.Now.Monotonic;
         })];
         Assert.True(left.Max() - left.Min() > TimeSpan.FromMilliseconds(500));
@@ -181,7 +181,7 @@ public sealed class IsolatedServerTests
     [Fact]
     public void An_overloaded_leader_does_not_make_the_client_switch_servers()
     {
-        ClientMachineHost host = new(1024, Two);
+        ClientStateMachineHost host = new(1024, Two);
         host.AcquireNow();
         new CutOffSilo(host) { Rejection = ErrorCode.Overloaded }.ServeFor(TimeSpan.FromSeconds(9));
         Assert.Single(host.Connects);

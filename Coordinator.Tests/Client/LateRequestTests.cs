@@ -18,7 +18,7 @@ public sealed class LateRequestTests
     [MemberData(nameof(Levels))]
     public void A_late_downgrade_request_does_not_downgrade_a_write_lock_that_was_acquired_later(int level)
     {
-        (ClientsOnReplicatedState cluster, ClientMachineHost client) = StartWithStandby(level);
+        (ClientsOnReplicatedState cluster, ClientStateMachineHost client) = StartWithStandby(level);
         HeldGrant first = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
         CancelDelayed(cluster, client, Downgrade(first));
 
@@ -33,7 +33,7 @@ public sealed class LateRequestTests
     [MemberData(nameof(Levels))]
     public void A_late_downgrade_from_a_released_inner_handle_does_not_affect_the_outer_handle(int level)
     {
-        (ClientsOnReplicatedState cluster, ClientMachineHost client) = StartWithStandby(level);
+        (ClientsOnReplicatedState cluster, ClientStateMachineHost client) = StartWithStandby(level);
         AcquireRequest request = new() { Names = ["a"], IsReentrant = true };
         Acquire(cluster, client, request);
         HeldGrant inner = Acquire(cluster, client, request);
@@ -51,7 +51,7 @@ public sealed class LateRequestTests
     [MemberData(nameof(Levels))]
     public void A_late_downgrade_does_not_undo_a_later_upgrade(int level)
     {
-        (ClientsOnReplicatedState cluster, ClientMachineHost client) = StartWithStandby(level);
+        (ClientsOnReplicatedState cluster, ClientStateMachineHost client) = StartWithStandby(level);
         HeldGrant holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
         CancelDelayed(cluster, client, Downgrade(holding));
         cluster.Submit(client, Downgrade(holding));
@@ -66,7 +66,7 @@ public sealed class LateRequestTests
     [Fact]
     public void A_canceled_downgrade_that_the_cluster_applies_leaves_a_shared_handle()
     {
-        (ClientsOnReplicatedState cluster, ClientMachineHost client) = StartWithStandby(FeatureLevels.Known);
+        (ClientsOnReplicatedState cluster, ClientStateMachineHost client) = StartWithStandby(FeatureLevels.Known);
         HeldGrant holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
         GrantUpdateOperation downgrade = Downgrade(holding);
 
@@ -82,7 +82,7 @@ public sealed class LateRequestTests
     [MemberData(nameof(Levels))]
     public void An_abandoned_write_does_not_overwrite_a_later_write(int level)
     {
-        (ClientsOnReplicatedState cluster, ClientMachineHost client) = StartWithStandby(level);
+        (ClientsOnReplicatedState cluster, ClientStateMachineHost client) = StartWithStandby(level);
         CancelDelayed(cluster, client, Put("old"));
 
         object confirmed = cluster.Submit(client, Put("new"));
@@ -96,7 +96,7 @@ public sealed class LateRequestTests
     public void An_abandoned_write_does_not_overwrite_a_later_write_while_an_earlier_write_is_in_flight()
     {
         ClientsOnReplicatedState cluster = new(FeatureLevels.Known);
-        ClientMachineHost client = cluster.Add();
+        ClientStateMachineHost client = cluster.Add();
         cluster.Submit(client, Put("first"));
         cluster.IsHeldBack = frame => frame.Command?.PutConfig?.Value.ToStringUtf8() is "slow" or "old";
         cluster.Submit(client, Put("slow", key: "other"));
@@ -114,7 +114,7 @@ public sealed class LateRequestTests
     public void A_write_of_a_lost_session_does_not_overwrite_a_write_of_the_next_session()
     {
         ClientsOnReplicatedState cluster = new(FeatureLevels.Known);
-        ClientMachineHost client = cluster.Add();
+        ClientStateMachineHost client = cluster.Add();
         // Because the lock has a lock delay, the client lets the lost session expire instead of ending it explicitly.
         Acquire(cluster, client, new AcquireRequest { Names = ["a"], LockDelay = TimeSpan.FromSeconds(1) });
         cluster.IsHeldBack = frame => frame.Command?.PutConfig?.Value.ToStringUtf8() == "old";
@@ -132,7 +132,7 @@ public sealed class LateRequestTests
     [Fact]
     public void A_read_shows_the_final_outcome_of_an_abandoned_write()
     {
-        (ClientsOnReplicatedState cluster, ClientMachineHost client) = StartWithStandby(FeatureLevels.Known);
+        (ClientsOnReplicatedState cluster, ClientStateMachineHost client) = StartWithStandby(FeatureLevels.Known);
         cluster.Submit(client, Put("first"));
         CancelDelayed(cluster, client, Put("late"));
 
@@ -146,7 +146,7 @@ public sealed class LateRequestTests
     [Fact]
     public void A_lock_release_waits_until_the_holders_abandoned_write_is_revoked()
     {
-        (ClientsOnReplicatedState cluster, ClientMachineHost client) = StartWithStandby(FeatureLevels.Known);
+        (ClientsOnReplicatedState cluster, ClientStateMachineHost client) = StartWithStandby(FeatureLevels.Known);
         HeldGrant holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
         cluster.IsHeldBack = frame => frame.Command is { PutConfig: not null } or { CancelWait: not null };
         WriteOperation write = Put("old");
@@ -165,7 +165,7 @@ public sealed class LateRequestTests
     public void A_release_waits_until_an_abandoned_write_on_another_connection_of_the_same_client_is_revoked()
     {
         ClientsOnReplicatedState cluster = new(FeatureLevels.Known);
-        ClientMachineHost client = cluster.Add();
+        ClientStateMachineHost client = cluster.Add();
         HeldGrant holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
         AbandonRequestOperation revocation = new(1);
         client.Machine.OnForeignRevocation(new ClientEffect.RevocationChanged(revocation, IsOpen: true), client.Now);
@@ -182,7 +182,7 @@ public sealed class LateRequestTests
     public void Shutdown_revokes_an_abandoned_write_before_releasing_locks()
     {
         ClientsOnReplicatedState cluster = new(FeatureLevels.Known);
-        ClientMachineHost client = cluster.Add();
+        ClientStateMachineHost client = cluster.Add();
         Acquire(cluster, client, new AcquireRequest { Names = ["job"] }).IsLeftToExpire = true;
         Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
         WriteOperation write = Put("old");
@@ -217,7 +217,7 @@ public sealed class LateRequestTests
     [Fact]
     public void A_late_update_of_the_election_leader_value_does_not_overwrite_a_later_update()
     {
-        (ClientsOnReplicatedState cluster, ClientMachineHost client) = StartWithStandby(FeatureLevels.Known);
+        (ClientsOnReplicatedState cluster, ClientStateMachineHost client) = StartWithStandby(FeatureLevels.Known);
         HeldGrant leader = Acquire(cluster, client, new AcquireRequest { Kind = HoldingKind.Election, Names = ["e"] });
         CancelDelayed(cluster, client, Proclaim("old"));
 
@@ -234,7 +234,7 @@ public sealed class LateRequestTests
     [MemberData(nameof(Levels))]
     public void A_reentrant_lock_can_be_entered_any_number_of_times_while_an_earlier_request_is_still_waiting(int level)
     {
-        (ClientsOnReplicatedState cluster, ClientMachineHost client) = StartWithStandby(level);
+        (ClientsOnReplicatedState cluster, ClientStateMachineHost client) = StartWithStandby(level);
         AcquireRequest request = new() { Names = ["a"], IsReentrant = true };
         Acquire(cluster, client, request);
 
@@ -250,7 +250,7 @@ public sealed class LateRequestTests
     public void A_long_waiting_acquire_request_keeps_its_queue_position_after_a_reconnect(int level)
     {
         ClientsOnReplicatedState cluster = new(level);
-        ClientMachineHost holder = cluster.Add(), first = cluster.Add(), second = cluster.Add();
+        ClientStateMachineHost holder = cluster.Add(), first = cluster.Add(), second = cluster.Add();
         HeldGrant held = Acquire(cluster, holder, new AcquireRequest { Names = ["a"] });
         object firstWait = cluster.Submit(first, new AcquireOperation("a", Timeout.InfiniteTimeSpan));
         object secondWait = cluster.Submit(second, new AcquireOperation("a", Timeout.InfiniteTimeSpan));
@@ -268,7 +268,7 @@ public sealed class LateRequestTests
     public void A_lock_granted_during_a_disconnect_is_returned_after_the_client_reconnects()
     {
         ClientsOnReplicatedState cluster = new(FeatureLevels.Known);
-        ClientMachineHost holder = cluster.Add(), client = cluster.Add();
+        ClientStateMachineHost holder = cluster.Add(), client = cluster.Add();
         HeldGrant held = Acquire(cluster, holder, new AcquireRequest { Names = ["a"] });
         object wait = cluster.Submit(client, new AcquireOperation("a", Timeout.InfiniteTimeSpan));
         cluster.Submit(client, Put("1"));
@@ -287,7 +287,7 @@ public sealed class LateRequestTests
     public void A_session_can_still_write_when_its_waiting_requests_exceed_the_open_request_limit()
     {
         ClientsOnReplicatedState cluster = new(FeatureLevels.Known);
-        ClientMachineHost holder = cluster.Add(), client = cluster.Add();
+        ClientStateMachineHost holder = cluster.Add(), client = cluster.Add();
         for (int i = 0; i < 1000; i++)
         {
             Acquire(cluster, holder, new AcquireRequest { Names = [$"a/{i}"] });
@@ -300,11 +300,11 @@ public sealed class LateRequestTests
         Assert.Single(client.Opened);
     }
 
-    private static (ClientsOnReplicatedState Cluster, ClientMachineHost Client) StartWithStandby(int level)
+    private static (ClientsOnReplicatedState Cluster, ClientStateMachineHost Client) StartWithStandby(int level)
     {
         ClientsOnReplicatedState cluster = new(level);
         Acquire(cluster, cluster.Add(), new AcquireRequest { Names = ["leader"] });
-        ClientMachineHost client = cluster.Add();
+        ClientStateMachineHost client = cluster.Add();
         cluster.Submit(client, new AcquireOperation("leader", Timeout.InfiniteTimeSpan));
         cluster.Pass(TimeSpan.FromSeconds(2));
         return (cluster, client);
@@ -314,7 +314,7 @@ public sealed class LateRequestTests
     /// Sends the operation, cancels it and reconnects. The operation's frame is held back until the test lets it
     /// through.
     /// </summary>
-    private static void CancelDelayed(ClientsOnReplicatedState cluster, ClientMachineHost client, ClientOperation operation)
+    private static void CancelDelayed(ClientsOnReplicatedState cluster, ClientStateMachineHost client, ClientOperation operation)
     {
         cluster.IsHeldBack = _ => true;
         cluster.Submit(client, operation);
@@ -325,20 +325,20 @@ public sealed class LateRequestTests
         Reconnect(cluster, client);
     }
 
-    private static void Reconnect(ClientsOnReplicatedState cluster, ClientMachineHost client)
+    private static void Reconnect(ClientsOnReplicatedState cluster, ClientStateMachineHost client)
     {
         client.Disconnect();
         Connect(cluster, client);
     }
 
-    private static void Connect(ClientsOnReplicatedState cluster, ClientMachineHost client)
+    private static void Connect(ClientsOnReplicatedState cluster, ClientStateMachineHost client)
     {
         cluster.Pass(TimeSpan.FromMilliseconds(100));
         client.Connect();
         cluster.Run();
     }
 
-    private static HeldGrant Acquire(ClientsOnReplicatedState cluster, ClientMachineHost client, AcquireRequest request)
+    private static HeldGrant Acquire(ClientsOnReplicatedState cluster, ClientStateMachineHost client, AcquireRequest request)
     {
         object caller = cluster.Submit(client, new AcquireOperation(request, TimeSpan.FromSeconds(5)));
         return Assert.IsType<CallResult.Acquired>(client.Completed.GetValueOrDefault(caller)).Holding;
@@ -346,7 +346,7 @@ public sealed class LateRequestTests
 
     private static bool CanRead(ClientsOnReplicatedState cluster, string name)
     {
-        ClientMachineHost reader = cluster.Add();
+        ClientStateMachineHost reader = cluster.Add();
         object caller = cluster.Submit(reader, new AcquireOperation(new AcquireRequest { Names = [name], IsShared = true }, TimeSpan.Zero));
         return reader.Completed[caller] is CallResult.Acquired;
     }

@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Client;
 public sealed class LeaderMoveTests
 {
     private const string Leader = "http://leader:5080";
-    private readonly ClientMachineHost _host = new(0, 1, ["http://one"], followsLeader: true);
+    private readonly ClientStateMachineHost _host = new(0, 1, ["http://one"], followsLeader: true);
 
     [Fact]
     public void A_busy_client_moves_to_the_leader_server_with_its_session_and_pending_requests()
@@ -173,7 +173,7 @@ public sealed class LeaderMoveTests
     {
         TimeSpan[] moved = [.. Enumerable.Range(1, 50).Select(seed =>
         {
-            ClientMachineHost host = new(0, 1, ["http://one"], seed: seed, followsLeader: true);
+            ClientStateMachineHost host = new(0, 1, ["http://one"], seed: seed, followsLeader: true);
             host.AcquireNow();
             TimeSpan start = host.Now.Monotonic;
             PutUntilItConnects(host);
@@ -185,14 +185,14 @@ public sealed class LeaderMoveTests
 
     private void PutThrough(TimeSpan time, string leaderHint) => PutThrough(_host, time, leaderHint, TimeSpan.FromMilliseconds(50));
 
-    private static void PutUntilItConnects(ClientMachineHost host)
+    private static void PutUntilItConnects(ClientStateMachineHost host)
     {
         while (host.ConnectsBeside.Count == 0)
             PutThrough(host, TimeSpan.FromMilliseconds(50), Leader, TimeSpan.FromMilliseconds(50));
     }
 
     /// <summary>Submits one write per interval for the given time, and responds to each write immediately.</summary>
-    private static void PutThrough(ClientMachineHost host, TimeSpan time, string leaderHint, TimeSpan interval)
+    private static void PutThrough(ClientStateMachineHost host, TimeSpan time, string leaderHint, TimeSpan interval)
     {
         for (TimeSpan end = host.Now.Monotonic + time; host.Now.Monotonic < end;)
         {

@@ -11,7 +11,7 @@ namespace Coordinator.Tests.Client;
 public sealed class LeaseTests
 {
     private static readonly TimeSpan Ttl = TimeSpan.FromSeconds(10);
-    private readonly ClientMachineHost _host = new();
+    private readonly ClientStateMachineHost _host = new();
 
     [Fact]
     public void A_lease_is_requested_without_a_session_and_its_TTL_counts_from_the_send_time()
@@ -26,27 +26,27 @@ public sealed class LeaseTests
         Lease lease = Assert.IsType<CallResult.Leased>(_host.Completed[caller]).Lease;
 
         Assert.Equal(42, lease.Id);
-        Assert.Equal(ClientMachineHost.Validity - TimeSpan.FromSeconds(1), lease.Lifetime.Remaining(_host.Now));
+        Assert.Equal(ClientStateMachineHost.Validity - TimeSpan.FromSeconds(1), lease.Lifetime.Remaining(_host.Now));
     }
 
     [Fact]
     public void A_lease_is_renewed_after_a_third_of_its_TTL()
     {
         Lease lease = Grant();
-        _host.PassTicking(ClientMachineHost.Validity / 3);
+        _host.PassTicking(ClientStateMachineHost.Validity / 3);
         ClientFrame renewal = _host.Take(Command.OperationOneofCase.RenewLease);
         Assert.Equal(42, renewal.Command.RenewLease.LeaseId);
         _host.Pass(TimeSpan.FromSeconds(1));
         _host.Respond(renewal, Outcome.Done);
 
-        Assert.Equal(ClientMachineHost.Validity - TimeSpan.FromSeconds(1), lease.Lifetime.Remaining(_host.Now));
+        Assert.Equal(ClientStateMachineHost.Validity - TimeSpan.FromSeconds(1), lease.Lifetime.Remaining(_host.Now));
     }
 
     [Fact]
     public void A_lease_that_is_not_renewed_is_lost_at_its_deadline()
     {
         Lease lease = Grant(isRenewed: false);
-        _host.PassTicking(ClientMachineHost.Validity - TimeSpan.FromMilliseconds(1));
+        _host.PassTicking(ClientStateMachineHost.Validity - TimeSpan.FromMilliseconds(1));
         Assert.Empty(_host.LostLeases);
         _host.PassTicking(TimeSpan.FromMilliseconds(1));
         Assert.Equal([lease], _host.LostLeases);
@@ -62,7 +62,7 @@ public sealed class LeaseTests
     {
         Grant(isRenewed, hasDelay);
         _host.Disconnect();
-        _host.PassTicking(ClientMachineHost.Validity);
+        _host.PassTicking(ClientStateMachineHost.Validity);
         Assert.Single(_host.LostLeases);
         _host.Submit(new QueryOperation(new Query()));
         _host.Connect();
@@ -73,7 +73,7 @@ public sealed class LeaseTests
     public void A_lease_renewal_is_retried_until_the_cluster_responds_with_LeaseNotFound()
     {
         Lease lease = Grant();
-        _host.PassTicking(ClientMachineHost.Validity / 3);
+        _host.PassTicking(ClientStateMachineHost.Validity / 3);
         _host.Take(Command.OperationOneofCase.RenewLease);
         _host.Disconnect();
         _host.Connect();
@@ -175,7 +175,7 @@ public sealed class LeaseTests
     public void Releasing_a_lease_stops_its_renewals_and_is_not_reported_as_a_loss()
     {
         Lease lease = Grant();
-        _host.PassTicking(ClientMachineHost.Validity / 3);
+        _host.PassTicking(ClientStateMachineHost.Validity / 3);
         ClientFrame renewal = _host.Take(Command.OperationOneofCase.RenewLease);
         object caller = _host.Submit(new ReleaseLeaseOperation("l", 42, lease));
         ClientFrame release = _host.Take(Command.OperationOneofCase.ReleaseLease);

@@ -23,7 +23,7 @@ public sealed class LocalWaitQueueTests
     public void Simultaneous_zero_timeout_requests_for_a_read_lock_all_succeed(int waitingReaders, int level)
     {
         ClientsOnReplicatedState cluster = new(level);
-        ClientMachineHost client = Connect(cluster);
+        ClientStateMachineHost client = Connect(cluster);
 
         object[] readers = [.. Submit(client, waitingReaders, Read, Forever), .. Submit(client, 20, Read, TimeSpan.Zero)];
         cluster.Run();
@@ -37,7 +37,7 @@ public sealed class LocalWaitQueueTests
     public void Simultaneous_zero_timeout_requests_for_a_read_lock_all_fail_while_a_writer_holds_the_lock(int waitingReaders)
     {
         Take(_cluster, Connect(_cluster), Write);
-        ClientMachineHost client = Connect(_cluster);
+        ClientStateMachineHost client = Connect(_cluster);
         Submit(client, waitingReaders, Read, Forever);
 
         object[] tries = Submit(client, 20, Read, TimeSpan.Zero);
@@ -49,7 +49,7 @@ public sealed class LocalWaitQueueTests
     [Fact]
     public void Exactly_one_of_several_simultaneous_zero_timeout_requests_for_an_exclusive_lock_succeeds()
     {
-        ClientMachineHost client = Connect(_cluster);
+        ClientStateMachineHost client = Connect(_cluster);
 
         object[] tries = Submit(client, 20, Write, TimeSpan.Zero);
         _cluster.Run();
@@ -62,7 +62,7 @@ public sealed class LocalWaitQueueTests
     public void A_zero_timeout_read_lock_request_succeeds_after_an_earlier_write_lock_request_fails()
     {
         Take(_cluster, Connect(_cluster), Read);
-        ClientMachineHost client = Connect(_cluster);
+        ClientStateMachineHost client = Connect(_cluster);
 
         object writer = client.Submit(new AcquireOperation(Write, TimeSpan.Zero));
         object reader = _cluster.Submit(client, new AcquireOperation(Read, TimeSpan.Zero));
@@ -74,7 +74,7 @@ public sealed class LocalWaitQueueTests
     [Fact]
     public void A_zero_timeout_request_succeeds_when_the_request_ahead_of_it_is_being_canceled()
     {
-        ClientMachineHost client = Connect(_cluster);
+        ClientStateMachineHost client = Connect(_cluster);
         AcquireOperation canceled = new(Write, Forever);
         client.Submit(canceled);
         client.Cancel(canceled);
@@ -90,7 +90,7 @@ public sealed class LocalWaitQueueTests
     public void A_reader_keeps_its_read_lock_when_an_earlier_read_lock_request_of_the_same_client_is_canceled(int level)
     {
         ClientsOnReplicatedState cluster = new(level);
-        (ClientMachineHost client, ClientMachineHost other) = (Connect(cluster), Connect(cluster));
+        (ClientStateMachineHost client, ClientStateMachineHost other) = (Connect(cluster), Connect(cluster));
         AcquireOperation canceled = new(Read, Forever);
         client.Submit(canceled);
         object reader = client.Submit(new AcquireOperation(Read, TimeSpan.Zero));
@@ -112,7 +112,7 @@ public sealed class LocalWaitQueueTests
     [InlineData(false, 60, 1)]
     public void During_an_outage_callers_queued_behind_a_pending_acquire_request_time_out(bool isShared, int firstWaitSeconds, int waitSeconds)
     {
-        ClientMachineHost client = Connect(_cluster);
+        ClientStateMachineHost client = Connect(_cluster);
         AcquireRequest request = isShared ? Read : Write;
         client.HasQuorum = false;
         client.Submit(new AcquireOperation(request, TimeSpan.FromSeconds(firstWaitSeconds)));
@@ -129,7 +129,7 @@ public sealed class LocalWaitQueueTests
     public void A_burst_of_readers_does_not_overtake_a_writer_of_another_client(int level)
     {
         ClientsOnReplicatedState cluster = new(level);
-        (ClientMachineHost client, ClientMachineHost other) = (Connect(cluster), Connect(cluster));
+        (ClientStateMachineHost client, ClientStateMachineHost other) = (Connect(cluster), Connect(cluster));
         HeldGrant first = Take(cluster, client, Read);
         object writer = cluster.Submit(other, new AcquireOperation(Write, Forever));
         cluster.Pass(TimeSpan.FromSeconds(3));
@@ -148,7 +148,7 @@ public sealed class LocalWaitQueueTests
     [Fact]
     public void All_waiting_readers_get_the_lock_before_a_writer_that_arrived_later()
     {
-        (ClientMachineHost client, ClientMachineHost other) = (Connect(_cluster), Connect(_cluster));
+        (ClientStateMachineHost client, ClientStateMachineHost other) = (Connect(_cluster), Connect(_cluster));
         HeldGrant written = Take(_cluster, other, Write);
         object[] readers = Submit(client, 20, Read, Forever);
         _cluster.Run();
@@ -162,7 +162,7 @@ public sealed class LocalWaitQueueTests
     [Fact]
     public void A_zero_timeout_read_lock_request_succeeds_as_soon_as_the_waiting_writer_has_canceled()
     {
-        (ClientMachineHost client, ClientMachineHost other) = (Connect(_cluster), Connect(_cluster));
+        (ClientStateMachineHost client, ClientStateMachineHost other) = (Connect(_cluster), Connect(_cluster));
         Take(_cluster, client, Read);
         AcquireOperation write = new(Write, Forever);
         _cluster.Submit(other, write);
@@ -182,9 +182,10 @@ public sealed class LocalWaitQueueTests
     {
         ClientsOnReplicatedState cluster = new(FeatureLevels.Known, new StateSettings { WaitersPerResource = 2 });
         AcquireRequest request = kind == HoldingKind.Lock ? Write : Permit("s");
-        ClientMachineHost[] clients = [.. Enumerable.Range(0, 5).Select(_ => Connect(cluster))];
+        ClientStateMachineHost[] clients = [.. Enumerable.Range(0, 5).Select(_ => Connect(cluster))];
 
-        List<(ClientMachineHost, object)> callers = [.. clients.SelectMany(client => Submit(client, 10, request, Forever).Select(caller => (client, caller)))];
+        List<(ClientStateMachineHost, object)> callers =
+            [.. clients.SelectMany(client => Submit(client, 10, request, Forever).Select(caller => (client, caller)))];
 
         ReleaseAllInTurn(cluster, callers);
     }
@@ -192,7 +193,7 @@ public sealed class LocalWaitQueueTests
     [Fact]
     public void Every_task_gets_a_permit_even_when_the_number_of_tasks_exceeds_the_default_waiter_limit()
     {
-        ClientMachineHost[] clients = [.. Enumerable.Range(0, 32).Select(_ => Connect(_cluster))];
+        ClientStateMachineHost[] clients = [.. Enumerable.Range(0, 32).Select(_ => Connect(_cluster))];
         AcquireRequest request = Permit("s") with { Limit = 100 };
 
         ReleaseAllInTurn(_cluster, [.. clients.SelectMany(client => Submit(client, 50, request, Forever).Select(caller => (client, caller)))]);
@@ -201,7 +202,7 @@ public sealed class LocalWaitQueueTests
     [Fact]
     public void Zero_timeout_read_lock_requests_all_succeed_when_another_client_has_only_cached_the_lock()
     {
-        (ClientMachineHost client, ClientMachineHost other) = (Connect(_cluster), Connect(_cluster));
+        (ClientStateMachineHost client, ClientStateMachineHost other) = (Connect(_cluster), Connect(_cluster));
         HeldGrant kept = Take(_cluster, other, Write with { IsCacheable = true });
         object[] tries = Submit(client, 5, Read, TimeSpan.Zero);
         _cluster.Run();
@@ -220,7 +221,7 @@ public sealed class LocalWaitQueueTests
         ClientsOnReplicatedState cluster = new(FeatureLevels.Known, new StateSettings { WaitersPerResource = 1 });
         Take(cluster, Connect(cluster), Write);
         cluster.Submit(Connect(cluster), new AcquireOperation(Write, Forever));
-        ClientMachineHost client = Connect(cluster);
+        ClientStateMachineHost client = Connect(cluster);
 
         object caller = cluster.Submit(client, new AcquireOperation(Write, TimeSpan.FromSeconds(3)));
         cluster.Pass(TimeSpan.FromSeconds(2.9));
@@ -237,9 +238,9 @@ public sealed class LocalWaitQueueTests
     public void Readers_beyond_the_reentry_limit_wait_in_the_client(int limit, int readers)
     {
         ClientsOnReplicatedState cluster = new(FeatureLevels.Known, new StateSettings { ReentriesPerHolding = limit });
-        (ClientMachineHost client, ClientMachineHost other) = (Connect(cluster), Connect(cluster));
+        (ClientStateMachineHost client, ClientStateMachineHost other) = (Connect(cluster), Connect(cluster));
         HeldGrant written = Take(cluster, other, Write);
-        List<(ClientMachineHost, object)> callers = [.. Submit(client, readers, Read, Forever).Select(caller => (client, caller))];
+        List<(ClientStateMachineHost, object)> callers = [.. Submit(client, readers, Read, Forever).Select(caller => (client, caller))];
         cluster.Run();
 
         cluster.Submit(other, new ReleaseOperation(written));
@@ -250,7 +251,7 @@ public sealed class LocalWaitQueueTests
     [Fact]
     public void Many_waiters_for_two_semaphores_do_not_prevent_the_client_from_acquiring_other_locks()
     {
-        (ClientMachineHost client, ClientMachineHost other) = (Connect(_cluster), Connect(_cluster));
+        (ClientStateMachineHost client, ClientStateMachineHost other) = (Connect(_cluster), Connect(_cluster));
         HeldGrant written = Take(_cluster, other, Write);
         foreach (string name in (string[])["s", "t"])
         {
@@ -270,7 +271,7 @@ public sealed class LocalWaitQueueTests
     [Fact]
     public void Callers_can_still_acquire_locks_when_the_client_has_reached_its_open_request_limit()
     {
-        (ClientMachineHost client, ClientMachineHost other) = (Connect(_cluster, maxOpenRequests: 2), Connect(_cluster));
+        (ClientStateMachineHost client, ClientStateMachineHost other) = (Connect(_cluster, maxOpenRequests: 2), Connect(_cluster));
         string[] names = ["a", "b", "c", "d"];
         HeldGrant[] held = [.. names.Select(name => Take(_cluster, other, new AcquireRequest { Names = [name] }))];
         object[] callers = [.. names.Select(name => _cluster.Submit(client, new AcquireOperation(name, Forever)))];
@@ -291,28 +292,28 @@ public sealed class LocalWaitQueueTests
         Assert.IsType<CallResult.Acquired>(client.Completed[callers[2]]);
     }
 
-    internal static ClientMachineHost Connect(ClientsOnReplicatedState cluster, int maxOpenRequests = 1024)
+    internal static ClientStateMachineHost Connect(ClientsOnReplicatedState cluster, int maxOpenRequests = 1024)
     {
-        ClientMachineHost client = cluster.Add(maxOpenRequests);
+        ClientStateMachineHost client = cluster.Add(maxOpenRequests);
         cluster.Submit(client, new OpenSessionOperation());
         return client;
     }
 
-    internal static HeldGrant Take(ClientsOnReplicatedState cluster, ClientMachineHost client, AcquireRequest request) =>
+    internal static HeldGrant Take(ClientsOnReplicatedState cluster, ClientStateMachineHost client, AcquireRequest request) =>
         Assert.IsType<CallResult.Acquired>(client.Completed[cluster.Submit(client, new AcquireOperation(request, Forever))]).Holding;
 
     private static AcquireRequest Permit(string name) => new() { Kind = HoldingKind.Semaphore, Names = [name], Permits = 1, Limit = 1 };
 
     /// <summary>Submits all acquire requests before the server sees any of them.</summary>
-    private static object[] Submit(ClientMachineHost client, int count, AcquireRequest request, TimeSpan wait) =>
+    private static object[] Submit(ClientStateMachineHost client, int count, AcquireRequest request, TimeSpan wait) =>
         [.. Enumerable.Range(0, count).Select(_ => client.Submit(new AcquireOperation(request, wait)))];
 
-    private static void ReleaseAllInTurn(ClientsOnReplicatedState cluster, List<(ClientMachineHost Client, object Caller)> callers)
+    private static void ReleaseAllInTurn(ClientsOnReplicatedState cluster, List<(ClientStateMachineHost Client, object Caller)> callers)
     {
         for (int round = 0; round < 500 && callers.Count > 0; round++)
         {
             cluster.Pass(TimeSpan.FromMilliseconds(100));
-            foreach ((ClientMachineHost client, object caller) in callers.FindAll(one => one.Client.Completed.ContainsKey(one.Caller)))
+            foreach ((ClientStateMachineHost client, object caller) in callers.FindAll(one => one.Client.Completed.ContainsKey(one.Caller)))
             {
                 callers.Remove((client, caller));
                 cluster.Submit(client, new ReleaseOperation(Assert.IsType<CallResult.Acquired>(client.Completed[caller]).Holding));

@@ -12,7 +12,7 @@ public sealed class LockOrderTests
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(10);
 
     private readonly ClientsOnReplicatedState _cluster = new(FeatureLevels.Known);
-    private readonly ClientMachineHost[] _clients;
+    private readonly ClientStateMachineHost[] _clients;
 
     public LockOrderTests() => _clients = [.. Enumerable.Range(0, 3).Select(_ => LocalWaitQueueTests.Connect(_cluster))];
 
@@ -116,7 +116,7 @@ public sealed class LockOrderTests
         long BytesPerWaiter(int count)
         {
             ClientsOnReplicatedState cluster = new(FeatureLevels.Known);
-            ClientMachineHost client = LocalWaitQueueTests.Connect(cluster);
+            ClientStateMachineHost client = LocalWaitQueueTests.Connect(cluster);
             LocalWaitQueueTests.Take(cluster, client, new AcquireRequest { Names = ["held"] });
             TimeSpan wait = action == "expire" ? Step : Timeout.InfiniteTimeSpan;
             List<AcquireOperation> waiters =
@@ -151,7 +151,7 @@ public sealed class LockOrderTests
     /// Simulates a task that runs in rounds. In each round, the task acquires locks in the order that
     /// <paramref name="plan"/> returns, holds the locks for a while, and releases them.
     /// </summary>
-    private sealed class Worker(ClientMachineHost client, Func<string[][]> plan, Func<int> holdSteps, int rounds = int.MaxValue)
+    private sealed class Worker(ClientStateMachineHost client, Func<string[][]> plan, Func<int> holdSteps, int rounds = int.MaxValue)
     {
         private Queue<string[]> _acquires = new(plan());
         private object? _caller;

@@ -17,7 +17,7 @@ public sealed class MachineGroupTests
     [Fact]
     public void Every_frame_carries_the_group_number_of_the_state_machine_that_sent_it()
     {
-        ClientMachineHost host = new(group: 1, groups: 3) { ShowsObservers = true };
+        ClientStateMachineHost host = new(group: 1, groups: 3) { ShowsObservers = true };
         host.Submit(new AcquireOperation(OfGroup1, Wait));
         host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = OfGroup1 } }));
         host.Submit(new ElectionWatchOperation(OfGroup1));
@@ -44,7 +44,7 @@ public sealed class MachineGroupTests
     [Fact]
     public void SessionEnded_for_the_same_session_id_in_another_group_is_ignored()
     {
-        ClientMachineHost host = new(group: 1, groups: 3);
+        ClientStateMachineHost host = new(group: 1, groups: 3);
         host.AcquireNow(OfGroup1);
 
         host.Receive(Ended(0));
@@ -62,7 +62,7 @@ public sealed class MachineGroupTests
     [Fact]
     public void A_response_from_another_group_is_ignored_and_does_not_advance_the_seen_index()
     {
-        ClientMachineHost host = new(group: 1, groups: 3);
+        ClientStateMachineHost host = new(group: 1, groups: 3);
         object caller = host.Submit(Read());
         host.Connect();
         long asked = host.Take().CorrelationId;
@@ -86,7 +86,7 @@ public sealed class MachineGroupTests
     [Fact]
     public void A_server_with_a_different_group_count_is_skipped_for_the_next_endpoint()
     {
-        ClientMachineHost host = new(group: 1, groups: 3, endpoints: ["http://one", "http://two"]);
+        ClientStateMachineHost host = new(group: 1, groups: 3, endpoints: ["http://one", "http://two"]);
         host.Submit(new AcquireOperation(OfGroup1, Wait));
         host.Greet(groups: 4);
         Assert.Equal(["http://one", "http://two"], host.Connects);
@@ -100,7 +100,7 @@ public sealed class MachineGroupTests
     [Fact]
     public void Operations_for_other_groups_are_rerouted_in_order_once_the_group_count_is_known()
     {
-        ClientMachineHost host = new();
+        ClientStateMachineHost host = new();
         object lease = host.Submit(At(new ReleaseLeaseOperation(OfGroup2, 5, null), GroupRoutingKey.Of(OfGroup2)));
         AcquireOperation first = At(new AcquireOperation(OfGroup1, Wait), GroupRoutingKey.Of(OfGroup1));
         AcquireOperation second = At(new AcquireOperation(OfGroup1, Wait), GroupRoutingKey.Of(OfGroup1));
@@ -125,8 +125,8 @@ public sealed class MachineGroupTests
     [Fact]
     public void An_operation_rerouted_to_its_group_keeps_its_original_deadline()
     {
-        ClientMachineHost elsewhere = new();
-        ClientMachineHost here = new(group: 1, groups: 3);
+        ClientStateMachineHost elsewhere = new();
+        ClientStateMachineHost here = new(group: 1, groups: 3);
         AcquireOperation acquire = At(new AcquireOperation(OfGroup1, Wait), GroupRoutingKey.Of(OfGroup1));
         QueryOperation read = At(new QueryOperation(new Query { GetConfig = new GetConfig { Key = OfGroup1 } }), GroupRoutingKey.Of(OfGroup1));
         elsewhere.Submit(acquire);
@@ -155,7 +155,7 @@ public sealed class MachineGroupTests
     [Fact]
     public void Waiting_for_the_first_Welcome_frame_ends_on_timeout_cancellation_or_shutdown()
     {
-        ClientMachineHost host = new();
+        ClientStateMachineHost host = new();
         object late = host.Submit(new GroupCountOperation());
         GroupCountOperation left = new();
         object cancelled = host.Submit(left);

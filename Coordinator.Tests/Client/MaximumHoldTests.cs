@@ -11,7 +11,7 @@ public sealed class MaximumHoldTests
 {
     private static readonly TimeSpan Hold = TimeSpan.FromSeconds(4);
     private static readonly AcquireRequest Limited = new() { Names = ["a"], MaxHold = Hold };
-    private readonly ClientMachineHost _host = new();
+    private readonly ClientStateMachineHost _host = new();
 
     [Fact]
     public void MaxHold_of_an_immediate_grant_counts_from_the_send_time()

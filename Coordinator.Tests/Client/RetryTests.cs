@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Client;
 /// </summary>
 public sealed class RetryTests
 {
-    private readonly ClientMachineHost _host = new();
+    private readonly ClientStateMachineHost _host = new();
 
     private static WriteOperation Put(string key = "k") =>
         new(new Command { PutConfig = new PutConfig { Key = key } });
@@ -122,7 +122,7 @@ public sealed class RetryTests
     [Fact]
     public void A_lock_can_be_downgraded_and_released_even_at_the_open_request_limit()
     {
-        ClientMachineHost host = new(maxOpenRequests: 1);
+        ClientStateMachineHost host = new(maxOpenRequests: 1);
         var (holding, _) = host.AcquireNow();
         host.Submit(new AcquireOperation("another", Timeout.InfiniteTimeSpan));
         host.Take(Command.OperationOneofCase.AcquireLock);
@@ -307,7 +307,7 @@ public sealed class RetryTests
     [Fact]
     public void Endpoints_are_tried_in_turn_without_delay_and_with_backoff_after_the_first_round()
     {
-        ClientMachineHost host = new(1024, "http://one", "http://two");
+        ClientStateMachineHost host = new(1024, "http://one", "http://two");
         host.Submit(Put());
         host.Disconnect();
         Assert.Equal(["http://one", "http://two"], host.Connects);
@@ -344,7 +344,7 @@ public sealed class RetryTests
     [InlineData("http://one", "no address at all")]
     public void An_insecure_invalid_or_redundant_leader_hint_is_not_followed(string endpoint, string hint)
     {
-        ClientMachineHost host = new(1024, endpoint);
+        ClientStateMachineHost host = new(1024, endpoint);
         host.Submit(Put());
         host.Connect();
         host.Respond(host.Take(), new CommandResult { Error = ErrorCode.NotLeader }, hint);
@@ -354,7 +354,7 @@ public sealed class RetryTests
     [Fact]
     public void The_client_switches_servers_after_repeated_rejections()
     {
-        ClientMachineHost host = new(1024, "http://one", "http://two");
+        ClientStateMachineHost host = new(1024, "http://one", "http://two");
         host.Submit(Put());
         host.Connect();
         for (int i = 0; i < 4; i++)
@@ -423,7 +423,7 @@ public sealed class RetryTests
     [Fact]
     public void The_connect_timeout_grows_after_all_endpoints_have_failed()
     {
-        ClientMachineHost host = new(1024, "http://one", "http://two");
+        ClientStateMachineHost host = new(1024, "http://one", "http://two");
         host.Submit(Put());
         host.PassTicking(2 * host.Options.ResponseTimeout - TimeSpan.FromMilliseconds(1));
         Assert.Single(host.Disconnects);
@@ -465,7 +465,7 @@ public sealed class RetryTests
     [Fact]
     public void A_Goodbye_frame_moves_the_client_and_its_pending_requests_to_the_next_server()
     {
-        ClientMachineHost host = new(1024, "http://one", "http://two");
+        ClientStateMachineHost host = new(1024, "http://one", "http://two");
         var (_, _, frame) = host.StartAcquire(Timeout.InfiniteTimeSpan);
         host.Receive(new ServerFrame { Goodbye = new Goodbye { Reason = "stopping" } });
         Assert.Equal("http://two", host.Connects[^1]);
@@ -534,7 +534,7 @@ public sealed class RetryTests
     [Fact]
     public void Requests_over_the_limit_fail_with_TooManyOpenRequests_but_releases_are_always_sent()
     {
-        ClientMachineHost host = new(2);
+        ClientStateMachineHost host = new(2);
         var (holding, _) = host.AcquireNow();
         host.Submit(Put());
         host.Submit(Put());
@@ -548,7 +548,7 @@ public sealed class RetryTests
     [Fact]
     public void Requests_that_wait_for_locks_do_not_exhaust_the_open_request_limit_of_the_client()
     {
-        ClientMachineHost host = new(maxOpenRequests: 2);
+        ClientStateMachineHost host = new(maxOpenRequests: 2);
         var (holding, _) = host.AcquireNow("jammed");
         object[] waiting = [.. Enumerable.Range(0, 100).Select(_ => host.Submit(new AcquireOperation("jammed", Timeout.InfiniteTimeSpan)))];
         Assert.Empty(host.Completed.Keys.Intersect(waiting));
@@ -571,7 +571,7 @@ public sealed class RetryTests
     [Fact]
     public void Many_waiters_for_one_semaphore_do_not_block_other_acquire_requests_of_the_same_client()
     {
-        ClientMachineHost host = new(maxOpenRequests: 4);
+        ClientStateMachineHost host = new(maxOpenRequests: 4);
         host.AcquireNow();
         host.Sent.Clear();
         object[] waiting = [.. Enumerable.Range(0, 100).Select(_ => host.Submit(Permit(Timeout.InfiniteTimeSpan)))];
@@ -669,7 +669,7 @@ public sealed class RetryTests
         ClientFrame acquire = _host.Take(Command.OperationOneofCase.AcquireLock);
         _host.Disconnect();
 
-        _host.PassTicking(ClientMachineHost.Validity);
+        _host.PassTicking(ClientStateMachineHost.Validity);
         Assert.Single(_host.Lost);
         _host.Connect();
 

@@ -10,11 +10,11 @@ public sealed class RouteMoveTests
     private const string Primary = "http://primary-instance/1";
 
     private readonly RoutingServer _server = new();
-    private readonly ClientMachineHost _host;
+    private readonly ClientStateMachineHost _host;
 
     public RouteMoveTests()
     {
-        _host = new ClientMachineHost(0, 1, [Own], localServer: _server);
+        _host = new ClientStateMachineHost(0, 1, [Own], localServer: _server);
         _host.AcquireNow();
     }
 

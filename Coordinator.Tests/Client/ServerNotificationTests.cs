@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Client;
 public sealed class ServerNotificationTests
 {
     private static readonly TimeSpan FiveSeconds = TimeSpan.FromSeconds(5);
-    private readonly ClientMachineHost _host = new();
+    private readonly ClientStateMachineHost _host = new();
 
     [Fact]
     public void The_session_is_watched_from_its_first_grant_and_again_on_each_new_connection()

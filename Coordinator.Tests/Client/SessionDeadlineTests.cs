@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Client;
 public sealed class SessionDeadlineTests
 {
     private static readonly TimeSpan Instant = TimeSpan.FromMilliseconds(1);
-    private readonly ClientMachineHost _host = new();
+    private readonly ClientStateMachineHost _host = new();
 
     [Fact]
     public void A_session_is_valid_from_the_request_time_for_its_TTL_minus_the_clock_drift_margin()
@@ -18,7 +18,7 @@ public sealed class SessionDeadlineTests
         var (_, _, frame) = _host.StartAcquire(TimeSpan.FromSeconds(5));
         _host.Respond(frame, Outcome.Granted, 42);
 
-        _host.Pass(ClientMachineHost.Validity - Instant);
+        _host.Pass(ClientStateMachineHost.Validity - Instant);
         Assert.Empty(_host.Lost);
         _host.Pass(Instant);
         Assert.Single(_host.Lost);
@@ -37,7 +37,7 @@ public sealed class SessionDeadlineTests
         Assert.Equal(first, second);
 
         _host.Respond(second, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
-        _host.Pass(ClientMachineHost.Validity - TimeSpan.FromSeconds(1) - Instant);
+        _host.Pass(ClientStateMachineHost.Validity - TimeSpan.FromSeconds(1) - Instant);
         Assert.Empty(_host.Lost);
         _host.Pass(Instant);
         Assert.Single(_host.Lost);
@@ -51,7 +51,7 @@ public sealed class SessionDeadlineTests
         _host.Connect();
         ClientFrame first = _host.Take();
         _host.Respond(first, ErrorCode.NoQuorum);
-        _host.Pass(ClientMachineHost.Validity / 2);
+        _host.Pass(ClientStateMachineHost.Validity / 2);
 
         ClientFrame second = _host.Take();
         Assert.NotEqual(first.Command.CreateSession.Nonce, second.Command.CreateSession.Nonce);
@@ -65,11 +65,11 @@ public sealed class SessionDeadlineTests
     public void Keep_alives_are_sent_after_a_third_of_the_TTL_and_more_often_while_unconfirmed()
     {
         _host.AcquireNow();
-        _host.Pass(ClientMachineHost.Validity / 3 - Instant);
+        _host.Pass(ClientStateMachineHost.Validity / 3 - Instant);
         Assert.Empty(_host.Sent);
         _host.Pass(Instant);
         Assert.Equal(7, _host.Take().KeepAlive.SessionId);
-        _host.Pass(ClientMachineHost.Validity / 9);
+        _host.Pass(ClientStateMachineHost.Validity / 9);
         Assert.Equal(7, _host.Take().KeepAlive.SessionId);
         Assert.Empty(_host.Sent);
     }
@@ -78,15 +78,15 @@ public sealed class SessionDeadlineTests
     public void The_new_session_deadline_counts_from_the_send_time_of_the_confirmed_keep_alive()
     {
         _host.AcquireNow();
-        _host.Pass(ClientMachineHost.Validity / 3);
+        _host.Pass(ClientStateMachineHost.Validity / 3);
         ClientFrame first = _host.Take();
         TimeSpan sent = _host.Now.Monotonic;
-        _host.Pass(ClientMachineHost.Validity / 9);
+        _host.Pass(ClientStateMachineHost.Validity / 9);
         _host.Take();
         _host.RespondToKeepAlive(first);
 
         _host.Disconnect();
-        _host.Pass(sent + ClientMachineHost.Validity - Instant - _host.Now.Monotonic);
+        _host.Pass(sent + ClientStateMachineHost.Validity - Instant - _host.Now.Monotonic);
         Assert.Empty(_host.Lost);
         _host.Pass(Instant);
         Assert.Single(_host.Lost);
@@ -96,16 +96,16 @@ public sealed class SessionDeadlineTests
     public void A_late_response_to_an_older_keep_alive_does_not_shorten_the_session_deadline()
     {
         _host.AcquireNow();
-        _host.Pass(ClientMachineHost.Validity / 3);
+        _host.Pass(ClientStateMachineHost.Validity / 3);
         ClientFrame first = _host.Take();
-        _host.Pass(ClientMachineHost.Validity / 9);
+        _host.Pass(ClientStateMachineHost.Validity / 9);
         ClientFrame second = _host.Take();
         TimeSpan sent = _host.Now.Monotonic;
         _host.RespondToKeepAlive(second);
         _host.RespondToKeepAlive(first);
 
         _host.Disconnect();
-        _host.Pass(sent + ClientMachineHost.Validity - Instant - _host.Now.Monotonic);
+        _host.Pass(sent + ClientStateMachineHost.Validity - Instant - _host.Now.Monotonic);
         Assert.Empty(_host.Lost);
     }
 
@@ -114,7 +114,7 @@ public sealed class SessionDeadlineTests
     {
         _host.AcquireNow();
         TimeSpan created = _host.Now.Monotonic;
-        _host.Pass(ClientMachineHost.Validity / 3);
+        _host.Pass(ClientStateMachineHost.Validity / 3);
         ClientFrame frame = _host.Take();
         int old = _host.Link;
         _host.Disconnect();
@@ -123,7 +123,7 @@ public sealed class SessionDeadlineTests
             CorrelationId = frame.CorrelationId,
             KeepAlive = new KeepAliveAnswer { SessionId = 7 },
         });
-        _host.Pass(created + ClientMachineHost.Validity - _host.Now.Monotonic);
+        _host.Pass(created + ClientStateMachineHost.Validity - _host.Now.Monotonic);
         Assert.Single(_host.Lost);
     }
 
@@ -132,7 +132,7 @@ public sealed class SessionDeadlineTests
     {
         _host.AcquireNow();
         _host.Disconnect();
-        _host.PassTicking(ClientMachineHost.Validity);
+        _host.PassTicking(ClientStateMachineHost.Validity);
         Assert.Single(_host.Lost);
         _host.Connect();
         ClientFrame end = _host.Take(Command.OperationOneofCase.EndSession);
@@ -158,7 +158,7 @@ public sealed class SessionDeadlineTests
         _host.Connect();
         _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         _host.Respond(_host.Take(), Outcome.Granted, 42);
-        _host.Pass(ClientMachineHost.Validity);
+        _host.Pass(ClientStateMachineHost.Validity);
         Assert.Single(_host.Lost);
         Assert.Empty(_host.Sent);
     }
@@ -169,7 +169,7 @@ public sealed class SessionDeadlineTests
         _host.AcquireNow();
         _host.Pass(Instant, TimeSpan.FromHours(-1));
         _host.Disconnect();
-        _host.Pass(ClientMachineHost.Validity - 2 * Instant);
+        _host.Pass(ClientStateMachineHost.Validity - 2 * Instant);
         Assert.Empty(_host.Lost);
         _host.Pass(Instant);
         Assert.Single(_host.Lost);
@@ -207,7 +207,7 @@ public sealed class SessionDeadlineTests
     public void A_session_that_the_cluster_has_ended_is_lost_immediately(bool isPushed)
     {
         _host.AcquireNow();
-        _host.Pass(ClientMachineHost.Validity / 3);
+        _host.Pass(ClientStateMachineHost.Validity / 3);
         ClientFrame keepAlive = _host.Take();
         if (isPushed)
             _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7, Reason = "expired" } });

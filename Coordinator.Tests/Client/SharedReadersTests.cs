@@ -21,8 +21,8 @@ public sealed class SharedReadersTests
     public void A_reader_that_shares_an_expiring_read_lock_is_notified_before_a_writer_acquires_the_lock(int level)
     {
         ClientsOnReplicatedState cluster = new(level);
-        ClientMachineHost client = cluster.Add();
-        ClientMachineHost other = cluster.Add();
+        ClientStateMachineHost client = cluster.Add();
+        ClientStateMachineHost other = cluster.Add();
         HeldGrant first = Take(cluster, client, BriefRead);
         cluster.Pass(TimeSpan.FromSeconds(5));
         cluster.IsHeldBack = frame => frame.Command?.ReleaseLock is not null;
@@ -44,7 +44,7 @@ public sealed class SharedReadersTests
     public void A_reader_without_MaxHold_outlasts_a_reader_with_MaxHold()
     {
         ClientsOnReplicatedState cluster = new(FeatureLevels.HoldTimesApart);
-        ClientMachineHost client = cluster.Add();
+        ClientStateMachineHost client = cluster.Add();
         HeldGrant brief = Take(cluster, client, BriefRead);
         HeldGrant lasting = Take(cluster, client, Read);
         cluster.Submit(cluster.Add(), new AcquireOperation("a", Timeout.InfiniteTimeSpan));
@@ -60,8 +60,8 @@ public sealed class SharedReadersTests
     public void A_reader_that_had_to_wait_loses_its_lock_at_its_own_MaxHold_without_affecting_other_readers()
     {
         ClientsOnReplicatedState cluster = new(FeatureLevels.HoldTimesApart);
-        ClientMachineHost client = cluster.Add();
-        ClientMachineHost other = cluster.Add();
+        ClientStateMachineHost client = cluster.Add();
+        ClientStateMachineHost other = cluster.Add();
         HeldGrant written = Take(cluster, other, new AcquireRequest { Names = ["a"] });
         object brief = cluster.Submit(client, new AcquireOperation(BriefRead, Timeout.InfiniteTimeSpan));
         object lasting = cluster.Submit(client, new AcquireOperation(Read, Timeout.InfiniteTimeSpan));
@@ -78,7 +78,7 @@ public sealed class SharedReadersTests
     public void A_read_lock_is_reported_as_lost_if_the_grant_response_arrives_after_the_lock_has_expired()
     {
         ClientsOnReplicatedState cluster = new(FeatureLevels.HoldTimesApart);
-        ClientMachineHost client = cluster.Add();
+        ClientStateMachineHost client = cluster.Add();
         HeldGrant first = Take(cluster, client, Read);
         cluster.IsHeldBack = frame => frame.Command?.AcquireLock is not null;
         object brief = cluster.Submit(client, new AcquireOperation(BriefRead, Timeout.InfiniteTimeSpan));
@@ -99,8 +99,8 @@ public sealed class SharedReadersTests
     public void Overlapping_readers_do_not_starve_a_writer_of_another_client(int level)
     {
         ClientsOnReplicatedState cluster = new(level);
-        ClientMachineHost client = cluster.Add();
-        ClientMachineHost other = cluster.Add();
+        ClientStateMachineHost client = cluster.Add();
+        ClientStateMachineHost other = cluster.Add();
         Queue<HeldGrant> reading = new([Take(cluster, client, Read)]);
         object writer = cluster.Submit(other, new AcquireOperation("a", Timeout.InfiniteTimeSpan));
         Queue<object> coming = new();
@@ -124,8 +124,8 @@ public sealed class SharedReadersTests
     public void Readers_that_yield_to_a_writer_proceed_when_the_writer_cancels()
     {
         ClientsOnReplicatedState cluster = new(FeatureLevels.HoldTimesApart);
-        ClientMachineHost client = cluster.Add();
-        ClientMachineHost other = cluster.Add();
+        ClientStateMachineHost client = cluster.Add();
+        ClientStateMachineHost other = cluster.Add();
         Take(cluster, client, Read);
         AcquireOperation write = new("a", Timeout.InfiniteTimeSpan);
         cluster.Submit(other, write);
@@ -150,11 +150,11 @@ public sealed class SharedReadersTests
     public void A_late_cancel_response_does_not_grant_a_read_lock_while_a_write_lock_is_held()
     {
         ClientsOnReplicatedState cluster = new(FeatureLevels.HoldTimesApart);
-        ClientMachineHost client = cluster.Add();
+        ClientStateMachineHost client = cluster.Add();
         cluster.IsHeldBack = frame => frame.Command?.AcquireLock is not null || frame.Command?.CancelWait is not null;
         object earlier = cluster.Submit(client, new AcquireOperation(Write, TimeSpan.FromSeconds(1)));
         cluster.Pass(TimeSpan.FromSeconds(2));
-        (ClientMachineHost Host, ClientFrame Frame) cancel = cluster.HeldBack.Single(sent => sent.Frame.Command.CancelWait is not null);
+        (ClientStateMachineHost Host, ClientFrame Frame) cancel = cluster.HeldBack.Single(sent => sent.Frame.Command.CancelWait is not null);
         cluster.HeldBack.Remove(cancel);
         cluster.LetGo();
         cluster.Submit(client, new ReleaseOperation(Assert.IsType<CallResult.Acquired>(client.Completed[earlier]).Holding));
@@ -167,7 +167,7 @@ public sealed class SharedReadersTests
         Assert.IsType<CallResult.NotAcquired>(client.Completed[reader]);
     }
 
-    private static HeldGrant Take(ClientsOnReplicatedState cluster, ClientMachineHost client, AcquireRequest request)
+    private static HeldGrant Take(ClientsOnReplicatedState cluster, ClientStateMachineHost client, AcquireRequest request)
     {
         object caller = cluster.Submit(client, new AcquireOperation(request, TimeSpan.FromSeconds(5)));
         return Assert.IsType<CallResult.Acquired>(client.Completed[caller]).Holding;

@@ -8,7 +8,7 @@ namespace Coordinator.Tests.Client;
 /// <summary>Tests a client that uses one session for its whole lifetime.</summary>
 public sealed class SingleSessionTests
 {
-    private readonly ClientMachineHost _host = new(isSingleSession: true);
+    private readonly ClientStateMachineHost _host = new(isSingleSession: true);
 
     [Fact]
     public void The_session_can_be_opened_without_any_other_request()

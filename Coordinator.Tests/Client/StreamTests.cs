@@ -311,7 +311,7 @@ public sealed class StreamTests
     [Fact]
     public void A_session_watch_ignores_outdated_notifications_after_a_reconnect()
     {
-        ClientMachineHost host = new() { ShowsObservers = true };
+        ClientStateMachineHost host = new() { ShowsObservers = true };
         host.Submit(new SessionGrantsWatchOperation(7));
         host.Connect();
         Report(host, host.Take(), 20);
@@ -325,7 +325,7 @@ public sealed class StreamTests
         Assert.Equal([20, 20], host.Arrived.Select(arrived => ((StreamItem.Session)arrived.Item).Notices.Notice));
     }
 
-    private static void Report(ClientMachineHost host, ClientFrame asked, long notice) => host.Receive(new ServerFrame
+    private static void Report(ClientStateMachineHost host, ClientFrame asked, long notice) => host.Receive(new ServerFrame
     {
         CorrelationId = asked.CorrelationId,
         WatchPage = new WatchPage { Session = new SessionNotices { SessionId = 7, Notice = notice } },

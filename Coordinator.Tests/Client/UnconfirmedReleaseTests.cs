@@ -11,7 +11,7 @@ public sealed class UnconfirmedReleaseTests
 
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
 
-    private readonly ClientMachineHost _host = new();
+    private readonly ClientStateMachineHost _host = new();
 
     [Fact]
     public void The_release_is_repeated_under_its_request_id_until_it_is_committed()

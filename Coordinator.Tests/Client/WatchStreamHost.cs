@@ -13,7 +13,7 @@ internal sealed class WatchStreamHost
 
     public WatchStreamHost(long from = 5, bool reportProgress = false, params string[] endpoints)
     {
-        Host = new ClientMachineHost(1024, endpoints) { ShowsObservers = true };
+        Host = new ClientStateMachineHost(1024, endpoints) { ShowsObservers = true };
         Stream = new ConfigWatchOperation(
             new WatchConfig { Key = "app/", IsPrefix = true, FromRevision = from }, reportProgress);
         _caller = Host.Submit(Stream);
@@ -21,7 +21,7 @@ internal sealed class WatchStreamHost
         Asked = TakeWatch();
     }
 
-    public ClientMachineHost Host { get; }
+    public ClientStateMachineHost Host { get; }
 
     public ConfigWatchOperation Stream { get; }
 

@@ -15,7 +15,7 @@ namespace Coordinator.Tests.Orleans;
 public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDatabaseFaults(server)
 {
     private TestSilo? _silo;
-    private CommittedPositionCache? _memory;
+    private StorageWritePositionCache? _memory;
 
     private protected override GroupGateway Gateway => _silo!.Groups.Gateways[0];
 
@@ -45,7 +45,7 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
     {
         await KeepRowsAsync();
         await StopAsync();
-        _memory = new CommittedPositionCache();
+        _memory = new StorageWritePositionCache();
         _silo = await StartAsync(markerFolder: null, trustStorage: false);
         await PutAsync();
         await RestAsync();
@@ -118,7 +118,7 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
             Replica = Replica,
             DurabilityMarkerFolder = markerFolder,
             TrustStorage = trustStorage,
-            CommittedPositionCache = _memory,
+            StorageWritePositionCache = _memory,
             // Prevent peers from being rebalanced.
             BalanceDelay = TimeSpan.FromHours(1),
         },

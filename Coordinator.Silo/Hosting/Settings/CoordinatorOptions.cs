@@ -125,12 +125,12 @@ internal sealed record CoordinatorOptions : StorageOptions
     public IReadOnlyList<string> Notes { get; init; } = [];
 
     /// <summary>The storage positions that this process has reached. Copies of the options share them.</summary>
-    public CommittedPositionCache? CommittedPositionCache { get; init; }
+    public StorageWritePositionCache? StorageWritePositionCache { get; init; }
 
     public ServerOptions ToServerOptions() => new()
     {
         DataFolder = DataFolder,
-        DurabilityMarker = new() { Folder = DurabilityMarkerFolder, TrustStorage = TrustStorage, Memory = CommittedPositionCache },
+        DurabilityMarker = new() { Folder = DurabilityMarkerFolder, TrustStorage = TrustStorage, Memory = StorageWritePositionCache },
         Interfaces = new() { SecretKeys = SecretKeys, SecretPrefixes = SecretPrefixes, CheckedPrefixes = CheckedPrefixes },
         AllowFsyncOff = AllowFsyncOff,
         Peers = Peers,

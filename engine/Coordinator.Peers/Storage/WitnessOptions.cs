@@ -52,7 +52,7 @@ public sealed record WitnessOptions
     internal Func<CancellationToken, Task<bool>>? HasVotesOrAcksAsync { get; init; }
 
     /// <summary>The storage positions that earlier activations in this process have reached.</summary>
-    internal CommittedPositionCache? Memory { get; init; }
+    internal StorageWritePositionCache? Memory { get; init; }
 
     /// <summary>Whether durability markers are kept.</summary>
     internal bool IsKept => Rows is not null || Folder is not null;

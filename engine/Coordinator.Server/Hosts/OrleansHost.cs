@@ -314,7 +314,7 @@ internal sealed class OrleansHost : SiloHost
                 Replica = options.Replica,
                 TrustStorage = options.DurabilityMarker.TrustStorage,
                 AcceptsReset = options.DurabilityMarker.AcceptsReset,
-                CommittedPositionCache = options.DurabilityMarker.Memory,
+                StorageWritePositionCache = options.DurabilityMarker.Memory,
                 DurabilityMarkerFolder = options.DurabilityMarker.Folder,
                 AllowFsyncOff = options.AllowFsyncOff,
                 Restore = restore,

@@ -50,7 +50,7 @@ internal sealed class InstanceSiloRunner(
     /// </summary>
     private const int FirstPort = 17_400;
 
-    private readonly CommittedPositionCache _committedPositionCache = new();
+    private readonly StorageWritePositionCache _committedPositionCache = new();
     private readonly ILogger _log = loggers.CreateLogger(InstanceLogMessages.Category);
     private readonly ConnectionModeStore _mode = new(options, loggers.CreateLogger(InstanceLogMessages.Category));
     private readonly Lazy<string?> _folder = new(

@@ -40,7 +40,7 @@ internal sealed class AuditEventFormatter : IWatchEventFormatter
         if (!_hasBegun || page.Audit.Count == 0)
         {
             long reported = (page.Audit.Count > 0 ? page.Audit[0].Number : page.NextAuditNumber) - 1;
-            text.AddEvent("progress", reported, ResponseJsonContext.Default.ProgressJson, new(Number: reported));
+            text.AddEvent("progress", reported, ResponseJsonContext.Default.WatchProgressJson, new(Number: reported));
         }
         _hasBegun = true;
         foreach (AuditRecord record in page.Audit)

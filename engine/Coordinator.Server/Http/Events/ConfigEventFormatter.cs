@@ -91,5 +91,5 @@ internal sealed class ConfigEventFormatter(bool withPrevious, int groups) : IWat
     }
 
     private static void WriteProgress(ServerSentEventBuffer text, long revision) =>
-        text.AddEvent("progress", revision, ResponseJsonContext.Default.ProgressJson, new(Revision: revision));
+        text.AddEvent("progress", revision, ResponseJsonContext.Default.WatchProgressJson, new(Revision: revision));
 }

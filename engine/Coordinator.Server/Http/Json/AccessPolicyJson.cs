@@ -7,7 +7,7 @@ namespace Coordinator.Server.Http;
 /// The JSON form of the access policy. The JSON that the server returns can be sent back unchanged to set the policy.
 /// </summary>
 internal sealed record AccessPolicyJson(
-    bool Enabled, long Version, int AuditKept, IEnumerable<RoleJson> Roles, IEnumerable<BindingJson> Bindings, IEnumerable<JsonObject> Quotas)
+    bool Enabled, long Version, int AuditKept, IEnumerable<RoleJson> Roles, IEnumerable<RoleBindingJson> Bindings, IEnumerable<JsonObject> Quotas)
 {
     private static readonly Permission[] Permissions = [.. Enum.GetValues<Permission>().Where(one => one != Permission.None)];
 
@@ -37,8 +37,8 @@ internal sealed record AccessPolicyJson(
 
     public static AccessPolicyJson Of(AccessPolicy policy) => new(
         policy.Enabled, policy.Version, policy.AuditKept,
-        policy.Roles.Select(role => new RoleJson(role.Name, role.Grants.Select(GrantJson.Of))),
-        policy.Bindings.Select(binding => new BindingJson(binding.Role, binding.Identities, binding.Groups, binding.Everybody)),
+        policy.Roles.Select(role => new RoleJson(role.Name, role.Grants.Select(PermissionGrantJson.Of))),
+        policy.Bindings.Select(binding => new RoleBindingJson(binding.Role, binding.Identities, binding.Groups, binding.Everybody)),
         policy.Quotas.Select(QuotaJsonMapper.Of));
 
     private static AccessRole ReadRole(RequestFields fields)
@@ -89,13 +89,15 @@ internal sealed record AccessPolicyJson(
     }
 }
 
-internal sealed record RoleJson(string Name, IEnumerable<GrantJson> Grants);
+internal sealed record RoleJson(string Name, IEnumerable<PermissionGrantJson> Grants);
 
-internal sealed record BindingJson(string Role, IEnumerable<string> Identities, IEnumerable<string> Groups, bool Everybody);
+[OpenApiSchemaName("Binding")]
+internal sealed record RoleBindingJson(string Role, IEnumerable<string> Identities, IEnumerable<string> Groups, bool Everybody);
 
-internal sealed record GrantJson(IEnumerable<string> Permissions, IEnumerable<string> Kinds, string Prefix, IEnumerable<string>? Labels)
+[OpenApiSchemaName("Grant")]
+internal sealed record PermissionGrantJson(IEnumerable<string> Permissions, IEnumerable<string> Kinds, string Prefix, IEnumerable<string>? Labels)
 {
-    public static GrantJson Of(AccessGrant grant) => new(
+    public static PermissionGrantJson Of(AccessGrant grant) => new(
         grant.Permissions.Select(AccessPolicyJson.NameOf), grant.Kinds.Select(AccessPolicyJson.NameOf), grant.Prefix,
         grant.Labels.Count > 0 ? grant.Labels : null);
 }

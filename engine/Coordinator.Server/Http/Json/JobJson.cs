@@ -7,8 +7,8 @@ namespace Coordinator.Server.Http;
 /// </summary>
 internal sealed record JobJson(
     string Name, string Schedule, long ScheduleVersion, DateTimeOffset? ScheduleSince, bool Paused, DateTimeOffset? DueAfter, DateTimeOffset? NextDueAt,
-    decimal? LastSuccessAgoSeconds, RunJson? Run, RunJson? Pending, IEnumerable<RunJson> Runs, int InstanceCount, IEnumerable<string> Instances,
-    bool Followed, bool Once, IEnumerable<RunJson>? AlsoPending)
+    decimal? LastSuccessAgoSeconds, JobRunJson? Run, JobRunJson? Pending, IEnumerable<JobRunJson> Runs, int InstanceCount, IEnumerable<string> Instances,
+    bool Followed, bool Once, IEnumerable<JobRunJson>? AlsoPending)
 {
     public static readonly IReadOnlyDictionary<string, RunOutcome> Outcomes = new Dictionary<string, RunOutcome>
     {
@@ -28,13 +28,13 @@ internal sealed record JobJson(
         job.Runs.Select(Ended), job.InstanceCount, job.Instances, job.Followed, job.Once,
         AlsoPending: job.AlsoPending.Count > 0 ? job.AlsoPending.Select(Waiting) : null);
 
-    private static RunJson Waiting(PendingRun pending) => Attempt(pending.DueUnixMs, pending.Attempt, pending.Failures, pending.AskedFor) with
+    private static JobRunJson Waiting(PendingRun pending) => Attempt(pending.DueUnixMs, pending.Attempt, pending.Failures, pending.AskedFor) with
     {
         WaitSeconds = JsonValueFormatter.Seconds(pending.WaitUs),
         Rerun = pending.Rerun ? true : null,
     };
 
-    private static RunJson Ended(JobRunInfo past) => Started(past) with
+    private static JobRunJson Ended(JobRunInfo past) => Started(past) with
     {
         EndedAt = JsonValueFormatter.Time(past.EndedUnixMs),
         TookSeconds = JsonValueFormatter.Seconds(past.TookUs),
@@ -42,7 +42,7 @@ internal sealed record JobJson(
         Message = JsonValueFormatter.OmitEmpty(past.Message),
     };
 
-    private static RunJson Started(JobRunInfo run) => Attempt(run.DueUnixMs, run.Attempt, run.Failures, run.AskedFor) with
+    private static JobRunJson Started(JobRunInfo run) => Attempt(run.DueUnixMs, run.Attempt, run.Failures, run.AskedFor) with
     {
         Rerun = run.Rerun ? true : null,
         Token = run.Token,
@@ -50,12 +50,13 @@ internal sealed record JobJson(
         StartedAt = JsonValueFormatter.Time(run.StartedUnixMs),
     };
 
-    private static RunJson Attempt(long dueUnixMs, int attempt, int failures, bool isAskedFor) =>
+    private static JobRunJson Attempt(long dueUnixMs, int attempt, int failures, bool isAskedFor) =>
         new(JsonValueFormatter.Time(dueUnixMs), attempt, JsonValueFormatter.OmitZero(failures), isAskedFor ? true : null);
 }
 
 /// <summary>A pending, current or past run of a job.</summary>
-internal sealed record RunJson(
+[OpenApiSchemaName("Run")]
+internal sealed record JobRunJson(
     DateTimeOffset? DueAt, int Attempt, long? Failures, bool? AskedFor, decimal? WaitSeconds = null,
     long? Token = null, string? Instance = null, DateTimeOffset? StartedAt = null, decimal? RunningSeconds = null,
     DateTimeOffset? EndedAt = null, decimal? TookSeconds = null, string? Outcome = null, string? Message = null, bool? Rerun = null);

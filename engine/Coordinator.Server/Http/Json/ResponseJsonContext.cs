@@ -15,34 +15,37 @@ namespace Coordinator.Server.Http;
     GenerationMode = JsonSourceGenerationMode.Serialization, PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(AccessPolicyJson)), JsonSerializable(typeof(AuditPageJson)), JsonSerializable(typeof(AuditRecordJson))]
-[JsonSerializable(typeof(CallerJson)), JsonSerializable(typeof(ConfigPageJson)), JsonSerializable(typeof(EndedTokenJson))]
-[JsonSerializable(typeof(ForcedReleasePageJson)), JsonSerializable(typeof(GroupJson)), JsonSerializable(typeof(GroupResultJson))]
-[JsonSerializable(typeof(HealthJson)), JsonSerializable(typeof(HoldingJson)), JsonSerializable(typeof(HoldingPageJson))]
-[JsonSerializable(typeof(HoldingResultJson)), JsonSerializable(typeof(InstanceListJson)), JsonSerializable(typeof(JobJson))]
+[JsonSerializable(typeof(CallerJson)), JsonSerializable(typeof(ConfigPageJson)), JsonSerializable(typeof(RevokedAccessTokenJson))]
+[JsonSerializable(typeof(ForcedReleasePageJson)), JsonSerializable(typeof(GroupJson)), JsonSerializable(typeof(GroupAdminResultJson))]
+[JsonSerializable(typeof(HealthJson)), JsonSerializable(typeof(LockStateJson)), JsonSerializable(typeof(LockStatePageJson))]
+[JsonSerializable(typeof(LockCommandResultJson)), JsonSerializable(typeof(InstanceListJson)), JsonSerializable(typeof(JobJson))]
 [JsonSerializable(typeof(JobPageJson)), JsonSerializable(typeof(JobResultJson)), JsonSerializable(typeof(LeaderEventJson))]
-[JsonSerializable(typeof(NewTokenJson)), JsonSerializable(typeof(PastHoldingPageJson)), JsonSerializable(typeof(ProblemJson))]
+[JsonSerializable(typeof(NewTokenJson)), JsonSerializable(typeof(PastGrantPageJson)), JsonSerializable(typeof(ProblemJson))]
 [JsonSerializable(typeof(PartitionedServiceJson)), JsonSerializable(typeof(PartitionedServicePageJson))]
-[JsonSerializable(typeof(ProgressJson)), JsonSerializable(typeof(QuotaPageJson)), JsonSerializable(typeof(RejectionListJson))]
-[JsonSerializable(typeof(ReleaseJson)), JsonSerializable(typeof(ReleaseListJson)), JsonSerializable(typeof(SearchPageJson))]
+[JsonSerializable(typeof(WatchProgressJson)), JsonSerializable(typeof(QuotaPageJson)), JsonSerializable(typeof(RejectionCountListJson))]
+[JsonSerializable(typeof(RolloutJson)), JsonSerializable(typeof(RolloutListJson)), JsonSerializable(typeof(SearchPageJson))]
 [JsonSerializable(typeof(SessionJson)), JsonSerializable(typeof(SessionPageJson)), JsonSerializable(typeof(SessionResultJson))]
 [JsonSerializable(typeof(SummaryJson))]
 [JsonSerializable(typeof(StatusJson)), JsonSerializable(typeof(TokenPageJson)), JsonSerializable(typeof(TransactionResultJson))]
-[JsonSerializable(typeof(VersionJson))]
+[JsonSerializable(typeof(WriteResultJson))]
 internal sealed partial class ResponseJsonContext : JsonSerializerContext;
 
 // The records below are shared by several HTTP endpoints. Each endpoint sets only the properties that apply to it.
 internal sealed record SessionResultJson(
     string SessionId, decimal? TtlSeconds = null, bool? Ended = null, bool? Cancelled = null, long? Token = null, long? Floor = null,
-    IEnumerable<HoldingJson>? WaitsFor = null, IEnumerable<SessionHoldingJson>? Holdings = null);
+    IEnumerable<LockStateJson>? WaitsFor = null, IEnumerable<SessionGrantJson>? Holdings = null);
 
-internal sealed record HoldingResultJson(
+[OpenApiSchemaName("HoldingResult")]
+internal sealed record LockCommandResultJson(
     string Name, string? SessionId = null, string? LeaseId = null, long? Token = null, long? Floor = null, bool? Released = null, bool? Requested = null,
-    long? Holds = null, IEnumerable<AlsoAcquireJson>? Also = null, decimal? ExpiresInSeconds = null, long? Limit = null);
+    long? Holds = null, IEnumerable<AdditionalLockResultJson>? Also = null, decimal? ExpiresInSeconds = null, long? Limit = null);
 
 internal sealed record JobResultJson(
     string Name, string? SessionId = null, long? Token = null, long? Floor = null, long? ScheduleVersion = null, bool? Ended = null, bool? Paused = null,
     bool? Resumed = null, bool? Requested = null, bool? Removed = null);
 
-internal sealed record VersionJson(long? Revision = null, long? Version = null, Client.ReleaseCheck? Check = null);
+[OpenApiSchemaName("Version")]
+internal sealed record WriteResultJson(long? Revision = null, long? Version = null, Client.ReleaseCheck? Check = null);
 
-internal sealed record ProgressJson(long? Revision = null, long? Number = null);
+[OpenApiSchemaName("Progress")]
+internal sealed record WatchProgressJson(long? Revision = null, long? Number = null);

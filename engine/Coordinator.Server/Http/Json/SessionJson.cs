@@ -6,7 +6,7 @@ namespace Coordinator.Server.Http;
 /// <summary>The JSON form of a client session.</summary>
 internal sealed record SessionJson(
     string SessionId, decimal TtlSeconds, decimal RemainingSeconds, decimal AgeSeconds, string Metadata, string Caller, IEnumerable<string> Locks,
-    int Waiting, IEnumerable<SessionHoldingJson>? Holdings = null, IEnumerable<SessionWaitJson>? WaitsFor = null)
+    int Waiting, IEnumerable<SessionGrantJson>? Holdings = null, IEnumerable<SessionWaitJson>? WaitsFor = null)
 {
     public static SessionJson Of(SessionIdFormat sessions, SessionInfo session) => new(
         sessions.Format(session.SessionId), JsonValueFormatter.Seconds(session.TtlUs), JsonValueFormatter.Seconds(session.RemainingUs),
@@ -21,14 +21,16 @@ internal sealed record SessionJson(
     {
         Holdings = HoldingsOf(session),
         WaitsFor = session.Waits.Select(wait => new SessionWaitJson(
-            HoldingJson.KindName(wait.Kind), wait.Name, wait.EntryIndex, JsonValueFormatter.Seconds(wait.WaitedUs), HoldingJson.Remaining(wait.RemainingUs))),
+            LockStateJson.KindName(wait.Kind), wait.Name, wait.EntryIndex, JsonValueFormatter.Seconds(wait.WaitedUs),
+            LockStateJson.Remaining(wait.RemainingUs))),
     };
 
-    public static IEnumerable<SessionHoldingJson> HoldingsOf(SessionInfo session) => session.Holdings.Select(holding => new SessionHoldingJson(
-        HoldingJson.KindName(holding.Kind), holding.Name, holding.Token, JsonValueFormatter.OmitZero(holding.RequestId),
+    public static IEnumerable<SessionGrantJson> HoldingsOf(SessionInfo session) => session.Holdings.Select(holding => new SessionGrantJson(
+        LockStateJson.KindName(holding.Kind), holding.Name, holding.Token, JsonValueFormatter.OmitZero(holding.RequestId),
         holding.ReleaseRequested ? holding.ReleaseReason : null));
 }
 
-internal sealed record SessionHoldingJson(string Kind, string Name, long Token, long? RequestId, string? ReleaseRequested);
+[OpenApiSchemaName("SessionHolding")]
+internal sealed record SessionGrantJson(string Kind, string Name, long Token, long? RequestId, string? ReleaseRequested);
 
 internal sealed record SessionWaitJson(string Kind, string Name, long EntryIndex, decimal WaitedSeconds, JsonValue RemainingSeconds);

@@ -8,7 +8,8 @@ namespace Coordinator.Server.Http;
 
 /// <summary>The response of /v1/status: the groups, their durability, and the servers of the cluster.</summary>
 internal sealed record StatusJson(
-    bool Ready, IEnumerable<GroupStatusJson> Groups, DurabilityJson? Durability, DatabaseJson? Database, UpgradeJson? Upgrade, IEnumerable<SiloJson>? Silos,
+    bool Ready, IEnumerable<GroupStatusJson> Groups, DurabilityJson? Durability, DatabaseHealthJson? Database, UpgradeJson? Upgrade,
+    IEnumerable<SiloJson>? Silos,
     string Program, IEnumerable<WarningJson>? Warnings)
 {
     /// <summary>Creates the response of /v1/status from the status of all Raft groups.</summary>
@@ -85,7 +86,8 @@ internal sealed record PeerStatusJson(
 
 internal sealed record DurabilityJson(int FaultsTolerated, string Because);
 
-internal sealed record DatabaseJson(bool Available, DateTimeOffset CheckedAt, IEnumerable<string> Refusals, double OldestSnapshotSeconds, string? Outage);
+[OpenApiSchemaName("Database")]
+internal sealed record DatabaseHealthJson(bool Available, DateTimeOffset CheckedAt, IEnumerable<string> Refusals, double OldestSnapshotSeconds, string? Outage);
 
 internal sealed record UpgradeJson(int Level, int Possible, bool CanGoBack);
 

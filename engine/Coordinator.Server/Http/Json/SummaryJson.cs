@@ -6,7 +6,7 @@ namespace Coordinator.Server.Http;
 /// <summary>The response of /v1/summary. See <see cref="Summary"/> for the meaning of the counts.</summary>
 internal sealed record SummaryJson(
     DateTimeOffset At, int Locks, int Semaphores, int Leases, int Leaders, int Waiters, int Candidates, int Jobs, int FailedJobs, int OverdueJobs,
-    IEnumerable<JobProblemJson> JobProblems, int ActiveRollouts, bool Approximate, ActivityJson? Activity, int UnregisteredJobs)
+    IEnumerable<FailedOrOverdueJobJson> JobProblems, int ActiveRollouts, bool Approximate, LockActivityJson? Activity, int UnregisteredJobs)
 {
     private const int MaxJobProblems = 5;
 
@@ -19,9 +19,9 @@ internal sealed record SummaryJson(
             groups.Sum(group => group.Leaders), groups.Sum(group => group.Waiters), groups.Sum(group => group.Candidates),
             groups.Sum(group => group.Jobs), groups.Sum(group => group.FailedJobs), groups.Sum(group => group.OverdueJobs),
             groups.SelectMany(group => group.JobProblems).OrderBy(job => job.Name, StringComparer.Ordinal).Take(MaxJobProblems)
-                .Select(job => new JobProblemJson(job.Name, job.Failed, JsonValueFormatter.OmitEmpty(job.Message))),
+                .Select(job => new FailedOrOverdueJobJson(job.Name, job.Failed, JsonValueFormatter.OmitEmpty(job.Message))),
             responses.Sum(CountActiveRollouts), groups.Any(group => group.Approximate),
-            groups.All(group => group.HasActivity) ? ActivityJson.Of(groups) : null, groups.Sum(group => group.UnregisteredJobs));
+            groups.All(group => group.HasActivity) ? LockActivityJson.Of(groups) : null, groups.Sum(group => group.UnregisteredJobs));
     }
 
     private static int CountActiveRollouts(QueryAnswer response) =>
@@ -29,17 +29,20 @@ internal sealed record SummaryJson(
 }
 
 /// <summary>A job that has failed or is overdue.</summary>
-internal sealed record JobProblemJson(string Name, bool Failed, string? Message);
+[OpenApiSchemaName("JobProblem")]
+internal sealed record FailedOrOverdueJobJson(string Name, bool Failed, string? Message);
 
 /// <summary>The samples of the last hour. They are incomplete before <paramref name="Since"/>.</summary>
-internal sealed record ActivityJson(DateTimeOffset? Since, IEnumerable<ActivitySampleJson> Samples)
+[OpenApiSchemaName("Activity")]
+internal sealed record LockActivityJson(DateTimeOffset? Since, IEnumerable<LockActivitySampleJson> Samples)
 {
-    public static ActivityJson Of(Summary[] groups) => new(
+    public static LockActivityJson Of(Summary[] groups) => new(
         JsonValueFormatter.Time(groups.Max(group => group.ActivitySinceUnixMs)),
-        groups.SelectMany(group => group.Activity).GroupBy(sample => sample.UnixMs).OrderBy(same => same.Key).Select(same => new ActivitySampleJson(
+        groups.SelectMany(group => group.Activity).GroupBy(sample => sample.UnixMs).OrderBy(same => same.Key).Select(same => new LockActivitySampleJson(
             DateTimeOffset.FromUnixTimeMilliseconds(same.Key), same.Sum(sample => sample.Grants), same.Sum(sample => sample.Waits),
             same.Sum(sample => JsonValueFormatter.Seconds(sample.TotalWaitUs)), JsonValueFormatter.Seconds(same.Max(sample => sample.MaxWaitUs)))));
 }
 
 /// <summary>The grants, and the waits that ended, in the 10 seconds that start at <paramref name="At"/>.</summary>
-internal sealed record ActivitySampleJson(DateTimeOffset At, long Grants, long Waits, decimal TotalWaitSeconds, decimal MaxWaitSeconds);
+[OpenApiSchemaName("ActivitySample")]
+internal sealed record LockActivitySampleJson(DateTimeOffset At, long Grants, long Waits, decimal TotalWaitSeconds, decimal MaxWaitSeconds);

@@ -18,7 +18,8 @@ internal static class CustomResponseSchemas
         },
         (nameof(AccessPolicyJson), "quotas") => AccessOpenApiOperations.Quotas.Schema(),
         (nameof(QuotaPageJson), "quotas") => QuotaUsage().Schema(),
-        (nameof(OperationResultJson), "entry") or (nameof(ConfigKeyChange), "previous") => OpenApiRequestField.OrNull(schemas.ReferenceTo(typeof(ConfigEntry))),
+        (nameof(TransactionStepResultJson), "entry") or (nameof(ConfigKeyChange), "previous") =>
+            OpenApiRequestField.OrNull(schemas.ReferenceTo(typeof(ConfigEntry))),
         _ when property.PropertyType == typeof(IEnumerable<ConfigEntryJson>) =>
             new() { ["type"] = "array", ["items"] = schemas.ReferenceTo(typeof(ConfigEntry)) },
         _ => null,

@@ -1,3 +1,4 @@
+using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Schema;
@@ -17,7 +18,8 @@ internal sealed class ResponseSchemas
 
     public JsonObject ReferenceTo(Type type)
     {
-        string name = type.Name.EndsWith("Json", StringComparison.Ordinal) ? type.Name[..^"Json".Length] : type.Name;
+        string name = type.GetCustomAttribute<OpenApiSchemaNameAttribute>()?.Name
+            ?? (type.Name.EndsWith("Json", StringComparison.Ordinal) ? type.Name[..^"Json".Length] : type.Name);
         // Reserve the name first, in case the record refers to itself.
         if (Components.TryAdd(name, null))
             Components[name] = Export(type);

@@ -207,7 +207,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     {
         if (Text("kind") is not { } name)
             return null;
-        HoldingKind? kind = HoldingJson.KindOf(name);
+        HoldingKind? kind = LockStateJson.KindOf(name);
         if (kind is null)
             Reject(ErrorCode.InvalidRequest, "\"kind\" must be one of: lock, semaphore, election, lease.");
         return kind;

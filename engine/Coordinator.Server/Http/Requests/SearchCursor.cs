@@ -10,7 +10,7 @@ namespace Coordinator.Server.Http;
 internal readonly record struct SearchCursor(int Group, HoldingKind Kind, string Name)
 {
     public override string ToString() =>
-        string.Create(CultureInfo.InvariantCulture, $"{Group}:{HoldingJson.KindName(Kind)}:{Name}");
+        string.Create(CultureInfo.InvariantCulture, $"{Group}:{LockStateJson.KindName(Kind)}:{Name}");
 
     /// <summary>Reads the "after" field. Without it, the search starts from the beginning.</summary>
     public static SearchCursor Read(RequestFields fields, int groups)
@@ -19,7 +19,7 @@ internal readonly record struct SearchCursor(int Group, HoldingKind Kind, string
             return new SearchCursor(0, default, "");
         if (text.Split(':', 3) is [var group, var kind, var name]
             && int.TryParse(group, NumberStyles.None, CultureInfo.InvariantCulture, out int number) && number < groups
-            && HoldingJson.KindOf(kind) is { } known && ResourceName.PrefixProblem(name) is null)
+            && LockStateJson.KindOf(kind) is { } known && ResourceName.PrefixProblem(name) is null)
         {
             return new SearchCursor(number, known, name);
         }

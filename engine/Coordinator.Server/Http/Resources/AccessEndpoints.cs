@@ -85,7 +85,7 @@ internal sealed class AccessEndpoints(ValidatingGateway gateway)
             group++;
             taken = Math.Max(taken, group);
         }
-        await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.VersionJson, new(Version: put.Policy.Version));
+        await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.WriteResultJson, new(Version: put.Policy.Version));
     }
 
     private static string DescribePartialUpdate(int taken, int group, CommandAnswer rejection)
@@ -151,11 +151,12 @@ internal sealed class AccessEndpoints(ValidatingGateway gateway)
         AccessPolicy? policy = rights.Error == ErrorCode.Ok ? rights.AccessPolicy : null;
         await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.CallerJson, new(
             identity.Name, identity.Groups, identity.Operator, policy?.Enabled,
-            policy is { Enabled: true } ? policy.Roles.SelectMany(role => role.Grants).Select(GrantJson.Of) : null,
+            policy is { Enabled: true } ? policy.Roles.SelectMany(role => role.Grants).Select(PermissionGrantJson.Of) : null,
             caller.IsReadOnly ? true : null));
     }
 }
 
 internal sealed record QuotaPageJson(bool Enforced, IEnumerable<JsonObject> Quotas, bool More);
 
-internal sealed record CallerJson(string Identity, IEnumerable<string> Groups, bool Operator, bool? Enabled, IEnumerable<GrantJson>? Grants, bool? ReadOnly);
+internal sealed record CallerJson(
+    string Identity, IEnumerable<string> Groups, bool Operator, bool? Enabled, IEnumerable<PermissionGrantJson>? Grants, bool? ReadOnly);

@@ -66,10 +66,10 @@ internal sealed class AccessTokenEndpoints(ValidatingGateway gateway, HttpInterf
         fields.RequireGroup(0, "the access token request");
         Command command = new() { EndAccessToken = new EndAccessToken { TokenId = id } };
         if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is not null)
-            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.EndedTokenJson, new(JsonValueFormatter.Id(id), Ended: true));
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.RevokedAccessTokenJson, new(JsonValueFormatter.Id(id), Ended: true));
     }
 
-    private static TokenJson ToJson(AccessTokenInfo token) => new(
+    private static AccessTokenJson ToJson(AccessTokenInfo token) => new(
         JsonValueFormatter.Id(token.TokenId), token.Identity, token.Groups, TimeOf(token.CreatedUnixMs), token.CreatedBy, ExpiryOf(token.ExpiresUnixMs),
         token.Note);
 
@@ -81,10 +81,12 @@ internal sealed class AccessTokenEndpoints(ValidatingGateway gateway, HttpInterf
 internal sealed record NewTokenJson(
     string Token, string TokenId, string Identity, [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] DateTimeOffset? ExpiresAt);
 
-internal sealed record EndedTokenJson(string TokenId, bool Ended);
+[OpenApiSchemaName("EndedToken")]
+internal sealed record RevokedAccessTokenJson(string TokenId, bool Ended);
 
-internal sealed record TokenPageJson(IEnumerable<TokenJson> Tokens, bool More);
+internal sealed record TokenPageJson(IEnumerable<AccessTokenJson> Tokens, bool More);
 
-internal sealed record TokenJson(
+[OpenApiSchemaName("Token")]
+internal sealed record AccessTokenJson(
     string TokenId, string Identity, IEnumerable<string> Groups, DateTimeOffset CreatedAt, string CreatedBy,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] DateTimeOffset? ExpiresAt, string Note);

@@ -115,7 +115,7 @@ internal sealed class AcquireReleaseEndpoints(
                 break;
         }
         if (kind != HoldingKind.Election)
-            acquire.Also.Add(AlsoAcquireJson.Read(fields));
+            acquire.Also.Add(AdditionalLockResultJson.Read(fields));
         command.AcquireLock = acquire;
     }
 
@@ -138,14 +138,14 @@ internal sealed class AcquireReleaseEndpoints(
             await ProblemDetailsWriter.WriteAsync(context, ErrorCode.LockNotAcquired, HoldingText.Of(ErrorCode.LockNotAcquired, command));
         else
             await HttpResponseWriter.WriteAsync(
-                context, ResponseJsonContext.Default.HoldingResultJson, ToJson(name, gateway.SessionsOf(fields), command, result));
+                context, ResponseJsonContext.Default.LockCommandResultJson, ToJson(name, gateway.SessionsOf(fields), command, result));
     }
 
-    private static HoldingResultJson ToJson(string name, SessionIdFormat sessions, Command command, CommandResult result) => command.OperationCase switch
+    private static LockCommandResultJson ToJson(string name, SessionIdFormat sessions, Command command, CommandResult result) => command.OperationCase switch
     {
         Command.OperationOneofCase.AcquireLock => new(
             name, sessions.Format(command.SessionId), Token: result.Token, Floor: result.Floor, Holds: JsonValueFormatter.OmitZero(result.Holds),
-            Also: AlsoAcquireJson.Of(command.AcquireLock.Also, result)),
+            Also: AdditionalLockResultJson.Of(command.AcquireLock.Also, result)),
         Command.OperationOneofCase.ReleaseLock or Command.OperationOneofCase.HandOver =>
             new(name, Released: result.Holds == 0, Holds: JsonValueFormatter.OmitZero(result.Holds)),
         _ => new(name, Token: result.Token),

@@ -50,7 +50,7 @@ internal sealed class AuditEndpoints(ValidatingGateway gateway, AccessRejectionT
         if (await HttpQueryExecutor.ExecuteAsync(context, gateway, query, fields) is null)
             return;
         await HttpResponseWriter.WriteAsync(
-            context, ResponseJsonContext.Default.RejectionListJson, new(rejections.Latest().Select(rejection => new RejectionJson(
+            context, ResponseJsonContext.Default.RejectionCountListJson, new(rejections.Latest().Select(rejection => new RejectionCountJson(
             rejection.Caller, rejection.Address, rejection.What, rejection.Code.ToString(), rejection.Count, rejection.FirstAt, rejection.LastAt))));
     }
 }
@@ -67,6 +67,8 @@ internal sealed record AuditRecordJson(
         record.SessionMetadata, record.Action, record.Name, record.OldVersion, record.NewVersion, Convert.ToHexStringLower(record.Hash.Span));
 }
 
-internal sealed record RejectionListJson(IEnumerable<RejectionJson> Refusals);
+[OpenApiSchemaName("RejectionList")]
+internal sealed record RejectionCountListJson(IEnumerable<RejectionCountJson> Refusals);
 
-internal sealed record RejectionJson(string Caller, string Address, string What, string Code, long Count, DateTimeOffset FirstAt, DateTimeOffset LastAt);
+[OpenApiSchemaName("Rejection")]
+internal sealed record RejectionCountJson(string Caller, string Address, string What, string Code, long Count, DateTimeOffset FirstAt, DateTimeOffset LastAt);

@@ -57,7 +57,7 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, HttpInterfaceOp
         fields.ReadGroup(gateway.Groups);
         if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result } response)
             await HttpResponseWriter.WriteAsync(
-                context, ResponseJsonContext.Default.VersionJson, new(result.Revision, Check: Client.ReleaseCheck.Of(response)));
+                context, ResponseJsonContext.Default.WriteResultJson, new(result.Revision, Check: Client.ReleaseCheck.Of(response)));
     }
 
     private async Task PutAsync(HttpContext context, RequestTarget target, string key)
@@ -91,7 +91,7 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, HttpInterfaceOp
             command.PutConfig.ExpectedModifyRevision = revision;
         if (await HttpCommandExecutor.ExecuteAsync(context, gateway, command, fields) is { Result: var result } response)
             await HttpResponseWriter.WriteAsync(
-                context, ResponseJsonContext.Default.VersionJson, new(result.Revision, result.Version, Client.ReleaseCheck.Of(response)));
+                context, ResponseJsonContext.Default.WriteResultJson, new(result.Revision, result.Version, Client.ReleaseCheck.Of(response)));
     }
 
     private async Task DeleteAsync(HttpContext context, RequestTarget target, string key)
@@ -108,7 +108,7 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, HttpInterfaceOp
         if (fields.Validate() is { } rejection)
             await ProblemDetailsWriter.WriteAsync(context, rejection);
         else if (await HttpCommandExecutor.ExecuteAsync(context, gateway, command, fields) is { Result: var result })
-            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.VersionJson, new(result.Revision));
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.WriteResultJson, new(result.Revision));
     }
 
     private async Task GetAsync(HttpContext context, RequestTarget target, string key)

@@ -34,7 +34,7 @@ internal sealed class ForceReleaseEndpoints(
         fill(command, name, token, fields.Text("reason", ResourceName.LabelProblem, ErrorCode.InvalidRequest));
         if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is not null)
         {
-            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.HoldingResultJson, command.ForceRelease is not null
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.LockCommandResultJson, command.ForceRelease is not null
                 ? new(name, Released: true)
                 : new(name, Requested: true));
         }

@@ -29,7 +29,7 @@ internal sealed class ForcedReleaseLogEndpoints(ValidatingGateway gateway)
 
     private static ForcedReleaseJson ToJson(SessionIdFormat sessions, ForcedRelease forced) => new(
         forced.Number, forced.EntryIndex, JsonValueFormatter.Time(forced.UnixMs), JsonValueFormatter.SecondsAgo(forced.UnixMs, forced.AgoUs),
-        HoldingJson.KindName(forced.Kind), forced.Name,
+        LockStateJson.KindName(forced.Kind), forced.Name,
         SessionId: forced.SessionId != 0 ? sessions.Format(forced.SessionId) : null,
         SessionMetadata: forced.SessionId != 0 ? forced.SessionMetadata : null,
         forced.Token,

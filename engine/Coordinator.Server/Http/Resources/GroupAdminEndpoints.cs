@@ -44,7 +44,7 @@ internal sealed class GroupAdminEndpoints(ValidatingGateway gateway, HttpInterfa
         };
         ClusterRequest request = new() { Group = group, AddPeer = grow };
         if (await ExecuteAsync(context, fields, target, request) is { } response)
-            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.GroupResultJson, new(Peer: response.PeerId, Role: RoleOf(response)));
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.GroupAdminResultJson, new(Peer: response.PeerId, Role: RoleOf(response)));
     }
 
     private async Task RemoveAsync(HttpContext context, RequestTarget target, string[] parameters)
@@ -58,7 +58,7 @@ internal sealed class GroupAdminEndpoints(ValidatingGateway gateway, HttpInterfa
         }
         ClusterRequest request = new() { Group = group, RemovePeer = new RemovePeer { PeerId = peer } };
         if (await ExecuteAsync(context, fields, target, request) is not null)
-            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.GroupResultJson, new(Peer: peer, Removed: true));
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.GroupAdminResultJson, new(Peer: peer, Removed: true));
     }
 
     private async Task TransferAsync(HttpContext context, RequestTarget target, int group)
@@ -68,7 +68,7 @@ internal sealed class GroupAdminEndpoints(ValidatingGateway gateway, HttpInterfa
         ClusterRequest request = new() { Group = group, TransferLeadership = transfer };
         if (await ExecuteAsync(context, fields, target, request) is { } response)
             await HttpResponseWriter.WriteAsync(
-                context, ResponseJsonContext.Default.GroupResultJson, new(Leader: response.Group.LeaderPeerId, Term: response.Group.Term));
+                context, ResponseJsonContext.Default.GroupAdminResultJson, new(Leader: response.Group.LeaderPeerId, Term: response.Group.Term));
     }
 
     private async Task EndHoldBackAsync(HttpContext context, RequestTarget target, int group)
@@ -82,7 +82,7 @@ internal sealed class GroupAdminEndpoints(ValidatingGateway gateway, HttpInterfa
         fields.RequireGroup(group, "the path");
         if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, new Command { EndHoldBack = new EndHoldBack() }, fields) is null)
             return;
-        await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.GroupResultJson, new(Group: group, Grants: true));
+        await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.GroupAdminResultJson, new(Group: group, Grants: true));
     }
 
     /// <summary>
@@ -101,7 +101,7 @@ internal sealed class GroupAdminEndpoints(ValidatingGateway gateway, HttpInterfa
                 return;
             level = Math.Min(level, response.Group.FeatureLevel);
         }
-        await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.GroupResultJson, new(Level: level));
+        await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.GroupAdminResultJson, new(Level: level));
     }
 
     /// <summary>Validates and executes an administration request.</summary>
@@ -164,6 +164,7 @@ internal sealed record GroupJson(
 
 internal sealed record PeerJson(long Peer, string Role, string State, string Silo, long AppliedIndex, long LastIndex, string? Detail);
 
-internal sealed record GroupResultJson(
+[OpenApiSchemaName("GroupResult")]
+internal sealed record GroupAdminResultJson(
     long? Peer = null, string? Role = null, bool? Removed = null, long? Leader = null, long? Term = null, long? Group = null, bool? Grants = null,
     long? Level = null);

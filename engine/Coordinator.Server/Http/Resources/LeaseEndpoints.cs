@@ -35,7 +35,7 @@ internal sealed class LeaseEndpoints(ValidatingGateway gateway, HttpInterfaceOpt
             acquire.TraceId = TraceParent.TraceIdOf(context.Request);
         if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
         {
-            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.HoldingResultJson, result.Outcome == Outcome.Released
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.LockCommandResultJson, result.Outcome == Outcome.Released
                 ? new(name, LeaseId: JsonValueFormatter.Id(result.Token), Released: true)
                 : new(name, LeaseId: JsonValueFormatter.Id(result.Token), Token: result.Token, ExpiresInSeconds: JsonValueFormatter.Seconds(result.TtlUs)));
         }

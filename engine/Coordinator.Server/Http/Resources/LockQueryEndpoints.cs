@@ -37,7 +37,7 @@ internal sealed class LockQueryEndpoints(ValidatingGateway gateway, HoldingKind 
         Query query = new() { GetLock = new GetLock { Kind = kind, Name = name } };
         if (await HttpQueryExecutor.ExecuteAsync(context, gateway, query, fields) is { } response)
             await HttpResponseWriter.WriteAsync(
-                context, ResponseJsonContext.Default.HoldingJson, HoldingJson.Of(gateway.SessionsOf(response.Position), response.Locks[0]));
+                context, ResponseJsonContext.Default.LockStateJson, LockStateJson.Of(gateway.SessionsOf(response.Position), response.Locks[0]));
     }
 
     private async Task ListAsync(HttpContext context, RequestTarget target)
@@ -52,13 +52,15 @@ internal sealed class LockQueryEndpoints(ValidatingGateway gateway, HoldingKind 
         };
         if (await HttpQueryExecutor.ExecuteAsync(context, gateway, new Query { ListLocks = list }, fields) is { } response)
         {
-            IEnumerable<HoldingJson> items = response.Locks.Select(info => HoldingJson.Of(gateway.SessionsOf(response.Position), info));
-            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.HoldingPageJson, new(
+            IEnumerable<LockStateJson> items = response.Locks.Select(info => LockStateJson.Of(gateway.SessionsOf(response.Position), info));
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.LockStatePageJson, new(
                 Locks: kind == HoldingKind.Lock ? items : null, Semaphores: kind == HoldingKind.Semaphore ? items : null,
                 Elections: kind == HoldingKind.Election ? items : null, Leases: kind == HoldingKind.Lease ? items : null, response.More));
         }
     }
 }
 
-internal sealed record HoldingPageJson(
-    IEnumerable<HoldingJson>? Locks, IEnumerable<HoldingJson>? Semaphores, IEnumerable<HoldingJson>? Elections, IEnumerable<HoldingJson>? Leases, bool More);
+[OpenApiSchemaName("HoldingPage")]
+internal sealed record LockStatePageJson(
+    IEnumerable<LockStateJson>? Locks, IEnumerable<LockStateJson>? Semaphores, IEnumerable<LockStateJson>? Elections, IEnumerable<LockStateJson>? Leases,
+    bool More);

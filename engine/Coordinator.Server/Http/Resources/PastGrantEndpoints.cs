@@ -45,26 +45,28 @@ internal sealed class PastGrantEndpoints(ValidatingGateway gateway)
             fields.Reject(ErrorCode.InvalidRequest, "Specify either \"at\", or \"from\" and \"to\", but not both.");
         if (await HttpQueryExecutor.ExecuteAsync(context, gateway, new Query { ListPastHoldings = list }, fields) is { } response)
         {
-            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.PastHoldingPageJson, new(
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.PastGrantPageJson, new(
                 response.PastHoldings.Select(holding => ToJson(gateway.SessionsOf(response.Position), holding)), response.More));
         }
     }
 
-    private static PastHoldingJson ToJson(SessionIdFormat sessions, PastHolding holding) => new(
-        JsonValueFormatter.OmitZero(holding.Number), HoldingJson.KindName(holding.Kind), holding.Name,
+    private static PastGrantJson ToJson(SessionIdFormat sessions, PastHolding holding) => new(
+        JsonValueFormatter.OmitZero(holding.Number), LockStateJson.KindName(holding.Kind), holding.Name,
         SessionId: holding.SessionId != 0 ? sessions.Format(holding.SessionId) : null,
         SessionMetadata: holding.SessionId != 0 ? holding.SessionMetadata : null,
         Owner: holding.Kind == HoldingKind.Lease ? holding.Label : null,
         Label: holding.Kind != HoldingKind.Lease ? holding.Label : null,
         holding.Token,
-        Mode: holding.Kind == HoldingKind.Lock ? HoldingJson.ModeOf(holding.Shared, isUpgradeable: false) : null,
+        Mode: holding.Kind == HoldingKind.Lock ? LockStateJson.ModeOf(holding.Shared, isUpgradeable: false) : null,
         Permits: holding.Kind == HoldingKind.Semaphore ? holding.Permits : null,
         JsonValueFormatter.Time(holding.FromUnixMs), JsonValueFormatter.Time(holding.ToUnixMs), Ends.GetValueOrDefault(holding.End, "held"),
         EndedBy: holding.End == HoldingEnd.Forced ? holding.EndedBy : null);
 }
 
-internal sealed record PastHoldingPageJson(IEnumerable<PastHoldingJson> Holdings, bool More);
+[OpenApiSchemaName("PastHoldingPage")]
+internal sealed record PastGrantPageJson(IEnumerable<PastGrantJson> Holdings, bool More);
 
-internal sealed record PastHoldingJson(
+[OpenApiSchemaName("PastHolding")]
+internal sealed record PastGrantJson(
     long? Number, string Kind, string Name, string? SessionId, string? SessionMetadata, string? Owner, string? Label, long Token, string? Mode, long? Permits,
     DateTimeOffset? From, DateTimeOffset? To, string End, string? EndedBy);

@@ -38,7 +38,7 @@ internal sealed class RolloutEndpoints(ValidatingGateway gateway, HttpInterfaceO
         RequestFields fields = QueryStringParser.Read(target.Query);
         string prefix = PrefixIn(fields);
         bool withValues = fields.Flag("values") ?? false;
-        await RespondAsync(context, fields, ResponseJsonContext.Default.ReleaseListJson, async () =>
+        await RespondAsync(context, fields, ResponseJsonContext.Default.RolloutListJson, async () =>
             new((await FlowFor(context).ListAsync(prefix, context.RequestAborted))
                 .Select(rollout => ToJson(rollout) with { Changes = withValues ? ChangesOf(rollout) : null })));
     }
@@ -134,10 +134,10 @@ internal sealed class RolloutEndpoints(ValidatingGateway gateway, HttpInterfaceO
         new(new GatewayRolloutStore(gateway, ClientApiServiceResolver.CallerOf(context)), ClientApiServiceResolver.TimeOf(context));
 
     /// <summary>Handles a request whose fields are in the body. The query string must be empty.</summary>
-    private static Task RespondAsync(HttpContext context, RequestTarget target, RequestFields fields, Func<Task<ReleaseJson>> ask) =>
+    private static Task RespondAsync(HttpContext context, RequestTarget target, RequestFields fields, Func<Task<RolloutJson>> ask) =>
         QueryStringParser.Read(target.Query).Validate() is { } rejection
             ? ProblemDetailsWriter.WriteAsync(context, rejection)
-            : RespondAsync(context, fields, ResponseJsonContext.Default.ReleaseJson, ask);
+            : RespondAsync(context, fields, ResponseJsonContext.Default.RolloutJson, ask);
 
     private static async Task RespondAsync<T>(HttpContext context, RequestFields fields, JsonTypeInfo<T> type, Func<Task<T>> ask)
     {
@@ -159,49 +159,54 @@ internal sealed class RolloutEndpoints(ValidatingGateway gateway, HttpInterfaceO
         await HttpResponseWriter.WriteAsync(context, type, response);
     }
 
-    private static ReleaseJson ToJson(StoredRollout rollout, IReadOnlyList<string>? kept = null) => new(
+    private static RolloutJson ToJson(StoredRollout rollout, IReadOnlyList<string>? kept = null) => new(
         rollout.Id, rollout.Prefix, rollout.State.ToString().ToLowerInvariant(), rollout.First, rollout.By,
         rollout.At.UtcDateTime.ToString("O", CultureInfo.InvariantCulture), rollout.Reason, rollout.Keys, kept, rollout.Check);
 
     /// <summary>Returns the changes of a rollout, or null if it was dropped and therefore has no values.</summary>
-    private IEnumerable<ReleaseChangeJson>? ChangesOf(StoredRollout rollout) => rollout.State == RolloutState.Dropped
+    private IEnumerable<RolloutChangeJson>? ChangesOf(StoredRollout rollout) => rollout.State == RolloutState.Dropped
         ? null
         : rollout.Changes
             .Select(change => RolloutRecordSanitizer.IsSecret(change, gateway)
                 ? ToJson(new SecretSettingChange(change.Key, IsNew: change.Revision == 0, IsDeletion: change.After is null))
-                : new ReleaseChangeJson(
+                : new RolloutChangeJson(
                     change.Key, KindOf(change.Before is null, change.After is null), change.Before?.Text, Base64Of(change.Before),
                     change.After?.Text, Base64Of(change.After),
                     Sensitive: SecretSettingDetector.Holds(change.Key, change.Before?.Text)
                         || SecretSettingDetector.Holds(change.Key, change.After?.Text) ? true : null))
             .Concat(rollout.Secrets?.Select(ToJson) ?? []);
 
-    private static ReleaseChangeJson ToJson(SecretSettingChange secret) => new(secret.Key, KindOf(secret.IsNew, secret.IsDeletion), Secret: true);
+    private static RolloutChangeJson ToJson(SecretSettingChange secret) => new(secret.Key, KindOf(secret.IsNew, secret.IsDeletion), Secret: true);
 
     private static string KindOf(bool isNew, bool isDeletion) => isDeletion ? "delete" : isNew ? "add" : "update";
 
     private static string? Base64Of(RolloutSettingValue? value) => value?.Bytes is { } bytes ? Convert.ToBase64String(bytes) : null;
 
-    private static InstanceJson ToJson(InstanceSummary same) => new(
+    private static InstanceSettingsReportJson ToJson(InstanceSummary same) => new(
         same.Count, same.Names, same.Prefix, same.Labels, same.Revision,
-        same.Releases.Select(rollout => new InstanceReleaseJson(rollout.Id, rollout.OnTrial, JsonValueFormatter.OmitEmpty(rollout.Problem))),
+        same.Releases.Select(rollout => new InstanceRolloutJson(rollout.Id, rollout.OnTrial, JsonValueFormatter.OmitEmpty(rollout.Problem))),
         same.InvalidOptions.Count > 0 ? same.InvalidOptions : null);
 }
 
-internal sealed record ReleaseListJson(IEnumerable<ReleaseJson> Releases);
+[OpenApiSchemaName("ReleaseList")]
+internal sealed record RolloutListJson(IEnumerable<RolloutJson> Releases);
 
-internal sealed record ReleaseJson(
+[OpenApiSchemaName("Release")]
+internal sealed record RolloutJson(
     string Id, string Prefix, string State, string? First, [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? By, string At,
-    string? Reason, IEnumerable<string> Keys, IEnumerable<string>? Kept, ReleaseCheck? Check, IEnumerable<ReleaseChangeJson>? Changes = null);
+    string? Reason, IEnumerable<string> Keys, IEnumerable<string>? Kept, ReleaseCheck? Check, IEnumerable<RolloutChangeJson>? Changes = null);
 
-internal sealed record ReleaseChangeJson(
+[OpenApiSchemaName("ReleaseChange")]
+internal sealed record RolloutChangeJson(
     string Key, string Kind, string? Before = null, string? BeforeBase64 = null, string? After = null, string? AfterBase64 = null, bool? Secret = null,
     bool? Sensitive = null);
 
-internal sealed record InstanceListJson(IEnumerable<InstanceJson> Instances);
+internal sealed record InstanceListJson(IEnumerable<InstanceSettingsReportJson> Instances);
 
-internal sealed record InstanceJson(
-    int Count, IEnumerable<string> Names, string Prefix, IEnumerable<string> Labels, long Revision, IEnumerable<InstanceReleaseJson> Releases,
+[OpenApiSchemaName("Instance")]
+internal sealed record InstanceSettingsReportJson(
+    int Count, IEnumerable<string> Names, string Prefix, IEnumerable<string> Labels, long Revision, IEnumerable<InstanceRolloutJson> Releases,
     IEnumerable<string>? InvalidOptions);
 
-internal sealed record InstanceReleaseJson(string Id, bool OnTrial, string? Problem);
+[OpenApiSchemaName("InstanceRelease")]
+internal sealed record InstanceRolloutJson(string Id, bool OnTrial, string? Problem);

@@ -40,7 +40,7 @@ internal sealed class SearchEndpoints(ValidatingGateway gateway)
             (find.AfterName, find.AfterKind, find.Limit) = (from.Name, from.Kind, limit);
             return new Query { FindHoldings = find };
         }, response => response.Locks.Count, responses => new(Holdings: responses.SelectMany(
-            response => response.Locks, (response, info) => HoldingJson.Of(gateway.SessionsOf(response.Position), info, withKind: true))));
+            response => response.Locks, (response, info) => LockStateJson.Of(gateway.SessionsOf(response.Position), info, withKind: true))));
     }
 
     private async Task FindKeysAsync(HttpContext context, RequestTarget target)
@@ -122,4 +122,4 @@ internal sealed class SearchEndpoints(ValidatingGateway gateway)
 }
 
 internal sealed record SearchPageJson(
-    IEnumerable<HoldingJson>? Holdings = null, IEnumerable<ConfigEntryJson>? Keys = null, bool More = false, string? Next = null);
+    IEnumerable<LockStateJson>? Holdings = null, IEnumerable<ConfigEntryJson>? Keys = null, bool More = false, string? Next = null);

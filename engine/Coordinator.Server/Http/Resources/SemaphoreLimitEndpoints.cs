@@ -17,6 +17,6 @@ internal sealed class SemaphoreLimitEndpoints(ValidatingGateway gateway, HttpInt
         int limit = (int)fields.PositiveNumber("limit", Limits.PermitsMax);
         command.SetSemaphoreLimit = new SetSemaphoreLimit { Name = name, Limit = limit };
         if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is not null)
-            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.HoldingResultJson, new(name, Limit: limit));
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.LockCommandResultJson, new(name, Limit: limit));
     }
 }

@@ -34,7 +34,7 @@ internal sealed class SessionWaitEndpoints(ValidatingGateway gateway, HttpInterf
         {
             await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.SessionResultJson, new(
                 gateway.SessionsOf(fields).Format(session.Id),
-                WaitsFor: response.Locks.Select(info => HoldingJson.Of(gateway.SessionsOf(response.Position), info, withKind: true))));
+                WaitsFor: response.Locks.Select(info => LockStateJson.Of(gateway.SessionsOf(response.Position), info, withKind: true))));
         }
     }
 

@@ -35,7 +35,7 @@ internal sealed class TransactionEndpoints(ValidatingGateway gateway)
         // the individual operations.
         if (result.Operations.Count != branch.Count)
             return new(holds, result.Revision, Results: null, ReleaseCheck.Of(response));
-        return new(holds, result.Revision, branch.Zip(result.Operations, OperationResultJson (operation, done) => operation.OperationCase switch
+        return new(holds, result.Revision, branch.Zip(result.Operations, TransactionStepResultJson (operation, done) => operation.OperationCase switch
         {
             ConfigOperation.OperationOneofCase.Put => new(Version: done.Version),
             ConfigOperation.OperationOneofCase.Get => new(Entry: new(gateway.SessionsOf(response.Position), done.Entry, WithValue: true)),
@@ -44,6 +44,7 @@ internal sealed class TransactionEndpoints(ValidatingGateway gateway)
     }
 }
 
-internal sealed record TransactionResultJson(bool Succeeded, long Revision, IEnumerable<OperationResultJson>? Results, ReleaseCheck? Check);
+internal sealed record TransactionResultJson(bool Succeeded, long Revision, IEnumerable<TransactionStepResultJson>? Results, ReleaseCheck? Check);
 
-internal sealed record OperationResultJson(long? Version = null, ConfigEntryJson? Entry = null, long? Deleted = null);
+[OpenApiSchemaName("OperationResult")]
+internal sealed record TransactionStepResultJson(long? Version = null, ConfigEntryJson? Entry = null, long? Deleted = null);

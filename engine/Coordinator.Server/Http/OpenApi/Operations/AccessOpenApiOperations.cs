@@ -26,7 +26,7 @@ internal static class AccessOpenApiOperations
     public static readonly OpenApiRouteDescription GetPolicy = new("getAccessPolicy", "Returns the access policy.", Json<AccessPolicyJson>(), Read);
 
     public static readonly OpenApiRouteDescription PutPolicy = new(
-        "putAccessPolicy", "Replaces the access policy.", Json<VersionJson>(["version"]),
+        "putAccessPolicy", "Replaces the access policy.", Json<WriteResultJson>(["version"]),
         [
             Flag("enabled", "The default is true."), Number("version", "The required current version.", min: 0),
             Number("auditKept", "The number of audit records to keep. 0 selects the default.", min: 0),
@@ -53,7 +53,7 @@ internal static class AccessOpenApiOperations
         TooManyTokens);
 
     public static readonly OpenApiRouteDescription RevokeToken =
-        new("revokeAccessToken", "Revokes an access token.", Json<EndedTokenJson>(), [], TokenNotFound);
+        new("revokeAccessToken", "Revokes an access token.", Json<RevokedAccessTokenJson>(), [], TokenNotFound);
 
     public static readonly OpenApiRouteDescription ListAudit = new(
         "listAudit", "Lists or watches the audit log.", Json<AuditPageJson>(),
@@ -63,9 +63,9 @@ internal static class AccessOpenApiOperations
         ],
         Compacted, RevisionInFuture, TooManyWatches)
     {
-        Events = [("progress", typeof(ProgressJson)), ("change", typeof(AuditRecordJson))],
+        Events = [("progress", typeof(WatchProgressJson)), ("change", typeof(AuditRecordJson))],
     };
 
     public static readonly OpenApiRouteDescription ListRejections = new(
-        "listRejections", "Lists the requests that this server rejected.", Json<RejectionListJson>(), Read);
+        "listRejections", "Lists the requests that this server rejected.", Json<RejectionCountListJson>(), Read);
 }

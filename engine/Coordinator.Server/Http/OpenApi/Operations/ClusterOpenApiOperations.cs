@@ -29,23 +29,23 @@ internal static class ClusterOpenApiOperations
     public static readonly OpenApiRouteDescription ListPeers = new("listPeers", "Returns a group and its peers.", Json<GroupJson>(), []);
 
     public static readonly OpenApiRouteDescription AddPeer = new(
-        "addPeer", "Adds a peer.", Json<GroupResultJson>(["peer", "role"]),
+        "addPeer", "Adds a peer.", Json<GroupAdminResultJson>(["peer", "role"]),
         [Nonce, Text("silo", "The peer's server."), Number("replaces", "The voter that the peer replaces."), Flag("learner", "Adds a peer that never votes.")],
         [SiloNotFound, SiloUnreachable, RequestMismatch, .. PeerErrors]);
 
     public static readonly OpenApiRouteDescription RemovePeer =
-        new("removePeer", "Removes a peer.", Json<GroupResultJson>(["peer", "removed"]), [], PeerErrors);
+        new("removePeer", "Removes a peer.", Json<GroupAdminResultJson>(["peer", "removed"]), [], PeerErrors);
 
     public static readonly OpenApiRouteDescription TransferLeadership = new(
-        "transferLeadership", "Moves a group's leadership.", Json<GroupResultJson>(["leader", "term"]),
+        "transferLeadership", "Moves a group's leadership.", Json<GroupAdminResultJson>(["leader", "term"]),
         [Number("to", "The new leader. The default is the most up-to-date other voter.")], PeerErrors);
 
     public static readonly OpenApiRouteDescription EndGracePeriod = new(
-        "endGracePeriod", "Ends the grace period after a restore.", Json<GroupResultJson>(["group", "grants"]),
+        "endGracePeriod", "Ends the grace period after a restore.", Json<GroupAdminResultJson>(["group", "grants"]),
         [Flag("formerHoldersStopped", "Must be true.").Required()]);
 
     public static readonly OpenApiRouteDescription ConfirmUpgrade = new(
-        "confirmUpgrade", "Irreversibly raises the feature level.", Json<GroupResultJson>(["level"]),
+        "confirmUpgrade", "Irreversibly raises the feature level.", Json<GroupAdminResultJson>(["level"]),
         [Number("level", "The new feature level.", max: int.MaxValue).Required()]);
 
     public static readonly OpenApiRouteDescription Snapshot = new(

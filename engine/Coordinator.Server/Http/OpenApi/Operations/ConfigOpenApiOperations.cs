@@ -16,7 +16,7 @@ internal static class ConfigOpenApiOperations
         Text("If-None-Match", "An ETag for a read, or * for a write that requires a missing key.").InHeader();
     private static readonly OpenApiRequestField RolloutId = Text("id", "The ID of the intended rollout.");
     private static readonly OpenApiRequestField[] Value = [Text("value", "The value as text."), Text("valueBase64", "The value as Base64.")];
-    private static readonly OpenApiResponseBody Revised = Json<VersionJson>(["revision"], ["check"]);
+    private static readonly OpenApiResponseBody Revised = Json<WriteResultJson>(["revision"], ["check"]);
 
     private static readonly OpenApiRequestField[] AtPastRevision =
     [
@@ -56,7 +56,7 @@ internal static class ConfigOpenApiOperations
         TooManyWatches)
     {
         ResponseHeaders = ReadHeaders,
-        Events = [("progress", typeof(ProgressJson)), ("change", typeof(CustomResponseSchemas.ConfigChange))],
+        Events = [("progress", typeof(WatchProgressJson)), ("change", typeof(CustomResponseSchemas.ConfigChange))],
     };
 
     public static readonly OpenApiRouteDescription Get = new(
@@ -71,7 +71,7 @@ internal static class ConfigOpenApiOperations
     };
 
     public static readonly OpenApiRouteDescription Put = new(
-        "putConfig", "Stores the body and its content type under a key.", Json<VersionJson>(["revision", "version"], ["check"]),
+        "putConfig", "Stores the body and its content type under a key.", Json<WriteResultJson>(["revision", "version"], ["check"]),
         [.. Conditions, BindSession, .. OptionalSession], WriteErrors)
     {
         HasRawBody = true,
@@ -107,21 +107,21 @@ internal static class ConfigOpenApiOperations
         [TooManyOperations, DuplicateKey, NestedTransaction, TooManyKeys, AnswerTooLarge, .. WriteErrors]);
 
     public static readonly OpenApiRouteDescription ListRollouts = new(
-        "listRollouts", "Lists rollouts.", Json<ReleaseListJson>(), [Prefix, Flag("values", "Adds the changes of each rollout.")]);
+        "listRollouts", "Lists rollouts.", Json<RolloutListJson>(), [Prefix, Flag("values", "Adds the changes of each rollout.")]);
 
     public static readonly OpenApiRouteDescription StartRollout = new(
-        "startRollout", "Validates and rolls out changes.", Json<ReleaseJson>(),
+        "startRollout", "Validates and rolls out changes.", Json<RolloutJson>(),
         [Prefix, OpenApiRequestField.List("changes", "Each change is a put or a delete.", Change).Required(), Text("first", "The canary label."),
         .. Validation],
         [ReleaseInProgress, ConditionFailed, TooManyOperations, DuplicateKey, NestedTransaction, .. WriteErrors]);
 
     public static readonly OpenApiRouteDescription PublishRollout = new(
-        "publishRollout", "Publishes a canary rollout to all instances.", Json<ReleaseJson>(),
+        "publishRollout", "Publishes a canary rollout to all instances.", Json<RolloutJson>(),
         [Prefix, RolloutId, .. Validation, Flag("ignoreCanaries", "Publishes even if a canary crashed or is unhealthy.")],
         [ReleaseNotFound, ConditionFailed, .. WriteErrors]);
 
     public static readonly OpenApiRouteDescription DropRollout = new(
-        "dropRollout", "Withdraws a rollout.", Json<ReleaseJson>(), [Prefix, RolloutId], ReleaseNotFound, ConditionFailed, ConfigurationFull);
+        "dropRollout", "Withdraws a rollout.", Json<RolloutJson>(), [Prefix, RolloutId], ReleaseNotFound, ConditionFailed, ConfigurationFull);
 
     public static readonly OpenApiRouteDescription ListInstances =
         new("listInstances", "Lists the instances that use settings.", Json<InstanceListJson>(), [Prefix]);

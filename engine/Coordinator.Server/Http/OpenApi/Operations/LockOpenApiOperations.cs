@@ -10,7 +10,7 @@ namespace Coordinator.Server.Http;
 internal static class LockOpenApiOperations
 {
     private static readonly OpenApiRequestField Kind =
-        Choice("kind", "Selects one kind of resource.", Enum.GetValues<HoldingKind>().Select(HoldingJson.KindName));
+        Choice("kind", "Selects one kind of resource.", Enum.GetValues<HoldingKind>().Select(LockStateJson.KindName));
     private static readonly OpenApiRequestField Value = Text("value", "The value that the leader publishes.");
     private static readonly OpenApiRequestField Permits =
         Number("permits", "The number of permits.", max: Limits.PermitsMax) with { Errors = [InvalidPermits] };
@@ -19,8 +19,8 @@ internal static class LockOpenApiOperations
     private static readonly OpenApiRequestField TraceId = Text("traceId", "Shown to waiters. The default comes from the traceparent header.");
     private static readonly OpenApiRequestField LockDelay = HoldTime("lockDelaySeconds", "Blocks grants this long after an expiry.", Limits.LockDelayMax);
     private static readonly OpenApiRequestField[] ByOperator = [Text("reason", "The reason, which the holder sees."), Token, .. OptionalSession];
-    private static readonly OpenApiResponseBody Released = Json<HoldingResultJson>(["released"], ["holds"]);
-    private static readonly OpenApiResponseBody Lease = Json<HoldingResultJson>(["leaseId", "token", "expiresInSeconds"]);
+    private static readonly OpenApiResponseBody Released = Json<LockCommandResultJson>(["released"], ["holds"]);
+    private static readonly OpenApiResponseBody Lease = Json<LockCommandResultJson>(["leaseId", "token", "expiresInSeconds"]);
     private static readonly OpenApiRequestField LeaseId = Id("leaseId", "The lease.").Required() with { Errors = [LeaseNotFound] };
 
     private static readonly OpenApiRequestField Also = OpenApiRequestField.List(
@@ -38,14 +38,14 @@ internal static class LockOpenApiOperations
     public static readonly OpenApiRouteDescription ReleaseLock = Release("releaseLock", "Releases a lock.");
 
     public static readonly OpenApiRouteDescription DowngradeLock = new(
-        "downgradeLock", "Makes an exclusive lock shared.", Json<HoldingResultJson>(["token"]), [.. InSession, Token, AcquireRequestId], LockNotHeld);
+        "downgradeLock", "Makes an exclusive lock shared.", Json<LockCommandResultJson>(["token"]), [.. InSession, Token, AcquireRequestId], LockNotHeld);
 
     public static readonly OpenApiRouteDescription AcquireSemaphore = Acquire("acquireSemaphore", "Acquires permits.", PermitLimit.Required(), Permits, Also);
 
     public static readonly OpenApiRouteDescription ReleaseSemaphore = Release("releaseSemaphore", "Releases permits.", Permits);
 
     public static readonly OpenApiRouteDescription SetLimit = new(
-        "setSemaphoreLimit", "Changes the limit of a semaphore that is in use.", Json<HoldingResultJson>(["limit"]),
+        "setSemaphoreLimit", "Changes the limit of a semaphore that is in use.", Json<LockCommandResultJson>(["limit"]),
         [PermitLimit.Required(), .. OptionalSession], LockNotFound);
 
     public static readonly OpenApiRouteDescription Campaign = Acquire("campaign", "Campaigns for leadership.", Value);
@@ -53,7 +53,7 @@ internal static class LockOpenApiOperations
     public static readonly OpenApiRouteDescription Resign = Release("resign", "Gives up leadership.");
 
     public static readonly OpenApiRouteDescription Proclaim = new(
-        "proclaim", "Changes the leader's value.", Json<HoldingResultJson>(["token"]), [.. InSession, Value, Token], LockNotHeld);
+        "proclaim", "Changes the leader's value.", Json<LockCommandResultJson>(["token"]), [.. InSession, Value, Token], LockNotHeld);
 
     public static readonly OpenApiRouteDescription HandOver = new(
         "handOver", "Promotes a waiting candidate.", Released, [.. InSession, Id("toSessionId", "The candidate's session.").Required(), Token],
@@ -66,7 +66,7 @@ internal static class LockOpenApiOperations
     public static readonly OpenApiRouteDescription RenewLease = new("renewLease", "Renews a lease.", Lease, [LeaseId]);
 
     public static readonly OpenApiRouteDescription ReleaseLease =
-        new("releaseLease", "Releases a lease.", Json<HoldingResultJson>(["leaseId", "released"]), [LeaseId]);
+        new("releaseLease", "Releases a lease.", Json<LockCommandResultJson>(["leaseId", "released"]), [LeaseId]);
 
     public static readonly OpenApiRouteDescription Search = new(
         "searchHoldings", "Searches locks, semaphores, elections and leases.", Json<SearchPageJson>(["holdings"], ["next"]),
@@ -76,7 +76,7 @@ internal static class LockOpenApiOperations
         ]);
 
     public static readonly OpenApiRouteDescription ListPast = new(
-        "listPastHoldings", "Lists former holders, most recent first.", Json<PastHoldingPageJson>(),
+        "listPastHoldings", "Lists former holders, most recent first.", Json<PastGrantPageJson>(),
         [
             Text("name", "Selects one resource."), Prefix, Kind, Time("at", "Selects the holders at this time."), Time("from", "The start of an interval."),
             Time("to", "The end of an interval."), Number("before", "The last number of the previous page."), Limit, .. Read,
@@ -86,12 +86,12 @@ internal static class LockOpenApiOperations
         "listForcedReleases", "Lists forced releases, oldest first.", Json<ForcedReleasePageJson>(), [AfterNumber, Limit, .. Read]);
 
     public static OpenApiRouteDescription List(HoldingKind kind, string plural) =>
-        new($"list{kind}s", $"Lists {plural}.", Json<HoldingPageJson>([plural]), Listing);
+        new($"list{kind}s", $"Lists {plural}.", Json<LockStatePageJson>([plural]), Listing);
 
     public static OpenApiRouteDescription Get(HoldingKind kind)
     {
         OpenApiRouteDescription get =
-            new($"get{kind}", $"Returns the current state of one {HoldingJson.KindName(kind)}.", Json<HoldingJson>(), Read, LockNotFound);
+            new($"get{kind}", $"Returns the current state of one {LockStateJson.KindName(kind)}.", Json<LockStateJson>(), Read, LockNotFound);
         return kind != HoldingKind.Election ? get : get with
         {
             Fields = [.. Read, Flag("observe", "Streams changes of the leader."), LastEventId],
@@ -101,16 +101,16 @@ internal static class LockOpenApiOperations
     }
 
     public static OpenApiRouteDescription ForceRelease(HoldingKind kind) =>
-        new($"forceRelease{kind}", "Ends a hold immediately.", Json<HoldingResultJson>(["released"]), ByOperator, LockNotFound);
+        new($"forceRelease{kind}", "Ends a hold immediately.", Json<LockCommandResultJson>(["released"]), ByOperator, LockNotFound);
 
     public static OpenApiRouteDescription RequestRelease(HoldingKind kind) =>
-        new($"requestRelease{kind}", "Asks the holders to release.", Json<HoldingResultJson>(["requested"]), ByOperator, LockNotFound);
+        new($"requestRelease{kind}", "Asks the holders to release.", Json<LockCommandResultJson>(["requested"]), ByOperator, LockNotFound);
 
     private static OpenApiRequestField HoldTime(string name, string description, TimeSpan max) =>
         Seconds(name, description, TimeSpan.Zero, max) with { Errors = [InvalidHoldTime] };
 
     private static OpenApiRouteDescription Acquire(string id, string summary, params OpenApiRequestField[] fields) => new(
-        id, summary, Json<HoldingResultJson>(["sessionId", "token", "floor"], ["holds", "also"]),
+        id, summary, Json<LockCommandResultJson>(["sessionId", "token", "floor"], ["holds", "also"]),
         [
             .. InSession,
             Seconds("waitSeconds", "The time to wait. The default is a single try.", TimeSpan.Zero, Limits.WaitMax).OrWord(AcquireReleaseEndpoints.Unbounded),

@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Client;
 /// Hosts a client state machine on virtual clocks and records its effects by kind. Nothing happens unless the test
 /// drives it.
 /// </summary>
-internal sealed class ClientMachineHost
+internal sealed class ClientStateMachineHost
 {
     public static readonly TimeSpan Ttl = TimeSpan.FromSeconds(10);
 
@@ -20,16 +20,16 @@ internal sealed class ClientMachineHost
     private readonly List<ClientFrame> _questions = [];
     private byte _nonce;
 
-    public ClientMachineHost(int maxOpenRequests = 1024, params string[] endpoints) : this(false, maxOpenRequests, endpoints)
+    public ClientStateMachineHost(int maxOpenRequests = 1024, params string[] endpoints) : this(false, maxOpenRequests, endpoints)
     {
     }
 
-    public ClientMachineHost(bool isSingleSession, int maxOpenRequests = 1024, params string[] endpoints)
+    public ClientStateMachineHost(bool isSingleSession, int maxOpenRequests = 1024, params string[] endpoints)
         : this(0, 0, endpoints, isSingleSession, maxOpenRequests)
     {
     }
 
-    public ClientMachineHost(
+    public ClientStateMachineHost(
         int group, int groups, string[]? endpoints = null, bool isSingleSession = false, int maxOpenRequests = 1024, int seed = 1,
         bool followsLeader = false, ILocalServer? localServer = null)
     {

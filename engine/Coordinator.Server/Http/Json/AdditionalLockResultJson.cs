@@ -7,7 +7,8 @@ namespace Coordinator.Server.Http;
 /// An element of the "also" field in an acquire request and its response. The field lists additional resources that are
 /// acquired atomically with the main resource.
 /// </summary>
-internal sealed record AlsoAcquireJson(string Kind, string Name, long? Floor)
+[OpenApiSchemaName("AlsoAcquire")]
+internal sealed record AdditionalLockResultJson(string Kind, string Name, long? Floor)
 {
     public static List<AlsoAcquire> Read(RequestFields fields)
     {
@@ -21,9 +22,10 @@ internal sealed record AlsoAcquireJson(string Kind, string Name, long? Floor)
         return also;
     }
 
-    public static IEnumerable<AlsoAcquireJson>? Of(RepeatedField<AlsoAcquire> also, CommandResult result) => also.Count == 0
+    public static IEnumerable<AdditionalLockResultJson>? Of(RepeatedField<AlsoAcquire> also, CommandResult result) => also.Count == 0
         ? null
-        : also.Select((one, i) => new AlsoAcquireJson(HoldingJson.KindName(one.Kind), one.Name, i < result.AlsoFloors.Count ? result.AlsoFloors[i] : null));
+        : also.Select(
+            (one, i) => new AdditionalLockResultJson(LockStateJson.KindName(one.Kind), one.Name, i < result.AlsoFloors.Count ? result.AlsoFloors[i] : null));
 
     private static AlsoAcquire ReadOne(RequestFields fields)
     {

@@ -7,7 +7,8 @@ namespace Coordinator.Server.Http;
 /// The JSON form of a lock, semaphore, election or lease, including its holders and waiters. The waiters are in queue
 /// order.
 /// </summary>
-internal sealed record HoldingJson(
+[OpenApiSchemaName("Holding")]
+internal sealed record LockStateJson(
     string? Kind, string Name, long? Limit, decimal? LockDelaySeconds, IEnumerable<HolderJson> Holders, long? HoldersLeftOut,
     IEnumerable<WaiterJson>? Waiters, long? WaitersLeftOut)
 {
@@ -32,7 +33,7 @@ internal sealed record HoldingJson(
         return null;
     }
 
-    public static HoldingJson Of(SessionIdFormat sessions, LockInfo info, bool withKind = false) => new(
+    public static LockStateJson Of(SessionIdFormat sessions, LockInfo info, bool withKind = false) => new(
         withKind ? KindName(info.Kind) : null, info.Name,
         Limit: info.Kind == HoldingKind.Semaphore ? info.Limit : null,
         LockDelaySeconds: info.DelayUs > 0 ? JsonValueFormatter.Seconds(info.DelayUs) : null,
@@ -69,7 +70,7 @@ internal sealed record HolderJson(
         Floor: holder.Floor != 0 && holder.Floor != holder.Token ? holder.Floor : null,
         ReleaseRequested: holder.ReleaseRequested ? holder.ReleaseReason : null,
         ReleaseRequestedSeconds: holder.ReleaseRequested ? JsonValueFormatter.Seconds(holder.ReleaseRequestedUs) : null,
-        Mode: kind == HoldingKind.Lock ? HoldingJson.ModeOf(holder.Shared, holder.Upgradeable) : null,
+        Mode: kind == HoldingKind.Lock ? LockStateJson.ModeOf(holder.Shared, holder.Upgradeable) : null,
         Permits: kind == HoldingKind.Semaphore ? holder.Permits : null,
         Value: kind == HoldingKind.Election ? holder.Value : null,
         JsonValueFormatter.OmitEmpty(holder.TraceId));
@@ -80,10 +81,10 @@ internal sealed record WaiterJson(
     string? Mode, long? Permits, string? Value, string? TraceId)
 {
     public static WaiterJson Of(SessionIdFormat sessions, HoldingKind kind, LockWaiter waiter) => new(
-        sessions.Format(waiter.SessionId), waiter.EntryIndex, JsonValueFormatter.Seconds(waiter.WaitedUs), HoldingJson.Remaining(waiter.RemainingUs),
+        sessions.Format(waiter.SessionId), waiter.EntryIndex, JsonValueFormatter.Seconds(waiter.WaitedUs), LockStateJson.Remaining(waiter.RemainingUs),
         waiter.Label, waiter.SessionMetadata,
         Resources: waiter.Resources > 1 ? waiter.Resources : null,
-        Mode: kind != HoldingKind.Lock ? null : waiter.Upgrade ? "upgrade" : HoldingJson.ModeOf(waiter.Shared, waiter.Upgradeable),
+        Mode: kind != HoldingKind.Lock ? null : waiter.Upgrade ? "upgrade" : LockStateJson.ModeOf(waiter.Shared, waiter.Upgradeable),
         Permits: kind == HoldingKind.Semaphore ? waiter.Permits : null,
         Value: kind == HoldingKind.Election ? waiter.Value : null,
         JsonValueFormatter.OmitEmpty(waiter.TraceId));

@@ -16,7 +16,7 @@ namespace Coordinator.Tests.EndToEnd;
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
-public sealed class OrleansTlsConfiguratorTests : IDisposable
+public sealed class OrleansTlsTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("orleans-tls-").FullName;
 

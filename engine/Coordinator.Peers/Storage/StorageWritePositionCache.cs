@@ -6,7 +6,7 @@ namespace Coordinator.Peers.Storage;
 /// Remembers the highest epoch and write sequence number that this process has committed for each peer, across restarts
 /// of its silo (safety rule 4). Unlike a durability marker, the memory never lags. This type is thread-safe.
 /// </summary>
-internal sealed class CommittedPositionCache
+internal sealed class StorageWritePositionCache
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<(PeerKey, Guid), StorageMark> _committed = [];
