@@ -203,6 +203,17 @@ public sealed class OrderedReleaseTests
     }
 
     [Fact]
+    public void A_delayed_acquire_is_written_before_a_leadership_transfer()
+    {
+        StartWithWaiter();
+        Submit(Acquire(CreateSession(), waitUs: -1));
+
+        _peer.Turn(machine => machine.TransferLeadership(Two));
+
+        Assert.Equal([Command.OperationOneofCase.AcquireLock], _peer.Write?.Entries.Select(KindOf));
+    }
+
+    [Fact]
     public void Further_acquires_do_not_extend_the_delay_of_an_acquire()
     {
         StartWithWaiter();

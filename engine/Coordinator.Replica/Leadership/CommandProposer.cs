@@ -72,11 +72,11 @@ internal sealed class CommandProposer(
     }
 
     /// <summary>
-    /// Requests a leadership transfer. A transfer blocks all proposals, so ordered releases are proposed first.
+    /// Requests a leadership transfer. A transfer blocks all proposals, so delayed commands are proposed first.
     /// </summary>
     public void TransferLeadership(PeerId to)
     {
-        if (_commands.Exists(ticket => ticket.IsOrdered))
+        if (_commands.Exists(ordered.IsDelayable))
         {
             ordered.EndDelay();
             _transferTo = to;

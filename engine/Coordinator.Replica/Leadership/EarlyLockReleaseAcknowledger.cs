@@ -63,6 +63,8 @@ internal sealed class EarlyLockReleaseAcknowledger(ReplicaContext replica, Comma
         return last < 0;
     }
 
+    public bool IsDelayable(CommandTicket ticket) => ticket.IsOrdered || OnlyJoinsQueue(ticket.Command);
+
     /// <summary>Starts the delay when the first unproposed command arrives.</summary>
     public void BeginDelay() => _writeByUs = replica.NowUs + replica.Options.ReleaseDelayUs;
 
