@@ -111,6 +111,7 @@ public sealed class DrainedSessionTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_client_can_hold_more_locks_than_the_limit_per_session()
     {
         await using TestCluster cluster = new();

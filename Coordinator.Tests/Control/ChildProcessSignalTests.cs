@@ -86,6 +86,7 @@ public sealed class ChildProcessSignalTests(InProcessGroupFixture group) : IClas
     [Theory]
     [InlineData(false)]
     [SimulatedMacData]
+    [Trait("Category", "Slow")]
     public async Task Orphaned_child_processes_are_also_killed_when_the_lock_is_lost(bool isMac)
     {
         string started = Path.Combine(_folder, "orphan");
@@ -104,6 +105,7 @@ public sealed class ChildProcessSignalTests(InProcessGroupFixture group) : IClas
     [Theory]
     [InlineData(false)]
     [SimulatedMacData]
+    [Trait("Category", "Slow")]
     public async Task A_process_started_before_coordctl_is_neither_signaled_nor_awaited(bool isMac)
     {
         string started = Path.Combine(_folder, "beside");

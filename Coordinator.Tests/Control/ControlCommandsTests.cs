@@ -356,6 +356,7 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task An_unresponsive_server_leaves_time_to_try_the_other_endpoints()
     {
         using TcpListener unresponsive = new(IPAddress.Loopback, 0);

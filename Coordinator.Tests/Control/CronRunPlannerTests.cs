@@ -17,6 +17,7 @@ public sealed class CronRunPlannerTests
     /// take up to six minutes, and machines sometimes fail during a run.
     /// </summary>
     [Fact]
+    [Trait("Category", "Slow")]
     public void A_scheduled_run_starts_again_only_if_the_previous_attempt_was_lost()
     {
         const int Times = 3_000;

@@ -39,6 +39,7 @@ public sealed partial class CommandExamplesTests(InProcessGroupFixture group) : 
     public void An_invalid_command_is_reported(string command, bool isComplete) => Assert.NotEmpty(ErrorsIn(command, isComplete));
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Commands_that_need_only_a_server_run()
     {
         string[] commands = [.. Scripts.Where(command => SelfContained().IsMatch(command) && !NeedsMore().IsMatch(command))];

@@ -10,6 +10,7 @@ namespace Coordinator.Tests.Documentation;
 public sealed partial class MigrationGuideTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task All_calls_and_commands_on_the_page_succeed()
     {
         await MigrationExamples.RunAsync(group.Client);

@@ -51,6 +51,7 @@ public sealed class TestingGuideTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_nightly_job_runs_once_per_night_and_a_run_with_a_paused_holder_is_restarted()
     {
         Func<JobRun, Task> nightly = _ => Task.CompletedTask;

@@ -54,6 +54,7 @@ public sealed class FoldersAndOptionsTests
 
     // Only a server that runs as root records the location of the PostgreSQL data.
     [FactAsRoot]
+    [Trait("Category", "Slow")]
     public async Task Files_that_a_power_failure_left_empty_are_written_again()
     {
         using TestSiloFolder home = new(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);

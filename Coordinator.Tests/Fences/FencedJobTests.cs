@@ -15,6 +15,7 @@ namespace Coordinator.Tests.Fences;
 public sealed class FencedJobTests(PostgresServer server) : FenceTest(server)
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_job_run_that_lost_its_lock_cannot_save_through_an_injected_or_factory_created_context()
     {
         await using TestCluster cluster = new();

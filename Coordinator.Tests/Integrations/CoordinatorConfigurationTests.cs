@@ -256,6 +256,7 @@ public sealed class CoordinatorConfigurationTests(InProcessGroupFixture group) :
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_slow_change_handler_does_not_delay_setting_updates()
     {
         await Stored.PutAsync("slow/a", "1");

@@ -39,6 +39,7 @@ public sealed class CoordinatorSectionBinderTests(PostgresServer server) : InApp
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_configuration_selects_the_mode_of_a_new_cluster_and_code_switches_it()
     {
         HostApplicationBuilder first = Builder(), second = Builder();

@@ -13,6 +13,7 @@ public sealed class ImportPropertyTests
     private static readonly string[] Names = ["Shop", "shop", "Sizes", "Limits", "text/css", "a__b", "Beta", "EnabledFor", "0", "1", "A:B"];
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void An_application_sees_the_values_of_the_last_imported_file() =>
         TestSeeds.Run(1, 30, seed => ImportAsync(new Random(seed)).GetAwaiter().GetResult());
 

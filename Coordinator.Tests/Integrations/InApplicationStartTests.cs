@@ -175,6 +175,7 @@ public sealed class InApplicationStartTests(PostgresServer server) : InApplicati
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Stopping_during_the_start_logs_no_failure()
     {
         // A member that does not respond keeps the instance in its start.

@@ -29,6 +29,7 @@ public sealed class RegistrationTests(PostgresServer server) : InApplicationTest
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Category", "Slow")]
     public async Task One_call_provides_options_settings_background_work_health_and_endpoints(bool inSilo)
     {
         string database = $"fresh{Guid.NewGuid():N}";
@@ -91,6 +92,7 @@ public sealed class RegistrationTests(PostgresServer server) : InApplicationTest
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_lock_before_the_silo_has_started_names_the_cause()
     {
         await using WebApplication app = Create(inSilo: true, ConnectionString).Build();

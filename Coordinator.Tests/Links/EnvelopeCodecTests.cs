@@ -56,6 +56,7 @@ public sealed class EnvelopeCodecTests
 
     [Theory]
     [MemberData(nameof(Types))]
+    [Trait("Category", "Slow")]
     public void An_envelope_truncated_at_any_length_is_rejected(MessageType type)
     {
         byte[] bytes = EnvelopeCodec.Encode(EnvelopeGenerator.Next(new Random(9), type));

@@ -8,6 +8,7 @@ public sealed class LostLeaderHandlerTests
     [InlineData("0044444", true)]
     [InlineData("0044440", false)]
     [InlineData("4445550", false)]
+    [Trait("Category", "Slow")]
     public async Task A_vote_is_split_if_the_peer_stays_a_candidate_in_one_term(string candidateTerms, bool isSplit)
     {
         Queue<char> terms = new(candidateTerms);

@@ -107,6 +107,7 @@ public sealed class JobWatchTests
 
     [Fact]
     [LinuxOnly]
+    [Trait("Category", "Slow")]
     public void Changed_jobs_are_found_without_scanning_all_jobs()
     {
         var group = new State.JobGroup();

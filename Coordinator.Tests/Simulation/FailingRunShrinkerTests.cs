@@ -67,6 +67,7 @@ public sealed class FailingRunShrinkerTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Shrinking_a_passing_seed_reports_that_there_is_nothing_to_shrink()
     {
         Assert.Null(new FailingRunShrinker(2, PlantedBug.None, MaxRuns).Shrink());

@@ -7,6 +7,7 @@ namespace Coordinator.Tests.Simulation;
 public sealed class PaxosRegisterSimulationTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public void The_quorum_register_is_linearizable_and_survives_an_emptied_database()
     {
         int writes = 0;

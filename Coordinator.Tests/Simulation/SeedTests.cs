@@ -59,6 +59,7 @@ public sealed class SeedTests
         Assert.All(TestSeeds.FromSet(first: 0, count: 20), seed => Run((ulong)seed));
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Each_application_instance_always_has_a_complete_version_of_the_rolled_out_settings()
     {
         CoverageCounter total = RunAll(RolloutWorkload.FirstSeed, EverydayReleasesCount);
@@ -74,6 +75,7 @@ public sealed class SeedTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Ordered_releases_take_effect_under_faults()
     {
         CoverageCounter total = RunAll(Scenario.OrderedReleasesFrom, EverydayOrderedCount);
@@ -98,6 +100,7 @@ public sealed class SeedTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Partitions_never_have_two_owners_and_are_spread_evenly_after_faults() => RunAll(PartitionWorkload.FirstSeed, 2);
 
     private static CoverageCounter RunAll(ulong first, ulong count)

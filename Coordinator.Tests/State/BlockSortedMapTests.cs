@@ -8,6 +8,7 @@ public sealed class BlockSortedMapTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
+    [Trait("Category", "Slow")]
     public void The_map_behaves_like_a_sorted_dictionary(int seed)
     {
         var random = new Random(seed);

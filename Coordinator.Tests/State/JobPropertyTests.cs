@@ -20,6 +20,7 @@ public sealed class JobPropertyTests
     private readonly HashSet<string> _seen = [];
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Replicas_match_the_documented_job_model()
     {
         TestSeeds.Run(1, Cases, Run);

@@ -15,6 +15,7 @@ public sealed class StoredResultsTests
 
     [Fact]
     [LinuxOnly]
+    [Trait("Category", "Slow")]
     public void Computing_the_state_hash_and_starting_a_snapshot_do_not_iterate_over_stored_request_results()
     {
         StateGroup few = WithResults(1), many = WithResults(500);

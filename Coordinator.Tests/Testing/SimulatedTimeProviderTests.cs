@@ -178,6 +178,7 @@ public sealed class SimulatedTimeProviderTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Work_started_outside_the_test_cluster_delays_advancing_time_only_briefly()
     {
         AsyncLocal<bool> other = new() { Value = true };

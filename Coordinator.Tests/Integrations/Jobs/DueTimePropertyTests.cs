@@ -15,6 +15,7 @@ public sealed class DueTimePropertyTests
     private static readonly int Cases = TestRunSize.Of("COORDINATOR_JOB_CASES", 60);
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Every_due_time_is_started_once_or_accounted_for()
     {
         HashSet<string> seen = [];

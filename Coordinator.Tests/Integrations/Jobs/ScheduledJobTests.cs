@@ -24,6 +24,7 @@ public sealed class ScheduledJobTests : JobTest
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_nightly_job_runs_once_per_night_for_a_year_including_daylight_saving_changes()
     {
         await StartAsync("one", job => (job.Schedule, job.TimeZone) = ("30 2 * * *", "Europe/Berlin"));
