@@ -143,7 +143,9 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         ConfigEntry? entry = _entries.GetValueOrDefault(key), changes = _entries.GetValueOrDefault(key + PartitionedServiceKeyNames.ChangesSuffix);
         if (entry is not null && PartitionRecordCodec.DecodeMember(entry, changes) is { } record
             && key == PartitionedServiceKeyNames.MembersOf(service) + record.Id)
+        {
             _members[key] = (entry.CreateRevision, record);
+        }
         bool isMember = _members.TryGetValue(key, out (long Joined, PartitionMemberRecord Record) current);
         if (isMember ? !wasMember && !current.Record.ReadsChanges : key == _key)
             RewriteRecord();

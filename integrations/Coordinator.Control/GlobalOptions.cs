@@ -78,9 +78,9 @@ internal static class GlobalOptions
         string command = parsed.CommandResult.Command.Name;
         CoordctlOfflineSecretPolicy secrets =
             new(ReadKeys(parsed), CopiesCiphertext: command is "ls" or "history" or "diff" or "rollback" or "retention" or "drop")
-        {
-            ReadsRollouts = command == "drop",
-        };
+            {
+                ReadsRollouts = command == "drop",
+            };
         CoordctlDatabaseConnection database = await CoordctlDatabaseConnection.OpenAsync(
             connectionString, secrets, warning => Console.Error.WriteLine($"coordctl: {warning}"), cancelled);
         Databases.Add(parsed, database);

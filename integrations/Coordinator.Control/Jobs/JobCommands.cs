@@ -145,8 +145,10 @@ internal static class JobCommands
         foreach (PendingRunDescription pending in job.Pending is { } first ? job.AlsoPending.Prepend(first) : [])
             Console.WriteLine($"  waiting: attempt {pending.Attempt} for {HumanTimeFormat.Format(pending.ScheduledFor)}");
         if (job.Run is { } run)
+        {
             Console.WriteLine(
                 CommandOutput.Printable($"  running on {run.Instance} for {CommandLineDurationFormat.Format(run.Duration)}, token {run.FencingToken}"));
+        }
         Console.WriteLine(job.LastSuccessAgo is { } ago ? $"  last success: {CommandLineDurationFormat.Format(ago)} ago" : "  last success: never");
         if (job.InstanceCount > 0)
             Console.WriteLine(CommandOutput.Printable($"  instances: {string.Join(", ", job.Instances)}"));

@@ -204,8 +204,10 @@ internal static class LockInspectionCommands
         if (description.HoldersLeftOut > 0)
             Console.WriteLine($"  and by {description.HoldersLeftOut} others");
         if (description.Delay > TimeSpan.Zero)
+        {
             Console.WriteLine(
                 $"  unavailable for {CommandLineDurationFormat.Format(description.Delay)}: the last holder died or requested a minimum hold time");
+        }
         foreach (WaiterDescription waiter in description.Waiters)
         {
             Console.WriteLine(CommandOutput.Printable(

@@ -109,7 +109,9 @@ internal sealed class QuotaUsageTracker
         {
             if (!_prefixesBySpan.TryGetValue(settings.AsSpan(0, _lengths[i]), out QuotaUsageCounts? use)
                 || key.StartsWith(use.Prefix!, StringComparison.Ordinal))
+            {
                 continue;
+            }
             Add(use, QuotaKind.Keys, times);
             Add(use, QuotaKind.Bytes, times * record.SizeWith(key));
         }

@@ -133,12 +133,16 @@ internal sealed class AcquireReleaseEndpoints(
         if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is not { Result: var result })
             return;
         if (command.AcquireLock is not null && result.Outcome != Outcome.Granted)
+        {
             // The wait was canceled, possibly by a cancel request that arrived before this acquire request. The command
             // succeeded without granting the lock, so report that the lock was not acquired (safety rule 16).
             await ProblemDetailsWriter.WriteAsync(context, ErrorCode.LockNotAcquired, HoldingText.Of(ErrorCode.LockNotAcquired, command));
+        }
         else
+        {
             await HttpResponseWriter.WriteAsync(
                 context, ResponseJsonContext.Default.LockCommandResultJson, ToJson(name, gateway.SessionsOf(fields), command, result));
+        }
     }
 
     private static LockCommandResultJson ToJson(string name, SessionIdFormat sessions, Command command, CommandResult result) => command.OperationCase switch

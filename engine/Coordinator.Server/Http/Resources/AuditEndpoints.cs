@@ -34,8 +34,10 @@ internal sealed class AuditEndpoints(ValidatingGateway gateway, AccessRejectionT
             NewestFirst = fields.Choice("order", "oldest", "newest") == "newest",
         };
         if (await HttpQueryExecutor.ExecuteAsync(context, gateway, new Query { ListAudit = list }, fields) is { } response)
+        {
             await HttpResponseWriter.WriteAsync(
                 context, ResponseJsonContext.Default.AuditPageJson, new(response.Audit.Select(AuditRecordJson.Of), response.More));
+        }
     }
 
     /// <summary>

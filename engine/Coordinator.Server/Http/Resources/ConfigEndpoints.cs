@@ -56,8 +56,10 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, HttpInterfaceOp
     {
         fields.ReadGroup(gateway.Groups);
         if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result } response)
+        {
             await HttpResponseWriter.WriteAsync(
                 context, ResponseJsonContext.Default.WriteResultJson, new(result.Revision, Check: Client.ReleaseCheck.Of(response)));
+        }
     }
 
     private async Task PutAsync(HttpContext context, RequestTarget target, string key)
@@ -90,8 +92,10 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, HttpInterfaceOp
         if (expected.ModifyRevision is { } revision)
             command.PutConfig.ExpectedModifyRevision = revision;
         if (await HttpCommandExecutor.ExecuteAsync(context, gateway, command, fields) is { Result: var result } response)
+        {
             await HttpResponseWriter.WriteAsync(
                 context, ResponseJsonContext.Default.WriteResultJson, new(result.Revision, result.Version, Client.ReleaseCheck.Of(response)));
+        }
     }
 
     private async Task DeleteAsync(HttpContext context, RequestTarget target, string key)

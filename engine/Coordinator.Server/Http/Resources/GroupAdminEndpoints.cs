@@ -67,8 +67,10 @@ internal sealed class GroupAdminEndpoints(ValidatingGateway gateway, HttpInterfa
         TransferLeadership transfer = new() { ToPeerId = fields.PositiveNumber("to") };
         ClusterRequest request = new() { Group = group, TransferLeadership = transfer };
         if (await ExecuteAsync(context, fields, target, request) is { } response)
+        {
             await HttpResponseWriter.WriteAsync(
                 context, ResponseJsonContext.Default.GroupAdminResultJson, new(Leader: response.Group.LeaderPeerId, Term: response.Group.Term));
+        }
     }
 
     private async Task EndHoldBackAsync(HttpContext context, RequestTarget target, int group)

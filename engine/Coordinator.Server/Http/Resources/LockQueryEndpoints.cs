@@ -36,8 +36,10 @@ internal sealed class LockQueryEndpoints(ValidatingGateway gateway, HoldingKind 
         }
         Query query = new() { GetLock = new GetLock { Kind = kind, Name = name } };
         if (await HttpQueryExecutor.ExecuteAsync(context, gateway, query, fields) is { } response)
+        {
             await HttpResponseWriter.WriteAsync(
                 context, ResponseJsonContext.Default.LockStateJson, LockStateJson.Of(gateway.SessionsOf(response.Position), response.Locks[0]));
+        }
     }
 
     private async Task ListAsync(HttpContext context, RequestTarget target)

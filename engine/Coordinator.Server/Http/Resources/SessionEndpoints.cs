@@ -56,8 +56,10 @@ internal sealed class SessionEndpoints(ValidatingGateway gateway, HttpInterfaceO
             return;
         Command command = new() { SessionId = session.Id, EndSession = new EndSession() };
         if (await HttpCommandExecutor.ExecuteAsync(context, gateway, command, fields) is not null)
+        {
             await HttpResponseWriter.WriteAsync(
                 context, ResponseJsonContext.Default.SessionResultJson, new(gateway.SessionsOf(fields).Format(session.Id), Ended: true));
+        }
     }
 
     private async Task KeepAliveAsync(HttpContext context, RequestTarget target, (int Group, long Id) session)

@@ -52,8 +52,10 @@ internal sealed class InstanceStreamServer(
         // Orleans registers the listeners of the silo port and the gateway port under internal keys. An instance has
         // no gateway port.
         foreach (ServiceDescriptor listener in silo.Services.Where(service => service.ServiceType == typeof(IConnectionListenerFactory)).ToArray())
+        {
             silo.Services.AddKeyedSingleton<IConnectionListenerFactory>(
                 listener.ServiceKey, (services, _) => services.GetRequiredService<InstanceStreamServer>());
+        }
     }
 
     public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
