@@ -13,6 +13,7 @@ namespace Coordinator.Tests.Control;
 /// Tests that coordctl keeps holding the lock after it sends a stop signal, until all signaled processes have exited.
 /// </summary>
 [LinuxOnly]
+[Trait("Category", "Slow")]
 public sealed class ChildProcessSignalTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>, IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("coordctl-").FullName;
@@ -40,7 +41,6 @@ public sealed class ChildProcessSignalTests(InProcessGroupFixture group) : IClas
     [Theory]
     [InlineData(false)]
     [SimulatedMacData]
-    [Trait("Category", "Slow")]
     public async Task The_lock_is_held_until_a_slow_child_process_exits_despite_repeated_termination_signals(bool isMac)
     {
         string started = Path.Combine(_folder, "started");
@@ -70,7 +70,6 @@ public sealed class ChildProcessSignalTests(InProcessGroupFixture group) : IClas
     [Theory]
     [InlineData(false)]
     [SimulatedMacData]
-    [Trait("Category", "Slow")]
     public async Task A_command_that_exits_normally_releases_the_lock_even_if_it_leaves_a_background_process(bool isMac)
     {
         string started = Path.Combine(_folder, "left");
@@ -86,7 +85,6 @@ public sealed class ChildProcessSignalTests(InProcessGroupFixture group) : IClas
     [Theory]
     [InlineData(false)]
     [SimulatedMacData]
-    [Trait("Category", "Slow")]
     public async Task Orphaned_child_processes_are_also_killed_when_the_lock_is_lost(bool isMac)
     {
         string started = Path.Combine(_folder, "orphan");
@@ -105,7 +103,6 @@ public sealed class ChildProcessSignalTests(InProcessGroupFixture group) : IClas
     [Theory]
     [InlineData(false)]
     [SimulatedMacData]
-    [Trait("Category", "Slow")]
     public async Task A_process_started_before_coordctl_is_neither_signaled_nor_awaited(bool isMac)
     {
         string started = Path.Combine(_folder, "beside");
@@ -144,7 +141,6 @@ public sealed class ChildProcessSignalTests(InProcessGroupFixture group) : IClas
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_job_that_is_signaled_after_its_time_limit_has_passed_is_not_retried()
     {
         for (int tries = 0; !await StopLateAsync($"limit{tries}"); tries++)

@@ -8,6 +8,7 @@ namespace Coordinator.Tests.Fences;
 /// Tests databases whose fences were installed by an earlier release. Also tests applications that still use an earlier
 /// release with those fences.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class FenceUpgradeTests(PostgresServer server) : FenceTest(server)
 {
     private const string Version = "SELECT coalesce(obj_description('coordinator.assert_fence'::regproc), 'version 1')";

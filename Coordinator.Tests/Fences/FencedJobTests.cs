@@ -12,10 +12,10 @@ using Npgsql;
 namespace Coordinator.Tests.Fences;
 
 /// <summary>Tests fenced Entity Framework Core saves in scheduled jobs.</summary>
+[Trait("Category", "Slow")]
 public sealed class FencedJobTests(PostgresServer server) : FenceTest(server)
 {
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_job_run_that_lost_its_lock_cannot_save_through_an_injected_or_factory_created_context()
     {
         await using TestCluster cluster = new();

@@ -8,6 +8,7 @@ namespace Coordinator.Tests.Fences;
 /// <summary>
 /// Tests fences with concurrent holders, such as the leaders of a service that runs on several instances.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class SharedHoldingTests(PostgresServer server) : FenceTest(server)
 {
     private const string Name = "workers";

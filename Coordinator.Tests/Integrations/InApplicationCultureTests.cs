@@ -10,6 +10,7 @@ namespace Coordinator.Tests.Integrations;
 /// <summary>
 /// Imitates a right-to-left culture without ICU. <c>scripts/packages</c> runs applications in real ones.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class InApplicationCultureTests(PostgresServer server) : InApplicationTest(server)
 {
     [Fact]

@@ -14,12 +14,12 @@ using Npgsql;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>Tests the number of database connections that an application instance uses.</summary>
+[Trait("Category", "Slow")]
 public sealed class InApplicationFootprintTests(PostgresServer server) : InApplicationTest(server)
 {
     [Theory]
     [InlineData(InstanceConnections.Direct)]
     [InlineData(InstanceConnections.ThroughDatabase)]
-    [Trait("Category", "Slow")]
     public async Task The_primary_instance_uses_four_connections_and_another_instance_two_also_under_load(InstanceConnections connections)
     {
         IHost primary = await StartAsync("primary", connections);

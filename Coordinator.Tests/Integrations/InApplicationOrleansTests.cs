@@ -14,6 +14,7 @@ using Orleans.Runtime;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>An application that has an Orleans silo of its own.</summary>
+[Trait("Category", "Slow")]
 public sealed class InApplicationOrleansTests(PostgresServer server) : InApplicationTest(server)
 {
     [Fact]

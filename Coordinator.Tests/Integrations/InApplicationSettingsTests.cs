@@ -11,6 +11,7 @@ namespace Coordinator.Tests.Integrations;
 /// <summary>
 /// Tests loading an application's configuration from the Coordinator cluster that the application itself hosts.
 /// </summary>
+[Trait("Category", "Slow")]
 public class InApplicationSettingsTests(PostgresServer server) : InApplicationTest(server)
 {
     [Fact]
@@ -49,7 +50,6 @@ public class InApplicationSettingsTests(PostgresServer server) : InApplicationTe
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task Without_the_database_startup_fails_unless_there_is_a_local_copy_of_the_settings()
     {
         string copy = Path.Combine(Folder, "settings.json");

@@ -24,12 +24,12 @@ using Orleans.Hosting;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>Runs the same application with <c>builder.AddCoordinator</c> and with <c>silo.UseCoordinator</c>.</summary>
+[Trait("Category", "Slow")]
 public sealed class RegistrationTests(PostgresServer server) : InApplicationTest(server)
 {
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    [Trait("Category", "Slow")]
     public async Task One_call_provides_options_settings_background_work_health_and_endpoints(bool inSilo)
     {
         string database = $"fresh{Guid.NewGuid():N}";
@@ -92,7 +92,6 @@ public sealed class RegistrationTests(PostgresServer server) : InApplicationTest
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_lock_before_the_silo_has_started_names_the_cause()
     {
         await using WebApplication app = Create(inSilo: true, ConnectionString).Build();
@@ -103,7 +102,6 @@ public sealed class RegistrationTests(PostgresServer server) : InApplicationTest
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task Settings_are_read_from_any_majority_of_the_peer_databases()
     {
         Dictionary<string, string> databases = [];

@@ -22,6 +22,7 @@ namespace Coordinator.Tests.Orleans;
 /// connections and shutdown behavior.
 /// </summary>
 [SuppressMessage("Reliability", "CA1001", Justification = "The log holds only strings and needs no disposal.")]
+[Trait("Category", "Slow")]
 public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(server)
 {
     private readonly NotedLog _log = new();
@@ -67,7 +68,6 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task The_catalog_grain_keeps_its_state_across_a_restart()
     {
         IGroupCatalogueGrain catalogue = Silo.Grains.GetGrain<IGroupCatalogueGrain>(0);
@@ -81,7 +81,6 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     [Theory]
     [InlineData(0)]
     [InlineData(300)]
-    [Trait("Category", "Slow")]
     public async Task Starting_using_and_stopping_a_silo_logs_nothing_above_Information(int lastCallsLateMs)
     {
         await ReadyAsync();
@@ -97,7 +96,6 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_silo_that_was_declared_dead_is_not_ready_and_reports_the_reason()
     {
         await ReadyAsync();

@@ -6,6 +6,7 @@ using Orleans.Hosting;
 namespace Coordinator.Tests.Orleans;
 
 /// <summary>Tests the overload of <c>UseCoordinator</c> whose calls pass through the application's filters.</summary>
+[Trait("Category", "Slow")]
 public sealed class CallFilterTests(PostgresServer server) : SiloScenario(server)
 {
     [Fact]

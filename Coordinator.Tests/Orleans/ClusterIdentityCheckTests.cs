@@ -7,6 +7,7 @@ using Microsoft.Extensions.Time.Testing;
 namespace Coordinator.Tests.Orleans;
 
 /// <summary>Tests silos of one application that are configured with different databases.</summary>
+[Trait("Category", "Slow")]
 public sealed class ClusterIdentityCheckTests(PostgresServer server) : SiloScenario(server)
 {
     private static readonly SiloClusterIdReport Other = new("S1", IsBefore: false, Responses: true, ClusterId: null);
@@ -18,7 +19,6 @@ public sealed class ClusterIdentityCheckTests(PostgresServer server) : SiloScena
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    [Trait("Category", "Slow")]
     public async Task A_silo_with_a_different_database_fails_to_start_while_other_silos_run_a_cluster(bool holdsOne)
     {
         await ReadyAsync();

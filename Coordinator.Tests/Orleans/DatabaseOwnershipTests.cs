@@ -14,12 +14,12 @@ using Orleans.Runtime;
 namespace Coordinator.Tests.Orleans;
 
 /// <summary>Tests two Orleans clusters that use one database, as in a blue/green deployment.</summary>
+[Trait("Category", "Slow")]
 public sealed class DatabaseOwnershipTests(PostgresServer server) : SiloScenario(server)
 {
     private string _cluster = "blue";
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_new_cluster_waits_with_a_reason_and_takes_over_the_grants_when_the_owner_stops()
     {
         await ReadyAsync();
@@ -100,7 +100,6 @@ public sealed class DatabaseOwnershipTests(PostgresServer server) : SiloScenario
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_check_that_keeps_failing_is_reported_until_it_succeeds()
     {
         await using NpgsqlDataSource tables = OrleansTables.Source(Server.ConnectionString(await CreateDatabaseAsync()), application: null);

@@ -10,6 +10,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Tests.Orleans;
 
 /// <summary>Tests a silo that fails in the first stage of its startup.</summary>
+[Trait("Category", "Slow")]
 public sealed class FailedSiloStartCleanupTests(PostgresServer server) : IClassFixture<PostgresServer>, IDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("coordinator-");

@@ -10,6 +10,7 @@ namespace Coordinator.Tests.Orleans;
 /// <summary>
 /// Tests fenced grains, which hold a lock while they are active, when they migrate or their silo stops.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(server)
 {
     protected override int Silos => 2;
@@ -53,7 +54,6 @@ public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(s
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task The_locks_of_a_silo_are_released_as_soon_as_it_stops()
     {
         await ReadyAsync();

@@ -11,6 +11,7 @@ using Orleans.Runtime;
 namespace Coordinator.Tests.Orleans;
 
 /// <summary>Tests several Raft groups while in-process silos join and leave the Orleans cluster.</summary>
+[Trait("Category", "Slow")]
 public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(server)
 {
     private const int Count = 6;
@@ -27,7 +28,6 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     };
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task Peers_and_leaders_of_all_groups_spread_to_joining_silos_and_move_off_leaving_silos()
     {
         await PutAllAsync(Running[0], "first");
@@ -61,7 +61,6 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task Idle_groups_go_to_sleep_and_silos_exchange_only_status_changes()
     {
         await StartAsync(Options());

@@ -14,10 +14,10 @@ using Orleans.Runtime;
 namespace Coordinator.Tests.Orleans;
 
 /// <summary>Tests one Raft group while in-process silos join and leave the Orleans cluster.</summary>
+[Trait("Category", "Slow")]
 public sealed class OrleansRaftGroupTests(PostgresServer server) : SiloScenario(server)
 {
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task Peers_spread_to_joining_silos_and_move_off_leaving_silos()
     {
         CoordinatorConfiguration configuration = Running[0].Grains.GetCoordinator().Configuration;
@@ -37,7 +37,6 @@ public sealed class OrleansRaftGroupTests(PostgresServer server) : SiloScenario(
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task With_one_database_per_peer_a_peer_whose_database_was_emptied_is_not_recreated()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync());
@@ -70,7 +69,6 @@ public sealed class OrleansRaftGroupTests(PostgresServer server) : SiloScenario(
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_peer_whose_storage_was_taken_over_is_not_reactivated_until_its_backoff_expires()
     {
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
@@ -113,7 +111,6 @@ public sealed class OrleansRaftGroupTests(PostgresServer server) : SiloScenario(
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task The_leader_reports_the_peers_to_the_catalog_grain()
     {
         IGroupCatalogueGrain catalogue = Running[0].Grains.GetGrain<IGroupCatalogueGrain>(0);

@@ -7,6 +7,7 @@ using Orleans.Runtime;
 
 namespace Coordinator.Tests.Orleans;
 
+[Trait("Category", "Slow")]
 public sealed class PeerGrainDirectoryTests(PostgresServer server) : IClassFixture<PostgresServer>
 {
     [Fact]

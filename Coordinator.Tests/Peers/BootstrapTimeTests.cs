@@ -12,6 +12,7 @@ namespace Coordinator.Tests.Peers;
 /// Verifies that the fencing tokens of a new group are higher than any token that an earlier group may have issued,
 /// even if the silo's clock is behind.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class BootstrapTimeTests(PostgresServer server) : IClassFixture<PostgresServer>
 {
     [Theory]

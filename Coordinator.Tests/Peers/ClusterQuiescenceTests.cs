@@ -9,6 +9,7 @@ namespace Coordinator.Tests.Peers;
 /// <summary>
 /// Tests how an idle Raft group goes to sleep and wakes again on three silos, each with its own database.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class ClusterQuiescenceTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);

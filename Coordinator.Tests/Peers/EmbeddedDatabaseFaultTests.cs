@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Peers;
 
+[Trait("Category", "Slow")]
 public sealed class EmbeddedDatabaseFaultTests(PostgresServer server) : SharedDatabaseFaults(server)
 {
     private SiloGroups _silo = null!;

@@ -7,12 +7,12 @@ using Coordinator.Tests.Postgres;
 namespace Coordinator.Tests.Peers;
 
 /// <summary>Tests how an embedded group on a real PostgreSQL server becomes idle (quiesces) and wakes up.</summary>
+[Trait("Category", "Slow")]
 public sealed class EmbeddedQuiescenceTests(PostgresServer server) : EmbeddedGroupScenario(server)
 {
     private protected override ReplicaOptions Replica => new() { TickUs = 20_000, LazyCommitUs = 20_000, QuiesceElections = 1 };
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task An_idle_group_wakes_for_a_request_and_becomes_idle_again()
     {
         await PutAsync("before");
@@ -27,7 +27,6 @@ public sealed class EmbeddedQuiescenceTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_session_keeps_the_group_active_until_it_expires()
     {
         CommandAnswer response = await Gateway.ExecuteAsync(

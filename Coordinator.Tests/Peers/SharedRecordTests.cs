@@ -4,6 +4,7 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Peers;
 
+[Trait("Category", "Slow")]
 public sealed class SharedRecordTests(PostgresServer server) : EmbeddedGroupScenario(server)
 {
     [Fact]

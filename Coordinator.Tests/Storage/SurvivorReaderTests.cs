@@ -7,6 +7,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Tests.Storage;
 
 /// <summary>Tests that recovery reads all intact data from a corrupt database and none of the corrupt data.</summary>
+[Trait("Category", "Slow")]
 public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(server)
 {
     [Fact]
@@ -32,7 +33,6 @@ public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(ser
     [InlineData("DELETE FROM coordinator.log WHERE index = 13", 12, 12, "index 13: missing")]
     [InlineData("DELETE FROM coordinator.log WHERE index = 14", 13, 13, "index 14: missing")]
     [InlineData("DELETE FROM coordinator.log WHERE index = 11", 10, 10, "index 11: missing")]
-    [Trait("Category", "Slow")]
     public async Task A_corrupt_log_is_read_up_to_the_corruption(string damage, long last, long committed, string why)
     {
         await WriteAsync(14);

@@ -6,6 +6,7 @@ using Npgsql;
 
 namespace Coordinator.Tests.Storage;
 
+[Trait("Category", "Slow")]
 public sealed class TableLockDeadlockGuardTests(PostgresServer server) : StorageTest(server)
 {
     [Fact]

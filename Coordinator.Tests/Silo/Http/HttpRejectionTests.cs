@@ -13,6 +13,7 @@ namespace Coordinator.Tests.Silo;
 /// Tests requests that a real Raft group rejects because they conflict with its current state. Each request gets a
 /// specific error code and leaves the state unchanged.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed partial class HttpRejectionTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     private string _database = "";
