@@ -129,7 +129,11 @@ internal sealed class PartitionOwnershipStateMachine(PartitionSettings settings)
     {
         Slot slot = _slots[partition];
         Cancel(slot, PartitionStopReason.Lost, now);
-        _isBlockedChanged |= slot.Phase == Phase.Canceling && _blocked.Add(PartitionSet.IdOf(partition));
+        if (slot.Phase != Phase.Canceling)
+            return;
+        // After a pause, the plan that moved the partition can arrive before the loss that caused the move.
+        slot.Reason = PartitionStopReason.Lost;
+        _isBlockedChanged |= _blocked.Add(PartitionSet.IdOf(partition));
     }
 
     public void Ended(string partition, bool hasFailed, TimeSpan now)

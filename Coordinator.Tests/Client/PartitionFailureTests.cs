@@ -249,6 +249,30 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
         Assert.Equal(PartitionSet.IdOf("1"), Assert.Single(owner.Failing));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_lost_lock_is_reported_whether_the_loss_or_the_new_plan_arrives_first(bool isPlanFirst)
+    {
+        PartitionOwnershipStateMachine owner = new(Settings);
+        PartitionSet known = PartitionSet.OfCount(1);
+        List<PartitionMemberAction> steps = [];
+        owner.Assign(known, ["0"]);
+        owner.Advance(TimeSpan.Zero, []);
+        owner.Acquired("0", TimeSpan.Zero);
+
+        Action[] inputs = [() => owner.Assign(known, []), () => owner.Lost("0", TimeSpan.Zero)];
+        foreach (Action input in isPlanFirst ? inputs : inputs.Reverse())
+        {
+            input();
+            owner.Advance(TimeSpan.Zero, []);
+        }
+        owner.Ended("0", hasFailed: false, TimeSpan.Zero);
+        owner.Advance(TimeSpan.Zero, steps);
+
+        Assert.Equal(new PartitionMemberAction.Release("0", PartitionStopReason.Lost), Assert.Single(steps));
+    }
+
     /// <summary>Encodes member "b" with only the ID, the name, the maximum, the partitions and the failures.</summary>
     private static byte[] EarlierMemberRecord()
     {
