@@ -16,6 +16,14 @@ internal sealed class ConnectionAttemptState
     private readonly ResumableConnectStep<string?> _token = new(TokenTimeout);
     private readonly ConcurrentDictionary<string, HostAddressResolver> _hosts = new();
     private readonly CancellationTokenSource _ended = new();
+    private volatile int _tcpHandshakeTimeouts;
+
+    /// <summary>The number of TCP handshakes that have timed out since the last one that succeeded.</summary>
+    public int TcpHandshakeTimeouts
+    {
+        get => _tcpHandshakeTimeouts;
+        set => _tcpHandshakeTimeouts = value;
+    }
 
     /// <inheritdoc cref="AccessTokenResolver.Of"/>
     public string? TokenOf(CoordinatorClientOptions options, CancellationToken aborted) =>

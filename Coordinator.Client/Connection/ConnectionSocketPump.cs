@@ -67,7 +67,7 @@ internal sealed class ConnectionSocketPump
 
     /// <summary>
     /// Sends any keep-alive that is due, and then sends queued frames in one WebSocket message. This method blocks
-    /// while the server is not reading.
+    /// while the server is not reading. Before the connection is open, it only checks the TCP handshake's timeout.
     /// </summary>
     /// <returns>
     /// The maximum time that the caller may wait before it calls this method again. Zero means that more frames might
@@ -75,10 +75,12 @@ internal sealed class ConnectionSocketPump
     /// </returns>
     public TimeSpan Write()
     {
-        if (_socket is not { } socket || _reason is not null)
+        if (_reason is not null)
             return Timeout.InfiniteTimeSpan;
         try
         {
+            if (_socket is not { } socket)
+                return _dialer.CheckTcpHandshake();
             // Sending a large payload can take a long time, so keep-alives are also sent between the payload's
             // messages.
             TimeSpan idle = socket.CheckLiveness();

@@ -20,6 +20,8 @@ internal sealed class SocketConnector(
     // A watch can be idle for days. Pings distinguish an idle server from a dead one.
     private static readonly TimeSpan PingInterval = TimeSpan.FromSeconds(5);
 
+    private readonly TcpHandshakeTimeout _tcpHandshake = new(memory, wake);
+
     public IMessageSocket Open(Uri uri, CancellationToken aborted)
     {
         if (options.Platform is { } platform)
@@ -61,6 +63,9 @@ internal sealed class SocketConnector(
     /// Marks the last connected address as failed, so that the next connection tries the host's other addresses first.
     /// </summary>
     public void Avoid(Uri uri) => memory.AddressesOf(uri.IdnHost).Fails();
+
+    /// <inheritdoc cref="TcpHandshakeTimeout.Check"/>
+    public TimeSpan CheckTcpHandshake() => _tcpHandshake.Check();
 
     private static bool NeedsRuntime(ClientWebSocketOptions wanted, Uri uri) =>
         wanted.UseDefaultCredentials || wanted.Credentials is not null || wanted.Cookies is not null
@@ -128,7 +133,7 @@ internal sealed class SocketConnector(
 
     private Stream Connect(Socket socket, IPAddress[] addresses, Uri uri, SslClientAuthenticationOptions security)
     {
-        socket.Connect(addresses, uri.Port);
+        _tcpHandshake.Run(() => socket.Connect(addresses, uri.Port));
         SocketStream stream = new(socket, maxStall, stalled);
         stream.LimitStalls();
         if (uri.Scheme == Uri.UriSchemeWs)
