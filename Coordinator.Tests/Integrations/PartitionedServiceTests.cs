@@ -126,6 +126,12 @@ public sealed class PartitionedServiceTests : JobTest
         await (await DeployAsync()).DisposeAsync();
         tenants.Names = [.. Enumerable.Range(0, count).Select(number => $"{number}".PadRight(length, 'x')), "z"];
         JobInstance next = await DeployAsync();
+        // Simulated time waits only one second for running code, and planning this many names can take longer.
+        await UntilAsync(async () =>
+        {
+            await Cluster.AdvanceAsync(Settle);
+            return await next.Client.Partitions.DescribeAsync(_service) is { Partitions.Count: > 1 };
+        });
 
         Assert.Contains((await next.Client.Partitions.DescribeAsync(_service))!.Partitions, partition => partition.Name == "z");
         Assert.Contains(message, await CheckAsync(next), StringComparison.Ordinal);
