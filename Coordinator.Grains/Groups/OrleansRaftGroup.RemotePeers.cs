@@ -1,5 +1,4 @@
 using Coordinator.Contracts;
-using Coordinator.Grains.Orleans;
 using Coordinator.Peers;
 using Coordinator.Raft;
 using Coordinator.Replica;
@@ -225,23 +224,11 @@ internal sealed partial class OrleansRaftGroup
     /// </summary>
     private async Task<ForwardedAnswer> ForwardAsync(string location, ForwardedRequest request, CancellationToken abandoned)
     {
-        try
-        {
-            PeerId peer = PeerAt(location);
-            IRaftPeerGrain leader = _grains.GrainOf(new(Group, peer));
-            byte[] response = await _forwarded.SendAsync(
-                request, FindSilo(peer), (numbered, ended) => leader.ServeForwardedAsync(numbered.ToByteArray(), ended), abandoned);
-            ForwardedAnswer parsed = ForwardedAnswer.Parser.ParseFrom(response);
-            if (parsed.Failure is not null || parsed.Command?.Result?.Error is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown)
-                _pace.ResumeFastPolling();
-            return parsed;
-        }
-        catch (Exception e)
-        {
-            // Orleans can reject the call at the moment when the caller abandons it.
-            abandoned.ThrowIfCancellationRequested();
+        PeerId peer = PeerAt(location);
+        ForwardedAnswer response = await _forwarded.SendAsync(
+            request, FindSilo(peer), (numbered, ended) => _grains.GrainOf(new(Group, peer)).ServeForwardedAsync(numbered.ToByteArray(), ended), abandoned);
+        if (response.Failure is not null || response.Command?.Result?.Error is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown)
             _pace.ResumeFastPolling();
-            return ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, $"The leader's silo did not respond: {e.Message}");
-        }
+        return response;
     }
 }

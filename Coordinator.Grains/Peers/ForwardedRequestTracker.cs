@@ -25,10 +25,11 @@ internal sealed class ForwardedRequestTracker
     /// <summary>Forwards a request and tracks it until it completes.</summary>
     /// <param name="target">The silo that is expected to serve the request, or null if it is unknown.</param>
     /// <param name="ask">Sends the request without retrying.</param>
-    /// <exception cref="TimeoutException">
-    /// The request or its response was lost. The request may have been executed.
-    /// </exception>
-    public async Task<byte[]> SendAsync(
+    /// <returns>
+    /// The response, or <see cref="ErrorCode.OutcomeUnknown"/> if the call failed. The request may have been executed.
+    /// </returns>
+    /// <exception cref="OperationCanceledException">The caller abandoned the request.</exception>
+    public async Task<ForwardedAnswer> SendAsync(
         ForwardedRequest request, SiloAddress? target, Func<ForwardedRequest, CancellationToken, Task<byte[]>> ask, CancellationToken abandoned)
     {
         Sent sent = new(target);
@@ -37,11 +38,14 @@ internal sealed class ForwardedRequestTracker
         using var either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, sent.Lost.Token);
         try
         {
-            return await ask(request, either.Token).WaitAsync(either.Token);
+            return ForwardedAnswer.Parser.ParseFrom(await ask(request, either.Token).WaitAsync(either.Token));
         }
-        catch (OperationCanceledException) when (!abandoned.IsCancellationRequested && sent.Lost.IsCancellationRequested)
+        catch (Exception e)
         {
-            throw new TimeoutException("The request or its response was lost in transit.");
+            // Orleans can reject the call at the moment when the caller abandons it.
+            abandoned.ThrowIfCancellationRequested();
+            string cause = sent.Lost.IsCancellationRequested ? "The request or its response was lost in transit." : e.Message;
+            return ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, $"The leader's silo did not respond: {cause}");
         }
         finally
         {

@@ -13,9 +13,9 @@ public sealed class ForwardedRequestTests
     private readonly TaskCompletionSource<ForwardedAnswer> _response = new();
 
     [Fact]
-    public async Task A_forwarded_call_whose_response_was_lost_times_out()
+    public async Task A_forwarded_call_whose_response_was_lost_has_an_unknown_outcome()
     {
-        Task<byte[]> asked = SendAsync(isResponseLost: true);
+        Task<ForwardedAnswer> asked = SendAsync(isResponseLost: true);
         for (int check = 0; check < 5; check++)
             await CheckAsync();
         Assert.False(asked.IsCompleted);
@@ -28,23 +28,23 @@ public sealed class ForwardedRequestTests
             await CheckAsync();
             await Task.Yield();
         }
-        await Assert.ThrowsAsync<TimeoutException>(() => asked);
+        Assert.Equal(ErrorCode.OutcomeUnknown, (await asked).Failure.Code);
     }
 
     [Fact]
     public async Task A_late_response_is_accepted()
     {
-        Task<byte[]> asked = SendAsync(isResponseLost: false);
+        Task<ForwardedAnswer> asked = SendAsync(isResponseLost: false);
         await CheckAsync();
         await CheckAsync();
         _response.SetResult(new ForwardedAnswer { Last = true });
-        Assert.True(ForwardedAnswer.Parser.ParseFrom(await asked).Last);
+        Assert.True((await asked).Last);
     }
 
     [Fact]
     public async Task A_call_is_not_considered_lost_while_the_remote_silo_does_not_report_its_open_calls()
     {
-        Task<byte[]> asked = SendAsync(isResponseLost: true);
+        Task<ForwardedAnswer> asked = SendAsync(isResponseLost: true);
         _response.SetResult(new ForwardedAnswer());
         for (int check = 0; check < 5; check++)
             await _here.CheckAsync(_ => Task.FromResult<long[]?>(null));
@@ -55,9 +55,22 @@ public sealed class ForwardedRequestTests
     public async Task A_canceled_call_reports_cancellation_instead_of_a_lost_response()
     {
         using CancellationTokenSource abandoned = new();
-        Task<byte[]> asked = SendAsync(isResponseLost: true, abandoned.Token);
+        Task<ForwardedAnswer> asked = SendAsync(isResponseLost: true, abandoned.Token);
         await abandoned.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => asked);
+    }
+
+    [Fact]
+    public async Task A_call_that_is_rejected_as_its_caller_abandons_it_reports_cancellation()
+    {
+        using CancellationTokenSource abandoned = new();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => _here.SendAsync(new ForwardedRequest(), Target, Reject, abandoned.Token));
+
+        Task<byte[]> Reject(ForwardedRequest request, CancellationToken ended)
+        {
+            abandoned.Cancel();
+            return Task.FromException<byte[]>(new SiloUnavailableException());
+        }
     }
 
     private Task CheckAsync() => _here.CheckAsync(numbers => Task.FromResult<long[]?>(_there.FindOpen(numbers)));
@@ -65,14 +78,14 @@ public sealed class ForwardedRequestTests
     [Fact]
     public async Task Only_the_requests_to_an_unreachable_silo_fail()
     {
-        Task<byte[]> asked = SendAsync(isResponseLost: true);
+        Task<ForwardedAnswer> asked = SendAsync(isResponseLost: true);
         _here.Fail(SiloAddress.New(IPAddress.Loopback, 2, 1));
         Assert.False(asked.IsCompleted);
         _here.Fail(Target);
-        await Assert.ThrowsAsync<TimeoutException>(() => asked);
+        Assert.Equal(ErrorCode.OutcomeUnknown, (await asked).Failure.Code);
     }
 
-    private Task<byte[]> SendAsync(bool isResponseLost, CancellationToken abandoned = default) => _here.SendAsync(
+    private Task<ForwardedAnswer> SendAsync(bool isResponseLost, CancellationToken abandoned = default) => _here.SendAsync(
         new ForwardedRequest(), Target,
         async (request, ended) =>
         {
