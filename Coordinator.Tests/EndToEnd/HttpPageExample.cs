@@ -14,7 +14,7 @@ internal sealed partial record HttpPageExample(string Command, string Response)
     /// <summary>The request path, without the query string.</summary>
     public string Path => Address().Match(Command).Groups[1].Value;
 
-    /// <summary>Whether the response is an endless stream. curl times out and prints what it has received.</summary>
+    /// <summary>Whether the response is an endless stream.</summary>
     public bool IsStream => Command.StartsWith("curl -N ", StringComparison.Ordinal);
 
     public bool IsInBackground => Command.EndsWith(" &", StringComparison.Ordinal);

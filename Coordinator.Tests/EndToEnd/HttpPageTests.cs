@@ -28,17 +28,17 @@ public sealed class HttpPageTests
         Assert.True(examples.Length >= 15, $"Only {examples.Length} examples were found on the page.");
         // Maps the ids on the page to the ids that this server returns.
         Dictionary<string, string> numbers = [];
-        bool afterBackground = false;
         foreach (HttpPageExample example in examples)
         {
             string command = example.CommandWith(home.Address, numbers);
-            string response = await RunAsync(example.IsInBackground ? $"( {command} ) > /dev/null 2>&1" : command, example.IsStream);
-            // Retry if the response can be late. A preceding background command may not have taken effect yet, and
-            // curl may time out before a stream starts.
-            int attempts = example.IsStream ? 5 : afterBackground ? 100 : 0;
-            for (int attempt = 0; attempt < attempts && !example.Fits(response, numbers); attempt++)
-                response = await RunAsync(command, example.IsStream);
-            afterBackground = example.IsInBackground;
+            string response = await RunAsync(
+                example.IsInBackground ? $"( {command} ) > /dev/null 2>&1" : command, example.IsStream ? part => example.Fits(part, numbers) : null);
+            // A background command waits for a grant. The following examples expect its request in the queue.
+            if (example.IsInBackground)
+            {
+                string waited = $"curl '{new Uri(home.Address, "/v1/holdings?waited=true")}'";
+                await TestWaits.UntilAsync(async () => (await RunAsync(waited)).Contains("\"waiters\":[{", StringComparison.Ordinal), example.Command);
+            }
             Assert.True(example.Fits(response, numbers), $"{example.Command}\nanswered:\n{response}\nthe page says:\n{example.Response}");
         }
     }
@@ -79,18 +79,29 @@ public sealed class HttpPageTests
     public void A_response_that_differs_from_the_page_is_detected(string page, string response, bool fits) =>
         Assert.Equal(fits, new HttpPageExample("curl $S/v1/x", page).Fits(response, []));
 
-    private static async Task<string> RunAsync(string command, bool isStream = false)
+    /// <summary>Runs a command and returns its output.</summary>
+    /// <param name="isComplete">For an endless stream, returns whether enough output has arrived.</param>
+    private static async Task<string> RunAsync(string command, Func<string, bool>? isComplete = null)
     {
-        using Process bash = Process.Start(new ProcessStartInfo("bash", ["-c", $"curl() {{ command curl -sS --max-time 60 \"$@\"; }}\n{command}"])
+        // The last --max-time overrides that of an example, which is too short for a busy machine.
+        using Process bash = Process.Start(new ProcessStartInfo("bash", ["-c", $"curl() {{ command curl -sS \"$@\" --max-time 60; }}\n{command}"])
         {
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         })!;
         Task<string> errors = bash.StandardError.ReadToEndAsync();
-        string response = await bash.StandardOutput.ReadToEndAsync();
+        string response = "";
+        while (await bash.StandardOutput.ReadLineAsync() is { } line)
+        {
+            response += $"{line}\n";
+            if (isComplete?.Invoke(response.TrimEnd()) == true)
+            {
+                bash.Kill(entireProcessTree: true);
+                return response.TrimEnd();
+            }
+        }
         await bash.WaitForExitAsync();
-        const int timedOut = 28;
-        Assert.True(bash.ExitCode == (isStream ? timedOut : 0), $"{command}\n{await errors}");
-        return response.ReplaceLineEndings("\n").TrimEnd();
+        Assert.True(bash.ExitCode == 0, $"{command}\n{response}{await errors}");
+        return response.TrimEnd();
     }
 }
