@@ -143,39 +143,19 @@ public sealed class ChildProcessSignalTests(InProcessGroupFixture group) : IClas
     [Fact]
     public async Task A_job_that_is_signaled_after_its_time_limit_has_passed_is_not_retried()
     {
-        for (int tries = 0; !await StopLateAsync($"limit{tries}"); tries++)
-            Assert.InRange(tries, 0, 20);
-    }
+        // The time limit can pass before a command has installed a signal handler. The command therefore inherits a
+        // blocked SIGTERM, which stays pending. It prints its process id and then waits for input.
+        using Process machine = new CoordctlRunner(group.Address) { Launcher = ["env", "--block-signal=TERM", "--default-signal=HUP", "dotnet"] }.Start(
+            "job", "run", "signals/limit", "--schedule", "@daily", "--time-limit", "1ms", "--retries", "3", "--", "cat", "/proc/self/stat", "-");
+        string command = (await machine.StandardOutput.ReadLineAsync())!.Split(' ')[0];
+        await TestWaits.UntilAsync(() => File.ReadLines($"/proc/{command}/status").Contains("ShdPnd:\t0000000000004000"), "SIGTERM is pending");
 
-    /// <summary>Signals a job after its time limit has passed.</summary>
-    /// <returns>
-    /// <see langword="false"/> if the time limit passed before the shell installed its signal handler.
-    /// </returns>
-    private async Task<bool> StopLateAsync(string name)
-    {
-        string job = $"signals/{name}", reported = Path.Combine(_folder, name), end = Path.Combine(_folder, "end");
-        using Process machine = Program(isMac: false).Start(
-            "job", "run", job, "--schedule", "@daily", "--time-limit", "1s", "--retries", "3", "--", "sh", "-c",
-            "trap 'echo >> \"$0\"' TERM; until [ -e \"$1\" ]; do sleep 0.05; done; exit 3", reported, end);
-        while (!File.Exists(reported))
-        {
-            if (machine.HasExited || await group.Client.Jobs.GetAsync(job) is { Runs.Count: > 0 })
-            {
-                machine.Kill();
-                return false;
-            }
-            await Task.Delay(10);
-        }
-        UnixSignals.Send(machine.Id, UnixSignal.Terminate);
-        while ((await File.ReadAllLinesAsync(reported)).Length < 2)
-            await Task.Delay(10);
-        await File.WriteAllTextAsync(end, "");
+        UnixSignals.Send(machine.Id, UnixSignal.Hangup);
         await machine.WaitForExitAsync();
 
-        Assert.Equal(3, machine.ExitCode);
-        JobDescription described = (await group.Client.Jobs.GetAsync(job))!;
+        Assert.Equal(128 + (int)UnixSignal.Hangup, machine.ExitCode);
+        JobDescription described = (await group.Client.Jobs.GetAsync("signals/limit"))!;
         Assert.Equal((JobRunOutcome.Stopped, null), (Assert.Single(described.Runs).Outcome, described.Pending));
-        return true;
     }
 
     private static async Task<string> ReadAsync(string file, Process holder)

@@ -576,6 +576,14 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
     }
 
     [Fact]
+    public async Task A_job_whose_time_limit_is_shorter_than_its_startup_is_retried()
+    {
+        Assert.Equal(128 + 15, await Program.ExitCodeAsync(
+            "job", "run", "reports/brief", "--schedule", "@yearly", "--time-limit", "1ms", "--retries", "1", "--retry-delay", "1ms", "--", "sleep", "600"));
+        Assert.Equal([JobRunOutcome.Stopped, JobRunOutcome.Stopped], (await group.Client.Jobs.GetAsync("reports/brief"))!.Runs.Select(run => run.Outcome));
+    }
+
+    [Fact]
     public async Task A_lease_acquired_with_coordctl_stays_held_after_the_process_exits()
     {
         CoordctlResult taken = await Program.AskAsync("lease", "acquire", "leases/a b", "--ttl", "5m", "--owner", "a test");

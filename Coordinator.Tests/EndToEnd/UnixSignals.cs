@@ -4,6 +4,7 @@ namespace Coordinator.Tests.EndToEnd;
 
 internal enum UnixSignal
 {
+    Hangup = 1,
     Interrupt = 2,
     Kill = 9,
     Terminate = 15,

@@ -28,9 +28,9 @@ internal sealed class JobProcess(
             signals.Stop();
             killed.CancelAfter(killDelay);
         });
-        if (limit is { } time)
-            over.CancelAfter(time);
-        int? code = await GuardedChildProcess.RunAsync(command, variables, signals, killed.Token);
+        // The time limit starts with the process. An earlier stop signal would cancel coordctl itself, and its retries.
+        int? code = await GuardedChildProcess.RunAsync(
+            command, variables, signals, started: () => over.CancelAfter(limit ?? Timeout.InfiniteTimeSpan), killed.Token);
         if (run.LostToken.IsCancellationRequested)
             await LockAndElectCommands.ReportLossAsync(whyLost);
         return code switch

@@ -32,9 +32,10 @@ internal static class GuardedChildProcess
 
     /// <summary>Runs the child process and waits for it to exit.</summary>
     /// <param name="lost">A token that is canceled when the lock is lost, which kills the process.</param>
+    /// <param name="started">Called when the process has started and signals are forwarded to it.</param>
     /// <returns>The process's exit code, or null if the program was not found or could not be started.</returns>
     public static Task<int?> RunAsync(
-        IReadOnlyList<string> command, IReadOnlyDictionary<string, string> variables, StopSignalHandler signals, CancellationToken lost)
+        IReadOnlyList<string> command, IReadOnlyDictionary<string, string> variables, StopSignalHandler signals, Action? started, CancellationToken lost)
     {
         TaskCompletionSource<int?> ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
         // Start the child process from a dedicated thread that lives as long as the child process. On Linux, the kernel
@@ -43,7 +44,7 @@ internal static class GuardedChildProcess
         {
             try
             {
-                ended.SetResult(Run(command, variables, signals, lost));
+                ended.SetResult(Run(command, variables, signals, started, lost));
             }
             catch (Exception e)
             {
@@ -55,7 +56,7 @@ internal static class GuardedChildProcess
     }
 
     private static int? Run(
-        IReadOnlyList<string> command, IReadOnlyDictionary<string, string> variables, StopSignalHandler signals, CancellationToken lost)
+        IReadOnlyList<string> command, IReadOnlyDictionary<string, string> variables, StopSignalHandler signals, Action? started, CancellationToken lost)
     {
         // Check here that the program exists. The env and setpriv prefixes would report a missing program with an exit
         // code that the program itself could also return.
@@ -68,6 +69,7 @@ internal static class GuardedChildProcess
         if (process is null)
             return null;
         signals.PassTo(process.Id, family);
+        started?.Invoke();
         using (lost.Register(() => Kill(process)))
         {
             while (!process.WaitForExit(ReapInterval))

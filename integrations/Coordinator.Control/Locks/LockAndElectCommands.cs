@@ -85,7 +85,8 @@ internal static class LockAndElectCommands
         Task<HoldingHandle> acquiring = acquire(client, held.OptionsOf(parsed, parsed.GetValue(held.Wait) ?? usualWait ?? Timeout.InfiniteTimeSpan));
         await EndGracePeriodCommand.ExplainWaitAsync(client, parsed.GetRequiredValue(held.Name), acquiring);
         await using HoldingHandle handle = await acquiring;
-        int? code = await GuardedChildProcess.RunAsync(parsed.GetRequiredValue(held.CommandLine), VariablesOf(handle), signals, handle.LostToken);
+        int? code = await GuardedChildProcess.RunAsync(
+            parsed.GetRequiredValue(held.CommandLine), VariablesOf(handle), signals, started: null, handle.LostToken);
         if (code is null)
             handle.LeaveUnused();
         if (code == ExitCode.Killed && handle.LostToken.IsCancellationRequested)
