@@ -836,11 +836,7 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
         await group.Client.Configuration.PutAsync("complete/colour", "green");
 
         Assert.Equal("import\n", (await Program.RunAsync("complete", "18", "coordctl config im")).Output);
-        string names = "";
-        // Completion waits at most one second, so it can return nothing on a busy machine.
-        for (int tries = 0; tries < 20 && names.Length == 0; tries++)
-            names = (await Program.RunAsync("complete", "28", "coordctl config get complete")).Output;
-        Assert.Equal("complete/colour\n", names);
+        Assert.Equal("complete/colour\n", (await Program.RunAsync("complete", "--timeout", "1m", "28", "coordctl config get complete")).Output);
     }
 
     [Fact]

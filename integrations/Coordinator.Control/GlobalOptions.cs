@@ -90,6 +90,8 @@ internal static class GlobalOptions
     /// <summary>Returns whether the command uses --database while no application instance runs.</summary>
     public static bool IsOffline(ParseResult parsed) => Databases.TryGetValue(parsed, out CoordctlDatabaseConnection? database) && database.IsOffline;
 
+    public static TimeSpan? TimeoutOf(ParseResult parsed) => parsed.GetValue(WaitTimeout);
+
     public static void AddOptions(RootCommand root)
     {
         WaitTimeout.Recursive = true;
@@ -136,7 +138,7 @@ internal static class GlobalOptions
             options.TokenProvider = cancelled => File.ReadAllTextAsync(file, cancelled);
         }
         options.ClientName = $"coordctl {Environment.UserName}@{Environment.MachineName}/{Environment.ProcessId}";
-        options.RequestTimeout = parsed.GetValue(WaitTimeout) ?? (IsOffline(parsed) ? OfflineTimeout : options.RequestTimeout);
+        options.RequestTimeout = TimeoutOf(parsed) ?? (IsOffline(parsed) ? OfflineTimeout : options.RequestTimeout);
         return options;
     }
 

@@ -8,7 +8,8 @@ internal static class NameCompletion
 {
     private const int MaxNames = 100;
 
-    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(1);
+    /// <summary>How long to wait for the names. The default is short, because the user's shell is blocked.</summary>
+    public static TimeSpan WaitTimeout { get; set; } = TimeSpan.FromSeconds(1);
 
     public static IEnumerable<CompletionItem> Keys(CompletionContext context) => Read(context, KeysAsync);
 
