@@ -1,5 +1,6 @@
 # Three Orleans servers with TLS and authentication, at https://localhost:7401, 7402 and 7403. Each of the three peers
-# has its own PostgreSQL server. The cluster tolerates the loss of any one server or database.
+# has its own PostgreSQL server. The cluster tolerates the loss of any one server or database. Status still reports
+# "failuresTolerated":0, because all containers share one machine.
 #
 #   echo "COORDINATOR_SECRET=$(openssl rand -hex 24)" >> .env     # once, unless already set: the database password
 #   echo "COORDINATOR_TOKEN=$(openssl rand -hex 24)" >> .env      # once: the operator token
