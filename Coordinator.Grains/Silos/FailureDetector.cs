@@ -76,7 +76,7 @@ internal sealed class FailureDetector(
         SiloAddress[] listed = [.. reading.Others.Select(other => other.Member)];
         foreach (SiloAddress failed in probes.Unresponsive.Union(_marked).Except(listed))
             names.RecordFailure(failed, listed.Length + 1);
-        probes.RetainOnly(listed);
+        probes.RetainOnly(listed.Where(other => !HasStaleResponse(other)));
         _marked.IntersectWith(listed);
         FailoverDecision<SiloAddress> decision = _policy.OnRead(startedAt, Now, [.. reading.Others.Select(WithProbes)], reading.IsPrimary);
         _isStable = decision is { IsAnyLate: false, Verdicts: [] };
@@ -94,6 +94,10 @@ internal sealed class FailureDetector(
             _refreshing = RefreshAsync(stopping);
         return decision.NextRead;
     }
+
+    // Only active silos are polled. The last response of a stopping silo would otherwise hide its exit.
+    private bool HasStaleResponse(SiloAddress other) =>
+        probes.ContactOf(other) == MemberProbeResult.Responsive && silos.GetApproximateSiloStatus(other).IsTerminating();
 
     private MemberLivenessEvidence<SiloAddress> WithProbes(MemberLivenessEvidence<SiloAddress> other) => other with
     {
