@@ -40,6 +40,23 @@ public sealed class SnapshotPlannerTests
     public void Entries_applied_before_the_peer_was_reactivated_count_toward_the_next_snapshot() => Assert.True(new SnapshotPlanner(
         Options, new SnapshotPointer(1, 1, 100, new Term(1), 0, 0), epoch: 2, appliedIndex: 110).IsDue);
 
+    [Theory]
+    [InlineData(Mebibyte, 10_000, 10, true)]
+    [InlineData(Mebibyte, 9_999, 3_600, false)]
+    [InlineData(Mebibyte, 49_999, 9, false)]
+    [InlineData(32 * Mebibyte, 16_384, 10, true)]
+    [InlineData(32 * Mebibyte, 16_383, 3_600, false)]
+    public void Limiting_the_replay_makes_a_snapshot_due_early_but_not_often(long lastBytes, int entries, int seconds, bool isDue)
+    {
+        SnapshotPlanner planner = new(
+            new ReplicaOptions(), new SnapshotPointer(1, 1, 100, new Term(1), SnapshotPointer.ChunksOf(lastBytes), lastBytes), epoch: 2, 100 + entries);
+
+        planner.LimitReplay(nowUs: 0);
+        planner.LimitReplay(seconds * TimeSpan.MicrosecondsPerSecond);
+
+        Assert.Equal(isDue, planner.IsDue);
+    }
+
     private static SnapshotPlanner After(long lastBytes) =>
         new(Options, new SnapshotPointer(1, 1, 100, new Term(1), SnapshotPointer.ChunksOf(lastBytes), lastBytes), epoch: 2, appliedIndex: 100);
 

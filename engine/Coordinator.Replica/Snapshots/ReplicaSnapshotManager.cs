@@ -58,6 +58,10 @@ internal sealed class ReplicaSnapshotManager
                 _replica.Effects.WriteSnapshot = planner.TryBeginInstall(install);
             return;
         }
+        // A single peer has no follower with the state in memory. Every failover therefore loads the snapshot and
+        // replays the log, while the clients' sessions are running out.
+        if (_replica.State.Membership.Peers.Count == 1)
+            planner.LimitReplay(_replica.NowUs);
         // Do not take a snapshot while the replicated state is ahead of Raft's applied index, which can happen after a
         // reactivation. Compaction would then remove entries that Raft has yet to deliver.
         if (planner.IsDue && _replica.State.AppliedIndex <= _replica.Raft.AppliedIndex)

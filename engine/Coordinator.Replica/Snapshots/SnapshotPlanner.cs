@@ -11,6 +11,15 @@ namespace Coordinator.Replica;
 /// </remarks>
 internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer stored, long epoch, long appliedIndex)
 {
+    /// <summary>The number of entries that a new process replays in about a third of a second.</summary>
+    private const long ShortReplayEntries = 10_000;
+
+    /// <summary>Limits what early snapshots of a large state add to the database's writes.</summary>
+    private const long MaxSnapshotBytesPerEntry = 2 * 1024;
+
+    /// <summary>Keeps early snapshots from reducing the peak throughput.</summary>
+    private const long MinEarlyIntervalUs = 10_000_000;
+
     private SnapshotSource? _waiting;
     private SnapshotSource? _writing;
     private long _writingId;
@@ -23,9 +32,17 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     private long _bytes;
     private long _lastBytes = stored.Bytes;
     private bool _isRequested;
+    private long? _earlyFromUs;
 
     /// <summary>Makes a snapshot due regardless of how many entries were applied.</summary>
     public void Request() => _isRequested = true;
+
+    /// <summary>Requests an early snapshot if replaying the log would noticeably delay the next activation.</summary>
+    public void LimitReplay(long nowUs)
+    {
+        _earlyFromUs ??= nowUs + MinEarlyIntervalUs;
+        _isRequested |= nowUs >= _earlyFromUs && _entries >= Math.Max(ShortReplayEntries, _lastBytes / MaxSnapshotBytesPerEntry);
+    }
 
     public void Applied(in Entry entry)
     {
@@ -47,6 +64,7 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     {
         _waiting = SnapshotSource.Of(state);
         _isRequested = false;
+        _earlyFromUs = null;
         _entries = 0;
         _bytes = 0;
     }

@@ -123,6 +123,21 @@ internal static class FailureInjector
         failure.MeasureFromNow();
     }
 
+    /// <summary>Writes more changes than the watch buffer and the history hold, as months of use would.</summary>
+    public static async Task FillHistoryAsync(InjectedFailure failure)
+    {
+        const int Workers = 100, Puts = 290_000;
+        await using CoordinatorClient client = new(failure.Coordinator.ClientOptions(failure.Victim));
+        await Task.WhenAll(Enumerable.Range(0, Workers).Select(async worker =>
+        {
+            for (int put = 0; put < Puts / Workers; put++)
+                await client.Configuration.PutAsync($"history/{worker}", $"{Guid.NewGuid()}");
+        }));
+        failure.MeasureFromNow();
+        // Let the snapshot that ends the burst complete, so that the next scenario meets a steady state.
+        await Task.Delay(TimeSpan.FromSeconds(12));
+    }
+
     private static Task DropAsync(TestMachine from, TestMachine to, string condition = "") => to.FilterAsync($"ip saddr {from.Address} {condition} drop");
 
     /// <summary>

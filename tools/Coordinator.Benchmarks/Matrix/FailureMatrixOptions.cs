@@ -12,8 +12,8 @@ internal sealed record FailureMatrixOptions(FailureMatrixTopology[] Deployments,
         Deployments, or all:
         {string.Join('\n', FailureMatrixTopology.All.Select(deployment => $"  {deployment.Name,-21}{deployment.Description}"))}
 
-        Scenarios, or all (default), which omits the upgrades. A deployment skips the scenarios that do not apply to it:
-        {string.Join('\n', FailureScenario.Failures.Concat(FailureScenario.Upgrades).Select(scenario => $"  {scenario.Name,-21}{scenario.Description}"))}
+        Scenarios, or all (default), which omits fill-history and the upgrades. A deployment skips those that do not apply to it:
+        {string.Join('\n', FailureScenario.Failures.Concat(FailureScenario.Changes).Select(scenario => $"  {scenario.Name,-21}{scenario.Description}"))}
 
         Victims: leader (default; the primary instance in an application), follower, a, b, c, or all.
 

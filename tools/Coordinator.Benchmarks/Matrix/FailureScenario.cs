@@ -49,9 +49,10 @@ internal sealed record FailureScenario(
         new("random", "A seeded sequence of short failures, some of which overlap", Any, null, RandomFailureInjector.InjectAsync),
     ];
 
-    /// <summary>The scenarios that change the build. The following scenarios run on the changed cluster.</summary>
-    public static readonly FailureScenario[] Upgrades =
+    /// <summary>The scenarios that change the build or data for the scenarios that follow them.</summary>
+    public static readonly FailureScenario[] Changes =
     [
+        new("fill-history", "Writes fill the watch buffer and the settings history (measured from the end)", WithDatabase, null, FillHistoryAsync),
         new("upgrade-one", "The server restarts with --upgrade-to", WithDatabase, null, failure => UpgradeAsync(failure, [failure.Failing(failure.Victim)])),
         new("upgrade", "The servers restart with --upgrade-to", WithDatabase, null, failure => UpgradeAsync(failure, failure.Cluster.Servers)),
         new("downgrade", "The servers restart with --binaries", WithDatabase, null,
@@ -63,7 +64,7 @@ internal sealed record FailureScenario(
     public bool CanLoseLocks => Name is "survivor-restart" or "power-loss" or "random";
 
     public static FailureScenario Named(string name) =>
-        Failures.Concat(Upgrades).FirstOrDefault(scenario => scenario.Name == name) ?? throw new FormatException($"Unknown scenario '{name}'.");
+        Failures.Concat(Changes).FirstOrDefault(scenario => scenario.Name == name) ?? throw new FormatException($"Unknown scenario '{name}'.");
 
     private static Task UpgradeAsync(InjectedFailure failure, TestMachine[] servers) =>
         OperatorProcedures.RestartAsync(failure, servers, failure.Cluster.Options.UpgradeTo);
