@@ -25,7 +25,7 @@ internal sealed class MixedLoad(CoordinatorClient client, string job)
 
         double[][] latencies = await Task.WhenAll(
             Repeat(50, () => LockAsync(client.Locks)),
-            Repeat(10, () => client.Configuration.PutAsync($"soak/settings/{Random.Shared.Next(Settings)}", NewName("value"))),
+            Repeat(10, PutAsync),
             Repeat(2, LeaseAsync),
             Repeat(2, UseSessionAsync),
             Repeat(2, WatchAsync),
@@ -43,9 +43,18 @@ internal sealed class MixedLoad(CoordinatorClient client, string job)
             await LockAsync(client.Locks);
     }));
 
+    /// <summary>Writes settings as fast as possible.</summary>
+    public Task PutAsync(int workers, int putsPerWorker) => Task.WhenAll(Enumerable.Range(0, workers).Select(async _ =>
+    {
+        for (int i = 0; i < putsPerWorker; i++)
+            await PutAsync();
+    }));
+
     private static string NewName(string kind) => $"soak/{kind}/{Guid.NewGuid():N}";
 
     private static async Task LockAsync(CoordinatorLocks locks) => await (await locks.AcquireAsync(NewName("locks"), OperationTimeout)).DisposeAsync();
+
+    private async Task PutAsync() => await client.Configuration.PutAsync($"soak/settings/{Random.Shared.Next(Settings)}", NewName("value"));
 
     private async Task LeaseAsync() => await (await client.Leases.AcquireAsync(NewName("leases"), "soak", OperationTimeout)).DisposeAsync();
 

@@ -45,7 +45,9 @@ internal static class SoakBenchmarkApp
                 int[] numbers = [.. rest.Select(text => int.Parse(text, CultureInfo.InvariantCulture))];
                 if (command == "locks")
                     await load.LockAsync(workers: numbers[0], locksPerWorker: numbers[1]);
-                Console.WriteLine(command == "locks" ? "done" : await load.RunAsync(TimeSpan.FromSeconds(numbers[0])));
+                else if (command == "puts")
+                    await load.PutAsync(workers: numbers[0], putsPerWorker: numbers[1]);
+                Console.WriteLine(command == "mixed" ? await load.RunAsync(TimeSpan.FromSeconds(numbers[0])) : "done");
             }
         }
         await host.StopAsync();
