@@ -38,7 +38,7 @@ internal sealed class MembershipDatabase(string name, string connectionString) :
         }
         catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
         {
-            _problem = e.Message;
+            _problem = DatabaseOutageTracker.ReasonOf(e);
             throw;
         }
     }
@@ -80,7 +80,7 @@ internal sealed class MembershipDatabase(string name, string connectionString) :
             }
             catch (Exception e) when (DatabaseConnectionPool.IsFault(e) || e is ObjectDisposedException)
             {
-                database._problem = e.Message;
+                database._problem = DatabaseOutageTracker.ReasonOf(e);
                 return (database, default);
             }
         }

@@ -11,7 +11,7 @@ internal static partial class SiloLog
     [LoggerMessage(1000, LogLevel.Information, "Using data folder {Folder}")]
     public static partial void DataFolderTaken(this ILogger logger, string folder);
 
-    [LoggerMessage(1001, LogLevel.Information, "Using PostgreSQL from ConnectionStrings:Coordinator: {Server}")]
+    [LoggerMessage(1001, LogLevel.Information, "Using an external PostgreSQL server: {Server}")]
     public static partial void UsingConnectionString(this ILogger logger, string server);
 
     [LoggerMessage(1002, LogLevel.Information, "Stopping: {Reason}")]

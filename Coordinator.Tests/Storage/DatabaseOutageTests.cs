@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using Coordinator.Peers.Storage;
 using Coordinator.Server.Orleans;
 using Coordinator.Tests.Client;
@@ -24,6 +26,27 @@ public sealed class DatabaseOutageTests
         Assert.Null(outage.Description);
         Assert.Equal([2011, 2025], log.Lines.Select(line => line.Id));
     }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task An_unresponsive_database_is_not_reported_as_an_exhausted_pool()
+    {
+        using TcpListener unresponsive = new(IPAddress.Loopback, 0);
+        unresponsive.Start();
+        string server = $"Host=127.0.0.1;Port={((IPEndPoint)unresponsive.LocalEndpoint).Port}";
+        await using NpgsqlDataSource source = NpgsqlDataSource.Create($"{server};Username=shop;Max Pool Size=1;Timeout=1;Cancellation Timeout=-1");
+
+        Exception[] failures = await Task.WhenAll(
+            Enumerable.Range(0, 3).Select(_ => Assert.ThrowsAnyAsync<Exception>(() => source.OpenConnectionAsync().AsTask())));
+
+        Assert.All(failures, failure => Assert.DoesNotContain("pool", DatabaseOutageTracker.ReasonOf(failure), StringComparison.OrdinalIgnoreCase));
+    }
+
+    [Theory]
+    [InlineData(SocketError.HostNotFound)]
+    [InlineData(SocketError.TryAgain)]
+    public void A_failed_name_lookup_is_named(SocketError error) =>
+        Assert.Equal("Its host name could not be resolved", DatabaseOutageTracker.ReasonOf(new NpgsqlException("", new SocketException((int)error))));
 
     [Fact]
     public void A_stall_is_logged_by_one_group_only()

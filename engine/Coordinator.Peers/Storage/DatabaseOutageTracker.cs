@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
@@ -52,6 +53,16 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
         ? reported.InvariantSeverity is "FATAL" or "PANIC" || reported.IsPoolerOutage()
         : e is not (DatabaseRefusedException or UnconfirmedException or CorruptRowException) && DatabaseConnectionPool.IsFault(e);
 
+    /// <summary>Describes why a database is unavailable, without a final period.</summary>
+    public static string ReasonOf(Exception failure) => failure switch
+    {
+        NpgsqlException { InnerException: SocketException socket } => ReasonOf(socket),
+        SocketException { SocketErrorCode: SocketError.HostNotFound or SocketError.TryAgain } => "Its host name could not be resolved",
+        // If all connections of a pool wait for the database, Npgsql's message advises a larger pool.
+        NpgsqlException { InnerException: TimeoutException } => "It did not respond in time",
+        _ => failure.Message.TrimEnd('.'),
+    };
+
     /// <summary>
     /// Names the unavailable databases of a group, or returns null if none is known. The reports of the peers come
     /// first, because a server detects an outage late if it runs no peer in that database.
@@ -93,8 +104,7 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
     /// <summary>Starts an outage, or updates the cause of the current outage.</summary>
     public void Begin(ILogger log, Exception failure)
     {
-        string reason = (failure is NpgsqlException { InnerException: System.Net.Sockets.SocketException socket } ? socket : failure).Message.TrimEnd('.');
-        reason = ConnectionPoolerErrors.Explain(reason, failure, Name);
+        string reason = ConnectionPoolerErrors.Explain(ReasonOf(failure), failure, Name);
         lock (_gate)
         {
             string? before = _description;
