@@ -57,6 +57,26 @@ public sealed class SnapshotPlannerTests
         Assert.Equal(isDue, planner.IsDue);
     }
 
+    [Theory]
+    [InlineData(1, true)]
+    [InlineData(3, false)]
+    public void Only_a_single_peer_takes_an_early_snapshot(int peers, bool takesSnapshot)
+    {
+        const long First = MachineUnderTest.FirstIndex;
+        Term term = new(1);
+        Entry[] log = [.. Enumerable.Range(0, 10_000).Select(number => new Entry(term, First + number, EntryType.Normal, ReadOnlyMemory<byte>.Empty))];
+        MachineUnderTest peer = new(
+            new ConfState { Voters = [.. Enumerable.Range(1, peers).Select(id => new PeerId(id))] },
+            stored: loaded => loaded with { Entries = log, HardState = new HardState(term, PeerId.None, log[^1].Index) });
+
+        peer.Turn();
+        Assert.Null(peer.Effects.WriteSnapshot);
+        peer.Turn(afterUs: 10 * TimeSpan.MicrosecondsPerSecond);
+
+        Assert.Equal(log[^1].Index, peer.Machine.State.AppliedIndex);
+        Assert.Equal(takesSnapshot, peer.Effects.WriteSnapshot is not null);
+    }
+
     private static SnapshotPlanner After(long lastBytes) =>
         new(Options, new SnapshotPointer(1, 1, 100, new Term(1), SnapshotPointer.ChunksOf(lastBytes), lastBytes), epoch: 2, appliedIndex: 100);
 

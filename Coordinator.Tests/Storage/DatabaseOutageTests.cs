@@ -34,7 +34,7 @@ public sealed class DatabaseOutageTests
         using TcpListener unresponsive = new(IPAddress.Loopback, 0);
         unresponsive.Start();
         string server = $"Host=127.0.0.1;Port={((IPEndPoint)unresponsive.LocalEndpoint).Port}";
-        await using NpgsqlDataSource source = NpgsqlDataSource.Create($"{server};Username=shop;Max Pool Size=1;Timeout=1;Cancellation Timeout=-1");
+        await using NpgsqlDataSource source = NpgsqlDataSource.Create($"{server};Username=shop;Maximum Pool Size=1;Timeout=1;Cancellation Timeout=-1");
 
         Exception[] failures = await Task.WhenAll(
             Enumerable.Range(0, 3).Select(_ => Assert.ThrowsAnyAsync<Exception>(() => source.OpenConnectionAsync().AsTask())));
