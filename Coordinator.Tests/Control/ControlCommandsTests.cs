@@ -576,6 +576,14 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
     }
 
     [Fact]
+    public void A_time_limit_that_passes_after_the_command_has_exited_does_not_cancel_coordctl()
+    {
+        using StopSignalHandler signals = new();
+        signals.StopChild();
+        Assert.False(signals.Stopping.IsCancellationRequested);
+    }
+
+    [Fact]
     public async Task A_job_whose_time_limit_is_shorter_than_its_startup_is_retried()
     {
         Assert.Equal(128 + 15, await Program.ExitCodeAsync(

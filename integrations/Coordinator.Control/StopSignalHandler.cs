@@ -85,8 +85,15 @@ internal sealed class StopSignalHandler : IDisposable
         }
     }
 
-    /// <summary>Acts as if SIGTERM had been received.</summary>
-    public void Stop() => Handle(Terminate);
+    /// <summary>Sends SIGTERM to the child process, if one is running. It never cancels coordctl itself.</summary>
+    public void StopChild()
+    {
+        lock (_lock)
+        {
+            if (_family is not null)
+                Handle(Terminate);
+        }
+    }
 
     /// <summary>Stops forwarding signals.</summary>
     public void TakeBack()

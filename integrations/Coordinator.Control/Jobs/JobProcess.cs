@@ -25,10 +25,10 @@ internal sealed class JobProcess(
         using CancellationTokenSource over = new(), killed = CancellationTokenSource.CreateLinkedTokenSource(run.LostToken);
         using CancellationTokenRegistration stop = over.Token.Register(() =>
         {
-            signals.Stop();
+            signals.StopChild();
             killed.CancelAfter(killDelay);
         });
-        // The time limit starts with the process. An earlier stop signal would cancel coordctl itself, and its retries.
+        // The time limit starts with the process. An earlier SIGTERM would have no recipient.
         int? code = await GuardedChildProcess.RunAsync(
             command, variables, signals, started: () => over.CancelAfter(limit ?? Timeout.InfiniteTimeSpan), killed.Token);
         if (run.LostToken.IsCancellationRequested)
