@@ -38,7 +38,7 @@ public sealed class ConnectionSocketPumpTests
     [Fact]
     [LinuxOnly]
     [Trait("Category", "Slow")]
-    public async Task An_unanswered_TCP_handshake_times_out_after_one_second_and_the_next_one_after_two()
+    public async Task An_unanswered_TCP_handshake_ends_the_connection_attempt_early()
     {
         // Linux ignores a TCP handshake while the backlog is full, as a lost machine does.
         using TcpListener lost = new(IPAddress.Loopback, 0);
@@ -56,13 +56,27 @@ public sealed class ConnectionSocketPumpTests
         using CancellationTokenSource done = new();
 
         Task read = client.Configuration.GetAsync("key", cancellationToken: done.Token);
-        await UntilAsync(() => Timeouts().Length >= 2);
+        await UntilAsync(() => log.Lines.Any(line => line.Text.Contains("did not accept the connection", StringComparison.Ordinal)));
         await done.CancelAsync();
 
-        Assert.EndsWith("within 1 s.", Timeouts()[0], StringComparison.Ordinal);
-        Assert.EndsWith("within 2 s.", Timeouts()[1], StringComparison.Ordinal);
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => read);
+    }
 
-        string[] Timeouts() => [.. log.Lines.Select(line => line.Text).Where(text => text.Contains("did not accept", StringComparison.Ordinal))];
+    [Fact]
+    [Trait("Category", "Slow")]
+    public void The_TCP_handshake_timeout_doubles_until_a_handshake_succeeds()
+    {
+        TcpHandshakeTimeout timeout = new(new ConnectionAttemptState(), wake: () => { });
+
+        Assert.EndsWith("within 1 s.", TimeOut(), StringComparison.Ordinal);
+        Assert.EndsWith("within 2 s.", TimeOut(), StringComparison.Ordinal);
+        timeout.Run(() => { });
+        Assert.EndsWith("within 1 s.", TimeOut(), StringComparison.Ordinal);
+
+        string TimeOut() => Assert.Throws<TimeoutException>(() => timeout.Run(() =>
+        {
+            while (true)
+                Thread.Sleep(timeout.Check());
+        })).Message;
     }
 }
