@@ -112,7 +112,10 @@ public sealed record ReplicaOptions
     /// <summary>The pool of the group's replicas in this process, or null to share no records.</summary>
     internal ConfigRecordPool? RecordPool { get; init; }
 
-    /// <summary>The number of applied entries after which a new snapshot is due, unless the state is large.</summary>
+    /// <summary>
+    /// The number of applied entries after which a new snapshot is due. A large state takes snapshots less often, and a
+    /// single peer more often.
+    /// </summary>
     public long SnapshotEntries { get; init; } = 50_000;
 
     /// <summary>The number of applied bytes after which a new snapshot is due.</summary>
