@@ -38,7 +38,7 @@ internal sealed class StopSignalHandler : IDisposable
     /// <summary>A token that is canceled by the first signal that arrives while no child process is running.</summary>
     public CancellationToken Stopping => _stopping.Token;
 
-    /// <summary>The number of signals received, including calls to <see cref="Stop"/>.</summary>
+    /// <summary>The number of signals received, including calls to <see cref="StopChild"/>.</summary>
     public int Received => Volatile.Read(ref _received);
 
     /// <summary>Whether a signal was received from outside this process.</summary>
