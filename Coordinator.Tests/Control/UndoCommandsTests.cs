@@ -39,7 +39,7 @@ public sealed class UndoCommandsTests : IAsyncLifetime
         Assert.Contains("from 1 to 3650 days", await RunAsync(2, "config", "retention", "90"), StringComparison.Ordinal);
         Assert.Equal("90d\n", await RunAsync(0, "config", "retention", "90d"));
         Assert.Equal(["secrets/"], Group.Log.State.Config.Archive.Secrets.All);
-        Group.Log.State.Config.Archive.MaxBytes = 10_000;
+        Group.Log.State.Config.Archive.MaxBytes = 15_000;
         string plan = PartitionedServiceKeyNames.PlanOf("shop/tenants");
         await Stored.PutAsync(plan, "old");
         await Stored.PutAsync("shop-admin/big", new string('x', 20_000));

@@ -41,10 +41,10 @@ public sealed class SnapshotPlannerTests
         Options, new SnapshotPointer(1, 1, 100, new Term(1), 0, 0), epoch: 2, appliedIndex: 110).IsDue);
 
     [Theory]
-    [InlineData(Mebibyte, 10_000, 10, true)]
+    [InlineData(Mebibyte, 10_000, 2, true)]
     [InlineData(Mebibyte, 9_999, 3_600, false)]
-    [InlineData(Mebibyte, 49_999, 9, false)]
-    [InlineData(32 * Mebibyte, 16_384, 10, true)]
+    [InlineData(Mebibyte, 49_999, 1, false)]
+    [InlineData(32 * Mebibyte, 16_384, 2, true)]
     [InlineData(32 * Mebibyte, 16_383, 3_600, false)]
     public void Limiting_the_replay_makes_a_snapshot_due_early_but_not_often(long lastBytes, int entries, int seconds, bool isDue)
     {

@@ -123,10 +123,10 @@ public sealed class ArchiveTests
     }
 
     [Theory]
-    [InlineData(1, 900)]
-    [InlineData(2, 4_000)]
-    [InlineData(3, 12_000)]
-    [InlineData(4, 1_000_000)]
+    [InlineData(1, 2_800)]
+    [InlineData(2, 12_500)]
+    [InlineData(3, 37_500)]
+    [InlineData(4, 3_000_000)]
     public void Reads_and_rollbacks_are_exact_or_rejected_and_replicas_agree(int seed, int maxBytes)
     {
         Random random = new(seed);

@@ -17,8 +17,8 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     /// <summary>Limits what early snapshots of a large state add to the database's writes.</summary>
     private const long MaxSnapshotBytesPerEntry = 2 * 1024;
 
-    /// <summary>Keeps early snapshots from reducing the peak throughput.</summary>
-    private const long MinEarlyIntervalUs = 10_000_000;
+    /// <summary>Leaves most CPU time to a burst of requests, whose replay then still takes under a second.</summary>
+    private const long MinEarlyIntervalUs = 2_000_000;
 
     private SnapshotSource? _waiting;
     private SnapshotSource? _writing;

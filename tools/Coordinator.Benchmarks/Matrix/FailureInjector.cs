@@ -134,8 +134,6 @@ internal static class FailureInjector
                 await client.Configuration.PutAsync($"history/{worker}", $"{Guid.NewGuid()}");
         }));
         failure.MeasureFromNow();
-        // Let the snapshot that ends the burst complete, so that the next scenario meets a steady state.
-        await Task.Delay(TimeSpan.FromSeconds(12));
     }
 
     private static Task DropAsync(TestMachine from, TestMachine to, string condition = "") => to.FilterAsync($"ip saddr {from.Address} {condition} drop");

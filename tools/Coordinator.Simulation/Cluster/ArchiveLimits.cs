@@ -20,7 +20,7 @@ internal sealed record ArchiveLimits(long RetentionUs, long MaxBytes, string? Se
             FirstLevel = FeatureLevels.Known,
             State = drawn.State with { HistoryRevisions = (int)random.Between(1, 10) },
             Archive = drawn.Seed % 2 == 0 ? Ample : new ArchiveLimits(
-                random.Between(2, 60) * 1_000_000, random.Between(1_000, 20_000), random.Chance(0.5) ? KeyPrefixes.Shared + "0" : null),
+                random.Between(2, 60) * 1_000_000, 3 * random.Between(1_000, 20_000), random.Chance(0.5) ? KeyPrefixes.Shared + "0" : null),
         };
     }
 

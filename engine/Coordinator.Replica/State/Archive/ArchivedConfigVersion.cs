@@ -19,8 +19,8 @@ internal enum ArchivedConfigVersionKind : byte
 /// <summary>The immutable state of a key from one revision up to, but not including, another.</summary>
 internal sealed class ArchivedConfigVersion
 {
-    /// <summary>The approximate memory for a version's objects, which also limits the number of versions.</summary>
-    private const int FixedBytes = 320;
+    /// <summary>Limits the number of versions, because each one takes memory and delays a takeover.</summary>
+    private const int FixedBytes = 1024;
 
     /// <summary>Creates a version.</summary>
     /// <param name="recordHash">The result of <see cref="ConfigRecord.HashWith"/>, if the caller has it.</param>

@@ -42,6 +42,8 @@ internal sealed class ReplicaJitWarmUp
 
     private static Command Release(string name) => new() { ReleaseLock = new ReleaseLock { Name = name } };
 
+    private static Command Put(string key) => new() { PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8(key) } };
+
     private void Run()
     {
         long primary = OpenSession(), standby = OpenSession();
@@ -51,6 +53,7 @@ internal sealed class ReplicaJitWarmUp
         {
             Execute(standby, Acquire("free"));
             Execute(standby, Release("free"));
+            Execute(standby, Put("setting"));
         }
         _replica = Activate();
         _replica.Submit(new QueryTicket(new Query { GetSession = new GetSession { SessionId = standby } }));
