@@ -169,7 +169,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
             List<PendingChange> gathered = Gather();
             try
             {
-                StorageMark[] held = await UntilAsync(() => ApplyIfPermittedAsync(gathered), isWrite: true, _stopping.Token);
+                StorageMark[] held = await RetryWhileUnavailableAsync(() => ApplyIfPermittedAsync(gathered), isWrite: true, _stopping.Token);
                 int next = 0;
                 gathered.ForEach(change => change.Completion.SetResult(change.Marker is null ? default : held[next++]));
             }
@@ -271,7 +271,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
         await _reading.WaitAsync(either.Token);
         try
         {
-            return await UntilAsync(TryAsync, isWrite: false, either.Token);
+            return await RetryWhileUnavailableAsync(TryAsync, isWrite: false, either.Token);
         }
         finally
         {
@@ -292,7 +292,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
 
     /// <summary>Retries an attempt for as long as the database is unavailable.</summary>
     /// <param name="isWrite">Whether a damaged table counts as unavailable, so that it stops no peer.</param>
-    private async Task<T> UntilAsync<T>(Func<Task<T>> attempt, bool isWrite, CancellationToken cancellationToken)
+    private async Task<T> RetryWhileUnavailableAsync<T>(Func<Task<T>> attempt, bool isWrite, CancellationToken cancellationToken)
     {
         ExponentialBackoff backoff = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(2));
         while (true)

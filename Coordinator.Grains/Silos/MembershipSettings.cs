@@ -104,7 +104,8 @@ public static class MembershipSettings
             // Resolve the membership service lazily to avoid a circular dependency, because that service depends on
             // this table.
             Lazy<IClusterMembershipService> membership = new(provider.GetRequiredService<IClusterMembershipService>);
-            MembershipRollback rollback = new(table, own, () => membership.Value.CurrentSnapshot, OrleansLog.For<MembershipRollback>(provider));
+            ILogger rollbackLog = provider.GetRequiredService<ILoggerFactory>().CreateLogger("Coordinator.Grains.Orleans.MembershipRollback");
+            MembershipRollbackRepairer rollback = new(table, own, () => membership.Value.CurrentSnapshot, rollbackLog);
             return new SkewTolerantMembershipTable(
                 table, rollback, provider.GetRequiredService<MembershipHeartbeats>(), own,
                 provider.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value.NumVotesForDeathDeclaration);

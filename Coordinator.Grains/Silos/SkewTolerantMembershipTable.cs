@@ -14,7 +14,7 @@ namespace Coordinator.Grains;
 /// </remarks>
 /// <param name="votesForDeath">The number of votes that declare a silo dead.</param>
 internal sealed class SkewTolerantMembershipTable(
-    IMembershipTable table, MembershipRollback rollback, MembershipHeartbeats heartbeats, ILocalSiloDetails own, int votesForDeath)
+    IMembershipTable table, MembershipRollbackRepairer rollback, MembershipHeartbeats heartbeats, ILocalSiloDetails own, int votesForDeath)
     : IMembershipTable
 {
     private volatile MembershipTableData _lastRead = new(new TableVersion(0, "0"));

@@ -25,7 +25,7 @@ internal sealed class ClusterHost : SiloHost
     private readonly TaskCompletionSource<Guid> _clusterKnown = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _stopping = new();
     private readonly ILogger _logger;
-    private OriginCheck? _origin;
+    private SharedDatabaseMarkerSetup? _origin;
     private SiloGroups _groups = null!;
     private SiloLinks _links = null!;
     private AbandonedSessionExpirer? _abandoned;
@@ -70,7 +70,7 @@ internal sealed class ClusterHost : SiloHost
         ClusterHost host = new(options.Cluster!, connectionString, loggers.CreateLogger("Coordinator"));
         try
         {
-            host._origin = new OriginCheck(host.GroupOptions(options.ToServerOptions(), restore), loggers);
+            host._origin = new SharedDatabaseMarkerSetup(host.GroupOptions(options.ToServerOptions(), restore), loggers);
             host._groups = await SiloGroups.OpenAsync(host._origin.Options, host.Transport(serve), TimeProvider.System, loggers, cancellationToken);
             host._links = new SiloLinks(host.OptionsOfLinks(options.Certificate, certificate), host.Handlers(), TimeProvider.System, loggers);
             await host._links.StartAsync(cancellationToken);

@@ -105,10 +105,10 @@ public sealed class OriginCheckTests(PostgresServer server) : IClassFixture<Post
     public async Task Restored_cluster_servers_are_quarantined_unless_their_marker_files_show_a_move()
     {
         SilosInMemory silos = new(server);
-        List<OriginCheck> checks = [];
+        List<SharedDatabaseMarkerSetup> checks = [];
         silos.Configure = options =>
         {
-            checks.Add(new OriginCheck(options, silos.Logs));
+            checks.Add(new SharedDatabaseMarkerSetup(options, silos.Logs));
             return checks[^1].Options;
         };
         try
@@ -131,7 +131,7 @@ public sealed class OriginCheckTests(PostgresServer server) : IClassFixture<Post
         finally
         {
             await silos.EndAsync();
-            foreach (OriginCheck check in checks)
+            foreach (SharedDatabaseMarkerSetup check in checks)
                 await check.DisposeAsync();
         }
 

@@ -35,7 +35,7 @@ public sealed class ReplicaMachine
     private readonly StateHashComparison _comparison;
     private readonly ReplicaSnapshotManager _snapshots;
     private readonly CommandResponder _commands;
-    private readonly EarlyLockReleaseAcknowledger _ordered;
+    private readonly LockCommandBatcher _ordered;
     private readonly CommandProposer _proposer;
     private readonly FeatureLevelUpgrader _raises;
     private readonly ReadResponder _reads;
@@ -87,7 +87,7 @@ public sealed class ReplicaMachine
         _commands = new CommandResponder(_replica, _time);
         _raises = new FeatureLevelUpgrader(_replica, _peers, _commands);
         var peerChanges = new MembershipChangeHandler(_replica, _peers, _quiescence, _commands);
-        _ordered = new EarlyLockReleaseAcknowledger(_replica, _commands, rounds);
+        _ordered = new LockCommandBatcher(_replica, _commands, rounds);
         _proposer = new CommandProposer(_replica, _time, _commands, new CommandPreconditions(_replica, _commands), _transfer, peerChanges, _raises, _ordered);
         _watches = new WatchResponder(_replica, rounds, _quiescence, _time);
         _reads = new ReadResponder(_replica, rounds, _epochs, _time, _snapshots, _watches);

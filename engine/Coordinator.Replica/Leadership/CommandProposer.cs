@@ -11,7 +11,7 @@ namespace Coordinator.Replica;
 /// </summary>
 internal sealed class CommandProposer(
     ReplicaContext replica, LogTimeTracker time, CommandResponder responses, CommandPreconditions checks, LeadershipTransferHandler transfer,
-    MembershipChangeHandler peerChanges, FeatureLevelUpgrader raises, EarlyLockReleaseAcknowledger ordered)
+    MembershipChangeHandler peerChanges, FeatureLevelUpgrader raises, LockCommandBatcher ordered)
 {
     /// <summary>
     /// The maximum number of lease renewals in one log entry. With the longest possible lease names, such an entry is

@@ -32,7 +32,7 @@ internal sealed class OrleansHost : SiloHost
     private readonly OrleansHostOptions _options;
     private readonly OrleansGroups _groups;
     private readonly SiloNameResolver _names;
-    private readonly OutageLoggers _loggers;
+    private readonly OutageLoggerFactory _loggers;
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task _following = Task.CompletedTask;
     private volatile bool _hasStarted;
@@ -42,7 +42,7 @@ internal sealed class OrleansHost : SiloHost
     {
         _host = host;
         _options = options;
-        _loggers = host.Services.GetRequiredService<OutageLoggers>();
+        _loggers = host.Services.GetRequiredService<OutageLoggerFactory>();
         _groups = host.Services.GetRequiredService<OrleansGroups>();
         _names = host.Services.GetRequiredService<SiloNameResolver>();
         Failed = Task.WhenAny(_failed.Task, host.Services.GetRequiredService<OrleansFatalErrorHandler>().Failed).Unwrap();
@@ -237,8 +237,8 @@ internal sealed class OrleansHost : SiloHost
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Services.AddSingleton(
-            _ => new OutageLoggers(loggers, connectionString) { HasSeveralDatabases = () => orleans.Membership is { HasMoved: true } });
-        builder.Services.AddSingleton<ILoggerFactory>(services => services.GetRequiredService<OutageLoggers>());
+            _ => new OutageLoggerFactory(loggers, connectionString) { HasSeveralDatabases = () => orleans.Membership is { HasMoved: true } });
+        builder.Services.AddSingleton<ILoggerFactory>(services => services.GetRequiredService<OutageLoggerFactory>());
         // Replace the default host lifetime, because StopSignals handles Ctrl-C and the other stop signals.
         builder.Services.AddSingleton<IHostLifetime, NoOpHostLifetime>();
         // These options apply to clients that connect through the Orleans cluster.

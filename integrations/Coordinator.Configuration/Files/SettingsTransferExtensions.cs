@@ -43,7 +43,7 @@ public static class SettingsTransferExtensions
     {
         ArgumentNullException.ThrowIfNull(configuration);
         ArgumentNullException.ThrowIfNull(settings);
-        return await new SettingsImport(configuration, SettingPath.ToPrefix(prefix), Prepare(settings), options ?? new ImportOptions())
+        return await new SettingsImporter(configuration, SettingPath.ToPrefix(prefix), Prepare(settings), options ?? new ImportOptions())
             .RunAsync(cancellationToken).ConfigureAwait(false);
     }
 

@@ -14,7 +14,7 @@ internal static class UnencryptedSecretWarning
         {
             foreach (Step[] steps in puts.Chunk(Limits.TransactionOperationsMax - 1))
             {
-                CommandAnswer response = await SettingsImport.ProbeAsync(client.Configuration, steps, cancelled);
+                CommandAnswer response = await SettingsImporter.ProbeAsync(client.Configuration, steps, cancelled);
                 if (response.Encrypted)
                     continue;
                 await Console.Error.WriteLineAsync(CommandOutput.Printable(!response.HasEncrypted

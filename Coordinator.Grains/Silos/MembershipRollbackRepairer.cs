@@ -17,7 +17,7 @@ namespace Coordinator.Grains;
 /// <param name="currentView">
 /// Returns the current membership view of Orleans, which includes changes received by gossip.
 /// </param>
-internal sealed class MembershipRollback(IMembershipTable table, ILocalSiloDetails own, Func<ClusterMembershipSnapshot> currentView, ILogger log)
+internal sealed class MembershipRollbackRepairer(IMembershipTable table, ILocalSiloDetails own, Func<ClusterMembershipSnapshot> currentView, ILogger log)
 {
     public async Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken)
     {

@@ -12,7 +12,7 @@ namespace Coordinator.Server.Orleans;
 /// <remarks>
 /// Invariant: no message is dropped. A repeated or expected message is logged at debug level instead.
 /// </remarks>
-internal sealed class OutageLoggers : ILoggerFactory
+internal sealed class OutageLoggerFactory : ILoggerFactory
 {
     private const int OutageStarted = 2011, OutageEnded = 2025;
 
@@ -32,10 +32,10 @@ internal sealed class OutageLoggers : ILoggerFactory
     private volatile bool _isStopping;
 
     /// <param name="connectionString">The database that contains Orleans' tables.</param>
-    public OutageLoggers(ILoggerFactory inner, string connectionString)
+    public OutageLoggerFactory(ILoggerFactory inner, string connectionString)
     {
         _inner = inner;
-        _log = CreateLogger(typeof(OutageLoggers).FullName!);
+        _log = CreateLogger("Coordinator.Server.Orleans.OutageLoggers");
         _outage = new(() => new DatabaseOutageTracker(ConnectionStringReader.Read(connectionString).ConnectionString, TimeProvider.System));
     }
 
@@ -117,7 +117,7 @@ internal sealed class OutageLoggers : ILoggerFactory
             return !(eventId == OutageStarted ? _unavailable.Add(name) : _unavailable.Remove(name));
     }
 
-    private sealed class Logger(ILogger log, string category, OutageLoggers owner) : ILogger
+    private sealed class Logger(ILogger log, string category, OutageLoggerFactory owner) : ILogger
     {
         private readonly bool _isOfOrleans = category.StartsWith("Orleans.", StringComparison.Ordinal);
 

@@ -5,15 +5,15 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Acknowledges uncontended releases before they are written, so that they can share a commit with the next entry
-/// (safety rule 32). An acknowledged release stays in the <see cref="CommandProposer"/>'s list until it is appended.
-/// An acquire that would only join a wait queue is delayed in the same way, but is not acknowledged.
+/// Delays uncontended releases, and acquires that would only join a wait queue, so that they can share a commit with
+/// the next entry. A delayed command stays in the <see cref="CommandProposer"/>'s list until it is appended. A delayed
+/// release is acknowledged before it is written (safety rule 32), but an acquire is not.
 /// </summary>
 /// <remarks>
 /// Invariant: within the leader's term, no later command is appended before an ordered release, and no later read is
 /// confirmed before that release is committed.
 /// </remarks>
-internal sealed class EarlyLockReleaseAcknowledger(ReplicaContext replica, CommandResponder responses, ReadIndexBatcher rounds)
+internal sealed class LockCommandBatcher(ReplicaContext replica, CommandResponder responses, ReadIndexBatcher rounds)
 {
     /// <summary>
     /// The maximum number of unproposed commands among which a release is acknowledged early. The limit applies when

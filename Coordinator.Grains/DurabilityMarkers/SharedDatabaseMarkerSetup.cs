@@ -2,15 +2,15 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Grains;
 
-/// <summary>Gives the peers of the embedded or cluster host an <see cref="SharedDatabaseDurabilityMarker"/>.</summary>
+/// <summary>Gives the peers of the embedded or cluster host a <see cref="SharedDatabaseDurabilityMarker"/>.</summary>
 /// <remarks>Dispose this object after the groups, because it owns their connections.</remarks>
-internal sealed class OriginCheck : IAsyncDisposable
+internal sealed class SharedDatabaseMarkerSetup : IAsyncDisposable
 {
     private readonly DurabilityMarkerTable _table;
 
-    public OriginCheck(SiloGroupOptions options, ILoggerFactory loggers)
+    public SharedDatabaseMarkerSetup(SiloGroupOptions options, ILoggerFactory loggers)
     {
-        ILogger log = loggers.CreateLogger<OriginCheck>();
+        ILogger log = loggers.CreateLogger("Coordinator.Grains.OriginCheck");
         _table = new DurabilityMarkerTable(options.Database, isOnSameServer: true, TimeProvider.System, log) { IsOptional = true };
         Options = options with
         {

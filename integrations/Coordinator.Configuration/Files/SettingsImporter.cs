@@ -12,7 +12,7 @@ namespace Coordinator.Configuration;
 /// Without that check, two concurrent imports could leave a mix of both, because each import writes only the
 /// differences from the state that it has read.
 /// </remarks>
-internal sealed class SettingsImport(CoordinatorConfiguration configuration, string prefix, IReadOnlyList<Setting> settings, ImportOptions options)
+internal sealed class SettingsImporter(CoordinatorConfiguration configuration, string prefix, IReadOnlyList<Setting> settings, ImportOptions options)
 {
     private const int MaxTries = 100;
 
