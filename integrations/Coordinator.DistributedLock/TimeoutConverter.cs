@@ -1,3 +1,5 @@
+using Coordinator.Contracts;
+
 namespace Coordinator.DistributedLock;
 
 /// <summary>
@@ -15,8 +17,11 @@ internal static class TimeoutConverter
     {
         if (timeout is not { } wait || wait == Timeout.InfiniteTimeSpan)
             return Timeout.InfiniteTimeSpan;
-        ArgumentOutOfRangeException.ThrowIfLessThan(wait, TimeSpan.Zero, nameof(timeout));
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(wait, Longest, nameof(timeout));
+        if (wait < TimeSpan.Zero || wait > Longest)
+        {
+            throw new ArgumentOutOfRangeException(
+                nameof(timeout), DurationFormat.Of(wait), $"The timeout must be between 0 and {DurationFormat.Of(Longest)}, or infinite.");
+        }
         return wait < LongestWait ? wait : LongestWait;
     }
 }
