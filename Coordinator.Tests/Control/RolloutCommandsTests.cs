@@ -24,7 +24,7 @@ public sealed class RolloutCommandsTests(InProcessGroupFixture group) : IClassFi
         Assert.Contains($"{canary.Name}: ShopOptions: At most 10 items.", rejected.Error, StringComparison.Ordinal);
 
         CoordctlResult released = await RunAsync("config", "rollout", "shell/", "--file", FileOf("6"), "--canary", "canary");
-        Assert.StartsWith("1 setting was changed for instances with the label canary (release ", released.Output, StringComparison.Ordinal);
+        Assert.StartsWith("1 setting was changed for instances with the label canary (rollout ", released.Output, StringComparison.Ordinal);
         Assert.EndsWith($"Checked by 1 instance ({canary.Name}).\n", released.Output, StringComparison.Ordinal);
         Assert.Equal("5", (await group.Client.Configuration.GetAsync("shell/Shop/Items"))!.GetString());
         Assert.Contains("for canary", (await RunAsync("config", "releases")).Output, StringComparison.Ordinal);

@@ -110,7 +110,7 @@ public sealed class RolloutOptionsTests : IAsyncLifetime
         {
             CoordctlResult result = await RunAsync(write);
             Assert.Equal(0, result.Code);
-            Assert.Contains("instances with the label canary still use release", result.Error, StringComparison.Ordinal);
+            Assert.Contains("instances with the label canary still use rollout", result.Error, StringComparison.Ordinal);
         }
         Assert.Equal("", (await RunAsync("put", "app/Shop/Name", "new")).Error);
     }

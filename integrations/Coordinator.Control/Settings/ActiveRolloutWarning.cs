@@ -45,7 +45,7 @@ internal static class ActiveRolloutWarning
             if (rollout.Keys.Where(isAffected).ToList() is not [var first, ..] keys)
                 continue;
             await Console.Error.WriteLineAsync(CommandOutput.Printable(
-                $"coordctl: instances with the label {rollout.First} still use release {rollout.Id} for {first}"
+                $"coordctl: instances with the label {rollout.First} still use rollout {rollout.Id} for {first}"
                 + $"{(keys.Count > 1 ? $" and {keys.Count - 1} more" : "")}. "
                 + $"To give them the stored settings, run coordctl config drop {rollout.Prefix}"));
         }

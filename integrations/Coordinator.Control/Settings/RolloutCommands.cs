@@ -69,12 +69,12 @@ internal static class RolloutCommands
             }
             else if (made.IsPublished)
             {
-                Console.WriteLine($"{Count(made)} changed for all instances (release {made.Id})");
+                Console.WriteLine($"{Count(made)} changed for all instances (rollout {made.Id})");
             }
             else
             {
                 Console.WriteLine(
-                    $"{Count(made)} changed for instances with the label {made.First} (release {made.Id}). "
+                    $"{Count(made)} changed for instances with the label {made.First} (rollout {made.Id}). "
                     + $"Next, run coordctl config publish {made.Prefix}, or coordctl config drop {made.Prefix}");
             }
             ValidationResultPrinter.Summarize(parsed, made.Check);
@@ -103,7 +103,7 @@ internal static class RolloutCommands
             if (CommandOutput.IsJson(parsed))
                 CommandOutput.WriteJson(Shown(rollout));
             else
-                Console.WriteLine($"{Count(rollout)} changed for all instances (release {rollout.Id})");
+                Console.WriteLine($"{Count(rollout)} changed for all instances (rollout {rollout.Id})");
             ValidationResultPrinter.Summarize(parsed, rollout.Check);
             return ExitCode.Done;
         });
@@ -132,20 +132,20 @@ internal static class RolloutCommands
             }
             else if (wasDropped)
             {
-                Console.WriteLine($"Nothing was changed. Release {rollout.Id} was already dropped ({CommandOutput.Printable(rollout.Reason ?? "")}).");
+                Console.WriteLine($"Nothing was changed. Rollout {rollout.Id} was already dropped ({CommandOutput.Printable(rollout.Reason ?? "")}).");
             }
             else if (wasPublished)
             {
                 string[] reverted = [.. rollout.Keys.Except(kept)];
                 Console.WriteLine(
-                    $"release {rollout.Id} was dropped. It had been published to all instances. Reverted:{(reverted.Length == 0 ? " nothing" : "")}");
+                    $"Rollout {rollout.Id} was dropped. It had been published to all instances. Reverted:{(reverted.Length == 0 ? " nothing" : "")}");
                 foreach (string key in reverted)
                     Console.WriteLine($"  {CommandOutput.Printable(key)}");
             }
             else
             {
                 Console.WriteLine(
-                    $"release {rollout.Id} was dropped. Instances with the label {rollout.First} use the same settings as all other instances again.");
+                    $"Rollout {rollout.Id} was dropped. Instances with the label {rollout.First} use the same settings as all other instances again.");
             }
             return ExitCode.Done;
         });
@@ -168,7 +168,7 @@ internal static class RolloutCommands
                     CommandOutput.WriteJson(Shown(rollout));
                 return ExitCode.Done;
             }
-            CommandOutput.WriteTable(["prefix", "release", "settings", "live", "by", "at"], rollouts.Select(rollout => (IReadOnlyList<string>)
+            CommandOutput.WriteTable(["prefix", "rollout", "settings", "live", "by", "at"], rollouts.Select(rollout => (IReadOnlyList<string>)
             [
                 rollout.Prefix, rollout.Id, $"{rollout.Keys.Count}", rollout.IsDropped
                     ? $"dropped: {rollout.Reason}"
@@ -201,7 +201,7 @@ internal static class RolloutCommands
                 await Console.Error.WriteLineAsync(CommandOutput.Printable(
                     $"coordctl: invalid options on {new ReleaseInstances(same.Count, same.Names, "")}: {string.Join(", ", same.InvalidOptions)}."));
             }
-            CommandOutput.WriteTable(["instances", "follow", "labels", "revision", "release", "examples"], found.Select(same => (IReadOnlyList<string>)
+            CommandOutput.WriteTable(["instances", "follow", "labels", "revision", "rollout", "examples"], found.Select(same => (IReadOnlyList<string>)
             [
                 $"{same.Count}", same.Prefix, string.Join(", ", same.Labels), $"{same.Revision}",
                 same.Problem is { } problem ? $"rejected: {problem}" : string.Join(", ", same.Releases), string.Join(", ", same.Names.Take(3)),
@@ -270,7 +270,7 @@ internal static class RolloutCommands
         new("--id")
         {
             Description = "Proceeds only if the latest rollout has this id. Use it in scripts to avoid affecting another user's rollout.",
-            HelpName = "release",
+            HelpName = "id",
         };
 
     /// <summary>Finds the prefix's latest rollout.</summary>
