@@ -17,13 +17,20 @@ namespace Coordinator.Client;
 /// changed, <see cref="CoordinatorOutcomeUnknownException"/> if a write might have been applied,
 /// <see cref="RevisionCompactedException"/> if a revision has been compacted, and <see cref="CoordinatorException"/> if
 /// the request is rejected for any other reason. The client resends a write after a lost connection, and the cluster
-/// applies it only once.</para>
+/// applies it only once. During the first half of the request timeout, the client also retries a write that the
+/// application instances did not validate in time.</para>
 /// <para>Each group of a cluster has its own revisions, so an operation that depends on revisions must stay within one
 /// group. In a cluster with several groups, a prefix must therefore include a complete namespace. For example,
 /// <c>orders/</c> is accepted, but <c>ord</c> is rejected with <see cref="ErrorCode.SpansGroups"/>.</para>
 /// </remarks>
 public partial class CoordinatorConfiguration
 {
+    /// <summary>
+    /// A validation that fails faster than this has not timed out. It has a permanent cause, such as a change that is
+    /// too large.
+    /// </summary>
+    private static readonly TimeSpan MinValidationTimeout = TimeSpan.FromSeconds(1);
+
     private readonly ClientGroupRouter _groups;
 
     internal CoordinatorConfiguration(ClientGroupRouter groups) => _groups = groups;
@@ -192,11 +199,25 @@ public partial class CoordinatorConfiguration
 
     internal async Task<CommandAnswer> WriteAsync(Command command, GroupRoutingKey scope, CancellationToken cancellationToken)
     {
-        CallResult completion =
-            await _groups.RunAsync(new WriteOperation(command), scope, cancellationToken).ConfigureAwait(false);
-        CommandAnswer response = ((CallResult.Responded)completion).Response;
-        ErrorCode error = response.Result?.Error ?? ErrorCode.Internal;
-        return error is ErrorCode.Ok or ErrorCode.KeyNotFound ? response : throw ErrorMapper.Of(error, response.Message, quota: response.Result?.Quota);
+        TimeSpan timeout = _groups.Options.RequestTimeout, began = _groups.Clock.Now().Monotonic, sent = began;
+        WriteOperation write = new(command);
+        while (true)
+        {
+            CallResult completion = await _groups.RunAsync(write, scope, cancellationToken).ConfigureAwait(false);
+            CommandAnswer response = ((CallResult.Responded)completion).Response;
+            ErrorCode error = response.Result?.Error ?? ErrorCode.Internal;
+            if (error is ErrorCode.Ok or ErrorCode.KeyNotFound)
+                return response;
+            // A server waits only 2 s for the instances, and an instance's first validation can take longer. The write
+            // was not applied, so a new request is safe. A caller that supplies a basis must validate again itself.
+            TimeSpan now = _groups.Clock.Now().Monotonic;
+            bool hasTimedOut = error == ErrorCode.ReleaseNotChecked && command.ValidationBasis is null && now - sent >= MinValidationTimeout;
+            // Leave enough time for the last attempt, because its timeout would make the outcome unknown.
+            if (!hasTimedOut || now - began >= timeout / 2)
+                throw ErrorMapper.Of(error, response.Message, quota: response.Result?.Quota);
+            sent = now;
+            write = new WriteOperation(command) { Deadline = began + timeout };
+        }
     }
 
     private static PutOptions WithContentType(PutOptions? options, string contentType) =>

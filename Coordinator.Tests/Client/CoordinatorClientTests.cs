@@ -384,6 +384,34 @@ public sealed class CoordinatorClientTests
         Assert.False(handle.IsHeld);
     }
 
+    [Theory]
+    [InlineData(2, 1, 2)]
+    [InlineData(2, 3, 3)]
+    [InlineData(0, 1, 1)]
+    public async Task A_write_whose_validation_times_out_is_retried_for_half_of_the_request_timeout(int secondsEach, int rejections, int expectedAttempts)
+    {
+        FrozenTimeProvider time = new();
+        await using FakeSilo silo = await FakeSilo.StartAsync();
+        await using CoordinatorClient client = Connect(silo, options => (options.TimeProvider, options.SessionTtl) = (time, TimeSpan.FromMinutes(2)));
+        int attempts = 0;
+        silo.Intercept = (frame, writer) =>
+        {
+            if (frame.Command?.PutConfig is null)
+                return false;
+            time.Pass(TimeSpan.FromSeconds(secondsEach));
+            CommandResult result = ++attempts <= rejections ? new() { Error = ErrorCode.ReleaseNotChecked } : new() { Outcome = Outcome.Done };
+            return writer.TryWrite(new ServerFrame { CorrelationId = frame.CorrelationId, Command = new CommandAnswer { Result = result } });
+        };
+
+        Task write = client.Configuration.PutAsync("a", "1").WaitAsync(WaitTimeout);
+
+        if (expectedAttempts > rejections)
+            await write;
+        else
+            Assert.Equal(ErrorCode.ReleaseNotChecked, (await Assert.ThrowsAsync<CoordinatorException>(() => write)).Code);
+        Assert.Equal(expectedAttempts, attempts);
+    }
+
     [Fact]
     public async Task ThrowIfLost_detects_a_lost_lock_immediately_after_a_process_pause()
     {

@@ -37,12 +37,11 @@ public sealed class CheckedPrefixesTests(InProcessGroupFixture group) : IClassFi
             Endpoints = [strict.Address.ToString()],
             Token = OperatorToken,
             RequestTimeout = InProcessGroupFixture.WaitTimeout,
+            SessionTtl = TimeSpan.FromMinutes(2),
         });
         CoordinatorConfiguration stored = client.Configuration;
         using IHost application = await StartAsync();
-        using CancellationTokenSource timeout = new(InProcessGroupFixture.WaitTimeout);
-        while ((await stored.FindInstancesAsync("app/")).Count == 0)
-            await Task.Delay(20, timeout.Token);
+        await UntilAsync(async () => (await stored.FindInstancesAsync("app/")).Count > 0);
         Step invalid = Step.Put(Items, "11");
         const string OtherRollout = """{"id":"a","prefix":"app/","state":"published","changes":[{"key":"app/x","after":{"type":"","text":"1"}}]}""";
 
@@ -55,38 +54,17 @@ public sealed class CheckedPrefixesTests(InProcessGroupFixture group) : IClassFi
             () => stored.Transaction().Then(Step.Delete("~releases/app/x"), invalid).ExecuteAsync(),
             () => stored.Transaction().Then(Step.Put("~releases/app/~release", OtherRollout), invalid).ExecuteAsync(),
             () => stored.Transaction().Then(Step.Put("app/batch/Size", "1"), invalid).ExecuteAsync(),
-            () => stored.PreviewRolloutAsync("app/", [new("web:Shop:Items", "11")]),
+            () => stored.PreviewRolloutAsync("app/", [new("web:Shop:Items", "11")], new ReleaseOptions { CheckTimeout = InProcessGroupFixture.WaitTimeout }),
         ];
         foreach (Func<Task> write in writes)
-            Assert.Equal(ErrorCode.ReleaseRefused, await ResultOfAsync(write));
+            Assert.Equal(ErrorCode.ReleaseRefused, (await Assert.ThrowsAnyAsync<CoordinatorException>(write)).Code);
 
         Assert.Equal("5", (await stored.GetAsync(Items))!.GetString());
-        Assert.Equal(ErrorCode.Ok, await ResultOfAsync(async () => Assert.Single((await stored.PutAsync(Items, "9")).Check!.Checked)));
+        Assert.Single((await stored.PutAsync(Items, "9")).Check!.Checked);
         Assert.Null((await stored.PutAsync("app/web/views/~partitions/plan", new byte[] { 0xFF, 0x00, 0xFF })).Check?.Checked.SingleOrDefault());
         // The steps of a rollout are not validated again.
         await stored.ReleaseAsync("app/", [new("web:Shop:Items", "11")], options: new ReleaseOptions { SkipValidation = true });
         await application.StopAsync();
-
-        // Retry if the instance did not respond within the server's two-second limit.
-        async Task<ErrorCode> ResultOfAsync(Func<Task> write)
-        {
-            while (true)
-            {
-                try
-                {
-                    await write();
-                    return ErrorCode.Ok;
-                }
-                catch (CoordinatorException e) when (e.Code == ErrorCode.ReleaseNotChecked)
-                {
-                    Assert.False(timeout.IsCancellationRequested, e.Message);
-                }
-                catch (CoordinatorException e)
-                {
-                    return e.Code;
-                }
-            }
-        }
     }
 
     private async Task<IHost> StartAsync()

@@ -60,22 +60,16 @@ public class InApplicationInterfaceOptionsTests(PostgresServer server) : InAppli
     {
         HostApplicationBuilder builder = Builder();
         builder.Services.Configure<HttpInterfaceOptions>(options => options.CheckedPrefixes = ["app/"]);
+        builder.Services.Configure<CoordinatorClientOptions>(options => options.RequestTimeout = WaitTimeout);
         builder.Configuration.AddCoordinator("app/");
         builder.Services.AddOptions<ShopOptions>().BindConfiguration("Shop").Validate(shop => shop.Items <= 10, "At most 10 items.");
         CoordinatorConfiguration configuration = Of(await StartAsync(builder)).Configuration;
-        using CancellationTokenSource timeout = new(WaitTimeout);
-        while ((await configuration.FindInstancesAsync("app", cancellationToken: timeout.Token)).Count == 0)
-            await Task.Delay(20, timeout.Token);
+        await UntilAsync(async () => (await configuration.FindInstancesAsync("app")).Count > 0);
 
-        CoordinatorException rejection;
-        // Retry on an inconclusive result. On a busy machine, the instance may not validate the change in time, or the
-        // client may resend the request.
-        do
-        {
-            rejection = await Assert.ThrowsAnyAsync<CoordinatorException>(
-                () => configuration.PutAsync("app/Shop/Items", "11", cancellationToken: timeout.Token));
-        }
-        while (rejection is CoordinatorOutcomeUnknownException or { Code: ErrorCode.ReleaseNotChecked });
+        // If the client had to resend the write, a rejection is reported as an unknown outcome.
+        CoordinatorException rejection = null!;
+        await UntilAsync(async () => (rejection = await Assert.ThrowsAnyAsync<CoordinatorException>(() => configuration.PutAsync("app/Shop/Items", "11")))
+            is not CoordinatorOutcomeUnknownException);
 
         Assert.Contains("At most 10 items.", rejection.Message, StringComparison.Ordinal);
         Assert.Null(await configuration.GetAsync("app/Shop/Items"));

@@ -312,35 +312,30 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
         await Stored.PutAsync("plain/Shop/Items", "5");
         await using ShopApplication application = await StartAsync("plain", max: 10);
         await using HttpTestSilo strict = await group.ServeAsync(options => options.CheckedPrefixes = ["plain/"]);
-        await using CoordinatorClient client = new(strict.Address.ToString().TrimEnd('/'));
+        await using CoordinatorClient client = new(new CoordinatorClientOptions
+        {
+            Endpoints = [strict.Address.ToString()],
+            RequestTimeout = WaitTimeout,
+            SessionTtl = TimeSpan.FromMinutes(2),
+        });
 
-        ConfigRevision written = default;
         await UntilAsync(async () => (await Stored.FindInstancesAsync("plain")).Count == 1);
-        CoordinatorException rejected = Assert.IsType<CoordinatorException>(await PutAsync("11"));
+        CoordinatorException rejected = await Assert.ThrowsAsync<CoordinatorException>(() => client.Configuration.PutAsync("plain/Shop/Items", "11"));
         Assert.Equal(ErrorCodes.ReleaseRefused, rejected.Code);
         Assert.Contains("ShopOptions: At most 10 items.", rejected.Message, StringComparison.Ordinal);
+        // Unlike the .NET client, an HTTP caller must retry after ReleaseNotChecked itself.
         HttpReply overHttp = null!;
         await UntilAsync(async () => (overHttp = await strict.SendAsync("PUT", "/v1/config/plain/Shop/Items", "12")).Code != "ReleaseNotChecked");
         Assert.Equal("ReleaseRefused", overHttp.Code);
         Assert.Equal((5, 0), (application.Shop.Items, application.Changes));
 
-        Assert.Null(await PutAsync("9"));
+        ConfigRevision written = await client.Configuration.PutAsync("plain/Shop/Items", "9");
         Assert.Equal([application.Name], Assert.Single(written.Check!.Checked).Names);
         await UntilAsync(async () => (overHttp = await strict.SendAsync("PUT", "/v1/config/plain/Shop/Items", "9")).Code != "ReleaseNotChecked");
         Assert.Equal(1, overHttp.Json.GetProperty("check").GetProperty("checked")[0].GetProperty("count").GetInt32());
         await UntilAsync(() => application.Shop.Items == 9);
         // This key is not under a checked prefix, so the write is not validated.
         Assert.Null((await client.Configuration.PutAsync("other/Shop/Items", "11")).Check);
-
-        // Retry if the instance did not respond within the server's two-second limit.
-        async Task<Exception?> PutAsync(string items)
-        {
-            Exception? fault = null;
-            await UntilAsync(async () => (fault = await Xunit.Record.ExceptionAsync(
-                async () => written = await client.Configuration.PutAsync(
-                    "plain/Shop/Items", items))) is not CoordinatorException { Code: ErrorCodes.ReleaseNotChecked });
-            return fault;
-        }
     }
 
     [Fact]
