@@ -825,17 +825,19 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
         await using LockHandle held = await group.Client.Locks.AcquireAsync("bench/other");
         Assert.Equal(2, (await Program.RunAsync("bench")).Code);
 
-        List<BenchResults> figures = await MeasureAsync(0.1);
-        // On a busy machine, the first run may be too short to complete any operation.
-        if (figures.Exists(one => one.Done == 0))
-            figures = await MeasureAsync(2);
+        // A lock request that does not wait has a fifth of the request timeout.
+        CoordinatorClientOptions options = new()
+        {
+            Endpoints = [group.Address],
+            RequestTimeout = TimeSpan.FromMinutes(3),
+            SessionTtl = TimeSpan.FromMinutes(2),
+        };
+        List<BenchResults> figures = await BenchCommand.MeasureAsync(
+            () => new CoordinatorClient(options), 2, TimeSpan.FromSeconds(0.1), CancellationToken.None);
 
         Assert.Equal(["lock and release", "put", "get"], figures.Select(one => one.Operation));
         Assert.All(figures, one => Assert.True(one is { Done: > 0, Failed: 0 } && one.P50Ms <= one.P99Ms && one.P99Ms <= one.MaxMs));
         Assert.Equal(0, await group.Client.Configuration.CountAsync("coordctl-bench-"));
-
-        Task<List<BenchResults>> MeasureAsync(double seconds) => BenchCommand.MeasureAsync(
-            () => new CoordinatorClient(group.Address), 2, TimeSpan.FromSeconds(seconds), CancellationToken.None);
     }
 
     [Fact]

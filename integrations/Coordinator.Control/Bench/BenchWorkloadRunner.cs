@@ -31,7 +31,7 @@ internal sealed class BenchWorkloadRunner(string name, int maxOperations, Func<C
     {
         Measured measured = new();
         int failures = 0;
-        for (int i = 0; failures < MaxFailures && Stopwatch.GetElapsedTime(begun) < duration && Interlocked.Increment(ref _begun) <= maxOperations; i++)
+        for (int i = 0; failures < MaxFailures && Interlocked.Increment(ref _begun) <= maxOperations; i++)
         {
             long started = Stopwatch.GetTimestamp();
             try
@@ -46,6 +46,9 @@ internal sealed class BenchWorkloadRunner(string name, int maxOperations, Func<C
                 measured.Failure ??= e.Message;
                 failures++;
             }
+            // Check the time last, so that a client that starts late on a busy machine still measures one operation.
+            if (Stopwatch.GetElapsedTime(begun) >= duration)
+                break;
         }
         return measured;
     }
