@@ -13,7 +13,8 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>Tests partitioned services in hosts that use the test kit.</summary>
-public sealed class PartitionedServiceTests : JobTest
+/// <remarks>The inactivity timeout allows for planning 20,000 partitions on a slow machine.</remarks>
+public sealed class PartitionedServiceTests() : JobTest(TimeSpan.FromMinutes(1))
 {
     private static readonly TimeSpan Settle = TimeSpan.FromSeconds(8);
     private readonly string _service = $"orders/{Guid.NewGuid():N}";
@@ -126,12 +127,6 @@ public sealed class PartitionedServiceTests : JobTest
         await (await DeployAsync()).DisposeAsync();
         tenants.Names = [.. Enumerable.Range(0, count).Select(number => $"{number}".PadRight(length, 'x')), "z"];
         JobInstance next = await DeployAsync();
-        // Simulated time waits only one second for running code, and planning this many names can take longer.
-        await UntilAsync(async () =>
-        {
-            await Cluster.AdvanceAsync(Settle);
-            return await next.Client.Partitions.DescribeAsync(_service) is { Partitions.Count: > 1 };
-        });
 
         Assert.Contains((await next.Client.Partitions.DescribeAsync(_service))!.Partitions, partition => partition.Name == "z");
         Assert.Contains(message, await CheckAsync(next), StringComparison.Ordinal);

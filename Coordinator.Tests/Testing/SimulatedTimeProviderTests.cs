@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using Coordinator.Client;
 using Coordinator.Testing;
 
@@ -122,6 +123,34 @@ public sealed class SimulatedTimeProviderTests
         await cluster.AdvanceAsync(TimeSpan.Zero);
         Assert.True(Volatile.Read(ref isDone));
         await Task.WhenAll(blocked, next);
+    }
+
+    /// <summary>The work of a partitioned service, for example, runs without the test's execution context.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    [Trait("Category", "Slow")]
+    public async Task Advancing_time_waits_for_a_long_computation(bool suppressesFlow)
+    {
+        await using TestCluster cluster = new();
+        DateTimeOffset start = cluster.Time.GetUtcNow();
+        Task<DateTimeOffset> computation = Start();
+
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
+
+        Assert.Equal(start, await computation);
+
+        Task<DateTimeOffset> Start()
+        {
+            using AsyncFlowControl? flow = suppressesFlow ? ExecutionContext.SuppressFlow() : null;
+            return Task.Run(() =>
+            {
+                long began = Stopwatch.GetTimestamp();
+                while (Stopwatch.GetElapsedTime(began) < TimeSpan.FromSeconds(1.5))
+                    Thread.SpinWait(100);
+                return cluster.Time.GetUtcNow();
+            });
+        }
     }
 
     [Theory]

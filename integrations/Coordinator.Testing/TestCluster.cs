@@ -56,7 +56,7 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
         }
         _activity = TestActivityTracker.Join();
         _time = new SimulatedTimeProvider(options.StartTime, _activity);
-        _driver = new SimulatedTimeDriver(_time, _activity);
+        _driver = new SimulatedTimeDriver(_time, _activity, options.InactivityTimeout);
         if (options.MaxAutoAdvance < TimeSpan.Zero)
         {
             throw new ArgumentOutOfRangeException(nameof(options), DurationFormat.Of(options.MaxAutoAdvance),
@@ -80,8 +80,9 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     /// clients and any work started by the test are idle.
     /// </summary>
     /// <remarks>
-    /// The method does not wait for code that blocks its thread. The exception is code that a timer calls directly,
-    /// because that code runs on the thread that advances time.
+    /// The method waits for running code up to <see cref="TestClusterOptions.InactivityTimeout"/>. It does not wait for
+    /// code that blocks its thread. Code that a timer calls directly always runs to completion, because it runs on the
+    /// thread that advances time.
     /// </remarks>
     /// <param name="by">The time to advance. With zero, the method only waits for pending work.</param>
     /// <returns>A task that completes when the time has elapsed and all due work is done.</returns>

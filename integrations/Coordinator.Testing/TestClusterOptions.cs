@@ -36,6 +36,8 @@ public sealed class TestClusterOptions
     /// <value>The default is 10 seconds. <see cref="Timeout.InfiniteTimeSpan"/> disables the timeout.</value>
     /// <remarks>
     /// The timeout detects tests that would otherwise wait forever. It does not apply while a debugger is attached.
+    /// Simulated time also waits this long for running code before it advances. That wait is at least 1 second, and is
+    /// 10 seconds if the timeout is disabled.
     /// </remarks>
     public TimeSpan InactivityTimeout { get; init; } = TimeSpan.FromSeconds(10);
 }

@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Integrations.Jobs;
 /// A base class for scheduled job tests. It provides a test cluster on virtual time that starts at midnight, and starts
 /// application instances whose job is due hourly by default.
 /// </summary>
-public abstract class JobTest : IAsyncLifetime
+public abstract class JobTest(TimeSpan? inactivityTimeout = null) : IAsyncLifetime
 {
     private protected const string Name = "billing/hourly";
     private protected static readonly DateTimeOffset Midnight = new(2026, 3, 2, 0, 0, 0, TimeSpan.Zero);
@@ -18,7 +18,11 @@ public abstract class JobTest : IAsyncLifetime
     private protected static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
     private readonly List<JobInstance> _instances = [];
 
-    private protected TestCluster Cluster { get; } = new(new TestClusterOptions { StartTime = Midnight });
+    private protected TestCluster Cluster { get; } = new(new TestClusterOptions
+    {
+        StartTime = Midnight,
+        InactivityTimeout = inactivityTimeout ?? new TestClusterOptions().InactivityTimeout,
+    });
 
     private protected JobWork Work { get; } = new();
 

@@ -25,12 +25,15 @@ internal sealed class QueuedWorkCounter
 
     /// <summary>
     /// Detects the end of a work item that runs outside the test's execution context. The thread pool resets the
-    /// thread's context after each work item, which triggers this change handler.
+    /// thread's context after each work item, which triggers this change handler. The handler is not triggered if the
+    /// work item replaces that context with one that lacks this value.
     /// </summary>
     private static readonly AsyncLocal<Item?> Running = new(change =>
     {
         if (change is { PreviousValue: not null, CurrentValue: null } && TestActivityTracker.OfCaller is null)
             Arrived();
+        else if (change is { ThreadContextChanged: true, CurrentValue: not null } && _taken is { } taken)
+            taken.ReportsEnd = true;
     });
 
     [ThreadStatic]
@@ -41,6 +44,7 @@ internal sealed class QueuedWorkCounter
 
     private readonly object _gate = new();
     private readonly HashSet<Item> _open = [];
+    private readonly List<Thread> _dedicated = [];
     private TimeSpan _queuedTimeout = TestActivityTracker.WaitTimeout;
     private TimeSpan _takenTimeout = TestActivityTracker.WaitTimeout;
 
@@ -60,6 +64,7 @@ internal sealed class QueuedWorkCounter
         if (owner is null && !OwnThreads.TryGetValue(Thread.CurrentThread, out owner))
             return;
         Item item = owner.Add(id);
+        item.ReportsEnd = ExecutionContext.IsFlowSuppressed();
         // If the same work item is already in the queue, count it only once.
         if (!InPool.TryAdd(id, item))
             item.Dispose();
@@ -90,19 +95,39 @@ internal sealed class QueuedWorkCounter
     /// Reverses <see cref="BorrowThread"/>. Work that the calling thread queues afterward no longer counts as a test's
     /// work.
     /// </summary>
-    public static void ReturnThread() => _borrower = null;
+    public static void ReturnThread()
+    {
+        if (_borrower is not { } borrower)
+            return;
+        _borrower = null;
+        lock (borrower._gate)
+            borrower._dedicated.Remove(Thread.CurrentThread);
+    }
 
     /// <summary>
     /// Counts any work that the calling thread queues from now on as this test's work, even though the thread is shared
     /// by the whole process.
     /// </summary>
-    public void BorrowThread() => _borrower = this;
+    public void BorrowThread()
+    {
+        ReturnThread();
+        _borrower = this;
+        Dedicate(Thread.CurrentThread);
+    }
 
     /// <summary>Starts a thread that works only for this test, without flowing the execution context.</summary>
     public void Start(Thread thread)
     {
         OwnThreads.Add(thread, this);
+        Dedicate(thread);
         thread.UnsafeStart();
+    }
+
+    /// <summary>Returns the threads that this test has started or is borrowing.</summary>
+    public Thread[] GetDedicatedThreads()
+    {
+        lock (_gate)
+            return [.. _dedicated];
     }
 
     /// <summary>Counts work that is queued outside the thread pool, until the result is disposed.</summary>
@@ -121,17 +146,26 @@ internal sealed class QueuedWorkCounter
     /// task is never dequeued. The second kind is a work item whose execution context comes from outside the test. The
     /// timeout for each kind shrinks whenever it expires.
     /// </summary>
-    public void WaitUntilIdle()
+    /// <param name="runningTimeout">The maximum wait for a work item that is known to be running.</param>
+    /// <param name="prolonged">Called whenever such a work item prolongs the wait.</param>
+    public void WaitUntilIdle(TimeSpan runningTimeout, Action prolonged)
     {
         lock (_gate)
         {
+            TimeSpan running = TimeSpan.Zero;
             for (int starved = 0; _open.Count > 0;)
             {
                 Item[] before = [.. _open];
                 int taken = before.Count(item => item.IsTaken);
                 if (Monitor.Wait(_gate, taken > 0 ? _takenTimeout : _queuedTimeout) || !_open.SetEquals(before) || before.Count(item => item.IsTaken) != taken)
+                {
+                    running = TimeSpan.Zero;
                     continue;
-                if (taken > 0)
+                }
+                running += _takenTimeout;
+                if (running < runningTimeout && before.Any(item => item.IsRunning))
+                    prolonged();
+                else if (taken > 0)
                     GiveUp(item => item.IsTaken, ref _takenTimeout);
                 else if (ThreadPool.PendingWorkItemCount == 0 || ++starved >= MaxStarvedWaits)
                     GiveUp(_ => true, ref _queuedTimeout);
@@ -141,9 +175,18 @@ internal sealed class QueuedWorkCounter
 
     private static void Take(Item item)
     {
-        item.IsTaken = true;
+        item.Taker = Thread.CurrentThread;
         Running.Value = item;
         _taken = item;
+    }
+
+    private void Dedicate(Thread thread)
+    {
+        lock (_gate)
+        {
+            _dedicated.RemoveAll(static other => (other.ThreadState & ThreadState.Stopped) != 0);
+            _dedicated.Add(thread);
+        }
     }
 
     private Item Add(long id)
@@ -166,7 +209,17 @@ internal sealed class QueuedWorkCounter
 
     private sealed class Item(QueuedWorkCounter owner, long id) : IDisposable
     {
-        public volatile bool IsTaken;
+        public volatile Thread? Taker;
+
+        /// <summary>
+        /// Whether the end of the work item is certain to be detected. Otherwise, the state of its thread is no
+        /// evidence, because an idle pool thread also appears to be running.
+        /// </summary>
+        public volatile bool ReportsEnd;
+
+        public bool IsTaken => Taker is not null;
+
+        public bool IsRunning => ReportsEnd && Taker is { } thread && TestActivityTracker.IsRunning(thread);
 
         public QueuedWorkCounter Owner => owner;
 

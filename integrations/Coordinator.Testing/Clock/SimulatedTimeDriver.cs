@@ -5,7 +5,7 @@ namespace Coordinator.Testing.Clock;
 /// by the previous timer has become idle. The driver runs on a dedicated thread, because the triggered work might
 /// occupy all other threads.
 /// </summary>
-internal sealed class SimulatedTimeDriver(SimulatedTimeProvider time, TestActivityTracker activity) : IDisposable
+internal sealed class SimulatedTimeDriver(SimulatedTimeProvider time, TestActivityTracker activity, TimeSpan inactivityTimeout) : IDisposable
 {
     /// <summary>The real time between checks for pending timers while time advances automatically.</summary>
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
@@ -23,6 +23,14 @@ internal sealed class SimulatedTimeDriver(SimulatedTimeProvider time, TestActivi
     private static readonly TimeSpan MaxWhole = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan QueueTimeout = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// The maximum real time to wait for running code. It is always finite, because that code might be spinning until
+    /// simulated time advances.
+    /// </summary>
+    private readonly TimeSpan _runningTimeout = inactivityTimeout == Timeout.InfiniteTimeSpan
+        ? new TestClusterOptions().InactivityTimeout
+        : TimeSpan.FromTicks(Math.Max(inactivityTimeout.Ticks, TestActivityTracker.WaitTimeout.Ticks));
 
     private readonly Lock _oneAtATime = new();
     private readonly ThreadPoolIdleDetector _poolIdle = new();
@@ -162,8 +170,9 @@ internal sealed class SimulatedTimeDriver(SimulatedTimeProvider time, TestActivi
         for (int quiet = 0; activity.Version != _settled && quiet < QuietRounds;)
         {
             long seen = activity.Version;
-            activity.WaitUntilIdle();
-            activity.Queued.WaitUntilIdle();
+            activity.WaitUntilIdle(_runningTimeout);
+            // A long work item counts as activity, because its end can wake threads that were considered blocked.
+            activity.Queued.WaitUntilIdle(_runningTimeout, activity.Note);
             bool isCertain = activity.Queued.IsComplete || PassThroughQueues(ref context);
             quiet = activity.Version != seen ? 0 : isCertain ? QuietRounds : quiet + 1;
             if (quiet < QuietRounds)

@@ -31,9 +31,9 @@ internal sealed class StallDetector : IDisposable
 
     private void Check()
     {
-        long version = _activity.Version;
-        bool isNews = version != _seen || _driver.IsAdvancing || Debugger.IsAttached;
-        _seen = version;
+        long progress = _activity.Progress;
+        bool isNews = progress != _seen || _driver.IsAdvancing || Debugger.IsAttached;
+        _seen = progress;
         _idleChecks = isNews ? 0 : _idleChecks + 1;
         if (_idleChecks < ChecksPerTimeout)
             return;

@@ -9,8 +9,8 @@ namespace Coordinator.Testing.Clock;
 internal sealed class TestActivityTracker
 {
     /// <summary>
-    /// The maximum real time to wait for running work to finish, measured from the last time that any work started or
-    /// ended. After this time, simulated time advances even though the work is still running.
+    /// The maximum real time to wait for work whose threads are not running, measured from the last time that any work
+    /// started or ended. After this time, simulated time advances even though the work has not finished.
     /// </summary>
     public static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(1);
 
@@ -42,18 +42,22 @@ internal sealed class TestActivityTracker
     /// again between two checks is not detected.
     /// </summary>
     private readonly Dictionary<Thread, int> _asleep = [];
+
+    /// <summary>The threads that were still running when a wait timed out. They do not prolong later waits.</summary>
+    private readonly HashSet<Thread> _overdue = [];
     private int _running;
 
-    /// <summary>
-    /// The number of running work items that simulated time no longer waits for, because they ran longer than
-    /// <see cref="WaitTimeout"/>.
-    /// </summary>
+    /// <summary>The number of work items that simulated time no longer waits for, because a wait timed out.</summary>
     private int _givenUp;
     private int _users;
     private long _version;
+    private long _runningChecks;
 
     /// <summary>A counter that increases whenever work starts.</summary>
     public long Version => Interlocked.Read(ref _version);
+
+    /// <summary>A counter that increases when work starts, and while simulated time waits for running code.</summary>
+    public long Progress => Version + Interlocked.Read(ref _runningChecks);
 
     /// <summary>
     /// The activity of the test in whose execution context the caller runs, or <see langword="null"/> if there is none.
@@ -75,6 +79,9 @@ internal sealed class TestActivityTracker
         TrackingSynchronizationContext.Install(joined);
         return joined;
     }
+
+    /// <summary>Returns whether a thread is executing code. A thread that waits in native code also counts.</summary>
+    public static bool IsRunning(Thread thread) => (thread.ThreadState & (ThreadState.WaitSleepJoin | ThreadState.Unstarted | ThreadState.Stopped)) == 0;
 
     public void Leave() => Interlocked.Decrement(ref _users);
 
@@ -141,24 +148,42 @@ internal sealed class TestActivityTracker
         {
             _running--;
             _givenUp = Math.Min(_givenUp, _running);
+            if (_givenUp == 0)
+                _overdue.Clear();
             if (IsIdle())
                 Monitor.PulseAll(_gate);
         }
     }
 
     /// <summary>Blocks until all counted threads are idle or blocked.</summary>
-    public void WaitUntilIdle()
+    /// <param name="runningTimeout">Replaces <see cref="WaitTimeout"/> while a thread is running.</param>
+    public void WaitUntilIdle(TimeSpan runningTimeout)
     {
         lock (_gate)
         {
-            TimeSpan waited = TimeSpan.Zero;
+            TimeSpan running = TimeSpan.Zero, blocked = TimeSpan.Zero;
             while (!IsIdle())
             {
                 long seen = Version;
                 bool isReported = Monitor.Wait(_gate, PollInterval);
-                waited = isReported || Version != seen ? TimeSpan.Zero : waited + PollInterval;
-                if (waited >= WaitTimeout)
+                if (isReported || Version != seen)
+                {
+                    running = blocked = TimeSpan.Zero;
+                }
+                else if (FindRunning().Length > 0)
+                {
+                    running += PollInterval;
+                    Interlocked.Increment(ref _runningChecks);
+                }
+                else
+                {
+                    blocked += PollInterval;
+                }
+                if (blocked >= WaitTimeout || running + blocked >= runningTimeout)
+                {
                     _givenUp = _running;
+                    _overdue.UnionWith(FindRunning());
+                }
                 if (!isReported && _threads.Count(IsAsleep) == _running)
                 {
                     foreach (Thread thread in _threads)
@@ -167,6 +192,9 @@ internal sealed class TestActivityTracker
             }
         }
     }
+
+    private Thread[] FindRunning() =>
+        [.. _threads.Concat(Queued.GetDedicatedThreads()).Where(thread => thread != Thread.CurrentThread && !_overdue.Contains(thread) && IsRunning(thread))];
 
     private bool IsIdle()
     {
@@ -207,6 +235,7 @@ internal sealed class TestActivityTracker
             if (!_threads.Remove(thread))
                 return;
             _asleep.Remove(thread);
+            _overdue.Remove(thread);
         }
         End();
     }
