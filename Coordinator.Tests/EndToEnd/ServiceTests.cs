@@ -52,29 +52,31 @@ public sealed class ServiceTests
                 ["NOTIFY_SOCKET"] = path,
                 ["OTEL_EXPORTER_OTLP_ENDPOINT"] = address,
                 ["OTEL_EXPORTER_OTLP_PROTOCOL"] = "http/protobuf",
+                ["OTEL_EXPORTER_OTLP_TIMEOUT"] = "60000",
                 ["OTEL_METRIC_EXPORT_INTERVAL"] = "200",
+                ["OTEL_BSP_SCHEDULE_DELAY"] = "200",
+                ["OTEL_BLRP_SCHEDULE_DELAY"] = "200",
                 ["OTEL_SERVICE_NAME"] = "locks-of-the-test",
             },
         };
-        // Retry if telemetry is missing. The server has two seconds to flush it at shutdown, which is occasionally too
-        // short on a busy machine.
-        for (int run = 0; run < 3 && received.Count < 3; run++)
-        {
-            await using SiloProcess silo = SiloProcess.Start(home, start);
-            Assert.Equal("READY=1", await HearAsync(manager));
-            Assert.Equal(HttpStatusCode.OK, await silo.GetStatusAsync("/health/ready"));
-            Assert.Equal(HttpStatusCode.NotFound, await silo.GetStatusAsync("/v1/config/none"));
-            await silo.StopAsync();
-            Assert.Equal("STOPPING=1", await HearAsync(manager));
-        }
+        await using SiloProcess silo = SiloProcess.Start(home, start);
+        Assert.Equal("READY=1", await HearAsync(manager));
+        Assert.Equal(HttpStatusCode.OK, await silo.GetStatusAsync("/health/ready"));
+        Assert.Equal(HttpStatusCode.NotFound, await silo.GetStatusAsync("/v1/config/none"));
+        // Wait while the server runs, because its flush at shutdown is limited to two seconds.
+        await ReceivedAsync("/v1/metrics", "coordinator.peer.leader");
+        await ReceivedAsync("/v1/traces", "GET /v1/config/{name}");
+        await ReceivedAsync("/v1/logs", "Using data folder");
+        await silo.StopAsync();
+        Assert.Equal("STOPPING=1", await HearAsync(manager));
         collector.Stop();
         await collecting;
         Assert.All((string[])["/v1/metrics", "/v1/traces", "/v1/logs"], signal =>
             Assert.Contains("locks-of-the-test", received.GetValueOrDefault(signal), StringComparison.Ordinal));
-        Assert.Contains("coordinator.peer.leader", received["/v1/metrics"], StringComparison.Ordinal);
-        Assert.Contains("GET /v1/config/{name}", received["/v1/traces"], StringComparison.Ordinal);
         Assert.DoesNotContain("/health/", received["/v1/traces"], StringComparison.Ordinal);
-        Assert.Contains("Using data folder", received["/v1/logs"], StringComparison.Ordinal);
+
+        Task ReceivedAsync(string signal, string text) =>
+            UntilAsync(() => received.GetValueOrDefault(signal)?.Contains(text, StringComparison.Ordinal) == true, $"{signal} receives {text}");
     }
 
     [Fact]
