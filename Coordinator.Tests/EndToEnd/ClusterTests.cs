@@ -44,23 +44,17 @@ public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelp
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_leader_that_shuts_down_gracefully_transfers_leadership_first()
+    public async Task Another_server_takes_over_when_the_leader_shuts_down_gracefully()
     {
-        long terms = 0;
-        // Retry, because a one-second stall of the machine causes an extra election, which raises the term by more than
-        // one.
-        for (int run = 0; run < 3 && terms != 1; run++)
-        {
-            int leader = await cluster.LeaderAsync();
-            int other = (leader + 1) % 3;
-            long term = (await cluster.StatusAsync(other)).GetProperty("term").GetInt64();
-            await cluster.Silo(leader).StopAsync();
-            Assert.NotEqual(leader, await cluster.LeaderAsync(other));
-            terms = (await cluster.StatusAsync(other)).GetProperty("term").GetInt64() - term;
-            cluster.Start(leader);
-            await cluster.AwaitAllAsync();
-        }
-        TimingAssert.True(terms == 1, $"The handover took {terms} elections.");
+        int leader = await cluster.LeaderAsync();
+        int other = (leader + 1) % 3;
+        await using CoordinatorClient client = cluster.Client(other);
+        await client.Configuration.PutAsync("handover", "before");
+        await cluster.Silo(leader).StopAsync();
+        Assert.Equal("before", (await client.Configuration.GetAsync("handover"))?.GetString());
+        Assert.NotEqual(leader, await cluster.LeaderAsync(other));
+        cluster.Start(leader);
+        await cluster.AwaitAllAsync();
     }
 
     [Fact]

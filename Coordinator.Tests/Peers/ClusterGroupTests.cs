@@ -315,6 +315,22 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
+    public async Task A_stopping_silo_transfers_leadership_while_its_peer_is_still_running()
+    {
+        _silos.Configure = options => options with { HandOverTimeout = WaitTimeout };
+        await _silos.StartAsync(SilosInMemory.Ids);
+        await OneClusterAsync();
+        string leader = "";
+        await UntilAsync(() => (leader = Array.Find(SilosInMemory.Ids, CanTransfer) ?? "").Length > 0);
+
+        await _silos.On(leader).HandOverAsync();
+
+        Assert.NotEqual(_silos[leader].Peers.Single().Peer, _silos[leader].Hosted.View().Leader);
+
+        bool CanTransfer(string silo) => _silos[silo].Gateway.Leader() is { } peer && _silos[silo].Hosted.TransferLeader(WaitTimeout).IsPossible(peer);
+    }
+
+    [Fact]
     public async Task A_silo_that_lost_its_peer_serves_watches_through_the_leader_even_when_the_leader_changes()
     {
         _silos.LeaderTimeout = TimeSpan.FromSeconds(3);
