@@ -54,7 +54,7 @@ public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixtu
         await server.DropDatabaseAsync(_database);
     }
 
-    private protected Task<SiloGroups> StartAsync(ReplicaOptions? replica = null, TimeSpan? leaderTimeout = null)
+    private protected Task<SiloGroups> StartAsync(ReplicaOptions? replica = null, TimeSpan? leaderTimeout = null, TimeSpan? handoverTimeout = null)
     {
         // A busy machine can exceed the default timeouts.
         var options = new SiloGroupOptions
@@ -70,6 +70,8 @@ public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixtu
         };
         if (leaderTimeout is { } timeout)
             options = options with { LeaderTimeout = timeout };
+        if (handoverTimeout is { } handover)
+            options = options with { HandOverTimeout = handover };
         return SiloGroups.StartAsync(options, TimeProvider.System, Logs, CancellationToken.None);
     }
 

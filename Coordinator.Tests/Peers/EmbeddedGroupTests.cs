@@ -157,22 +157,19 @@ public sealed class EmbeddedGroupTests(PostgresServer server) : EmbeddedGroupSce
     [Fact]
     public async Task The_replicated_clock_does_not_go_back_when_the_whole_group_restarts()
     {
+        // Shutdown writes the time only through a ready leader. With these timeouts, a stall cannot prevent that write.
+        await Silo.DisposeAsync();
+        Silo = await StartAsync(Replica with { ElectionTicks = 1500 }, leaderTimeout: WaitTimeout, handoverTimeout: WaitTimeout);
         long holder = await CreateSessionAsync();
         await AcquireAsync(holder, waitUs: 0);
-        // Try twice, because on a busy machine the final log entry might not be written during shutdown. Shutdown
-        // waits at most one second for that entry and does not wait for a new leader.
-        Assert.True(await IsKeptAsync() || await IsKeptAsync());
+        // Measure with the group's own clock, because its loop can stall during the wait.
+        long before = 0;
+        await UntilAsync(async () => (before = await HeldUsAsync()) >= 1_000_000);
 
-        async Task<bool> IsKeptAsync()
-        {
-            // Measures with the group's own clock, because its loop can stall during the wait.
-            long before, least = await HeldUsAsync() + 1_000_000;
-            while ((before = await HeldUsAsync()) < least)
-                await Task.Delay(50);
-            await Silo.DisposeAsync();
-            Silo = await StartAsync();
-            return await HeldUsAsync() >= before;
-        }
+        await Silo.DisposeAsync();
+        Silo = await StartAsync(leaderTimeout: WaitTimeout);
+
+        Assert.InRange(await HeldUsAsync(), before, long.MaxValue);
 
         async Task<long> HeldUsAsync() =>
             (await Gateway.QueryAsync(new Query { GetLock = new GetLock { Name = "line" } }, CancellationToken.None)).Locks[0].Holders[0].HeldUs;
