@@ -604,20 +604,25 @@ public sealed class CoordinatorConfigurationTests(InProcessGroupFixture group) :
         string copy = Path.Combine(_folder.FullName, "copy.json");
         await Stored.PutAsync("off/a", "0");
         Build("off", configure: options => options.CacheFile = copy).Dispose();
-        bool isRead = false;
-        // Retry, because the provider has only three seconds to try all endpoints, which is occasionally too short on a
-        // busy machine.
-        for (int i = 1; i <= 5 && !isRead; i++)
+        CoordinatorClientOptions startup = new();
+        Build("off", configure: options =>
         {
-            await Stored.PutAsync("off/a", $"{i}");
-            using Built configuration = Build("off", $"http://{off.LocalEndpoint},{group.Address}", options =>
-            {
-                options.CacheFile = copy;
-                options.ConfigureClient = client => client.SessionTtl = TimeSpan.FromSeconds(30);
-            });
-            isRead = configuration["a"] == $"{i}";
-        }
-        Assert.True(isRead);
+            options.CacheFile = copy;
+            options.ConfigureClient = client => startup = client;
+        }).Dispose();
+        // A client leaves an unresponsive server after at most half of its request timeout. That timeout must therefore
+        // fit into the default start timeout.
+        Assert.InRange(startup.RequestTimeout, TimeSpan.Zero, TimeSpan.FromSeconds(3));
+        await Stored.PutAsync("off/a", "1");
+
+        using Built configuration = Build("off", $"http://{off.LocalEndpoint},{group.Address}", options =>
+        {
+            (options.CacheFile, options.StartTimeout) = (copy, InProcessGroupFixture.WaitTimeout);
+            // The client also leaves an unresponsive server after a quarter of the session TTL.
+            options.ConfigureClient = client => client.SessionTtl = TimeSpan.FromSeconds(4);
+        });
+
+        Assert.Equal("1", configuration["a"]);
     }
 
     [Theory]
