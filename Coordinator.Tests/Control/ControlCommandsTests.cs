@@ -15,6 +15,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Control;
 
@@ -736,18 +737,31 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
     public async Task A_timeout_at_a_connected_server_does_not_suggest_another_address()
     {
         TaskCompletionSource<Coordinator.Contracts.QueryAnswer> response = new();
-        await using HttpTestSilo silo = await HttpTestSilo.StartAsync(new HttpMemoryGateway { Querying = _ => response.Task });
+        HttpMemoryGateway unresponsive = new() { Querying = _ => response.Task };
+        await using HttpTestSilo silo = await HttpTestSilo.StartAsync(unresponsive);
+        FakeTimeProvider time = new();
+        await using CoordinatorClient client = new(new CoordinatorClientOptions
+        {
+            Endpoints = [silo.Address.ToString()],
+            TimeProvider = time,
+            SessionTtl = TimeSpan.FromMinutes(2),
+        });
+        Task read = client.Configuration.GetAsync("a");
+        await UntilAsync(() => unresponsive.Asked.Any(query => query.GetConfig?.Key == "a"));
 
-        using CancellationTokenSource timeout = new(InProcessGroupFixture.WaitTimeout);
-        CoordctlResult timedOut;
-        // On a busy machine, the client may not connect within one second.
-        do
-            timedOut = await new CoordctlRunner(silo.Address.ToString()).AskAsync("config", "get", "a", "--timeout", "1s");
-        while (timedOut.Error.Contains("--endpoint", StringComparison.Ordinal) && !timeout.IsCancellationRequested);
+        // The client might not have set its timer yet.
+        await UntilAsync(() =>
+        {
+            time.Advance(TimeSpan.FromMinutes(1));
+            return read.IsCompleted;
+        });
         response.SetResult(new());
 
-        Assert.Equal(3, timedOut.Code);
-        Assert.Contains("coordctl status", timedOut.Error, StringComparison.Ordinal);
+        using StopSignalHandler signals = new();
+        (int code, string message) = CommandTree.Explain(await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => read), signals).GetValueOrDefault();
+        Assert.Equal(3, code);
+        Assert.Contains("coordctl status", message, StringComparison.Ordinal);
+        Assert.DoesNotContain("--endpoint", message, StringComparison.Ordinal);
     }
 
     [Fact]

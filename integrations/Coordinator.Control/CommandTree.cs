@@ -77,7 +77,7 @@ internal static class CommandTree
         return $"{mistake} Run \"{command}--help\" for usage.";
     }
 
-    private static (int Code, string Message)? Explain(Exception exception, StopSignalHandler signals) => exception switch
+    internal static (int Code, string Message)? Explain(Exception exception, StopSignalHandler signals) => exception switch
     {
         OperationCanceledException when signals.Stopping.IsCancellationRequested => (128 + 2, "stopped."),
         LockNotAcquiredException e => (ExitCode.NotAcquired, e.Message),
