@@ -721,15 +721,14 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
         };
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(leaderless);
 
-        using CancellationTokenSource timeout = new(InProcessGroupFixture.WaitTimeout);
-        CoordctlResult rejected;
+        CoordctlRunner coordctl = new(silo.Address.ToString());
+        CoordctlResult rejected = null!;
         // On a busy machine, the response may not arrive within one second.
-        do
-            rejected = await new CoordctlRunner(silo.Address.ToString()).AskAsync([.. words, "--timeout", "1s"]);
-        while (!rejected.Error.Contains("NoQuorum", StringComparison.Ordinal) && !timeout.IsCancellationRequested);
+        await UntilAsync(
+            async () => (rejected = await coordctl.AskAsync([.. words, "--timeout", "1s"])).Error.Contains("NoQuorum", StringComparison.Ordinal),
+            () => $"the error names NoQuorum: {rejected.Error}");
 
         Assert.Equal(3, rejected.Code);
-        Assert.Contains("NoQuorum", rejected.Error, StringComparison.Ordinal);
         Assert.DoesNotContain("--endpoint", rejected.Error, StringComparison.Ordinal);
     }
 
@@ -928,12 +927,9 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
     public async Task Status_accepts_a_wildcard_listen_address_as_the_URL()
     {
         string listen = $"http://*:{new Uri(group.Address).Port}";
-        using CancellationTokenSource timeout = new(InProcessGroupFixture.WaitTimeout);
-        CoordctlResult status;
+        CoordctlResult status = null!;
         // Exit code 1 means that the server responded but the group has no leader at the moment.
-        do
-            status = await new CoordctlRunner("http://127.0.0.1:1").RunAsync("status", "--url", listen);
-        while (status.Code == 1 && !timeout.IsCancellationRequested);
+        await UntilAsync(async () => (status = await new CoordctlRunner("http://127.0.0.1:1").RunAsync("status", "--url", listen)).Code != 1);
 
         Assert.Equal(0, status.Code);
         Assert.Contains("version ", status.Output, StringComparison.Ordinal);

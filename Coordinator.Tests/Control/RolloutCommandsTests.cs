@@ -33,14 +33,8 @@ public sealed class RolloutCommandsTests(InProcessGroupFixture group) : IClassFi
         Assert.Equal("6", (await group.Client.Configuration.GetAsync("shell/Shop/Items"))!.GetString());
         Assert.Equal("Nothing was changed. The settings already have these values.\n",
             (await RunAsync("config", "release", "shell/", "--file", FileOf("6"))).Output);
-        using CancellationTokenSource timeout = new(InProcessGroupFixture.WaitTimeout);
-        string instances;
-        // Retry, because after a leader change the new leader learns about an application instance only from the
-        // instance's next report.
-        do
-            instances = (await RunAsync("config", "instances", "shell/")).Output;
-        while (!instances.Contains("canary", StringComparison.Ordinal) && !timeout.IsCancellationRequested);
-        Assert.Contains("canary", instances, StringComparison.Ordinal);
+        // After a leader change, the new leader learns about an application instance only from its next report.
+        await UntilAsync(async () => (await RunAsync("config", "instances", "shell/")).Output.Contains("canary", StringComparison.Ordinal));
 
         // The drop command fails if the given ID is not the ID of the current rollout. This check prevents a script
         // from dropping an unrelated rollout when the script's own rollout changed nothing.

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net;
 using System.Net.Http.Json;
 using System.Text.Json.Nodes;
@@ -21,15 +22,18 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
     public async Task The_session_of_a_dead_client_expires_and_its_lock_goes_to_the_next_waiter()
     {
         TestSiloFolder home = running.Home;
-        HttpResponseMessage granted;
-        do
+        HttpResponseMessage granted = null!;
+        // A caller whose session has expired must create another one.
+        await UntilAsync(async () =>
         {
+            long sentAt = Stopwatch.GetTimestamp();
             JsonNode session = await PostJsonAsync(home, "/v1/sessions", new { ttlSeconds = 1 });
             granted = await Http.PostAsJsonAsync(
                 new Uri(home.Address, "/v1/locks/a/b/acquire"), new { sessionId = session["sessionId"]!.GetValue<string>() });
-        }
-        // Retry, because on a busy machine the session may expire before it acquires the lock.
-        while (granted.StatusCode == HttpStatusCode.NotFound);
+            bool hasExpired = granted.StatusCode == HttpStatusCode.NotFound;
+            Assert.False(hasExpired && Stopwatch.GetElapsedTime(sentAt) < TimeSpan.FromSeconds(0.9), "The session expired before its TTL.");
+            return !hasExpired;
+        });
         Assert.Equal(HttpStatusCode.OK, granted.StatusCode);
         long token = (await granted.Content.ReadFromJsonAsync<JsonNode>())!["token"]!.GetValue<long>();
         await using CoordinatorClient client = ClientOf(home);

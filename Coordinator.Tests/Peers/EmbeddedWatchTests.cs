@@ -283,13 +283,12 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     {
         PeerLoop before = Leader();
         PeerId to = Group.Peers.First(peer => peer != before).Peer;
-        // Retry, because a leader abandons a transfer that takes longer than an election timeout.
-        do
+        // Repeat the request as a server does, because a leader abandons a transfer after an election timeout.
+        await UntilAsync(() =>
         {
             before.Post(replica => replica.TransferLeadership(to));
-            await Task.Delay(10, _timeout.Token);
-        }
-        while (Gateway.GetStatus().LeaderId == before.Peer.Value);
+            return Gateway.GetStatus().LeaderId != before.Peer.Value;
+        });
     }
 
     private async Task<long> WriteAsync(string key, byte[]? value = null)
