@@ -174,7 +174,7 @@ public sealed class CrossSourceValidationTests(InProcessGroupFixture group) : IC
 
     private static IEnumerable<Setting> Padding(string source, string value) => Enumerable.Range(0, 200).Select(i => new Setting($"{source}:Text:K{i}", value));
 
-    /// <summary>Returns the verdict on a write. Concurrent writers can outdate each validation until it times out.</summary>
+    /// <summary>Returns the verdict on a write. Concurrent writers can outdate every validation attempt.</summary>
     internal static async Task<bool> IsAcceptedAsync(Func<Task> write)
     {
         using CancellationTokenSource timeout = new(InProcessGroupFixture.WaitTimeout);

@@ -58,17 +58,17 @@ public class InApplicationSettingsTests(PostgresServer server) : InApplicationTe
         Builder().Configuration.AddCoordinator("app/", options => options.CacheFile = copy);
 
         string gone = new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = FreePort.Find() }.ConnectionString;
-        using CancellationTokenSource timeout = new(WaitTimeout);
-        InvalidOperationException rejection;
+        string message = "";
         // On a busy machine, the timeout can expire before the client has reported the cause.
-        do
-        {
-            rejection = Assert.Throws<InvalidOperationException>(
-                () => Builder(gone).Configuration.AddCoordinator("app/", options => options.StartTimeout = TimeSpan.FromSeconds(1)));
-        }
-        while (!rejection.Message.Contains("127.0.0.1", StringComparison.Ordinal) && !timeout.IsCancellationRequested);
-        Assert.Contains("the application's database", rejection.Message, StringComparison.Ordinal);
-        Assert.Contains("127.0.0.1", rejection.Message, StringComparison.Ordinal);
+        await UntilAsync(
+            () =>
+            {
+                message = Assert.Throws<InvalidOperationException>(
+                    () => Builder(gone).Configuration.AddCoordinator("app/", options => options.StartTimeout = TimeSpan.FromSeconds(1))).Message;
+                return message.Contains("127.0.0.1", StringComparison.Ordinal);
+            },
+            () => $"the error names the database's address: {message}");
+        Assert.Contains("the application's database", message, StringComparison.Ordinal);
         HostApplicationBuilder copied = Builder(gone);
         copied.Configuration.AddCoordinator("app/", options => (options.CacheFile, options.StartTimeout) = (copy, TimeSpan.FromMilliseconds(100)));
         Assert.Equal("EUR", copied.Configuration["Shop:Currency"]);
