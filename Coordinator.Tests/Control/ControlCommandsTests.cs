@@ -15,6 +15,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Control;
 
@@ -720,15 +721,14 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
         };
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(leaderless);
 
-        using CancellationTokenSource timeout = new(InProcessGroupFixture.WaitTimeout);
-        CoordctlResult rejected;
+        CoordctlRunner coordctl = new(silo.Address.ToString());
+        CoordctlResult rejected = null!;
         // On a busy machine, the response may not arrive within one second.
-        do
-            rejected = await new CoordctlRunner(silo.Address.ToString()).AskAsync([.. words, "--timeout", "1s"]);
-        while (!rejected.Error.Contains("NoQuorum", StringComparison.Ordinal) && !timeout.IsCancellationRequested);
+        await UntilAsync(
+            async () => (rejected = await coordctl.AskAsync([.. words, "--timeout", "1s"])).Error.Contains("NoQuorum", StringComparison.Ordinal),
+            () => $"the error names NoQuorum: {rejected.Error}");
 
         Assert.Equal(3, rejected.Code);
-        Assert.Contains("NoQuorum", rejected.Error, StringComparison.Ordinal);
         Assert.DoesNotContain("--endpoint", rejected.Error, StringComparison.Ordinal);
     }
 
@@ -736,18 +736,31 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
     public async Task A_timeout_at_a_connected_server_does_not_suggest_another_address()
     {
         TaskCompletionSource<Coordinator.Contracts.QueryAnswer> response = new();
-        await using HttpTestSilo silo = await HttpTestSilo.StartAsync(new HttpMemoryGateway { Querying = _ => response.Task });
+        HttpMemoryGateway unresponsive = new() { Querying = _ => response.Task };
+        await using HttpTestSilo silo = await HttpTestSilo.StartAsync(unresponsive);
+        FakeTimeProvider time = new();
+        await using CoordinatorClient client = new(new CoordinatorClientOptions
+        {
+            Endpoints = [silo.Address.ToString()],
+            TimeProvider = time,
+            SessionTtl = TimeSpan.FromMinutes(2),
+        });
+        Task read = client.Configuration.GetAsync("a");
+        await UntilAsync(() => unresponsive.Asked.Any(query => query.GetConfig?.Key == "a"));
 
-        using CancellationTokenSource timeout = new(InProcessGroupFixture.WaitTimeout);
-        CoordctlResult timedOut;
-        // On a busy machine, the client may not connect within one second.
-        do
-            timedOut = await new CoordctlRunner(silo.Address.ToString()).AskAsync("config", "get", "a", "--timeout", "1s");
-        while (timedOut.Error.Contains("--endpoint", StringComparison.Ordinal) && !timeout.IsCancellationRequested);
+        // The client might not have set its timer yet.
+        await UntilAsync(() =>
+        {
+            time.Advance(TimeSpan.FromMinutes(1));
+            return read.IsCompleted;
+        });
         response.SetResult(new());
 
-        Assert.Equal(3, timedOut.Code);
-        Assert.Contains("coordctl status", timedOut.Error, StringComparison.Ordinal);
+        using StopSignalHandler signals = new();
+        (int code, string message) = CommandTree.Explain(await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => read), signals).GetValueOrDefault();
+        Assert.Equal(3, code);
+        Assert.Contains("coordctl status", message, StringComparison.Ordinal);
+        Assert.DoesNotContain("--endpoint", message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -825,17 +838,19 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
         await using LockHandle held = await group.Client.Locks.AcquireAsync("bench/other");
         Assert.Equal(2, (await Program.RunAsync("bench")).Code);
 
-        List<BenchResults> figures = await MeasureAsync(0.1);
-        // On a busy machine, the first run may be too short to complete any operation.
-        if (figures.Exists(one => one.Done == 0))
-            figures = await MeasureAsync(2);
+        // A lock request that does not wait has a fifth of the request timeout.
+        CoordinatorClientOptions options = new()
+        {
+            Endpoints = [group.Address],
+            RequestTimeout = TimeSpan.FromMinutes(3),
+            SessionTtl = TimeSpan.FromMinutes(2),
+        };
+        List<BenchResults> figures = await BenchCommand.MeasureAsync(
+            () => new CoordinatorClient(options), 2, TimeSpan.FromSeconds(0.1), CancellationToken.None);
 
         Assert.Equal(["lock and release", "put", "get"], figures.Select(one => one.Operation));
         Assert.All(figures, one => Assert.True(one is { Done: > 0, Failed: 0 } && one.P50Ms <= one.P99Ms && one.P99Ms <= one.MaxMs));
         Assert.Equal(0, await group.Client.Configuration.CountAsync("coordctl-bench-"));
-
-        Task<List<BenchResults>> MeasureAsync(double seconds) => BenchCommand.MeasureAsync(
-            () => new CoordinatorClient(group.Address), 2, TimeSpan.FromSeconds(seconds), CancellationToken.None);
     }
 
     [Fact]
@@ -912,12 +927,9 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
     public async Task Status_accepts_a_wildcard_listen_address_as_the_URL()
     {
         string listen = $"http://*:{new Uri(group.Address).Port}";
-        using CancellationTokenSource timeout = new(InProcessGroupFixture.WaitTimeout);
-        CoordctlResult status;
+        CoordctlResult status = null!;
         // Exit code 1 means that the server responded but the group has no leader at the moment.
-        do
-            status = await new CoordctlRunner("http://127.0.0.1:1").RunAsync("status", "--url", listen);
-        while (status.Code == 1 && !timeout.IsCancellationRequested);
+        await UntilAsync(async () => (status = await new CoordctlRunner("http://127.0.0.1:1").RunAsync("status", "--url", listen)).Code != 1);
 
         Assert.Equal(0, status.Code);
         Assert.Contains("version ", status.Output, StringComparison.Ordinal);
