@@ -22,6 +22,9 @@ public sealed class RunningCluster : IAsyncLifetime
     /// <summary>Whether to use the Orleans host instead of the cluster host.</summary>
     internal bool IsOrleans { get; init; }
 
+    /// <summary>Whether the Orleans servers store all peers in one database.</summary>
+    internal bool SharesDatabase { get; init; }
+
     /// <summary>Returns the additional command-line arguments of each server.</summary>
     internal Func<int, string[]> Args { get; set; } = _ => [];
 
@@ -71,7 +74,7 @@ public sealed class RunningCluster : IAsyncLifetime
                 new SiloStartOptions { SharesPostgres = true, ProgramFolder = ProgramFolder },
                 [
                     "--Coordinator:Host", "Orleans", "--Coordinator:Orleans:SiloName", IdOf(silo),
-                    "--Coordinator:Orleans:PrivateDatabases", $"{Count}", .. joins, .. Args(silo),
+                    "--Coordinator:Orleans:PrivateDatabases", $"{(SharesDatabase ? 0 : Count)}", .. joins, .. Args(silo),
                 ]);
         }
         string config = Path.Combine(_homes[silo].Folder, "silo.json");

@@ -4,6 +4,7 @@ using Coordinator.Tests.Integrations;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Npgsql;
 
 namespace Coordinator.Tests.Guarantees;
 
@@ -22,9 +23,23 @@ public sealed class InApplicationGuaranteesTests(PostgresServer server) : InAppl
         await scenario.RunAsync(() => StopAsync(primary));
     }
 
-    private async Task<IHost> StartReadyAsync(InstanceConnections connections)
+    [Theory]
+    [InlineData(InstanceConnections.Direct)]
+    [InlineData(InstanceConnections.ThroughDatabase)]
+    [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
+    public async Task The_guarantees_hold_when_the_primary_instance_loses_its_database(InstanceConnections connections)
     {
-        HostApplicationBuilder builder = Builder();
+        PostgresProxy proxy = new(Server.SocketPath);
+        await StartReadyAsync(connections, new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = proxy.Port }.ConnectionString);
+        GuaranteesScenario scenario = new(Of(await StartReadyAsync(connections)), Of(await StartReadyAsync(connections)));
+
+        await scenario.RunAsync(() => proxy.DisposeAsync().AsTask());
+    }
+
+    private async Task<IHost> StartReadyAsync(InstanceConnections connections, string? connectionString = null)
+    {
+        HostApplicationBuilder builder = Builder(connectionString);
         builder.Services.Configure<InstanceOptions>(options => options.Connections = connections);
         builder.Services.Configure<CoordinatorClientOptions>(GuaranteesScenario.Configure);
         IHost instance = await StartAsync(builder);

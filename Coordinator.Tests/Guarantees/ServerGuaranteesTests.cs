@@ -36,9 +36,12 @@ public sealed class ServerGuaranteesTests
     [Fact]
     public Task The_guarantees_hold_when_all_servers_of_the_cluster_host_are_killed() => KillAllAsync(new RunningCluster());
 
-    [Fact]
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
     [Trait("Category", "Extended")]
-    public Task The_guarantees_hold_when_all_Orleans_servers_with_a_database_per_peer_are_killed() => KillAllAsync(new RunningCluster { IsOrleans = true });
+    public Task The_guarantees_hold_when_all_Orleans_servers_are_killed(bool sharesDatabase) =>
+        KillAllAsync(new RunningCluster { IsOrleans = true, SharesDatabase = sharesDatabase });
 
     private static async Task KillAllAsync(RunningCluster cluster)
     {

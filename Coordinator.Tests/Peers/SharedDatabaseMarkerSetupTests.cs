@@ -12,7 +12,7 @@ namespace Coordinator.Tests.Peers;
 
 /// <summary>Tests that the embedded and cluster hosts detect a restored dump without their marker files.</summary>
 [Trait("Category", "Slow")]
-public sealed class OriginCheckTests(PostgresServer server) : IClassFixture<PostgresServer>
+public sealed class SharedDatabaseMarkerSetupTests(PostgresServer server) : IClassFixture<PostgresServer>
 {
     private const int OriginNotStored = 3154;
 
