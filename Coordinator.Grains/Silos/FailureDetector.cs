@@ -76,7 +76,10 @@ internal sealed class FailureDetector(
         SiloAddress[] listed = [.. reading.Others.Select(other => other.Member)];
         foreach (SiloAddress failed in probes.Unresponsive.Union(_marked).Except(listed))
             names.RecordFailure(failed, listed.Length + 1);
-        probes.RetainOnly(listed.Where(other => !HasStaleResponse(other)));
+        probes.RetainOnly(listed);
+        // Only active silos are polled. The last response of a stopping silo would otherwise hide its exit.
+        foreach (SiloAddress leaving in listed.Where(other => silos.GetApproximateSiloStatus(other).IsTerminating()))
+            probes.ForgetResponse(leaving);
         _marked.IntersectWith(listed);
         FailoverDecision<SiloAddress> decision = _policy.OnRead(startedAt, Now, [.. reading.Others.Select(WithProbes)], reading.IsPrimary);
         _isStable = decision is { IsAnyLate: false, Verdicts: [] };
@@ -94,10 +97,6 @@ internal sealed class FailureDetector(
             _refreshing = RefreshAsync(stopping);
         return decision.NextRead;
     }
-
-    // Only active silos are polled. The last response of a stopping silo would otherwise hide its exit.
-    private bool HasStaleResponse(SiloAddress other) =>
-        probes.ContactOf(other) == MemberProbeResult.Responsive && silos.GetApproximateSiloStatus(other).IsTerminating();
 
     private MemberLivenessEvidence<SiloAddress> WithProbes(MemberLivenessEvidence<SiloAddress> other) => other with
     {

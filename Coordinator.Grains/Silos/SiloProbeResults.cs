@@ -43,6 +43,9 @@ internal sealed class SiloProbeResults(MembershipHeartbeats heartbeats)
             Interlocked.Exchange(ref _nextExit, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
     }
 
+    /// <summary>Forgets that a silo responded, but keeps any other result.</summary>
+    public void ForgetResponse(SiloAddress silo) => _latest.TryRemove(KeyValuePair.Create(silo, (MemberProbeResult.Responsive, PortState.Open)));
+
     public void RetainOnly(IEnumerable<SiloAddress> listed)
     {
         foreach (SiloAddress gone in _latest.Keys.Except(listed))
