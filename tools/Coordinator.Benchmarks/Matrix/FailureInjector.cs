@@ -1,5 +1,6 @@
 using Coordinator.Benchmarks.Matrix.Clusters;
 using Coordinator.Benchmarks.Matrix.Machines;
+using Coordinator.Benchmarks.Soak;
 using Coordinator.Client;
 
 namespace Coordinator.Benchmarks.Matrix;
@@ -123,16 +124,10 @@ internal static class FailureInjector
         failure.MeasureFromNow();
     }
 
-    /// <summary>Writes more changes than the watch buffer and the history hold, as months of use would.</summary>
     public static async Task FillHistoryAsync(InjectedFailure failure)
     {
-        const int Workers = 100, Puts = 290_000;
         await using CoordinatorClient client = new(failure.Coordinator.ClientOptions(failure.Victim));
-        await Task.WhenAll(Enumerable.Range(0, Workers).Select(async worker =>
-        {
-            for (int put = 0; put < Puts / Workers; put++)
-                await client.Configuration.PutAsync($"history/{worker}", $"{Guid.NewGuid()}");
-        }));
+        await MixedLoad.PutAsync(client, workers: 100, MixedLoad.HistoryPuts / 100);
         failure.MeasureFromNow();
     }
 

@@ -10,6 +10,9 @@ namespace Coordinator.Benchmarks.Soak;
 /// </summary>
 internal sealed class MixedLoad(CoordinatorClient client, string job)
 {
+    /// <summary>More changes than the watch buffer and the settings history hold.</summary>
+    public const int HistoryPuts = 150_000;
+
     private const int Settings = 100;
 
     private static readonly TimeSpan OperationTimeout = TimeSpan.FromSeconds(30);
@@ -25,7 +28,7 @@ internal sealed class MixedLoad(CoordinatorClient client, string job)
 
         double[][] latencies = await Task.WhenAll(
             Repeat(50, () => LockAsync(client.Locks)),
-            Repeat(10, PutAsync),
+            Repeat(10, () => PutAsync(client)),
             Repeat(2, LeaseAsync),
             Repeat(2, UseSessionAsync),
             Repeat(2, WatchAsync),
@@ -36,25 +39,24 @@ internal sealed class MixedLoad(CoordinatorClient client, string job)
             CultureInfo.InvariantCulture, $"{locks[locks.Length / 2]} {locks[locks.Length * 99 / 100]} {Interlocked.Exchange(ref _failures, 0)}");
     }
 
-    /// <summary>Acquires and releases locks as fast as possible.</summary>
-    public Task LockAsync(int workers, int locksPerWorker) => Task.WhenAll(Enumerable.Range(0, workers).Select(async _ =>
-    {
-        for (int i = 0; i < locksPerWorker; i++)
-            await LockAsync(client.Locks);
-    }));
-
     /// <summary>Writes settings as fast as possible.</summary>
-    public Task PutAsync(int workers, int putsPerWorker) => Task.WhenAll(Enumerable.Range(0, workers).Select(async _ =>
+    public static Task PutAsync(CoordinatorClient client, int workers, int putsPerWorker) => RepeatAsync(workers, putsPerWorker, () => PutAsync(client));
+
+    /// <summary>Acquires and releases locks as fast as possible.</summary>
+    public Task LockAsync(int workers, int locksPerWorker) => RepeatAsync(workers, locksPerWorker, () => LockAsync(client.Locks));
+
+    private static Task RepeatAsync(int workers, int countPerWorker, Func<Task> operation) => Task.WhenAll(Enumerable.Range(0, workers).Select(async _ =>
     {
-        for (int i = 0; i < putsPerWorker; i++)
-            await PutAsync();
+        for (int i = 0; i < countPerWorker; i++)
+            await operation();
     }));
 
     private static string NewName(string kind) => $"soak/{kind}/{Guid.NewGuid():N}";
 
     private static async Task LockAsync(CoordinatorLocks locks) => await (await locks.AcquireAsync(NewName("locks"), OperationTimeout)).DisposeAsync();
 
-    private async Task PutAsync() => await client.Configuration.PutAsync($"soak/settings/{Random.Shared.Next(Settings)}", NewName("value"));
+    private static async Task PutAsync(CoordinatorClient client) =>
+        await client.Configuration.PutAsync($"soak/settings/{Random.Shared.Next(Settings)}", NewName("value"));
 
     private async Task LeaseAsync() => await (await client.Leases.AcquireAsync(NewName("leases"), "soak", OperationTimeout)).DisposeAsync();
 

@@ -12,9 +12,6 @@ internal static class SoakBenchmark
     private const double Mebibyte = 1 << 20;
     private const int SampleSeconds = 60;
 
-    /// <summary>More changes than the watch buffer and the settings history hold together.</summary>
-    private const int HistoryPuts = 220_000;
-
     private static readonly NumberOption Minutes = new("--minutes", Default: 60, Min: 4, Max: 24 * 60);
 
     public static async Task<int> RunAsync(string[] args)
@@ -35,7 +32,7 @@ internal static class SoakBenchmark
 
         // The mixed load would need two hours to fill the watch buffer and the settings history. Their growth would
         // hide a leak.
-        for (int written = 0; written < HistoryPuts; written += 100 * 100)
+        for (int written = 0; written < MixedLoad.HistoryPuts; written += 100 * 100)
             await deployment.Instances[0].RequestAsync("puts 100 100").WaitAsync(stopped);
 
         (int opensAfter, int endsAfter) = (minutes * 3 / 8, (minutes * 3 / 8) + (minutes / 4));

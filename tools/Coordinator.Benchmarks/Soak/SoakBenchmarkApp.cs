@@ -46,7 +46,7 @@ internal static class SoakBenchmarkApp
                 if (command == "locks")
                     await load.LockAsync(workers: numbers[0], locksPerWorker: numbers[1]);
                 else if (command == "puts")
-                    await load.PutAsync(workers: numbers[0], putsPerWorker: numbers[1]);
+                    await MixedLoad.PutAsync(client, workers: numbers[0], putsPerWorker: numbers[1]);
                 Console.WriteLine(command == "mixed" ? await load.RunAsync(TimeSpan.FromSeconds(numbers[0])) : "done");
             }
         }
