@@ -4,6 +4,7 @@ using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Client.Settings;
 using Coordinator.Contracts;
+using Coordinator.Peers.Startup;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;
 using Coordinator.Server.Instances.WarmUp;
@@ -40,6 +41,9 @@ internal sealed class InApplicationSiloHost(
     private static readonly TimeSpan LastTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(10);
+
+    /// <summary>A silo that is declared dead after running for this long is restarted without a delay.</summary>
+    private static readonly TimeSpan StableRunTime = TimeSpan.FromSeconds(5);
 
     /// <summary>The retry delay while the database is unavailable. Such an attempt costs only a connection.</summary>
     private static readonly TimeSpan UnavailablePause = TimeSpan.FromSeconds(1);
@@ -224,6 +228,13 @@ internal sealed class InApplicationSiloHost(
             catch (Exception) when (_stopping.IsCancellationRequested)
             {
                 return;
+            }
+            // After a process pause, the sessions of this instance have little time left to reach the new primary.
+            catch (StartupException e) when (e.ExitCode == ExitCode.DeclaredDead && Stopwatch.GetElapsedTime(startedAt) > StableRunTime)
+            {
+                availability.Report(InstanceFailure.Of(e));
+                pause = MinPause;
+                continue;
             }
             catch (Exception e)
             {
