@@ -213,7 +213,7 @@ public partial class CoordinatorConfiguration
             TimeSpan now = _groups.Clock.Now().Monotonic;
             bool hasTimedOut = error == ErrorCode.ReleaseNotChecked && command.ValidationBasis is null && now - sent >= MinValidationTimeout;
             // Leave enough time for the last attempt, because its timeout would make the outcome unknown.
-            if (!hasTimedOut || now - began >= timeout / 2)
+            if (!hasTimedOut || now - began >= timeout / 2 || began + timeout - now < 2 * (now - sent))
                 throw ErrorMapper.Of(error, response.Message, quota: response.Result?.Quota);
             sent = now;
             write = new WriteOperation(command) { Deadline = began + timeout };

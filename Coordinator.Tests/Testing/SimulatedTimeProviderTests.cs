@@ -133,6 +133,8 @@ public sealed class SimulatedTimeProviderTests
     public async Task Advancing_time_waits_for_a_long_computation(bool suppressesFlow)
     {
         await using TestCluster cluster = new();
+        // The thread pool reports queued work only after it has noticed the first cluster of the process.
+        await Task.Run(() => cluster.AdvanceAsync(TimeSpan.Zero));
         DateTimeOffset start = cluster.Time.GetUtcNow();
         Task<DateTimeOffset> computation = Start();
 

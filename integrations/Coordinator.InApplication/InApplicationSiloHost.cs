@@ -42,9 +42,6 @@ internal sealed class InApplicationSiloHost(
     private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(10);
 
-    /// <summary>A silo that is declared dead after running for this long is restarted without a delay.</summary>
-    private static readonly TimeSpan StableRunTime = TimeSpan.FromSeconds(5);
-
     /// <summary>The retry delay while the database is unavailable. Such an attempt costs only a connection.</summary>
     private static readonly TimeSpan UnavailablePause = TimeSpan.FromSeconds(1);
 
@@ -208,6 +205,7 @@ internal sealed class InApplicationSiloHost(
     {
         InstanceSiloRunner? run = null;
         TimeSpan pause = MinPause;
+        bool hasSkippedDelay = false;
         while (!_stopping.IsCancellationRequested)
         {
             long startedAt = Stopwatch.GetTimestamp();
@@ -229,11 +227,12 @@ internal sealed class InApplicationSiloHost(
             {
                 return;
             }
-            // After a process pause, the sessions of this instance have little time left to reach the new primary.
-            catch (StartupException e) when (e.ExitCode == ExitCode.DeclaredDead && Stopwatch.GetElapsedTime(startedAt) > StableRunTime)
+            // After a process pause, the sessions of this instance have little time left to reach the new primary. Only
+            // an instance that is declared dead repeatedly backs off.
+            catch (StartupException e) when (e.ExitCode == ExitCode.DeclaredDead && (!hasSkippedDelay || Stopwatch.GetElapsedTime(startedAt) > MaxPause))
             {
                 availability.Report(InstanceFailure.Of(e));
-                pause = MinPause;
+                (pause, hasSkippedDelay) = (MinPause, true);
                 continue;
             }
             catch (Exception e)

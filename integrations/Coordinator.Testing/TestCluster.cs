@@ -80,9 +80,9 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     /// clients and any work started by the test are idle.
     /// </summary>
     /// <remarks>
-    /// The method waits for running code up to <see cref="TestClusterOptions.InactivityTimeout"/>. It does not wait for
-    /// code that blocks its thread. Code that a timer calls directly always runs to completion, because it runs on the
-    /// thread that advances time.
+    /// The method waits up to <see cref="TestClusterOptions.InactivityTimeout"/> for running code and synchronous I/O.
+    /// It does not wait for a thread that sleeps, or that waits for a task or a lock. Code that a timer calls directly
+    /// always runs to completion, because it runs on the thread that advances time.
     /// </remarks>
     /// <param name="by">The time to advance. With zero, the method only waits for pending work.</param>
     /// <returns>A task that completes when the time has elapsed and all due work is done.</returns>

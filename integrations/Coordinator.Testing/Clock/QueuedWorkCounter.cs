@@ -19,6 +19,10 @@ internal sealed class QueuedWorkCounter
     /// </summary>
     private const int MaxStarvedWaits = 30;
 
+    /// <summary>How often a blocked thread is checked again, because it might only wait briefly for a lock.</summary>
+    private const int MaxRechecks = 3;
+
+    private static readonly TimeSpan RecheckInterval = TimeSpan.FromMilliseconds(5);
     private static readonly TimeSpan MinTimeout = TimeSpan.FromMilliseconds(1);
     private static readonly ConcurrentDictionary<long, Item> InPool = [];
     private static readonly ConditionalWeakTable<Thread, QueuedWorkCounter> OwnThreads = [];
@@ -153,17 +157,22 @@ internal sealed class QueuedWorkCounter
         lock (_gate)
         {
             TimeSpan running = TimeSpan.Zero;
-            for (int starved = 0; _open.Count > 0;)
+            for (int starved = 0, rechecks = 0; _open.Count > 0;)
             {
                 Item[] before = [.. _open];
                 int taken = before.Count(item => item.IsTaken);
-                if (Monitor.Wait(_gate, taken > 0 ? _takenTimeout : _queuedTimeout) || !_open.SetEquals(before) || before.Count(item => item.IsTaken) != taken)
+                TimeSpan timeout = taken == 0 ? _queuedTimeout : rechecks == 0 ? _takenTimeout : RecheckInterval;
+                if (Monitor.Wait(_gate, timeout) || !_open.SetEquals(before) || before.Count(item => item.IsTaken) != taken)
                 {
-                    running = TimeSpan.Zero;
+                    (running, rechecks) = (TimeSpan.Zero, 0);
                     continue;
                 }
-                running += _takenTimeout;
-                if (running < runningTimeout && before.Any(item => item.IsRunning))
+                running += timeout;
+                bool isRunning = running < runningTimeout && before.Any(item => item.IsRunning);
+                rechecks = isRunning || rechecks == MaxRechecks || !before.Any(item => item is { IsTaken: true, ReportsEnd: true }) ? 0 : rechecks + 1;
+                if (rechecks > 0)
+                    continue;
+                if (isRunning)
                     prolonged();
                 else if (taken > 0)
                     GiveUp(item => item.IsTaken, ref _takenTimeout);
