@@ -140,7 +140,7 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     /// <exception cref="ArgumentException"><paramref name="name"/> is not a valid name.</exception>
     public virtual long? SessionIdOf(string name)
     {
-        AcquireExecutor.CheckName(name);
+        AcquireRequestExecutor.CheckName(name);
         return _groups?.SessionIdOf(GroupRoutingKey.Of(name));
     }
 
@@ -166,7 +166,7 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     public virtual void Dispose()
     {
         GC.SuppressFinalize(this);
-        SynchronousDisposal.Dispose(this);
+        SynchronousDisposer.Dispose(this);
     }
 
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]

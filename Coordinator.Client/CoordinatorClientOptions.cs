@@ -173,7 +173,7 @@ public sealed class CoordinatorClientOptions
 
     /// <summary>
     /// Opens a connection to an endpoint from <see cref="Machine.ILocalServer.Route"/>, and returns null for any other
-    /// endpoint. The delegate receives the limit and the callback of <see cref="Connection.SocketStream"/>.
+    /// endpoint. The delegate receives the limit and the callback of <see cref="Connection.BlockingSocketStream"/>.
     /// </summary>
     internal Func<Uri, TimeSpan, Action, CancellationToken, Connection.IMessageSocket?>? OpenRoute { get; set; }
 
@@ -250,7 +250,7 @@ public sealed class CoordinatorClientOptions
         try
         {
             if (CertificateAuthority is { } file)
-                TrustedCertificateAuthority.Read(file);
+                CertificateChainValidator.Read(file);
         }
         catch (IOException e)
         {

@@ -39,7 +39,7 @@ public class CoordinatorCluster
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<int> GroupOfAsync(string name, CancellationToken cancellationToken = default)
     {
-        AcquireExecutor.CheckName(name);
+        AcquireRequestExecutor.CheckName(name);
         return GroupOfName.Of(name, await _groups.CountAsync(cancellationToken).ConfigureAwait(false));
     }
 

@@ -27,7 +27,7 @@ public partial class CoordinatorConfiguration
         if (scope.In(groups) is not { } group)
         {
             (ErrorCode code, string message) = scope.Rejection(groups);
-            throw ErrorMapper.Of(code, message);
+            throw CoordinatorExceptionFactory.Of(code, message);
         }
         request.Group = group;
         CallResult completion = await _groups.RunOnAnyAsync(new ClusterAdminOperation(request), cancellationToken).ConfigureAwait(false);
@@ -39,6 +39,6 @@ public partial class CoordinatorConfiguration
     /// The request was rejected, or the server runs an older version that does not support instance reports.
     /// </exception>
     internal static InstanceReports ReportsOf(ClusterAnswer response) => response.Error == ErrorCode.Ok
-        ? response.Instances ?? throw ErrorMapper.Of(ErrorCode.MemberNotUpgraded, "")
-        : throw ErrorMapper.Of(response.Error == ErrorCode.InvalidRequest ? ErrorCode.MemberNotUpgraded : response.Error, response.Message);
+        ? response.Instances ?? throw CoordinatorExceptionFactory.Of(ErrorCode.MemberNotUpgraded, "")
+        : throw CoordinatorExceptionFactory.Of(response.Error == ErrorCode.InvalidRequest ? ErrorCode.MemberNotUpgraded : response.Error, response.Message);
 }

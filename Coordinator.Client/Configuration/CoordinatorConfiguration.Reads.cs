@@ -193,7 +193,7 @@ public partial class CoordinatorConfiguration
         QueryAnswer response = read.Response;
         return response.Error is ErrorCode.Ok or ErrorCode.KeyNotFound
             ? read
-            : throw ErrorMapper.Of(response.Error, ErrorText.WithOldestTime(response), response.CompactedRevision);
+            : throw CoordinatorExceptionFactory.Of(response.Error, ErrorText.WithOldestTime(response), response.CompactedRevision);
     }
 
     private static string After(ReadOptions? options)

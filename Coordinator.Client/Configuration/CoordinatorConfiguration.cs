@@ -214,7 +214,7 @@ public partial class CoordinatorConfiguration
             bool hasTimedOut = error == ErrorCode.ReleaseNotChecked && command.ValidationBasis is null && now - sent >= MinValidationTimeout;
             // Leave enough time for the last attempt, because its timeout would make the outcome unknown.
             if (!hasTimedOut || now - began >= timeout / 2 || began + timeout - now < 2 * (now - sent))
-                throw ErrorMapper.Of(error, response.Message, quota: response.Result?.Quota);
+                throw CoordinatorExceptionFactory.Of(error, response.Message, quota: response.Result?.Quota);
             sent = now;
             write = new WriteOperation(command) { Deadline = began + timeout };
         }

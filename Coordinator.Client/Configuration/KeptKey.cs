@@ -51,7 +51,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
     public ValueTask DisposeAsync() => new(EndAsync());
 
     /// <inheritdoc cref="CoordinatorClient.Dispose"/>
-    public void Dispose() => SynchronousDisposal.Dispose(this);
+    public void Dispose() => SynchronousDisposer.Dispose(this);
 
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     private async Task EndAsync()
@@ -127,7 +127,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
             {
                 return;
             }
-            catch (Exception e) when (e is TimeoutException || (e is CoordinatorException rejected && !ErrorClassifier.IsPermanent(rejected.Code)))
+            catch (Exception e) when (e is TimeoutException || (e is CoordinatorException rejected && !ErrorCodeClassifier.IsPermanent(rejected.Code)))
             {
                 await Task.Delay(backoff.NextDelay(), _time, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }

@@ -164,11 +164,11 @@ internal sealed class ClientGroupRouter : IAsyncDisposable
         if (scope.In(count) is not { } group)
         {
             (ErrorCode code, string message) = scope.Rejection(count);
-            throw ErrorMapper.Of(code, message);
+            throw CoordinatorExceptionFactory.Of(code, message);
         }
         return _only is not { } only || only == group
             ? group
-            : throw ErrorMapper.Of(ErrorCode.SpansGroups,
+            : throw CoordinatorExceptionFactory.Of(ErrorCode.SpansGroups,
                 $"The session belongs to group {only}, but the request is for group {group}. Create a session for the request's namespace.");
     }
 

@@ -87,7 +87,7 @@ internal sealed class ClientLoop
             _timer = clock.Time.CreateTimer(_ => Wake(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    public ConnectionAttemptState Dials { get; } = new();
+    public SharedConnectionAttemptState Dials { get; } = new();
 
     /// <summary>The ID of the current session, or <see langword="null"/> if there is none.</summary>
     public long? SessionId => Volatile.Read(ref _sessionId) is > 0 and var id ? id : null;

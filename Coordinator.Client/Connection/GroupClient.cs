@@ -47,7 +47,7 @@ internal sealed class GroupClient : IAsyncDisposable
             // requests count toward the limit.
             if (operation is not AcquireOperation && Interlocked.Increment(ref _openCalls) > _maxOpenCalls && !operation.BypassesRequestLimit)
                 throw TooMany();
-            Activity? span = ClientSpans.Begin(operation);
+            Activity? span = ClientSpanFactory.Begin(operation);
             CallResult? completion = null;
             try
             {
@@ -55,7 +55,7 @@ internal sealed class GroupClient : IAsyncDisposable
             }
             finally
             {
-                ClientSpans.End(span, completion);
+                ClientSpanFactory.End(span, completion);
             }
             return Problem(completion, cancellationToken) is { } problem ? throw problem : completion;
         }
@@ -161,12 +161,12 @@ internal sealed class GroupClient : IAsyncDisposable
         CallResult.TimedOut timedOut => new CoordinatorTimeoutException(timedOut.Message) { Refusal = timedOut.Rejection, WasConnected = timedOut.IsConnected },
         CallResult.OutcomeUnknown(var message) => new CoordinatorOutcomeUnknownException(message),
         CallResult.Rejected { Code: ErrorCode.TooManyOpenRequests } => TooMany(),
-        CallResult.Rejected { Code: ErrorCode.GrantsHeldBack } when _localServer?.GracePeriodEnd is { } end => ErrorMapper.Of(
+        CallResult.Rejected { Code: ErrorCode.GrantsHeldBack } when _localServer?.GracePeriodEnd is { } end => CoordinatorExceptionFactory.Of(
             ErrorCode.GrantsHeldBack, $"No locks are granted until {end.UtcDateTime:u}, the end of the grace period after a database restore or failover. "
                 + "If all former holders have stopped, run coordctl end-hold-back."),
-        CallResult.Rejected(var code, var message, var quota) => ErrorMapper.Of(code, message, quota: quota),
+        CallResult.Rejected(var code, var message, var quota) => CoordinatorExceptionFactory.Of(code, message, quota: quota),
         CallResult.StreamEnded(var code, var message, var compactedRevision, var quota) =>
-            ErrorMapper.Of(code, message, compactedRevision, quota),
+            CoordinatorExceptionFactory.Of(code, message, compactedRevision, quota),
         _ => null,
     };
 

@@ -33,7 +33,7 @@ internal static class RequestExecutor
         QueryAnswer response = ((CallResult.Read)completion).Response;
         return response.Error == ErrorCode.Ok || response.Error == allowed
             ? response
-            : throw ErrorMapper.Of(response.Error, response.Message);
+            : throw CoordinatorExceptionFactory.Of(response.Error, response.Message);
     }
 
     private static CommandResult ResultOf(CallResult completion, ErrorCode? allowed)
@@ -42,6 +42,6 @@ internal static class RequestExecutor
         CommandResult result = response.Result ?? new CommandResult { Error = ErrorCode.Internal };
         return result.Error == ErrorCode.Ok || result.Error == allowed
             ? result
-            : throw ErrorMapper.Of(result.Error, response.Message, quota: result.Quota);
+            : throw CoordinatorExceptionFactory.Of(result.Error, response.Message, quota: result.Quota);
     }
 }

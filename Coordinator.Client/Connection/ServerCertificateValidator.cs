@@ -17,7 +17,7 @@ internal static class ServerCertificateValidator
         security.RemoteCertificateValidationCallback = trust;
         // The .NET runtime builds a certificate chain before invoking the validation callback. This policy only
         // controls how that chain is built. The callback alone decides whether the certificate is trusted.
-        security.CertificateChainPolicy = trust is null ? null : TrustedCertificateAuthority.CreateOfflinePolicy();
+        security.CertificateChainPolicy = trust is null ? null : CertificateChainValidator.CreateOfflinePolicy();
     }
 
     /// <summary>Creates the certificate validation callback for the options.</summary>
@@ -40,10 +40,10 @@ internal static class ServerCertificateValidator
     /// <exception cref="IOException">The file cannot be read or contains no certificate.</exception>
     public static RemoteCertificateValidationCallback OfAuthority(string file)
     {
-        X509Certificate2Collection authorities = TrustedCertificateAuthority.Read(file);
+        X509Certificate2Collection authorities = CertificateChainValidator.Read(file);
         return (_, certificate, chain, errors) => certificate is not null
             && (errors & ~SslPolicyErrors.RemoteCertificateChainErrors) == SslPolicyErrors.None
-            && TrustedCertificateAuthority.HasSigned(authorities, certificate, chain, TrustedCertificateAuthority.ForServers);
+            && CertificateChainValidator.HasSigned(authorities, certificate, chain, CertificateChainValidator.ForServers);
     }
 
     /// <summary>

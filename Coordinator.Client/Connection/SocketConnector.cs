@@ -12,15 +12,15 @@ namespace Coordinator.Client.Connection;
 /// to <see cref="ClientWebSocket"/> for proxies, cookies, credentials, compression and HTTP/2.
 /// </summary>
 /// <param name="memory">The state of the client's earlier connection attempts.</param>
-/// <param name="stalled">Called repeatedly while a write is blocked. See <see cref="SocketStream"/>.</param>
+/// <param name="stalled">Called repeatedly while a write is blocked. See <see cref="BlockingSocketStream"/>.</param>
 /// <param name="wake">Wakes the sending thread. See <see cref="BlockingWebSocket"/>.</param>
 internal sealed class SocketConnector(
-    CoordinatorClientOptions options, ConnectionAttemptState memory, TimeSpan maxStall, Action stalled, Action wake)
+    CoordinatorClientOptions options, SharedConnectionAttemptState memory, TimeSpan maxStall, Action stalled, Action wake)
 {
     // A watch can be idle for days. Pings distinguish an idle server from a dead one.
     private static readonly TimeSpan PingInterval = TimeSpan.FromSeconds(5);
 
-    private readonly TcpHandshakeTimeout _tcpHandshake = new(memory, wake);
+    private readonly TcpHandshakeWatchdog _tcpHandshake = new(memory, wake);
 
     public IMessageSocket Open(Uri uri, CancellationToken aborted)
     {
@@ -64,7 +64,7 @@ internal sealed class SocketConnector(
     /// </summary>
     public void Avoid(Uri uri) => memory.AddressesOf(uri.IdnHost).Fails();
 
-    /// <inheritdoc cref="TcpHandshakeTimeout.Check"/>
+    /// <inheritdoc cref="TcpHandshakeWatchdog.Check"/>
     public TimeSpan CheckTcpHandshake() => _tcpHandshake.Check();
 
     private static bool NeedsRuntime(ClientWebSocketOptions wanted, Uri uri) =>
@@ -134,7 +134,7 @@ internal sealed class SocketConnector(
     private Stream Connect(Socket socket, IPAddress[] addresses, Uri uri, SslClientAuthenticationOptions security)
     {
         _tcpHandshake.Run(() => socket.Connect(addresses, uri.Port));
-        SocketStream stream = new(socket, maxStall, stalled);
+        BlockingSocketStream stream = new(socket, maxStall, stalled);
         stream.LimitStalls();
         if (uri.Scheme == Uri.UriSchemeWs)
             return stream;

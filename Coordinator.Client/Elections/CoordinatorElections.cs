@@ -83,7 +83,7 @@ public class CoordinatorElections : CoordinatorHoldings
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<Leader?> GetLeaderAsync(string name, CancellationToken cancellationToken = default)
     {
-        AcquireExecutor.CheckName(name);
+        AcquireRequestExecutor.CheckName(name);
         HoldingDescription? election = await ReadDescriptionAsync(name, cancellationToken).ConfigureAwait(false);
         return election?.Holders is [var leader, ..]
             ? new Leader { SessionId = leader.SessionId, FencingToken = leader.FencingToken, Value = leader.Value }
@@ -104,7 +104,7 @@ public class CoordinatorElections : CoordinatorHoldings
     private async IAsyncEnumerable<Leader?> LeadersAsync(
         string name, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        AcquireExecutor.CheckName(name);
+        AcquireRequestExecutor.CheckName(name);
         await foreach (StreamItem item in
             Groups.StreamAsync(new ElectionWatchOperation(name), GroupRoutingKey.Of(name), cancellationToken).ConfigureAwait(false))
         {

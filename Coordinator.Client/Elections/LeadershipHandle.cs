@@ -31,7 +31,7 @@ public class LeadershipHandle : HoldingHandle
     public virtual async Task ProclaimAsync(string value, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(value);
-        AcquireExecutor.CheckText(value, nameof(value));
+        AcquireRequestExecutor.CheckText(value, nameof(value));
         Command command = new() { Proclaim = new Proclaim { Name = Name, Token = FencingToken, Value = value } };
         await Runtime.ExecuteAsync(new GrantUpdateOperation(Holding, command), cancellationToken).ConfigureAwait(false);
     }

@@ -43,7 +43,7 @@ public abstract class CoordinatorHoldings
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<HoldingDescription?> DescribeAsync(string name, CancellationToken cancellationToken = default)
     {
-        AcquireExecutor.CheckName(name);
+        AcquireRequestExecutor.CheckName(name);
         return await ReadDescriptionAsync(name, cancellationToken).ConfigureAwait(false);
     }
 
@@ -186,7 +186,7 @@ public abstract class CoordinatorHoldings
         IAsyncEnumerable<HoldingDescription>[] listings =
             [.. those.Select(group => listIn(group, prefix, cancellationToken))];
         await foreach (HoldingDescription description in
-            OrderedMerge.InOrderAsync(listings, listed => listed.Name, cancellationToken).ConfigureAwait(false))
+            OrderedListingMerger.InOrderAsync(listings, listed => listed.Name, cancellationToken).ConfigureAwait(false))
         {
             yield return description;
         }
@@ -283,9 +283,9 @@ public abstract class CoordinatorHoldings
 
     private static void CheckTarget(string name, string reason, long? fencingToken)
     {
-        AcquireExecutor.CheckName(name);
+        AcquireRequestExecutor.CheckName(name);
         ArgumentNullException.ThrowIfNull(reason);
-        AcquireExecutor.CheckText(reason, nameof(reason));
+        AcquireRequestExecutor.CheckText(reason, nameof(reason));
         if (fencingToken is { } token)
             ArgumentOutOfRangeException.ThrowIfNegativeOrZero(token, nameof(fencingToken));
     }

@@ -205,7 +205,7 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     public virtual void Dispose()
     {
         GC.SuppressFinalize(this);
-        SynchronousDisposal.Dispose(this);
+        SynchronousDisposer.Dispose(this);
     }
 
     /// <summary>

@@ -42,8 +42,8 @@ public partial class CoordinatorJobs
             ErrorCode.Ok or ErrorCode.ScheduleReplaced => session,
             // The request passed the client's validation. If a server still reports it as invalid, that server runs an
             // older version that does not support jobs.
-            ErrorCode.InvalidRequest => throw ErrorMapper.Of(ErrorCode.MemberNotUpgraded, ""),
-            _ => throw ErrorMapper.Of(response.Result.Error, response.Message, quota: response.Result.Quota),
+            ErrorCode.InvalidRequest => throw CoordinatorExceptionFactory.Of(ErrorCode.MemberNotUpgraded, ""),
+            _ => throw CoordinatorExceptionFactory.Of(response.Result.Error, response.Message, quota: response.Result.Quota),
         };
     }
 
@@ -78,7 +78,7 @@ public partial class CoordinatorJobs
         put.Once = true;
         CommandResult result = await _groups.ExecuteAsync(
             new WriteOperation(new Command { PutJob = put }), GroupRoutingKey.Of(put.Name), cancellationToken, ErrorCode.InvalidRequest).ConfigureAwait(false);
-        return result.Error == ErrorCode.Ok ? result.Token : throw ErrorMapper.Of(ErrorCode.MemberNotUpgraded, "");
+        return result.Error == ErrorCode.Ok ? result.Token : throw CoordinatorExceptionFactory.Of(ErrorCode.MemberNotUpgraded, "");
     }
 
     /// <summary>Reads a job like <see cref="GetAsync"/>, but returns the wire representation.</summary>

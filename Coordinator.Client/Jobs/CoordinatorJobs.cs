@@ -42,7 +42,7 @@ public partial class CoordinatorJobs
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<JobDescription?> GetAsync(string name, CancellationToken cancellationToken = default)
     {
-        AcquireExecutor.CheckName(name);
+        AcquireRequestExecutor.CheckName(name);
         return await ReadAsync(name, cancellationToken).ConfigureAwait(false) is { } info ? JobDescription.Of(info) : null;
     }
 
@@ -104,7 +104,7 @@ public partial class CoordinatorJobs
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<bool> RerunAsync(string name, DateTimeOffset scheduledFor, CancellationToken cancellationToken = default)
     {
-        AcquireExecutor.CheckName(name);
+        AcquireRequestExecutor.CheckName(name);
         ArgumentOutOfRangeException.ThrowIfLessThan(scheduledFor, DateTimeOffset.UnixEpoch.AddMilliseconds(1));
         Command command = new() { ChangeJob = new ChangeJob { Name = name, Change = JobChange.Rerun, DueUnixMs = scheduledFor.ToUnixTimeMilliseconds() } };
         CallResult completion = await _groups.RunAsync(new WriteOperation(command), GroupRoutingKey.Of(name), cancellationToken).ConfigureAwait(false);
@@ -115,15 +115,16 @@ public partial class CoordinatorJobs
         {
             ErrorCode.Ok => true,
             ErrorCode.JobNotFound => false,
-            ErrorCode.RunNotDue => throw ErrorMapper.Of(code, $"{failed}: that time is in the future."),
-            ErrorCode.RunAlreadyStarted => throw ErrorMapper.Of(code, $"{failed}: that run is in progress. Wait until it has ended."),
-            ErrorCode.TooManyWaiters => throw ErrorMapper.Of(code, $"{failed}: too many requested runs are waiting. Wait until one has started."),
+            ErrorCode.RunNotDue => throw CoordinatorExceptionFactory.Of(code, $"{failed}: that time is in the future."),
+            ErrorCode.RunAlreadyStarted => throw CoordinatorExceptionFactory.Of(code, $"{failed}: that run is in progress. Wait until it has ended."),
+            ErrorCode.TooManyWaiters => throw CoordinatorExceptionFactory.Of(code,
+                $"{failed}: too many requested runs are waiting. Wait until one has started."),
             // The request passed the client's validation, so only an older server can consider it invalid.
-            ErrorCode.InvalidRequest or ErrorCode.MemberNotUpgraded => throw ErrorMapper.Of(
+            ErrorCode.InvalidRequest or ErrorCode.MemberNotUpgraded => throw CoordinatorExceptionFactory.Of(
                 ErrorCode.MemberNotUpgraded,
                 $"{failed}: reruns require feature level 11. Upgrade all servers, or all instances that host Coordinator. "
                     + "Then run \"coordctl confirm-upgrade\" or call Cluster.ConfirmUpgradeAsync(11)."),
-            _ => throw ErrorMapper.Of(code, response.Message),
+            _ => throw CoordinatorExceptionFactory.Of(code, response.Message),
         };
     }
 
@@ -145,7 +146,7 @@ public partial class CoordinatorJobs
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     private async Task<bool> ChangeAsync(string name, JobChange change, CancellationToken cancellationToken)
     {
-        AcquireExecutor.CheckName(name);
+        AcquireRequestExecutor.CheckName(name);
         Command command = new() { ChangeJob = new ChangeJob { Name = name, Change = change, KeepRetry = change == JobChange.RunNow } };
         CommandResult result = await _groups
             .ExecuteAsync(new WriteOperation(command), GroupRoutingKey.Of(name), cancellationToken, ErrorCode.JobNotFound).ConfigureAwait(false);
@@ -161,7 +162,7 @@ public partial class CoordinatorJobs
         int groups = await _groups.CountAsync(cancellationToken).ConfigureAwait(false);
         IEnumerable<int> those = GroupRoutingKey.OfPrefix(prefix).In(groups) is { } one ? [one] : Enumerable.Range(0, groups);
         IAsyncEnumerable<JobDescription>[] listings = [.. those.Select(group => ListInAsync(group, prefix, abandoned, cancellationToken))];
-        await foreach (JobDescription job in OrderedMerge.InOrderAsync(listings, listed => listed.Name, cancellationToken).ConfigureAwait(false))
+        await foreach (JobDescription job in OrderedListingMerger.InOrderAsync(listings, listed => listed.Name, cancellationToken).ConfigureAwait(false))
             yield return job;
     }
 

@@ -117,7 +117,7 @@ public class CoordinatorLeases : CoordinatorHoldings
     private async Task<LeaseHandle?> TakeAsync(
         string name, string owner, TimeSpan ttl, bool renews, TimeSpan lockDelay, CancellationToken cancellationToken)
     {
-        AcquireExecutor.CheckName(name);
+        AcquireRequestExecutor.CheckName(name);
         ArgumentNullException.ThrowIfNull(owner);
         while (true)
         {
@@ -145,7 +145,7 @@ public class CoordinatorLeases : CoordinatorHoldings
 
     private static void CheckLease(string name, long leaseId)
     {
-        AcquireExecutor.CheckName(name);
+        AcquireRequestExecutor.CheckName(name);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(leaseId);
     }
 }

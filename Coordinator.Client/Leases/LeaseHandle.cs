@@ -118,7 +118,7 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
     public virtual void Dispose()
     {
         GC.SuppressFinalize(this);
-        SynchronousDisposal.Dispose(this);
+        SynchronousDisposer.Dispose(this);
     }
 
     private Task BeginRelease()

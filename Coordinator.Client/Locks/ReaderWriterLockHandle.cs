@@ -91,7 +91,7 @@ public class ReaderWriterLockHandle : HoldingHandle
 
     private async Task<bool> UpgradeHoldingAsync(TimeSpan wait, CancellationToken cancellationToken)
     {
-        AcquireExecutor.CheckWait(wait);
+        AcquireRequestExecutor.CheckWait(wait);
         ThrowIfReleased();
         CallResult completion =
             await Runtime.RunAsync(new AcquireOperation(Holding, wait), cancellationToken).ConfigureAwait(false);
@@ -103,6 +103,6 @@ public class ReaderWriterLockHandle : HoldingHandle
     private void ThrowIfReleased()
     {
         if (HasReleaseStarted)
-            throw ErrorMapper.Of(ErrorCode.LockNotHeld, $"The handle of lock '{Name}' has been released. Acquire the lock again.");
+            throw CoordinatorExceptionFactory.Of(ErrorCode.LockNotHeld, $"The handle of lock '{Name}' has been released. Acquire the lock again.");
     }
 }

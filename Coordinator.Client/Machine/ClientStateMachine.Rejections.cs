@@ -90,7 +90,7 @@ internal sealed partial class ClientStateMachine
     private void OnFailure(long correlationId, Failure failure)
     {
         if (_sessions.Current is { Phase: SessionPhase.Opening, IsCreateOnWire: true } opening
-            && opening.CorrelationId == correlationId && !ErrorClassifier.IsTransient(failure.Code))
+            && opening.CorrelationId == correlationId && !ErrorCodeClassifier.IsTransient(failure.Code))
         {
             _link.CancelExpectedResponse();
             FailOpening(opening, failure.Code, failure.Message);
@@ -110,7 +110,7 @@ internal sealed partial class ClientStateMachine
 
     private void OnFailedOperation(ClientOperation operation, Failure failure)
     {
-        if (ErrorClassifier.IsTransient(failure.Code)
+        if (ErrorCodeClassifier.IsTransient(failure.Code)
             || operation is not (QueryOperation or WriteOperation or AcquireOperation or LeaseOperation
                 or StreamOperation or ClusterAdminOperation))
         {

@@ -78,9 +78,9 @@ internal sealed partial class ClientStateMachine
             OnOrdered(release, response);
             return;
         }
-        if (!ErrorClassifier.IsTransient(result.Error) || result.Error == ErrorCode.TooManyOpenRequests)
+        if (!ErrorCodeClassifier.IsTransient(result.Error) || result.Error == ErrorCode.TooManyOpenRequests)
             command.Session!.Window.OnCompleted(command.Slot!);
-        if (ErrorClassifier.IsTransient(result.Error))
+        if (ErrorCodeClassifier.IsTransient(result.Error))
         {
             OnTransientRejection(command, result.Error, response.Message, response.LeaderHint);
             if (result.Error == ErrorCode.TooManyOpenRequests)
@@ -163,7 +163,7 @@ internal sealed partial class ClientStateMachine
     private void OnLeaseResponse(LeaseOperation operation, CommandAnswer response, CommandResult result)
     {
         _open.OffWire(operation);
-        if (ErrorClassifier.IsTransient(result.Error))
+        if (ErrorCodeClassifier.IsTransient(result.Error))
         {
             _open.RetryLater(operation);
             OnRejection(result.Error, response.Message, response.LeaderHint);
@@ -203,7 +203,7 @@ internal sealed partial class ClientStateMachine
         if (_open.FindSent(correlationId) is not QueryOperation query)
             return;
         _open.OffWire(query);
-        if (ErrorClassifier.IsTransient(response.Error))
+        if (ErrorCodeClassifier.IsTransient(response.Error))
         {
             if (_quorum.IsQuorumCheck(query))
                 _quorum.OnRejected(response.Error);
@@ -252,7 +252,7 @@ internal sealed partial class ClientStateMachine
         if (_open.FindSent(correlationId) is not ClusterAdminOperation cluster)
             return;
         _open.OffWire(cluster);
-        if (ErrorClassifier.IsTransient(response.Error))
+        if (ErrorCodeClassifier.IsTransient(response.Error))
         {
             OnTransientRejection(cluster, response.Error, response.Message, "");
             return;

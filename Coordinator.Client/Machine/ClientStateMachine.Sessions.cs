@@ -33,7 +33,7 @@ internal sealed partial class ClientStateMachine
     {
         session.IsCreateOnWire = false;
         _link.CancelExpectedResponse();
-        if (ErrorClassifier.IsTransient(result.Error))
+        if (ErrorCodeClassifier.IsTransient(result.Error))
         {
             session.CreateRetryAt = _clock.Monotonic + _backoff.Pause(++session.CreateFailures);
             OnRejection(result.Error, response.Message, response.LeaderHint);

@@ -53,7 +53,7 @@ internal sealed partial class ClientStateMachine
         // Retry if a resumed watch exceeds the quota. The same watch might still be counted on its old connection,
         // until the server detects within 15 s that the connection is lost.
         bool isCountedTwice = page.Error == ErrorCode.QuotaExceeded && stream.HasBegun && stream.Failures < MaxResumes;
-        if (ErrorClassifier.IsTransient(page.Error) || isCountedTwice)
+        if (ErrorCodeClassifier.IsTransient(page.Error) || isCountedTwice)
         {
             OnTransientRejection(stream, page.Error, page.Message, "");
             return;

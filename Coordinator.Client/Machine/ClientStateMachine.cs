@@ -20,8 +20,8 @@ internal sealed partial class ClientStateMachine
     private readonly PendingClientEffects _effects = new();
     private readonly ClientStateMachineClock _clock;
     private readonly SessionList _sessions;
-    private readonly ServerConnection _link;
-    private readonly LeaderConnectionSwitch _move;
+    private readonly ServerConnectionStateMachine _link;
+    private readonly LeaderConnectionSwitcher _move;
     private readonly QuorumLossDetector _quorum;
     private readonly ReportedClusterInfo _cluster;
     private readonly WaitingCallers _callers;
@@ -38,8 +38,8 @@ internal sealed partial class ClientStateMachine
         _backoff = new ReconnectBackoff(options.Seed, options.MaxBackoff);
         _clock = new ClientStateMachineClock(options, now);
         _sessions = new SessionList(options);
-        _link = new ServerConnection(options, _clock, _effects, _backoff, _sessions);
-        _move = new LeaderConnectionSwitch(options, _clock, _effects, _backoff, _link);
+        _link = new ServerConnectionStateMachine(options, _clock, _effects, _backoff, _sessions);
+        _move = new LeaderConnectionSwitcher(options, _clock, _effects, _backoff, _link);
         _quorum = new QuorumLossDetector(options, _clock, _backoff, _link, _sessions);
         _cluster = new ReportedClusterInfo(options.Groups);
         _callers = new WaitingCallers(options, _effects);

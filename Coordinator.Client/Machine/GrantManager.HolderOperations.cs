@@ -64,7 +64,7 @@ internal sealed partial class GrantManager
         HeldGrant holding = operation.Holding;
         callers.Complete(operation, new CallResult.Responded(response));
         // The handle already acts as a read lock, so the downgrade is retried until the cluster applies it.
-        if (operation.IsDowngrade && holding.Node is not null && !ErrorClassifier.MeansNotHeld(response.Result.Error))
+        if (operation.IsDowngrade && holding.Node is not null && !ErrorCodeClassifier.MeansNotHeld(response.Result.Error))
         {
             open.Reissue(operation);
             return;

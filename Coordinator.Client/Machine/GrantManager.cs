@@ -8,12 +8,12 @@ namespace Coordinator.Client.Machine;
 /// its session ends (safety rule 16).
 /// </summary>
 internal sealed partial class GrantManager(
-    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ServerConnection link, SessionList sessions,
+    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ServerConnectionStateMachine link, SessionList sessions,
     WaitingCallers callers, PendingOperations open,
     StreamItemDispatcher streams)
 {
     private readonly LocalWaitQueues _queues = new(options, clock, callers, open);
-    private readonly MaxHoldDeadlines _deadlines = new(options, clock);
+    private readonly MaxHoldDeadlineTracker _deadlines = new(options, clock);
     private readonly LockCache _unused = new(clock);
 
     /// <summary>
@@ -39,7 +39,7 @@ internal sealed partial class GrantManager(
                 OnCancelResponse(cancel, result);
                 break;
             // Retry a rejected release indefinitely. Otherwise, the lock would be held until the session ends.
-            case ReleaseOperation when !ErrorClassifier.MeansNotHeld(result.Error):
+            case ReleaseOperation when !ErrorCodeClassifier.MeansNotHeld(result.Error):
                 effects.Log(new ClientDiagnosticEvent.ReleaseRefused(result.Error, response.Message));
                 // A rejection from outside the log does not undo an ordered release. Under a new request ID, that
                 // release could end a second hold of the same grant.

@@ -8,8 +8,8 @@ namespace Coordinator.Client.Machine;
 /// 13).
 /// </summary>
 internal sealed class KeepAliveSender(
-    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ServerConnection link, QuorumLossDetector quorum,
-    SessionList sessions, PendingOperations open)
+    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ServerConnectionStateMachine link,
+    QuorumLossDetector quorum, SessionList sessions, PendingOperations open)
 {
     // The keep-alives that were sent on the current connection and have no response yet.
     private readonly Dictionary<long, (Session Session, DualClockTimestamp Sent)> _pending = [];

@@ -8,7 +8,7 @@ namespace Coordinator.Client.Machine;
 /// frame is addressed to the Raft group of this state machine.
 /// </summary>
 internal sealed class PendingOperations(
-    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ReconnectBackoff backoff, ServerConnection link,
+    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ReconnectBackoff backoff, ServerConnectionStateMachine link,
     QuorumLossDetector quorum, ReportedClusterInfo cluster)
 {
     /// <summary>

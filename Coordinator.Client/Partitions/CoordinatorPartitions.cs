@@ -51,7 +51,7 @@ public class CoordinatorPartitions
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<PartitionedServiceDescription?> DescribeAsync(string service, CancellationToken cancellationToken = default)
     {
-        AcquireExecutor.CheckName(service);
+        AcquireRequestExecutor.CheckName(service);
         string prefix = PartitionedServiceKeyNames.PrefixOf(service);
         ConfigSnapshot keys = await _client.Configuration.SnapshotAsync(prefix, cancellationToken: cancellationToken).ConfigureAwait(false);
         if (keys.Entries.All(entry => PartitionedServiceKeyNames.IsShared(service, entry.Key)))

@@ -18,7 +18,7 @@ internal sealed class PartitionMember
     private readonly string _service;
     private readonly TimeSpan _lockDelay;
     private readonly Func<PartitionHandle, CancellationToken, Task> _work;
-    private readonly Action<PartitionEvent> _observer;
+    private readonly Action<PartitionMemberEvent> _observer;
     private readonly PartitionMemberStateMachine _machine;
     private readonly Dictionary<string, Owned> _owned = [];
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -32,17 +32,17 @@ internal sealed class PartitionMember
     /// </param>
     /// <param name="observer">Receives events concurrently on thread pool threads. It must not throw.</param>
     public PartitionMember(
-        CoordinatorClient client, string service, PartitionSettings settings, Func<PartitionHandle, CancellationToken, Task> work,
-        Action<PartitionEvent> observer)
+        CoordinatorClient client, string service, PartitionMemberSettings settings, Func<PartitionHandle, CancellationToken, Task> work,
+        Action<PartitionMemberEvent> observer)
     {
-        AcquireExecutor.CheckName(service);
-        AcquireExecutor.CheckName(PartitionedServiceKeyNames.MembersOf(service) + _id);
+        AcquireRequestExecutor.CheckName(service);
+        AcquireRequestExecutor.CheckName(PartitionedServiceKeyNames.MembersOf(service) + _id);
         (_client, _groups, _service, _work, _observer) = (client, client.Locks.Groups, service, work, observer);
         _lockDelay = settings.LockDelay;
         _machine = new PartitionMemberStateMachine(service, _id, _groups.Options.ClientName, settings);
     }
 
-    public PartitionStatus Status
+    public PartitionMemberStatus Status
     {
         get
         {
@@ -149,14 +149,14 @@ internal sealed class PartitionMember
             case PartitionMemberAction.Cancel cancel when _owned[cancel.Partition] is var owned:
                 Task canceled = owned.Stop.CancelAsync();
                 Start(() => canceled.ContinueWith(
-                    failed => _observer(new PartitionEvent.Failed(cancel.Partition, failed.Exception!)),
+                    failed => _observer(new PartitionMemberEvent.Failed(cancel.Partition, failed.Exception!)),
                     CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default));
                 break;
             case PartitionMemberAction.Release release when _owned.Remove(release.Partition, out Owned? owned):
                 Start(() => ReleaseAsync(owned, release.Reason));
                 break;
             case PartitionMemberAction.ReportOverdue overdue:
-                Start(() => Task.Run(() => _observer(new PartitionEvent.IgnoresCancellation(overdue.Partition))));
+                Start(() => Task.Run(() => _observer(new PartitionMemberEvent.IgnoresCancellation(overdue.Partition))));
                 break;
             default:
                 Start(() => WriteAsync(step));
@@ -262,7 +262,7 @@ internal sealed class PartitionMember
     {
         PartitionHandle handle = owned.Handle;
         if (isFirst)
-            _observer(new PartitionEvent.Started(handle.Name, handle.FencingToken));
+            _observer(new PartitionMemberEvent.Started(handle.Name, handle.FencingToken));
         // The linked token reports a loss without the thread pool, which the work might be blocking.
         using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(owned.Stop.Token, handle.IsolatedLostToken);
         bool hasFailed = false;
@@ -278,7 +278,7 @@ internal sealed class PartitionMember
         catch (Exception e)
         {
             hasFailed = true;
-            _observer(new PartitionEvent.Failed(handle.Name, e));
+            _observer(new PartitionMemberEvent.Failed(handle.Name, e));
         }
         if (!handle.IsHeld)
             OnLost(owned);
@@ -288,7 +288,7 @@ internal sealed class PartitionMember
     private async Task ReleaseAsync(Owned owned, PartitionStopReason? reason)
     {
         if (reason is { } why)
-            _observer(new PartitionEvent.Stopped(owned.Handle.Name, why));
+            _observer(new PartitionMemberEvent.Stopped(owned.Handle.Name, why));
         await owned.Handle.ReleaseAsync().ConfigureAwait(false);
         Input(_ => _machine.Owner.Released(owned.Handle.Name));
     }
@@ -296,7 +296,7 @@ internal sealed class PartitionMember
     private void Report(Exception e)
     {
         if (e is not (OperationCanceledException or ObjectDisposedException) && Interlocked.Exchange(ref _lastError, e.Message) != e.Message)
-            _observer(new PartitionEvent.RequestFailed(e));
+            _observer(new PartitionMemberEvent.RequestFailed(e));
     }
 
     /// <summary>One grant. The token source is not disposed, because its callbacks can still be running.</summary>

@@ -12,7 +12,7 @@ internal sealed record PartitionMemberRecord(string Id, string Name, int MaxPart
     /// <summary>The part of <see cref="Failing"/> whose work has lost its lock but has not returned.</summary>
     public IReadOnlySet<ulong> Blocked { get; init; } = new HashSet<ulong>();
 
-    /// <inheritdoc cref="PartitionSettings.ServiceIndex"/>
+    /// <inheritdoc cref="PartitionMemberSettings.ServiceIndex"/>
     public int ServiceIndex { get; init; } = -1;
 
     /// <summary>Whether the member's version reads the keys that hold the changes of names and of the plan.</summary>

@@ -6,7 +6,7 @@ namespace Coordinator.Client.Partitions;
 /// Decides what one member publishes and plans. The machine is pure: its driver reports inputs, calls
 /// <see cref="Advance"/> and performs the steps. Invariant: at most one write is in flight.
 /// </summary>
-internal sealed class PartitionMemberStateMachine(string service, string id, string name, PartitionSettings settings)
+internal sealed class PartitionMemberStateMachine(string service, string id, string name, PartitionMemberSettings settings)
 {
     /// <summary>
     /// The delay before a write is retried. Each member also waits this long for every older member to write a needed
@@ -48,7 +48,7 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
     /// <summary>The time at which <see cref="Advance"/> must be called even without an input.</summary>
     public TimeSpan NextDue { get; private set; } = TimeSpan.MaxValue;
 
-    public PartitionStatus StatusAt(TimeSpan now) =>
+    public PartitionMemberStatus StatusAt(TimeSpan now) =>
         new(Owner.Owned - Owner.Blocked.Count, _unplanned + Owner.Missing, now - (_unassignedSince ?? now), Owner.Overdue,
             Owner.Failing.Union(Owner.Unhealthy).Count());
 

@@ -6,7 +6,7 @@ namespace Coordinator.Client.Partitions;
 /// Acquires, runs and releases the partitions that the plan gives to one member. This class is pure. Invariant: work
 /// starts only under the partition's lock, and the lock is released only after the work has ended (safety rule 31).
 /// </summary>
-internal sealed class PartitionOwnershipStateMachine(PartitionSettings settings)
+internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings settings)
 {
     /// <summary>The longest wait of one acquire. A blocked partition then goes to the end of the queue.</summary>
     public static readonly TimeSpan AcquireWait = TimeSpan.FromSeconds(4);

@@ -19,7 +19,7 @@ internal static class CanaryApprovalPolicy
             : running.Select(same => FindFailure(rollout, same)).FirstOrDefault(found => found is not null);
         if (failure is null)
             return running.Length > 0 ? null : $"No instance with the label \"{rollout.First}\" is running, so no canary has confirmed the publication.";
-        return isIgnored ? failure : throw ErrorMapper.Of(ErrorCode.ReleaseRefused,
+        return isIgnored ? failure : throw CoordinatorExceptionFactory.Of(ErrorCode.ReleaseRefused,
             $"{failure} Nothing was published. Run coordctl config drop {rollout.Prefix}, or publish with --ignore-canaries if the rollout is not the cause.");
     }
 

@@ -84,7 +84,7 @@ internal sealed class DraftResponseEvaluator(StoredRollout draft, TimeSpan timeo
         }
         if (waited <= timeout)
             return false;
-        throw ErrorMapper.Of(ErrorCode.ReleaseNotChecked,
+        throw CoordinatorExceptionFactory.Of(ErrorCode.ReleaseNotChecked,
             $"{unresponsive} of {_running.Sum(same => same.Count)} instances did not validate the change within {timeout.TotalSeconds:0.#} s. {Check} "
             + "Nothing was rolled out. Try again, or skip validation with the --unchecked option of coordctl config rollout or publish.");
     }
@@ -95,7 +95,7 @@ internal sealed class DraftResponseEvaluator(StoredRollout draft, TimeSpan timeo
     {
         if (_running.Count == 0)
         {
-            throw ErrorMapper.Of(ErrorCode.ReleaseNotChecked, string.Join(' ',
+            throw CoordinatorExceptionFactory.Of(ErrorCode.ReleaseNotChecked, string.Join(' ',
                 [$"No instance that can validate the settings under \"{draft.Prefix}\" is following them.", .. Check.Warnings(), "Nothing was rolled out."]));
         }
         return rollout with { Check = Check, Unhealthy = FindUnhealthy(rollout.First) is { Length: > 0 } unhealthy ? unhealthy : null };

@@ -42,13 +42,13 @@ internal sealed class DraftValidationRunner(IRolloutStore store, TimeProvider ti
         draft = draft with { Changes = [.. draft.Changes.Select(change => new RolloutSettingChange(change.Key, 0, null, change.After))] };
         if (!CanSend(draft, known))
         {
-            throw ErrorMapper.Of(ErrorCode.ReleaseNotChecked,
+            throw CoordinatorExceptionFactory.Of(ErrorCode.ReleaseNotChecked,
                 "The change is too large to send to the affected instances for validation. Nothing was rolled out. Split it into smaller changes.");
         }
         long began = time.GetTimestamp();
         while (true)
         {
-            RolloutDraftKeys posted = new(store, time, folder, draft);
+            RolloutDraftWriter posted = new(store, time, folder, draft);
             await posted.PostAsync(cancellationToken).ConfigureAwait(false);
             try
             {
@@ -68,7 +68,7 @@ internal sealed class DraftValidationRunner(IRolloutStore store, TimeProvider ti
     /// <see langword="false"/> if the leader changed. The new leader does not have the responses, so the draft must be
     /// sent again.
     /// </returns>
-    private async Task<bool> WaitForResponsesAsync(RolloutDraftKeys posted, DraftResponseEvaluator responses, long began, CancellationToken cancellationToken)
+    private async Task<bool> WaitForResponsesAsync(RolloutDraftWriter posted, DraftResponseEvaluator responses, long began, CancellationToken cancellationToken)
     {
         StoredRollout draft = posted.Draft;
         long asked = time.GetTimestamp();

@@ -18,7 +18,7 @@ namespace Coordinator.Client.Rollouts;
 /// </remarks>
 internal sealed class InstanceRolloutStateMachine(string prefix, IReadOnlyList<string> labels)
 {
-    private readonly KnownRollouts _known = new(prefix, labels);
+    private readonly ActiveRolloutTracker _known = new(prefix, labels);
     private readonly Dictionary<string, CanaryHealthTracker> _taken = new(StringComparer.Ordinal);
     private readonly OrderedDictionary<string, CheckedDraft> _verdicts = new(StringComparer.Ordinal);
     private readonly List<InstanceRolloutEvent> _events = [];
@@ -44,13 +44,13 @@ internal sealed class InstanceRolloutStateMachine(string prefix, IReadOnlyList<s
 
     private IEnumerable<CanaryHealthTracker> Accepted => _taken.Values.Where(taken => taken.Problem is null);
 
-    /// <inheritdoc cref="KnownRollouts.EntriesAt"/>
+    /// <inheritdoc cref="ActiveRolloutTracker.EntriesAt"/>
     public IReadOnlyList<ConfigEntry> EntriesAt(long revision) => _known.EntriesAt(revision);
 
-    /// <inheritdoc cref="KnownRollouts.IsAhead"/>
+    /// <inheritdoc cref="ActiveRolloutTracker.IsAhead"/>
     public bool IsAhead(long revision, bool isForOthersToo) => _known.IsAhead(revision, isForOthersToo);
 
-    /// <inheritdoc cref="KnownRollouts.IsBehind"/>
+    /// <inheritdoc cref="ActiveRolloutTracker.IsBehind"/>
     public bool IsBehind(long revision) => _known.IsBehind(revision);
 
     /// <summary>Returns the changes that override the application's settings.</summary>
@@ -73,7 +73,7 @@ internal sealed class InstanceRolloutStateMachine(string prefix, IReadOnlyList<s
     /// <summary>Takes an update from the rollout watch.</summary>
     public void Apply(ConfigUpdate update, long revision) => Learn(() => _known.Apply(update), revision);
 
-    /// <inheritdoc cref="KnownRollouts.CatchUp"/>
+    /// <inheritdoc cref="ActiveRolloutTracker.CatchUp"/>
     public void CatchUp(ConfigSnapshot rollouts) => _known.CatchUp(rollouts);
 
     /// <summary>
@@ -121,32 +121,32 @@ internal sealed class InstanceRolloutStateMachine(string prefix, IReadOnlyList<s
     public bool Crashed(string problem, long revision) => RejectApplied(revision, _ => problem);
 
     /// <summary>Returns the next step, or <see langword="null"/> if there is nothing to do.</summary>
-    public InstanceRolloutStep? NextStep(long revision)
+    public InstanceRolloutAction? NextStep(long revision)
     {
         // Report a rollout before the application sees it. If the process then dies without a final report, the cluster
         // attributes that to the rollout.
         if (_mustAnnounce)
         {
             _mustAnnounce = false;
-            return new InstanceRolloutStep.Report();
+            return new InstanceRolloutAction.Report();
         }
         if (TakeRenewal())
-            return new InstanceRolloutStep.Renew();
+            return new InstanceRolloutAction.Renew();
         if (Accepted.FirstOrDefault(taken => taken.NeedsValidation) is { } unvalidated)
-            return new InstanceRolloutStep.Validate(unvalidated.Live.Rollout, unvalidated.Live, NeedsHealth: false);
+            return new InstanceRolloutAction.Validate(unvalidated.Live.Rollout, unvalidated.Live, NeedsHealth: false);
         if (_known.Drafts.FirstOrDefault(draft => !_verdicts.ContainsKey(draft.Id)) is { } draft)
-            return new InstanceRolloutStep.Validate(draft, Live: null, NeedsHealth: draft.First is not null);
+            return new InstanceRolloutAction.Validate(draft, Live: null, NeedsHealth: draft.First is not null);
         if (_known.LiveAt(long.MaxValue).FirstOrDefault(live => !_taken.ContainsKey(live.Id)) is not { } coming)
             return null;
         if (_renewedFor == coming.Id)
-            return new InstanceRolloutStep.Validate(coming.Rollout, coming, NeedsHealth: true);
+            return new InstanceRolloutAction.Validate(coming.Rollout, coming, NeedsHealth: true);
         // Reload the settings first, because a rollout must be validated against the settings that it is based on.
         _renewedFor = coming.Id;
-        return new InstanceRolloutStep.Renew();
+        return new InstanceRolloutAction.Renew();
     }
 
     /// <summary>Takes the result of a validation step.</summary>
-    public void Complete(InstanceRolloutStep.Validate step, ValidationResult result, TimeSpan now)
+    public void Complete(InstanceRolloutAction.Validate step, ValidationResult result, TimeSpan now)
     {
         _events.Add(new InstanceRolloutEvent.ReportDue());
         if (step.Live is not { } live)
@@ -204,7 +204,7 @@ internal sealed class InstanceRolloutStateMachine(string prefix, IReadOnlyList<s
         }
     }
 
-    /// <summary>Returns whether the caller must now perform a <see cref="InstanceRolloutStep.Renew"/> step.</summary>
+    /// <summary>Returns whether the caller must now perform a <see cref="InstanceRolloutAction.Renew"/> step.</summary>
     public bool TakeRenewal()
     {
         bool isDue = _isRenewalDue;

@@ -63,7 +63,7 @@ internal static class RolloutSettingsReader
             // Reverting only the other settings would produce a combination that no instance has validated.
             catch (CoordinatorException e) when (e.Code == ErrorCode.Compacted)
             {
-                throw ErrorMapper.Of(ErrorCode.ConditionFailed,
+                throw CoordinatorExceptionFactory.Of(ErrorCode.ConditionFailed,
                     $"Rollout {rollout.Id} cannot be reverted because the previous value of the secret {key} is no longer in the history. "
                     + "Nothing was changed. Roll out the previous values from a file instead.");
             }

@@ -67,7 +67,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
         if (changes.Count == 0)
         {
             if (!IsDryRun)
-                await EmptyRolloutMarker.RecordAsync(store, prefix, cancellationToken).ConfigureAwait(false);
+                await EmptyRolloutRecorder.RecordAsync(store, prefix, cancellationToken).ConfigureAwait(false);
             return rollout with { State = RolloutState.Published };
         }
         string folder = await FolderAsync(prefix, cancellationToken).ConfigureAwait(false);
@@ -161,7 +161,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
     /// <param name="common">
     /// A setting that both affect, or <see langword="null"/> if they only share the prefix.
     /// </param>
-    public static CoordinatorException InProgress(StoredRollout other, string? common) => ErrorMapper.Of(ErrorCode.ReleaseInProgress,
+    public static CoordinatorException InProgress(StoredRollout other, string? common) => CoordinatorExceptionFactory.Of(ErrorCode.ReleaseInProgress,
         $"A rollout under \"{other.Prefix}\"{(common is null ? "" : $", which includes {common},")} by {other.By} "
         + $"is in progress for instances with the label \"{other.First}\". Publish or drop it first. "
         + $"To return those instances to the published settings, run coordctl config drop {other.Prefix}");
@@ -262,7 +262,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
                 return (dropped, rollout.State == RolloutState.Published ? [.. rollout.Keys.Except(reversal.Select(change => change.Key))] : []);
             }
         }
-        throw ErrorMapper.Of(ErrorCode.ConditionFailed,
+        throw CoordinatorExceptionFactory.Of(ErrorCode.ConditionFailed,
             $"The rollout could not be dropped because other writers keep changing the settings under \"{prefix}\". Try again when they have stopped.");
     }
 
@@ -360,7 +360,8 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
     private static Step ToStep(string key, StoredRollout rollout) => Step.Put(key, rollout.ToBytes(), "application/json");
 
     private static CoordinatorException WasDropped(StoredRollout rollout) =>
-        ErrorMapper.Of(ErrorCode.ReleaseRefused, $"Rollout {rollout.Id} of the settings under \"{rollout.Prefix}\" was dropped: {rollout.Reason}");
+        CoordinatorExceptionFactory.Of(
+            ErrorCode.ReleaseRefused, $"Rollout {rollout.Id} of the settings under \"{rollout.Prefix}\" was dropped: {rollout.Reason}");
 
     /// <summary>Throws if the rollout would be too large to publish or to revert.</summary>
     private async Task CheckSizeAsync(string key, StoredRollout rollout, CancellationToken cancellationToken)
@@ -368,13 +369,13 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
         const string Advice = "Nothing was rolled out. Roll out a file with some of the changes first, and then the whole file.";
         if (rollout.Changes.Count > ReleaseRules.ChangesMax)
         {
-            throw ErrorMapper.Of(ErrorCode.TooManyOperations,
+            throw CoordinatorExceptionFactory.Of(ErrorCode.TooManyOperations,
                 $"The rollout changes {rollout.Changes.Count} settings, but the maximum is {ReleaseRules.ChangesMax}. {Advice}");
         }
         int stored = rollout.ToBytes().Length;
         if (stored > DraftValidationRunner.MaxStoredBytes || stored + rollout.Changes.Sum(change => change.RequestBytes()) > MaxRequestBytes)
         {
-            throw ErrorMapper.Of(ErrorCode.RequestTooLarge,
+            throw CoordinatorExceptionFactory.Of(ErrorCode.RequestTooLarge,
                 $"The rollout is too large ({stored} bytes, including the name and the old and new value of each setting). {Advice}");
         }
         // Send a large transaction whose checks always fail. A cluster that could not publish the rollout rejects this
@@ -390,14 +391,14 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
     {
         int groups = await store.CountGroupsAsync(cancellationToken).ConfigureAwait(false);
         return ReleaseNames.FolderOf(prefix, groups)
-            ?? throw ErrorMapper.Of(
+            ?? throw CoordinatorExceptionFactory.Of(
                 ErrorCode.SpansGroups, $"The prefix \"{prefix}\" spans several groups. Include the complete namespace and its trailing '/'.");
     }
 
     private async Task<(StoredRollout Rollout, long Revision)> GetAsync(string prefix, string? id, CancellationToken cancellationToken) =>
         await FindAsync(prefix, cancellationToken).ConfigureAwait(false) is { } found && (id is null || found.Rollout.Id == id)
             ? found
-            : throw ErrorMapper.Of(ErrorCode.ReleaseNotFound, id is null
+            : throw CoordinatorExceptionFactory.Of(ErrorCode.ReleaseNotFound, id is null
                 ? $"No rollout exists for the settings under \"{prefix}\"."
                 : $"Rollout {id} of the settings under \"{prefix}\" no longer exists. A later rollout has replaced it.");
 
@@ -409,8 +410,9 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
             .ConfigureAwait(false) is null)
         {
             throw await FindChangedAsync(rollout, cancellationToken).ConfigureAwait(false) is { Count: > 0 } changed
-                ? ErrorMapper.Of(ErrorCode.ConditionFailed, $"Another writer changed {string.Join(", ", changed)} in the meantime. Nothing was rolled out.")
-                : ErrorMapper.Of(ErrorCode.ReleaseInProgress, $"Another caller has just rolled out settings under \"{rollout.Prefix}\".");
+                ? CoordinatorExceptionFactory.Of(
+                    ErrorCode.ConditionFailed, $"Another writer changed {string.Join(", ", changed)} in the meantime. Nothing was rolled out.")
+                : CoordinatorExceptionFactory.Of(ErrorCode.ReleaseInProgress, $"Another caller has just rolled out settings under \"{rollout.Prefix}\".");
         }
         try
         {
@@ -494,7 +496,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
             return now.Rollout.State == RolloutState.Published ? now.Rollout : throw WasDropped(now.Rollout);
         }
         IReadOnlyList<string> changed = await FindChangedAsync(rollout, cancellationToken).ConfigureAwait(false);
-        throw ErrorMapper.Of(ErrorCode.ConditionFailed, changed.Count == 0
+        throw CoordinatorExceptionFactory.Of(ErrorCode.ConditionFailed, changed.Count == 0
             ? $"Another caller has just rolled out settings under \"{rollout.Prefix}\"."
             : $"Another writer changed {string.Join(", ", changed)} after the rollout was created, and publishing would overwrite that change. "
                 + $"Drop the rollout and create a new one.");

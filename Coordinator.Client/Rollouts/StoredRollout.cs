@@ -113,8 +113,8 @@ internal sealed record StoredRollout
     public string CheckKey(string folder) => folder + Prefix + CheckEnd + Id + Piece?.KeyEnd;
 
     /// <summary>
-    /// Returns the key that stores a part of a draft (see <see cref="RolloutDraftKeys"/>). Earlier versions ignore this
-    /// key, so they cannot mistake the part for the whole draft.
+    /// Returns the key that stores a part of a draft (see <see cref="RolloutDraftWriter"/>). Earlier versions ignore
+    /// this key, so they cannot mistake the part for the whole draft.
     /// </summary>
     public string PartKey(string folder) => folder + Prefix + PartEnd + Id + Piece?.KeyEnd;
 
@@ -174,7 +174,8 @@ internal sealed record RolloutSettingChange(string Key, long Revision, RolloutSe
     public static RolloutSettingChange Of(string key, ConfigEntry? present, RolloutSettingValue? after) => present?.SessionId is null
         ? new RolloutSettingChange(
             key, present?.ModifyRevision ?? 0, present is null ? null : RolloutSettingValue.Of(present.ContentType, present.Value.Span), after)
-        : throw ErrorMapper.Of(ErrorCode.InvalidRequest, $"{key} cannot be part of a rollout because it is bound to the session of the client that wrote it.");
+        : throw CoordinatorExceptionFactory.Of(
+            ErrorCode.InvalidRequest, $"{key} cannot be part of a rollout because it is bound to the session of the client that wrote it.");
 
     /// <summary>Returns an upper bound of the size of the check and the step that publish this change.</summary>
     public int RequestBytes() => (2 * Encoding.UTF8.GetByteCount(Key)) + 32 + (After is null ? 0 : After.ToBytes().Length + After.Type.Length);

@@ -114,7 +114,7 @@ public class CoordinatorSemaphores : CoordinatorHoldings
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<bool> SetLimitAsync(string name, int limit, CancellationToken cancellationToken = default)
     {
-        AcquireExecutor.CheckName(name);
+        AcquireRequestExecutor.CheckName(name);
         ArgumentOutOfRangeException.ThrowIfLessThan(limit, 1);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(limit, Limits.PermitsMax);
         SetSemaphoreLimit change = new() { Name = name, Limit = limit };

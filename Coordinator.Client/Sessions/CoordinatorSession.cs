@@ -97,7 +97,7 @@ public class CoordinatorSession : IAsyncDisposable, IDisposable
     public virtual void Dispose()
     {
         GC.SuppressFinalize(this);
-        SynchronousDisposal.Dispose(this);
+        SynchronousDisposer.Dispose(this);
     }
 
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]

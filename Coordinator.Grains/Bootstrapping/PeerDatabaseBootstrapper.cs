@@ -21,7 +21,7 @@ namespace Coordinator.Grains;
 /// a database is emptied later, its storage ID changes, so its initial peers are not created again.
 /// </remarks>
 internal sealed partial class PeerDatabaseBootstrapper(
-    PeerDatabases databases, PeerStorageLocations locations, OrleansGroupOptions options, RestoreOptionsCheck restore, ClusterIdentityCheck one,
+    PeerDatabases databases, PeerStorageLocations locations, OrleansGroupOptions options, RestoreOptionsValidator restore, ClusterIdentityValidator one,
     WitnessOptions marker, TimeProvider time, ILogger log)
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
@@ -131,7 +131,7 @@ internal sealed partial class PeerDatabaseBootstrapper(
             var cluster = new ClusterBootstrap
             {
                 ClusterId = ByteString.CopyFrom(stored.ClusterId.ToByteArray()),
-                Restore = await RestoreOptionsCheck.ReadAsync(database, cancellationToken),
+                Restore = await RestoreOptionsValidator.ReadAsync(database, cancellationToken),
             };
             if (!await restore.AgreesAsync(cluster, [database], lacking: [], cancellationToken))
                 return null;

@@ -22,7 +22,7 @@ internal static class DurabilityMarkerStatements
 {
     private const string Table = $"{OrleansTables.Schema}.peer_witness";
 
-    /// <summary>The upper half of an origin (see <see cref="DatabaseCopyFingerprint"/>).</summary>
+    /// <summary>The upper half of an origin (see <see cref="DatabaseCopyDetector"/>).</summary>
     private const string DatabaseOid = "(SELECT oid::bigint << 32 FROM pg_database WHERE datname = current_database())";
 
     private const string HasOtherOrigin = $"w.system_id <> ({DatabaseOid} | w.xmin::text::bigint)";

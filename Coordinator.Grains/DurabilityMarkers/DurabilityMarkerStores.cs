@@ -16,7 +16,7 @@ namespace Coordinator.Grains;
 internal sealed class DurabilityMarkerStores
 {
     private readonly DurabilityMarkerTable? _table;
-    private readonly DurabilityMarkerCopies? _copies;
+    private readonly DurabilityMarkerCopyTables? _copies;
 
     public DurabilityMarkerStores(OrleansGroupOptions options, PeerStorageLocations locations, ILogger log)
     {
@@ -30,7 +30,7 @@ internal sealed class DurabilityMarkerStores
         if (locations.IsShared)
             _table = new DurabilityMarkerTable(database, isOnSameServer: true, TimeProvider.System, log);
         else
-            _copies = new DurabilityMarkerCopies(options, TimeProvider.System, log);
+            _copies = new DurabilityMarkerCopyTables(options, TimeProvider.System, log);
         Options = new WitnessOptions
         {
             TrustStorage = options.TrustStorage,

@@ -8,7 +8,7 @@ namespace Coordinator.Grains;
 
 /// <summary>
 /// The durability marker of a peer that has its own database. The marker has a copy in each of the
-/// <see cref="DurabilityMarkerCopies"/> and in an optional file on this machine.
+/// <see cref="DurabilityMarkerCopyTables"/> and in an optional file on this machine.
 /// </summary>
 /// <remarks>
 /// Invariants: any copy can prove a rollback. Only a row on another PostgreSQL server can vouch for the storage. The
@@ -16,7 +16,7 @@ namespace Coordinator.Grains;
 /// next write does, and a peer writes only a verdict or a position that it has verified (safety rule 4).
 /// A row that was restored from a dump does not vouch either.
 /// </remarks>
-internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopies copies, PeerKey key, Guid storageId, string? folder, ILogger log)
+internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopyTables copies, PeerKey key, Guid storageId, string? folder, ILogger log)
     : IDurabilityMarker
 {
     private readonly DurabilityMarkerFile? _file = folder is null ? null : new DurabilityMarkerFile(folder, storageId);

@@ -72,7 +72,7 @@ internal sealed partial class OrleansRaftGroup
     /// </summary>
     private string? ServerOf(GroupStatusView view, PeerId voter) =>
         view.Members.FirstOrDefault(member => member.PeerId == voter.Value) is { } member
-        && view.FactOf(member) is { } fact && PeerStatusReport.Runs(fact)
+        && view.FactOf(member) is { } fact && PeerStatusMapper.Runs(fact)
             ? RemoteSiloStatusCache.NameOf(_storage.DatabaseAt(member.Silo)?.Health.System ?? 0)
             : null;
 }

@@ -155,7 +155,7 @@ internal sealed partial class OrleansRaftGroup
         if (FindHosted(leader)?.Loop is { } here)
             return here.Status is { Service: ServiceState.Running, Role: RaftState.Leader };
         lock (_publishing)
-            return _remotePeers.GetValueOrDefault(leader)?.Fact is { } fact && PeerStatusReport.Leads(fact) && fact.Term >= term.Value;
+            return _remotePeers.GetValueOrDefault(leader)?.Fact is { } fact && PeerStatusMapper.Leads(fact) && fact.Term >= term.Value;
     }
 
     private ClusterTransport Transport() => new()
@@ -212,7 +212,7 @@ internal sealed partial class OrleansRaftGroup
         {
             foreach (PeerId peer in _locations.PeersAt(Group, location))
             {
-                if (found.IsNone || (_remotePeers.GetValueOrDefault(peer) is { } reported && PeerStatusReport.Leads(reported.Fact)))
+                if (found.IsNone || (_remotePeers.GetValueOrDefault(peer) is { } reported && PeerStatusMapper.Leads(reported.Fact)))
                     found = peer;
             }
         }

@@ -27,7 +27,7 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
     private readonly SiloNameResolver _names;
     private readonly SiloEligibilityEvaluator _abilities;
     private readonly RemotePeerReports _reports;
-    private readonly AdaptivePollInterval _pace;
+    private readonly SiloPollScheduler _pace;
     private readonly ForwardedRequestTracker _forwarded;
     private readonly PeerStorageLocations _locations;
     private readonly PeerDatabases _databases;
@@ -39,7 +39,7 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
 
     public OrleansRaftGroup(
         int group, HostedGroups hosted, OrleansRaftGroupList groups, OrleansGroupOptions options, ClusterIdentity cluster, ILocalSiloDetails silo,
-        SiloNameResolver names, SiloEligibilityEvaluator abilities, RemotePeerReports reports, AdaptivePollInterval pace, PeerGrainClient grains,
+        SiloNameResolver names, SiloEligibilityEvaluator abilities, RemotePeerReports reports, SiloPollScheduler pace, PeerGrainClient grains,
         ForwardedRequestTracker forwarded,
         PeerActivationBackoff tombstones, PeerStorage storage, PeerStorageLocations locations, PeerDatabases databases, ILogger log)
     {
@@ -139,7 +139,7 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
         GroupFact[] facts = [.. _hostedPeers.Keys.Order().Select(peer =>
             here.FirstOrDefault(fact => fact.PeerId == peer.Value) ?? new GroupFact { Group = Group, PeerId = peer.Value })];
         foreach (GroupFact fact in facts)
-            fact.Place = LocationOf(PeerStatusReport.IdOf(fact));
+            fact.Place = LocationOf(PeerStatusMapper.IdOf(fact));
         return facts;
     }
 

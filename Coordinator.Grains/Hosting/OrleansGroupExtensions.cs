@@ -62,7 +62,7 @@ internal static class OrleansGroupExtensions
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(CreateWithLogger<FailureDetector>);
         builder.Services.AddSingleton(CreateWithLogger<PeerSupervisor>);
         builder.Services.AddSingleton(CreateWithLogger<PeerBalancer>);
-        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, OrleansGroupLifecycle>();
+        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, OrleansGroupLifecycleParticipant>();
         return builder;
     }
 
@@ -85,13 +85,13 @@ internal static class OrleansGroupExtensions
         .AddSingleton(CreateWithGroupLogger<PeerGrainClient>)
         .AddSingleton(_ => new PeerActivationBackoff(TimeProvider.System))
         .AddSingleton<ForwardedRequestTracker>()
-        .AddSingleton<AdaptivePollInterval>()
-        .AddSingleton<LocalSiloCapabilities>()
+        .AddSingleton<SiloPollScheduler>()
+        .AddSingleton<LocalSiloCapabilityReporter>()
         .AddSingleton<SiloNameResolver>()
         .AddSingleton<LocalPeerReportBuilder>()
         .AddSingleton(CreateWithGroupLogger<RemotePeerReports>)
         .AddSingleton(services => Create<SiloEligibilityEvaluator>(
-            services, services.GetRequiredService<ILocalSiloDetails>().SiloAddress, (Delegate)services.GetRequiredService<LocalSiloCapabilities>().Read))
+            services, services.GetRequiredService<ILocalSiloDetails>().SiloAddress, (Delegate)services.GetRequiredService<LocalSiloCapabilityReporter>().Read))
         .AddSingleton(CreateWithGroupLogger<OrleansGroupRunner>)
         .AddSingleton(services => new OrleansGroups(
             services.GetRequiredService<OrleansRaftGroupList>(), services.GetRequiredService<ClusterIdentity>(),
@@ -112,8 +112,8 @@ internal static class OrleansGroupExtensions
         RemoteClusterQuery others = services.GetRequiredService<RemoteClusterQuery>();
         BootstrapWaitReporter notice = new(text => groups.Hosted.Notice(text), GroupLogger(services));
         return Create<PeerDatabaseBootstrapper>(
-            services, new RestoreOptionsCheck(services.GetRequiredService<OrleansGroupOptions>().Restore, others.QueryOtherSilosAsync, notice),
-            new ClusterIdentityCheck(others.QueryOtherSilosAsync, notice, TimeProvider.System), MarkersOf(services),
+            services, new RestoreOptionsValidator(services.GetRequiredService<OrleansGroupOptions>().Restore, others.QueryOtherSilosAsync, notice),
+            new ClusterIdentityValidator(others.QueryOtherSilosAsync, notice, TimeProvider.System), MarkersOf(services),
             TimeProvider.System, GroupLogger(services));
     }
 
@@ -145,7 +145,7 @@ internal static class OrleansGroupExtensions
 /// On shutdown, leadership is transferred first (safety rule 26). Orleans then deactivates all grains, including the
 /// peers. The groups are disposed last, when no grain can use them anymore.
 /// </remarks>
-internal sealed class OrleansGroupLifecycle(
+internal sealed class OrleansGroupLifecycleParticipant(
     OrleansGroupRunner groups, IReadOnlyList<GroupGateway> gateways, OrleansGroupOptions options, OwnMembershipMonitor standing,
     IServiceProvider services, ILogger<OrleansGroups> log)
     : ILifecycleParticipant<ISiloLifecycle>, IDisposable

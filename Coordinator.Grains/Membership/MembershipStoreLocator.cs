@@ -87,7 +87,7 @@ internal sealed class MembershipStoreLocator : IAsyncDisposable
             return null;
         TimeSpan timeout = Original.Problem is null ? Timeout.InfiniteTimeSpan : UnresponsiveTimeout;
         (_, List<bool>? stored) = await MembershipDatabase.EachAsync(
-            [Original], one => one.QueryAsync(AdoNetMembershipTables.KeyDecisionSql, row => row.GetBoolean(0)).WaitAsync(timeout))
+            [Original], one => one.QueryAsync(AdoNetMembershipTableSealer.KeyDecisionSql, row => row.GetBoolean(0)).WaitAsync(timeout))
             .SingleAsync(cancellationToken);
         MembershipRegisterContent membership = await Register.ChangeAsync(
             known => stored is [bool wanted] && known?.UsesAutomaticKeys == !wanted ? known with { UsesAutomaticKeys = wanted } : known,
@@ -132,7 +132,7 @@ internal sealed class MembershipStoreLocator : IAsyncDisposable
         if (Register.Problems is { Length: > 0 } problems)
             throw new IOException($"The server membership moves to the peer databases when all of them are available.{problems}");
         await Register.ChangeAsync(known => known ?? MembershipRegisterContent.Placeholder, voters: null, cancellationToken);
-        await AdoNetMembershipTables.SealAsync(Original, Cluster);
+        await AdoNetMembershipTableSealer.SealAsync(Original, Cluster);
     }
 
     /// <summary>
@@ -221,7 +221,7 @@ internal sealed class MembershipStoreLocator : IAsyncDisposable
 
     private async Task<bool> CompleteIfSealedAsync(CancellationToken cancellationToken)
     {
-        if (await AdoNetMembershipTables.ReadSealedAsync(Original, Cluster) is not { } membership)
+        if (await AdoNetMembershipTableSealer.ReadSealedAsync(Original, Cluster) is not { } membership)
             return HasMoved;
         // An unavailable database misses its directory rows. If a peer is then activated twice, its epoch decides.
         if (!await Register.ExistsAsync())

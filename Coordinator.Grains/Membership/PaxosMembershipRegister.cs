@@ -106,7 +106,7 @@ internal sealed class PaxosMembershipRegister(IReadOnlyList<MembershipDatabase> 
         (byte[] copy, string[] silos, DateTime[] times) = (await database.QueryAsync(
             $"""
             SELECT coalesce((SELECT payload FROM coordinator_orleans.grain_state WHERE {OwnRow}), ''),
-                coalesce(array_agg({AdoNetMembershipTables.SiloSql}), ARRAY[]::text[]), coalesce(array_agg(alive_at), ARRAY[]::timestamptz[])
+                coalesce(array_agg({AdoNetMembershipTableSealer.SiloSql}), ARRAY[]::text[]), coalesce(array_agg(alive_at), ARRAY[]::timestamptz[])
             FROM coordinator_orleans.member WHERE deployment = $1
             """,
             row => (row.GetFieldValue<byte[]>(0), row.GetFieldValue<string[]>(1), row.GetFieldValue<DateTime[]>(2)), cluster))[0];

@@ -108,7 +108,8 @@ internal sealed class QuorumMembershipTable(MembershipStoreLocator store, IMembe
         // Readers take the latest of several copies, so a heartbeat must increase even if the clock is set back.
         lock (_gate)
             row = row with { AliveAt = _lastHeartbeat = new[] { entry.IAmAliveTime, row.AliveAt, _lastHeartbeat.AddMilliseconds(1) }.Max() };
-        return store.WriteAsync(database => AdoNetMembershipTables.WriteHeartbeatAsync(database, store.Cluster, row, known, store.Register.IsVoter(database)))
+        return store.WriteAsync(
+            database => AdoNetMembershipTableSealer.WriteHeartbeatAsync(database, store.Cluster, row, known, store.Register.IsVoter(database)))
             .WaitAsync(cancellationToken);
     }
 }

@@ -131,7 +131,7 @@ internal sealed class DatabaseOwnership(DatabaseOwnershipTable table, OrleansGro
             // An idle cluster with its own membership provider writes nothing.
             var endpoint = SiloAddress.FromParsableString(other.Silo).Endpoint;
             isListening |= heartbeats is null && !members.Any(member => member.Endpoint.Equals(endpoint))
-                && await SiloPortProbe.ProbeAsync(endpoint, CancellationToken.None) == PortState.Open;
+                && await SiloPortProbe.ProbeAsync(endpoint, CancellationToken.None) == PortProbeResult.Open;
         }
         if (!isListening && _observed is var (known, since) && known == signs)
             return Time.GetElapsedTime(since) < OwnerTimeout;

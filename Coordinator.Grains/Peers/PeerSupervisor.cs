@@ -15,7 +15,7 @@ namespace Coordinator.Grains;
 [SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed partial class PeerSupervisor(
     OrleansRaftGroupList groups, PeerSiloLocator whereabouts, SiloPeerReportClient others, SiloDisconnectMonitor connections, SiloPoller poller,
-    AdaptivePollInterval pace,
+    SiloPollScheduler pace,
     RemotePeerReports reports, ForwardedRequestTracker forwarded, PeerGrainClient peers, SiloEligibilityEvaluator abilities,
     IClusterMembershipService membership, ILogger log)
 {

@@ -56,6 +56,6 @@ internal sealed class PeerPlacementDirector(
         bool mightBeUnable = groups[key.Group].FeatureLevel == 0
             ? !others.Any(abilities.IsOfCluster)
             : abilities.AbilityOf(whereabouts.Own, key) == SiloEligibility.EarlierProgram;
-        return mightBeUnable && others.Any(other => !abilities.IsOfCluster(other) && probes.PortOf(other) == PortState.Open);
+        return mightBeUnable && others.Any(other => !abilities.IsOfCluster(other) && probes.PortOf(other) == PortProbeResult.Open);
     }
 }

@@ -43,7 +43,7 @@ internal static class SiloEligibilityRules
     {
         if (reported is null)
             return SiloEligibility.OtherCluster;
-        if (!UpgradeReadiness.Applies(reported.SupportedLevel, level))
+        if (!UpgradeReadinessCheck.Applies(reported.SupportedLevel, level))
             return SiloEligibility.EarlierProgram;
         if (!isReached)
             return SiloEligibility.Unreachable;

@@ -13,15 +13,16 @@ internal sealed class ApplicationSiloHeartbeatStore(PeerSiloLocator directory, I
 
     public TimeSpan Interval { get; } = TimeSpan.FromSeconds(1);
 
-    public Task<HeartbeatReading> ExchangeAsync(CancellationToken cancellationToken)
+    public Task<HeartbeatReadResult> ExchangeAsync(CancellationToken cancellationToken)
     {
         _reads++;
-        return Task.FromResult(new HeartbeatReading(
+        return Task.FromResult(new HeartbeatReadResult(
             [.. directory.OtherPossibleSilos().Select(silo => new MemberLivenessEvidence<SiloAddress>(silo, _reads, Timeout: null))],
             NeedsRefresh: false, TryMarkDeadAsync));
     }
 
     // A closed port proves nothing if this silo's own port is closed too, as with the transport of Orleans' test host.
     private async Task<bool> TryMarkDeadAsync(MemberFailureVerdict<SiloAddress> verdict, CancellationToken cancellationToken) =>
-        await SiloPortProbe.ProbeAsync(directory.Own.Endpoint, cancellationToken) != PortState.Closed && await membership.TryKill(verdict.Evidence.Member);
+        await SiloPortProbe.ProbeAsync(directory.Own.Endpoint, cancellationToken) != PortProbeResult.Closed
+        && await membership.TryKill(verdict.Evidence.Member);
 }

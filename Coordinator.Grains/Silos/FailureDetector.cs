@@ -72,7 +72,7 @@ internal sealed class FailureDetector(
     private async Task<TimeSpan> DetectAsync(CancellationToken stopping)
     {
         TimeSpan startedAt = Now;
-        HeartbeatReading reading = await heartbeats.ExchangeAsync(stopping);
+        HeartbeatReadResult reading = await heartbeats.ExchangeAsync(stopping);
         SiloAddress[] listed = [.. reading.Others.Select(other => other.Member)];
         foreach (SiloAddress failed in probes.Unresponsive.Union(_marked).Except(listed))
             names.RecordFailure(failed, listed.Length + 1);
@@ -102,7 +102,7 @@ internal sealed class FailureDetector(
     {
         Contact = probes.ContactOf(other.Member),
         // A standby whose port is closed is not merely paused.
-        Role = other.Role == FailoverRole.Standby && probes.PortOf(other.Member) == PortState.Closed ? FailoverRole.Server : other.Role,
+        Role = other.Role == FailoverRole.Standby && probes.PortOf(other.Member) == PortProbeResult.Closed ? FailoverRole.Server : other.Role,
     };
 
     private async Task RefreshAsync(CancellationToken stopping)

@@ -16,14 +16,14 @@ internal interface IHeartbeatStore
     bool CanSkip => false;
 
     /// <summary>Writes this silo's heartbeat, and reads the heartbeats of the other silos.</summary>
-    Task<HeartbeatReading> ExchangeAsync(CancellationToken cancellationToken);
+    Task<HeartbeatReadResult> ExchangeAsync(CancellationToken cancellationToken);
 }
 
 /// <summary>One read of the heartbeats.</summary>
 /// <param name="Others">The other silos that are not dead. Empty if this silo is dead, and must not judge.</param>
 /// <param name="NeedsRefresh">Whether Orleans must read the membership table again.</param>
 /// <param name="TryMarkDeadAsync">Writes a verdict, or returns false if the membership has changed since.</param>
-internal sealed record HeartbeatReading(
+internal sealed record HeartbeatReadResult(
     IReadOnlyList<MemberLivenessEvidence<SiloAddress>> Others, bool NeedsRefresh,
     Func<MemberFailureVerdict<SiloAddress>, CancellationToken, Task<bool>> TryMarkDeadAsync)
 {

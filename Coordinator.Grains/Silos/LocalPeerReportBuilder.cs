@@ -9,7 +9,7 @@ namespace Coordinator.Grains;
 /// </summary>
 /// <remarks>Invariant: a silo that has applied a response knows all changes up to that response's version.</remarks>
 internal sealed class LocalPeerReportBuilder(
-    OrleansRaftGroupList groups, SiloNameResolver names, LocalSiloCapabilities limits, PeerGrainClient peers, PeerDatabaseBootstrapper bootstrap)
+    OrleansRaftGroupList groups, SiloNameResolver names, LocalSiloCapabilityReporter limits, PeerGrainClient peers, PeerDatabaseBootstrapper bootstrap)
 {
     private readonly Lock _gate = new();
     private readonly GroupChangeDetector[] _detectors =

@@ -63,7 +63,7 @@ internal sealed class PeersHereService(
 
     public Task<bool> IsPortClosedAsync(string silo) => Task.Run(async () =>
         SiloAddress.FromParsableString(silo) is var asked && whereabouts.OtherPossibleSilos().Contains(asked)
-        && await SiloPortProbe.ProbeAsync(asked.Endpoint, CancellationToken.None) == PortState.Closed);
+        && await SiloPortProbe.ProbeAsync(asked.Endpoint, CancellationToken.None) == PortProbeResult.Closed);
 
     public Task<bool> IsUnresponsiveAsync(string silo) =>
         Task.FromResult(probes.ContactOf(SiloAddress.FromParsableString(silo)) is not (MemberProbeResult.Unknown or MemberProbeResult.Responsive));

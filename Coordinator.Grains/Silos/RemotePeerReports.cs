@@ -74,7 +74,7 @@ internal sealed class RemotePeerReports(OrleansRaftGroupList groups, PeerStorage
             if (facts is not null)
                 changed.UnionWith(view.Take(facts));
             foreach (GroupFact fact in facts?.Groups ?? [])
-                groups[fact.Group].Learn(PeerStatusReport.IdOf(fact), fact.Place);
+                groups[fact.Group].Learn(PeerStatusMapper.IdOf(fact), fact.Place);
             foreach (int group in changed)
                 Publish(group);
         }

@@ -14,7 +14,7 @@ internal sealed class ServerHeartbeatStore(IMembershipTable table, MembershipHea
 
     private static DateTime Now => TimeProvider.System.GetUtcNow().UtcDateTime;
 
-    public async Task<HeartbeatReading> ExchangeAsync(CancellationToken cancellationToken)
+    public async Task<HeartbeatReadResult> ExchangeAsync(CancellationToken cancellationToken)
     {
         MembershipTableData listed = await LimitAsync(
             async limit =>
@@ -24,7 +24,7 @@ internal sealed class ServerHeartbeatStore(IMembershipTable table, MembershipHea
             },
             cancellationToken);
         bool isDead = listed.TryGet(own.SiloAddress)?.Item1.Status == MemberStatus.Dead;
-        return new HeartbeatReading(
+        return new HeartbeatReadResult(
             [.. listed.Members.Select(row => row.Item1)
                 .Where(row => !isDead && row.Status != MemberStatus.Dead && !row.SiloAddress.Equals(own.SiloAddress)).Select(EvidenceOf)],
             listed.Version.Version > membership.CurrentSnapshot.Version.Value,

@@ -13,7 +13,7 @@ namespace Coordinator.Grains;
 /// </summary>
 /// <remarks>Invariant: probes are counted instead of timed, so a pause of this process counts only once.</remarks>
 internal sealed class SiloPoller(
-    OrleansRaftGroupList groups, OrleansGroupOptions options, RemotePeerReports reports, LocalSiloCapabilities limits, ForwardedRequestTracker forwarded,
+    OrleansRaftGroupList groups, OrleansGroupOptions options, RemotePeerReports reports, LocalSiloCapabilityReporter limits, ForwardedRequestTracker forwarded,
     PeerSiloLocator directory, SiloPeerReportClient others, SiloProbeResults probes, MembershipHeartbeats heartbeats, IServiceProvider services, ILogger log)
 {
     /// <summary>The number of probes during one poll after which its connection counts as broken.</summary>
@@ -32,7 +32,7 @@ internal sealed class SiloPoller(
         try
         {
             SiloFacts facts = SiloFacts.Parser.ParseFrom(await RequestAsync(other, stopping));
-            probes.Report(other, MemberProbeResult.Responsive, PortState.Open);
+            probes.Report(other, MemberProbeResult.Responsive, PortProbeResult.Open);
             reports.Update(other, facts);
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
@@ -50,27 +50,27 @@ internal sealed class SiloPoller(
     /// <summary>Checks whether the silo has exited. Call this method when a connection has closed.</summary>
     public async Task CheckExitAsync(SiloAddress other, CancellationToken stopping)
     {
-        if (await SiloPortProbe.ProbeAsync(other.Endpoint, stopping) == PortState.Closed)
-            await ReportAsync(other, PortState.Closed, isLost: true, stopping);
+        if (await SiloPortProbe.ProbeAsync(other.Endpoint, stopping) == PortProbeResult.Closed)
+            await ReportAsync(other, PortProbeResult.Closed, isLost: true, stopping);
     }
 
     private async Task<byte[]> RequestAsync(SiloAddress other, CancellationToken stopping)
     {
         Task<byte[]> response = others.RequestAsync(other, reports.VersionOf(other));
         response.Ignore();
-        PortState port = PortState.Open;
+        PortProbeResult port = PortProbeResult.Open;
         for (int probe = 1; ; probe++)
         {
-            if (port != PortState.Unreachable)
+            if (port != PortProbeResult.Unreachable)
                 await ((Task)response).WaitAsync(MaxResponse, TimeProvider.System, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (!response.IsCompletedSuccessfully)
                 port = await SiloPortProbe.ProbeAsync(other.Endpoint, stopping);
             if (response.IsCompletedSuccessfully)
                 return await response;
-            bool hasReturned = probes.PortOf(other) == PortState.Unreachable && !reports.IsReached(other);
+            bool hasReturned = probes.PortOf(other) == PortProbeResult.Unreachable && !reports.IsReached(other);
             await ReportAsync(other, port, isLost: probe >= ProbesOfLostPoll, stopping);
             // TCP would retransmit only after a delay as long as the outage, and never notices a dropped connection.
-            if (options.OwnsMembership && port == PortState.Open && !response.IsCompletedSuccessfully
+            if (options.OwnsMembership && port == PortProbeResult.Open && !response.IsCompletedSuccessfully
                 && (hasReturned || (response.IsFaulted && probe >= ProbesOfLostPoll)) && SiloDisconnectMonitor.TryClose(services, other))
             {
                 forwarded.Fail(other);
@@ -81,24 +81,24 @@ internal sealed class SiloPoller(
         }
     }
 
-    private async Task ReportAsync(SiloAddress other, PortState port, bool isLost, CancellationToken stopping)
+    private async Task ReportAsync(SiloAddress other, PortProbeResult port, bool isLost, CancellationToken stopping)
     {
         // Elections and retries need not wait for a verdict, which a cut link never causes.
-        if (port == PortState.Closed || (port == PortState.Unreachable && probes.PortOf(other) == port))
+        if (port == PortProbeResult.Closed || (port == PortProbeResult.Unreachable && probes.PortOf(other) == port))
         {
             reports.Update(other, facts: null);
-            if (port == PortState.Unreachable)
+            if (port == PortProbeResult.Unreachable)
                 forwarded.Fail(other);
         }
-        MemberProbeResult contact = port == PortState.Closed && await HasExitedAsync(other, stopping) ? MemberProbeResult.Exited
+        MemberProbeResult contact = port == PortProbeResult.Closed && await HasExitedAsync(other, stopping) ? MemberProbeResult.Exited
             : await IsIsolatedAsync(other, port, isLost, stopping) ? MemberProbeResult.Isolated
             : MemberProbeResult.Unresponsive;
         probes.Report(other, contact, port);
     }
 
     /// <summary>A primary instance whose thread pool is starved misses its polls, but still serves streams.</summary>
-    private bool MightServeStreams(SiloAddress other, PortState port) =>
-        options.IsCompact && port == PortState.Open && other.Equals(groups[0].FindServingSilo());
+    private bool MightServeStreams(SiloAddress other, PortProbeResult port) =>
+        options.IsCompact && port == PortProbeResult.Open && other.Equals(groups[0].FindServingSilo());
 
     /// <summary>A firewall also closes a port, so the process table or a second silo must confirm the exit.</summary>
     private async Task<bool> HasExitedAsync(SiloAddress other, CancellationToken stopping)
@@ -108,18 +108,18 @@ internal sealed class SiloPoller(
         return heartbeats.HasEnded(other) ?? (await QueryThirdSilosAsync(other, others.IsUnreachableFromAsync, stopping)).Contains(true);
     }
 
-    private async Task<bool> IsIsolatedAsync(SiloAddress other, PortState port, bool isLost, CancellationToken stopping)
+    private async Task<bool> IsIsolatedAsync(SiloAddress other, PortProbeResult port, bool isLost, CancellationToken stopping)
     {
         if (!options.OwnsMembership)
             return false;
         // An instance that cannot use a stream would lose its sessions while a starved primary instance is kept.
-        if (options.IsCompact && port == PortState.Open)
+        if (options.IsCompact && port == PortProbeResult.Open)
         {
             return (isLost || probes.ContactOf(other) == MemberProbeResult.Isolated)
                 && MightServeStreams(other, port) && reports.FactsOf(other)?.StreamGreeting != limits.StreamGreeting;
         }
         // A silo that responds to every poll, however late, is only slow.
-        if (port == PortState.Open && reports.IsReached(other))
+        if (port == PortProbeResult.Open && reports.IsReached(other))
             return false;
         bool?[] confirmations = await QueryThirdSilosAsync(other, others.IsUnresponsiveAsync, stopping);
         // Require a majority of all silos, so that the two sides of a partition do not remove each other.
@@ -130,7 +130,7 @@ internal sealed class SiloPoller(
     private Task<bool?[]> QueryThirdSilosAsync(SiloAddress other, Func<SiloAddress, SiloAddress, Task<bool>> ask, CancellationToken stopping) =>
         Task.WhenAll(directory.OtherPossibleSilos().Where(third => !third.Equals(other)).Select(async Task<bool?> (third) =>
         {
-            if (probes.PortOf(third) != PortState.Open)
+            if (probes.PortOf(third) != PortProbeResult.Open)
                 return null;
             try
             {

@@ -9,7 +9,7 @@ internal static class SiloPortProbe
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMilliseconds(500);
 
     /// <summary>Opens and closes a connection. An unreachable port always takes the whole timeout.</summary>
-    public static async Task<PortState> ProbeAsync(IPEndPoint endpoint, CancellationToken cancellationToken)
+    public static async Task<PortProbeResult> ProbeAsync(IPEndPoint endpoint, CancellationToken cancellationToken)
     {
         using Socket socket = new(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
         if (OperatingSystem.IsWindows())
@@ -23,13 +23,13 @@ internal static class SiloPortProbe
             switch (await connecting.WaitAsync(cancellationToken))
             {
                 case SocketError.Success:
-                    return PortState.Open;
+                    return PortProbeResult.Open;
                 case SocketError.ConnectionRefused:
-                    return PortState.Closed;
+                    return PortProbeResult.Closed;
             }
         }
         await timeout;
-        return PortState.Unreachable;
+        return PortProbeResult.Unreachable;
     }
 
     // Windows retries a refused connection for 2 s, so a closed port would appear unreachable.
@@ -62,7 +62,7 @@ internal static class SiloPortProbe
 }
 
 /// <summary>The result of a connection attempt.</summary>
-internal enum PortState
+internal enum PortProbeResult
 {
     /// <summary>The machine accepted the connection, as it also does for a paused process.</summary>
     Open,

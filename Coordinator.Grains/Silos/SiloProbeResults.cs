@@ -9,7 +9,7 @@ namespace Coordinator.Grains;
 /// </summary>
 internal sealed class SiloProbeResults(MembershipHeartbeats heartbeats)
 {
-    private readonly ConcurrentDictionary<SiloAddress, (MemberProbeResult Contact, PortState Port)> _latest = [];
+    private readonly ConcurrentDictionary<SiloAddress, (MemberProbeResult Contact, PortProbeResult Port)> _latest = [];
     private volatile TaskCompletionSource _nextExit = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Occurs when <see cref="IsAnyUnreachable"/> might have changed.</summary>
@@ -19,7 +19,7 @@ internal sealed class SiloProbeResults(MembershipHeartbeats heartbeats)
     public Task NextExit => _nextExit.Task;
 
     /// <summary>Whether the last connection attempt to any silo has failed.</summary>
-    public bool IsAnyUnreachable => _latest.Any(one => one.Value is { Port: not PortState.Open, Contact: not MemberProbeResult.Exited });
+    public bool IsAnyUnreachable => _latest.Any(one => one.Value is { Port: not PortProbeResult.Open, Contact: not MemberProbeResult.Exited });
 
     /// <summary>The silos that did not respond to their latest probe.</summary>
     public IEnumerable<SiloAddress> Unresponsive =>
@@ -31,9 +31,9 @@ internal sealed class SiloProbeResults(MembershipHeartbeats heartbeats)
         return contact != MemberProbeResult.Responsive && heartbeats.HasEnded(silo) == true ? MemberProbeResult.Exited : contact;
     }
 
-    public PortState PortOf(SiloAddress silo) => _latest.GetValueOrDefault(silo).Port;
+    public PortProbeResult PortOf(SiloAddress silo) => _latest.GetValueOrDefault(silo).Port;
 
-    public void Report(SiloAddress silo, MemberProbeResult contact, PortState port)
+    public void Report(SiloAddress silo, MemberProbeResult contact, PortProbeResult port)
     {
         if (_latest.GetValueOrDefault(silo) == (contact, port))
             return;
@@ -44,7 +44,7 @@ internal sealed class SiloProbeResults(MembershipHeartbeats heartbeats)
     }
 
     /// <summary>Forgets that a silo responded, but keeps any other result.</summary>
-    public void ForgetResponse(SiloAddress silo) => _latest.TryRemove(KeyValuePair.Create(silo, (MemberProbeResult.Responsive, PortState.Open)));
+    public void ForgetResponse(SiloAddress silo) => _latest.TryRemove(KeyValuePair.Create(silo, (MemberProbeResult.Responsive, PortProbeResult.Open)));
 
     public void RetainOnly(IEnumerable<SiloAddress> listed)
     {

@@ -94,7 +94,7 @@ public static partial class OrleansTables
         NpgsqlConnectionStringBuilder builder = Settings(connectionString);
         (builder.Pooling, builder.MinPoolSize, builder.MaxPoolSize, builder.ConnectionLifetime) = (true, 0, MaxConnections, LifetimeSeconds);
         (builder.Timeout, builder.CommandTimeout, builder.CancellationTimeout, builder.KeepAlive) = (QuorumCommandSeconds, QuorumCommandSeconds, -1, 0);
-        return DataSourceFactory.Source(builder.ConnectionString, application: null, PostgresSessionSettings.InitializeAsync);
+        return DataSourceFactory.Source(builder.ConnectionString, application: null, PostgresSessionConfigurator.InitializeAsync);
     }
 
     /// <summary>Returns the silo's data source in the form that the Orleans ADO.NET providers need.</summary>

@@ -172,7 +172,7 @@ internal sealed class BackupScheduler : IAsyncDisposable
             && status.Peers.Any(peer => peer.Silo == silo.SiloId && peer.State is "leader" or "follower"));
         if (other is null || rejected.Error != ErrorCode.NotLeader)
             throw new StartupException(ExitCode.Failed, $"Group {group}: {rejected.Message}");
-        using SnapshotClient source = new(other.Url, EnvironmentOptionsReader.Read());
+        using SnapshotDownloader source = new(other.Url, EnvironmentOptionsReader.Read());
         await source.FetchAsync(group, to, waits: true, _stopping.Token);
     }
 }

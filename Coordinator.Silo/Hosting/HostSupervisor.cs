@@ -20,7 +20,7 @@ namespace Coordinator.Silo.Hosting;
 /// server is first ready. All hosts share <see cref="CoordinatorOptions.StorageWritePositionCache"/>.
 /// </remarks>
 internal sealed class HostSupervisor(
-    string connectionString, CoordinatorOptions options, ClusterRestore? restore, WebServer web, SiloWarningChecks monitor, ILogger logger, TimeProvider time)
+    string connectionString, CoordinatorOptions options, ClusterRestore? restore, WebServer web, SiloWarningMonitor monitor, ILogger logger, TimeProvider time)
     : IAsyncDisposable
 {
     private static readonly TimeSpan ReadyInterval = TimeSpan.FromMilliseconds(20);
@@ -98,7 +98,7 @@ internal sealed class HostSupervisor(
     {
         if (options.Orleans is { } orleans)
         {
-            Uri url = orleans.Url ?? ListenAddress.ReachableFromHere(web.Address);
+            Uri url = orleans.Url ?? ListenAddressParser.ReachableFromHere(web.Address);
             try
             {
                 return await OrleansStartup.StartAsync(connectionString, options, web.Certificate, url, restore, Serve, web.Loggers, stopping);

@@ -33,7 +33,7 @@ internal sealed class ServerProcessRunner : IDisposable
     private readonly ILogger _logger;
     private readonly PrivatePostgresServers _postgres;
     private readonly SystemdStatusReporter _manager;
-    private SiloWarningChecks? _monitor;
+    private SiloWarningMonitor? _monitor;
     private SiloGauges? _gauges;
     private HostSupervisor? _host;
 
@@ -75,7 +75,7 @@ internal sealed class ServerProcessRunner : IDisposable
             using DataFolder folder = OpenFolder(configuration, ref options);
             if (options.OperatorToken is null)
                 options = OperatorTokenFile.ReadOrCreate(options);
-            SelfSignedCertificate.EnsureFor(options, TimeProvider.System);
+            SelfSignedCertificateManager.EnsureFor(options, TimeProvider.System);
             await using WebServer web = new(configuration, options);
             using ServerProcessRunner silo = new(options, restore, web);
             return await silo.RunAsync(asked);
@@ -114,7 +114,7 @@ internal sealed class ServerProcessRunner : IDisposable
         if (!SiloConfigurationLoader.IsExplicit(configuration, "Listen"))
         {
             IPEndPoint wanted = new(options.Listen.Address, options.Listen.Port + number - 1);
-            options = options with { Listen = ListenAddress.FirstFree(wanted) };
+            options = options with { Listen = ListenAddressParser.FirstFree(wanted) };
         }
 
         return folder;
@@ -198,9 +198,10 @@ internal sealed class ServerProcessRunner : IDisposable
         _host = new HostSupervisor(connectionString, options, _restore, _web, _monitor!, _logger, _time);
         await _host.StartAsync(stopping);
         if (_web.IsLogHumanReadable)
-            await Console.Out.WriteLineAsync(ServerReadyBanner.For(_web.Address, _options, ContainerImageDefaults.IsImage ? Environment.MachineName : null));
+            await Console.Out.WriteLineAsync(
+                ServerReadyBannerBuilder.For(_web.Address, _options, ContainerImageDefaults.IsImage ? Environment.MachineName : null));
         else
-            _logger.Ready(ListenAddress.ReachableFromHere(_web.Address).GetLeftPart(UriPartial.Authority));
+            _logger.Ready(ListenAddressParser.ReachableFromHere(_web.Address).GetLeftPart(UriPartial.Authority));
     }
 
     /// <summary>
@@ -238,7 +239,7 @@ internal sealed class ServerProcessRunner : IDisposable
         Dictionary<string, string> folders = new() { ["data"] = _options.SharedFolder };
         if (_options.Backup is { } backup)
             folders.Add("backup", backup.Folder);
-        _monitor = new SiloWarningChecks([.. folders.Values.Distinct()], _web.Certificate, _web.Warnings, _logger, _time)
+        _monitor = new SiloWarningMonitor([.. folders.Values.Distinct()], _web.Certificate, _web.Warnings, _logger, _time)
         {
             RequiresAuthentication = _options.RequireAuthentication,
             SecretKeys = SecretKey.IdsOf(_options.SecretKeys),

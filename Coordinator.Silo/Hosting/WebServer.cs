@@ -205,7 +205,7 @@ internal sealed class WebServer : IAsyncDisposable
         {
             listen.Protocols = HttpProtocols.Http1;
             if (_certificateOptions is not null)
-                TlsListener.Use(listen, () => Certificate!, _certificateOptions.AcceptsPlaintext, _certificateOptions.ClientAuthority);
+                ListenerTlsConfigurator.Use(listen, () => Certificate!, _certificateOptions.AcceptsPlaintext, _certificateOptions.ClientAuthority);
         });
     }
 
@@ -228,7 +228,7 @@ internal sealed class WebServer : IAsyncDisposable
 
         // Startup failures are reported to the user in a separate message.
         logging.AddFilter("Microsoft.Extensions.Hosting.Internal.Host", LogLevel.None);
-        logging.AddConfiguration(LoggingSettings.Read(configuration));
+        logging.AddConfiguration(LoggingSettingsReader.Read(configuration));
 
         // Set the default formatter before adding the console provider, so that the configuration can override it.
         // Under systemd, use the systemd format, because the journal adds timestamps and parses the log level.

@@ -25,7 +25,7 @@ internal sealed class ClusterHost : SiloHost
     private readonly TaskCompletionSource<Guid> _clusterKnown = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _stopping = new();
     private readonly ILogger _logger;
-    private SharedDatabaseMarkerSetup? _origin;
+    private SharedDatabaseMarkerProvider? _origin;
     private SiloGroups _groups = null!;
     private SiloLinks _links = null!;
     private AbandonedSessionExpirer? _abandoned;
@@ -70,7 +70,7 @@ internal sealed class ClusterHost : SiloHost
         ClusterHost host = new(options.Cluster!, connectionString, loggers.CreateLogger("Coordinator"));
         try
         {
-            host._origin = new SharedDatabaseMarkerSetup(host.GroupOptions(options.ToServerOptions(), restore), loggers);
+            host._origin = new SharedDatabaseMarkerProvider(host.GroupOptions(options.ToServerOptions(), restore), loggers);
             host._groups = await SiloGroups.OpenAsync(host._origin.Options, host.Transport(serve), TimeProvider.System, loggers, cancellationToken);
             host._links = new SiloLinks(host.OptionsOfLinks(options.Certificate, certificate), host.Handlers(), TimeProvider.System, loggers);
             await host._links.StartAsync(cancellationToken);
@@ -168,7 +168,7 @@ internal sealed class ClusterHost : SiloHost
     {
         SecureListener = certificate is null || !(_options.IsLinkSecured || options!.AcceptsPlaintext)
             ? null
-            : listen => TlsListener.Use(listen, () => certificate, options!.AcceptsPlaintext),
+            : listen => ListenerTlsConfigurator.Use(listen, () => certificate, options!.AcceptsPlaintext),
         SecureDialer = _options.CertificateAuthority is { } authority ? dialer => OutgoingTlsOptions.Trust(dialer, authority) : null,
         ClusterName = _options.Name,
         SiloId = _options.SiloId,

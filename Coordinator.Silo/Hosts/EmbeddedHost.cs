@@ -14,12 +14,12 @@ namespace Coordinator.Silo.Hosts;
 /// </summary>
 internal sealed class EmbeddedHost : SiloHost
 {
-    private readonly SharedDatabaseMarkerSetup _origin;
+    private readonly SharedDatabaseMarkerProvider _origin;
     private readonly SiloGroups _groups;
     private readonly string _siloId;
     private readonly AbandonedSessionExpirer _abandoned;
 
-    private EmbeddedHost(SharedDatabaseMarkerSetup origin, SiloGroups groups, string siloId, ILoggerFactory loggers)
+    private EmbeddedHost(SharedDatabaseMarkerProvider origin, SiloGroups groups, string siloId, ILoggerFactory loggers)
     {
         _origin = origin;
         _groups = groups;
@@ -43,10 +43,10 @@ internal sealed class EmbeddedHost : SiloHost
         CancellationToken cancellationToken)
     {
         string siloId = $"{Environment.MachineName}:{Environment.ProcessId}";
-        SharedDatabaseMarkerSetup? origin = null;
+        SharedDatabaseMarkerProvider? origin = null;
         try
         {
-            origin = new SharedDatabaseMarkerSetup(GroupOptions(connectionString, options, restore, siloId), loggers);
+            origin = new SharedDatabaseMarkerProvider(GroupOptions(connectionString, options, restore, siloId), loggers);
             return new EmbeddedHost(origin, await SiloGroups.StartAsync(origin.Options, TimeProvider.System, loggers, cancellationToken), siloId, loggers);
         }
         catch (Exception e)

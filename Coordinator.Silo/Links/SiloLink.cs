@@ -61,7 +61,7 @@ internal sealed class SiloLink(SharedSiloLinkContext context, LinkPeer peer)
     public IAsyncEnumerable<ForwardedAnswer> ForwardAsync(ForwardedRequest request, CancellationToken abandoned) =>
         _current is { } connection
             ? connection.Forwards.RequestAsync(request, abandoned)
-            : new[] { OutgoingForwardedRequests.NotReached(peer.SiloId) }.ToAsyncEnumerable();
+            : new[] { OutgoingForwardedRequestTracker.NotReached(peer.SiloId) }.ToAsyncEnumerable();
 
     /// <summary>
     /// Reconnects to the other silo whenever the link is down, until <paramref name="stopping"/> is canceled. If the

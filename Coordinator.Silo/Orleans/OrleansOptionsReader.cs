@@ -68,7 +68,7 @@ internal static class OrleansOptionsReader
     private static Uri? ReadUrl(SettingReader settings) => settings.OptionalText("Orleans:Url") is null
         ? null
         : settings.Read(
-            "Orleans:Url", ListenAddress.Default,
+            "Orleans:Url", ListenAddressParser.Default,
             text => Uri.TryCreate(text, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https" && url.AbsolutePath == "/" ? url : null,
             "http://NAME:PORT or https://NAME:PORT (the address at which clients reach this server)");
 

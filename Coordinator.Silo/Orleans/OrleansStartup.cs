@@ -20,7 +20,7 @@ internal static class OrleansStartup
     {
         OrleansOptions orleans = options.Orleans!;
         MembershipStoreLocator? membership = orleans.Databases.Count > 0 ? new(connectionString, orleans.Databases, orleans.ClusterId) : null;
-        SiloTlsKeys? keys = null;
+        SiloTlsCertificateManager? keys = null;
         try
         {
             (CoordinatorOptions secured, keys) = await OpenTablesAsync(
@@ -43,7 +43,7 @@ internal static class OrleansStartup
     /// <summary>
     /// Opens the tables in which silos find each other, and reads how silos secure their connections.
     /// </summary>
-    private static async Task<(CoordinatorOptions Options, SiloTlsKeys? Keys)> OpenTablesAsync(
+    private static async Task<(CoordinatorOptions Options, SiloTlsCertificateManager? Keys)> OpenTablesAsync(
         string connectionString, CoordinatorOptions options, ILogger log, CancellationToken cancellationToken)
     {
         try
@@ -51,17 +51,17 @@ internal static class OrleansStartup
             if (options.Orleans!.Membership is { } membership)
             {
                 await membership.OpenAsync(log, cancellationToken);
-                return await AutomaticOrleansTls.SecureAsync(membership.Original.Source, connectionString, options, log, cancellationToken);
+                return await AutomaticOrleansTlsSetup.SecureAsync(membership.Original.Source, connectionString, options, log, cancellationToken);
             }
             await using NpgsqlDataSource tables = await OrleansHost.OpenTablesAsync(connectionString, log, cancellationToken);
-            if (await AdoNetMembershipTables.IsSealedAsync(tables, options.Orleans.ClusterId, cancellationToken))
+            if (await AdoNetMembershipTableSealer.IsSealedAsync(tables, options.Orleans.ClusterId, cancellationToken))
             {
                 throw new StartupException(
                     ExitCode.GroupNotStarted,
                     "The database belongs to a cluster that has a database per peer. "
                     + "Set Coordinator:Orleans:Databases or Coordinator:Orleans:PrivateDatabases as on the other servers.");
             }
-            return await AutomaticOrleansTls.SecureAsync(tables, connectionString, options, log, cancellationToken);
+            return await AutomaticOrleansTlsSetup.SecureAsync(tables, connectionString, options, log, cancellationToken);
         }
         catch (Exception e) when (SiloHost.ToStartupException(e, connectionString) is { } explained)
         {
@@ -78,7 +78,7 @@ internal static class OrleansStartup
         OrleansOptions orleans = options.Orleans!;
         return orleans with
         {
-            Address = orleans.Address ?? AdvertisedAddress.Of(options.Listen.Address),
+            Address = orleans.Address ?? AdvertisedAddressResolver.Of(options.Listen.Address),
             // A dead silo's shutdown must not wait for the network, because the shutdown delays the next silo.
             Configure = silo => silo.Services.Configure<HostOptions>(host => host.ShutdownTimeout = TimeSpan.FromSeconds(5)),
             Secure = orleans is { Tls: not OrleansTlsMode.None, CertificateAuthority: { } authority } && certificate is not null

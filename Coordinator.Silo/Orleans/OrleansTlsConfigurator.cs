@@ -44,7 +44,7 @@ internal static class OrleansTlsConfigurator
     {
         try
         {
-            return TrustedCertificateAuthority.Read(authority).All(CertificatesCommand.IsOwnAuthority);
+            return CertificateChainValidator.Read(authority).All(CertificatesCommand.IsOwnAuthority);
         }
         catch (IOException)
         {
@@ -75,7 +75,7 @@ internal static class OrleansTlsConfigurator
             // issuer instead of matching the address. Require the serverAuth key usage, because the authority may also
             // sign certificates that are meant only for clients.
             RemoteCertificateValidation = (remote, chain, _) =>
-                TrustedCertificateAuthority.HasSigned(authority, remote, chain, TrustedCertificateAuthority.ForServers)
+                CertificateChainValidator.HasSigned(authority, remote, chain, CertificateChainValidator.ForServers)
                 && (names.Count == 0 || names.Any(name => remote.MatchesHostname(name))),
             SslProtocols = SslProtocols.None,
             OnAuthenticateAsServer = (_, server) => Show(certificate, (SslServerAuthenticationOptions)server.SslServerAuthenticationOptions),
@@ -95,7 +95,7 @@ internal static class OrleansTlsConfigurator
     {
         server.ServerCertificateSelectionCallback = null;
         server.ServerCertificateContext = certificate.Current;
-        server.CertificateChainPolicy = TrustedCertificateAuthority.CreateOfflinePolicy();
+        server.CertificateChainPolicy = CertificateChainValidator.CreateOfflinePolicy();
     }
 
     /// <inheritdoc cref="Show(ServerCertificate, SslServerAuthenticationOptions)"/>
@@ -103,9 +103,9 @@ internal static class OrleansTlsConfigurator
     {
         client.TargetHost = "coordinator";
         client.ClientCertificateContext = certificate.Current;
-        client.CertificateChainPolicy = TrustedCertificateAuthority.CreateOfflinePolicy();
+        client.CertificateChainPolicy = CertificateChainValidator.CreateOfflinePolicy();
     }
 
     private static void Accept(IConnectionBuilder inbound, TlsOptions tls, OrleansTlsMode mode) =>
-        TlsDetection.Use(inbound, () => inbound.UseServerTls(tls), acceptsPlaintext: mode != OrleansTlsMode.Require);
+        TlsDetectionMiddleware.Use(inbound, () => inbound.UseServerTls(tls), acceptsPlaintext: mode != OrleansTlsMode.Require);
 }

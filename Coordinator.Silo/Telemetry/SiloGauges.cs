@@ -17,7 +17,7 @@ internal sealed class SiloGauges : IDisposable
     /// <param name="folders">The folders that the silo writes to, by purpose.</param>
     /// <param name="monitor">Provides the host, the backups and the database folder once they exist.</param>
     /// <param name="certificate">The server certificate, or null if there is none.</param>
-    public SiloGauges(IReadOnlyDictionary<string, string> folders, SiloWarningChecks monitor, ServerCertificate? certificate)
+    public SiloGauges(IReadOnlyDictionary<string, string> folders, SiloWarningMonitor monitor, ServerCertificate? certificate)
     {
         _disks = monitor.Disks;
         IEnumerable<KeyValuePair<string, string>> All() =>
@@ -57,7 +57,7 @@ internal sealed class SiloGauges : IDisposable
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
-                // Omit this disk from the metric. SiloWarningChecks already logs the failure.
+                // Omit this disk from the metric. SiloWarningMonitor already logs the failure.
             }
         }
         return disks;

@@ -32,7 +32,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
         CommandAnswer put = await PutAsync("colour");
         long session = await CreateSessionAsync(ttlUs: 2_000_000);
         long token = (await AcquireAsync(Gateway, session, wait: 0)).Result.Token;
-        var guard = new FencedResource("lock");
+        var guard = new FencedCounter("lock");
         Assert.NotNull(guard.Read(token));
         SnapshotFile file = await SaveAsync();
 

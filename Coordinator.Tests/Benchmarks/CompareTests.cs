@@ -35,7 +35,7 @@ public sealed class CompareTests
         BenchmarkCaseResult result = BenchmarkCaseResult.OfContenders(
             new BenchmarkCase("lock", 100), "orleans", [(Rate(2000), Rate(1000)), (Rate(300), Rate(150)), (Rate(1900), Rate(1000))]);
 
-        using JsonDocument json = JsonDocument.Parse(JsonReport.Of([result]));
+        using JsonDocument json = JsonDocument.Parse(JsonReportFormatter.Of([result]));
         JsonElement row = json.RootElement[0];
         Assert.Equal(("lock", 100, "orleans"),
             (row.GetProperty("row").GetString(), row.GetProperty("workers").GetInt32(), row.GetProperty("host").GetString()));
@@ -50,11 +50,11 @@ public sealed class CompareTests
         BenchmarkCaseResult few = BenchmarkCaseResult.OfContenders(new BenchmarkCase("lock", 1), "orleans", [(Rate(20), Rate(10))]);
         BenchmarkCaseResult many = BenchmarkCaseResult.OfContenders(new BenchmarkCase("lock", 100), "orleans", [(Rate(2000), Rate(1000))]);
 
-        XElement svg = XElement.Parse(LatencyPlots.Draw("lock", [few, many]));
+        XElement svg = XElement.Parse(LatencyPlotWriter.Draw("lock", [few, many]));
         Assert.Equal(4, svg.Elements().Count(element => element.Attribute("fill")?.Value == "none"));
     }
 
-    private static BenchmarkResults Rate(double opsPerSecond) => new()
+    private static BenchmarkTargetResult Rate(double opsPerSecond) => new()
     {
         OpsPerSecond = opsPerSecond,
         P50Ms = 1,

@@ -14,7 +14,7 @@ public sealed class ConnectionSocketPumpTests
     [Fact]
     public async Task The_next_connection_does_not_prefer_an_address_to_which_a_write_failed()
     {
-        using MemoryChannel unwritable = new();
+        using InMemoryMessageChannel unwritable = new();
         await unwritable.CloseAsync(WebSocketCloseStatus.NormalClosure, CancellationToken.None);
         CoordinatorClientOptions options = new()
         {
@@ -66,7 +66,7 @@ public sealed class ConnectionSocketPumpTests
     [Trait("Category", "Slow")]
     public void The_TCP_handshake_timeout_doubles_until_a_handshake_succeeds()
     {
-        TcpHandshakeTimeout timeout = new(new ConnectionAttemptState(), wake: () => { });
+        TcpHandshakeWatchdog timeout = new(new SharedConnectionAttemptState(), wake: () => { });
 
         Assert.EndsWith("within 1 s.", TimeOut(), StringComparison.Ordinal);
         Assert.EndsWith("within 2 s.", TimeOut(), StringComparison.Ordinal);

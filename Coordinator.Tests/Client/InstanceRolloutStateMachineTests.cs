@@ -114,7 +114,7 @@ public sealed class InstanceRolloutStateMachineTests
         while (_machine.NextStep(Revision) is { } step)
         {
             performed.Add(step.GetType().Name);
-            if (step is InstanceRolloutStep.Validate validation)
+            if (step is InstanceRolloutAction.Validate validation)
                 _machine.Complete(validation, result ?? new ValidationResult(Unhealthy: []), _now);
         }
         return performed;

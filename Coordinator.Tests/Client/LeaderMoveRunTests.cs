@@ -40,10 +40,10 @@ public sealed class LeaderMoveRunTests
         await using CoordinatorClient client = new(options);
         LockHandle held = await client.Locks.AcquireAsync("a", WaitTimeout);
 
-        for (int i = 0; i < 2 * LeaderConnectionSwitch.MinForwarded; i++)
+        for (int i = 0; i < 2 * LeaderConnectionSwitcher.MinForwarded; i++)
             await PutAsync(client);
         Assert.Equal(0, leader.Accepted);
-        time.Pass(1.5 * LeaderConnectionSwitch.Window);
+        time.Pass(1.5 * LeaderConnectionSwitcher.Window);
         while (leader.Messages == 0)
             await PutAsync(client);
         for (int i = 0; i < 10; i++)

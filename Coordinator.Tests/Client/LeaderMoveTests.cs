@@ -148,7 +148,7 @@ public sealed class LeaderMoveTests
     public void A_very_busy_client_moves_before_the_window_ends()
     {
         _host.AcquireNow();
-        PutThrough(_host, TimeSpan.FromMilliseconds(LeaderConnectionSwitch.MaxForwarded + 10), Leader, TimeSpan.FromMilliseconds(1));
+        PutThrough(_host, TimeSpan.FromMilliseconds(LeaderConnectionSwitcher.MaxForwarded + 10), Leader, TimeSpan.FromMilliseconds(1));
         Assert.Single(_host.ConnectsBeside);
     }
 
@@ -179,8 +179,8 @@ public sealed class LeaderMoveTests
             PutUntilItConnects(host);
             return host.Now.Monotonic - start;
         })];
-        Assert.InRange(moved.Min(), LeaderConnectionSwitch.Window, 1.5 * LeaderConnectionSwitch.Window);
-        Assert.True(moved.Max() - moved.Min() > LeaderConnectionSwitch.Window / 4, $"{moved.Min()} to {moved.Max()}");
+        Assert.InRange(moved.Min(), LeaderConnectionSwitcher.Window, 1.5 * LeaderConnectionSwitcher.Window);
+        Assert.True(moved.Max() - moved.Min() > LeaderConnectionSwitcher.Window / 4, $"{moved.Min()} to {moved.Max()}");
     }
 
     private void PutThrough(TimeSpan time, string leaderHint) => PutThrough(_host, time, leaderHint, TimeSpan.FromMilliseconds(50));

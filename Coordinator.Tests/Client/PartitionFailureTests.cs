@@ -12,15 +12,15 @@ namespace Coordinator.Tests.Client;
 public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
 {
     private const string Service = "shop/projections";
-    private static readonly PartitionSettings Settings = new() { MaxRetryDelay = TimeSpan.FromSeconds(20), RemovalPeriod = TimeSpan.FromSeconds(10) };
+    private static readonly PartitionMemberSettings Settings = new() { MaxRetryDelay = TimeSpan.FromSeconds(20), RemovalPeriod = TimeSpan.FromSeconds(10) };
 
     private readonly TestCluster _cluster = new();
     private readonly CancellationTokenSource _stop = new();
-    private readonly ConcurrentQueue<PartitionEvent> _events = [];
+    private readonly ConcurrentQueue<PartitionMemberEvent> _events = [];
     private readonly List<Task> _runs = [];
     private Func<string, bool> _fails = _ => false;
 
-    private int Starts => _events.OfType<PartitionEvent.Started>().Count();
+    private int Starts => _events.OfType<PartitionMemberEvent.Started>().Count();
 
     public Task InitializeAsync() => Task.CompletedTask;
 
@@ -207,7 +207,7 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
         AsyncLocal<bool> ambient = new() { Value = true };
         _fails = _ => ambient.Value;
         await StartAsync(1, "a");
-        Assert.IsType<PartitionEvent.Started>(Assert.Single(_events));
+        Assert.IsType<PartitionMemberEvent.Started>(Assert.Single(_events));
     }
 
     [Fact]
@@ -226,13 +226,13 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
         PartitionMemberStateMachine machine = new(Service, "a", "a", Settings);
         machine.SetPartitions(PartitionSet.OfCount(3));
         machine.Advance(TimeSpan.Zero);
-        Assert.Equal(new PartitionStatus(0, 3, TimeSpan.FromMinutes(1), 0, 0), machine.StatusAt(TimeSpan.FromMinutes(1)));
+        Assert.Equal(new PartitionMemberStatus(0, 3, TimeSpan.FromMinutes(1), 0, 0), machine.StatusAt(TimeSpan.FromMinutes(1)));
     }
 
     [Fact]
     public void A_stopping_partition_counts_toward_the_maximum_and_a_denied_partition_is_given_up()
     {
-        PartitionOwnershipStateMachine owner = new(new PartitionSettings { MaxPartitions = 1 });
+        PartitionOwnershipStateMachine owner = new(new PartitionMemberSettings { MaxPartitions = 1 });
         PartitionSet known = PartitionSet.OfCount(2);
         List<PartitionMemberAction> steps = [];
         owner.Assign(known, ["0"]);

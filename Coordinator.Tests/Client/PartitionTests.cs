@@ -76,7 +76,7 @@ public sealed class PartitionTests
         await using TestCluster cluster = new();
         using CancellationTokenSource first = new(), others = new();
         ConcurrentDictionary<string, PartitionHandle> running = [];
-        ConcurrentQueue<PartitionEvent> events = [];
+        ConcurrentQueue<PartitionMemberEvent> events = [];
         CoordinatorClient[] clients = [cluster.CreateClient("a"), cluster.CreateClient("b"), cluster.CreateClient("c")];
         Task[] runs = [.. clients.Select(client => RunAsync(client, 12, WorkAsync, events, client == clients[0] ? first.Token : others.Token))];
         Assert.Equal("a:4 b:4 c:4", await CountsAsync(cluster, clients[2], 6));
@@ -90,7 +90,7 @@ public sealed class PartitionTests
         Assert.Equal("b:6 c:6", await CountsAsync(cluster, clients[2], 12));
         await others.CancelAsync();
         await Task.WhenAll(runs);
-        Assert.Empty(events.OfType<PartitionEvent.Failed>());
+        Assert.Empty(events.OfType<PartitionMemberEvent.Failed>());
 
         async Task WorkAsync(PartitionHandle partition, CancellationToken stopping)
         {
@@ -105,12 +105,12 @@ public sealed class PartitionTests
     {
         await using TestCluster cluster = new();
         using CancellationTokenSource stop = new();
-        ConcurrentQueue<PartitionEvent> events = [];
+        ConcurrentQueue<PartitionMemberEvent> events = [];
         Task[] runs = [.. "ab".Select(name =>
             RunAsync(cluster.CreateClient($"{name}"), 1, (_, _) => throw new InvalidOperationException(), events, stop.Token))];
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(20));
-        Assert.Equal(2, events.OfType<PartitionEvent.Started>().Count());
-        Assert.InRange(events.OfType<PartitionEvent.Failed>().Count(), 6, 9);
+        Assert.Equal(2, events.OfType<PartitionMemberEvent.Started>().Count());
+        Assert.InRange(events.OfType<PartitionMemberEvent.Failed>().Count(), 6, 9);
         await stop.CancelAsync();
         await Task.WhenAll(runs);
     }
@@ -118,7 +118,7 @@ public sealed class PartitionTests
     [Fact]
     public void Work_that_ignores_cancellation_keeps_its_lock_and_blocks_only_itself()
     {
-        PartitionSettings settings = new() { MaxConcurrentMoves = 1 };
+        PartitionMemberSettings settings = new() { MaxConcurrentMoves = 1 };
         PartitionOwnershipStateMachine owner = new(settings);
         PartitionSet known = PartitionSet.OfCount(2);
         List<PartitionMemberAction> steps = [];
@@ -141,10 +141,10 @@ public sealed class PartitionTests
         after.Count(one => before.GetValueOrDefault(one.Key) != one.Value);
 
     private static Task RunAsync(
-        CoordinatorClient client, int count, Func<PartitionHandle, CancellationToken, Task> work, ConcurrentQueue<PartitionEvent> events,
+        CoordinatorClient client, int count, Func<PartitionHandle, CancellationToken, Task> work, ConcurrentQueue<PartitionMemberEvent> events,
         CancellationToken stopping)
     {
-        PartitionMember member = new(client, Service, new PartitionSettings(), work, events.Enqueue);
+        PartitionMember member = new(client, Service, new PartitionMemberSettings(), work, events.Enqueue);
         member.SetCount(count);
         return member.RunAsync(stopping);
     }

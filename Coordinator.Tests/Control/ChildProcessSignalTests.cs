@@ -96,7 +96,7 @@ public sealed class ChildProcessSignalTests(InProcessGroupFixture group) : IClas
         await holder.WaitForExitAsync();
 
         Assert.Equal(137, holder.ExitCode);
-        while (LinuxProcess.StartOf(orphan) is not null)
+        while (LinuxProcessInfoReader.StartOf(orphan) is not null)
             await Task.Delay(10);
     }
 

@@ -707,7 +707,7 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
         using StopSignalHandler signals = new();
 
         Assert.Equal([""], await AccessCommands.GrantedPrefixesAsync(
-            CommandTree.Build(signals).Parse(["why", "a", "--endpoint", silo.Urls.Single()]), CancellationToken.None));
+            CommandLineApplication.Build(signals).Parse(["why", "a", "--endpoint", silo.Urls.Single()]), CancellationToken.None));
     }
 
     [Theory]
@@ -757,7 +757,8 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
         response.SetResult(new());
 
         using StopSignalHandler signals = new();
-        (int code, string message) = CommandTree.Explain(await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => read), signals).GetValueOrDefault();
+        (int code, string message) =
+            CommandLineApplication.Explain(await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => read), signals).GetValueOrDefault();
         Assert.Equal(3, code);
         Assert.Contains("coordctl status", message, StringComparison.Ordinal);
         Assert.DoesNotContain("--endpoint", message, StringComparison.Ordinal);

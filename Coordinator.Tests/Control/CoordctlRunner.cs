@@ -21,7 +21,7 @@ internal sealed class CoordctlRunner(string address)
 
     /// <summary>Runs the command in this process, which is faster, without capturing its output.</summary>
     /// <returns>The exit code.</returns>
-    public Task<int> RunHereAsync(params string[] words) => CommandTree.RunAsync([words[0], "--endpoint", address, .. words[1..]]);
+    public Task<int> RunHereAsync(params string[] words) => CommandLineApplication.RunAsync([words[0], "--endpoint", address, .. words[1..]]);
 
     /// <summary>
     /// Runs the command in this process and captures its text output. Use <see cref="RunAsync"/> for commands that

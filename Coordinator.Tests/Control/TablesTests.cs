@@ -11,13 +11,13 @@ public sealed class TablesTests
     [Fact]
     public void JSON_output_escapes_characters_that_the_output_encoding_cannot_represent()
     {
-        Assert.Equal("\\u20AC", CommandOutput.EncoderFor(Encoding.Latin1).Encode("€"));
-        Assert.Equal(JavaScriptEncoder.UnsafeRelaxedJsonEscaping, CommandOutput.EncoderFor(Encoding.UTF8));
+        Assert.Equal("\\u20AC", CommandOutputWriter.EncoderFor(Encoding.Latin1).Encode("€"));
+        Assert.Equal(JavaScriptEncoder.UnsafeRelaxedJsonEscaping, CommandOutputWriter.EncoderFor(Encoding.UTF8));
     }
 
     [Fact]
     public void Control_characters_in_a_name_cannot_inject_terminal_commands() =>
-        Assert.Equal("a\uFFFD[2Jb⏎", CommandOutput.Printable("a\u001b[2Jb\n"));
+        Assert.Equal("a\uFFFD[2Jb⏎", CommandOutputWriter.Printable("a\u001b[2Jb\n"));
 
     [Theory]
     [InlineData("""{"warnings":[{"code":"OldSnapshot","detail":"own"}]}""", "OldSnapshot: own")]
@@ -42,7 +42,7 @@ public sealed class TablesTests
                 "semaphore", "worker-3/812, shipping for all shops", "1 d 2 h", "1797832120470007", "12"],
         ];
 
-        terminal.Write(CommandOutput.TableOf(columns, CommandOutput.Cut(columns, rows, terminal.Profile.Width)));
+        terminal.Write(CommandOutputWriter.TableOf(columns, CommandOutputWriter.Cut(columns, rows, terminal.Profile.Width)));
 
         string[] lines = written.ToString().TrimEnd().Split('\n');
         // The table has four lines in addition to its rows: three borders and the header.
@@ -59,7 +59,7 @@ public sealed class TablesTests
         IAnsiConsole terminal = AnsiConsole.Create(new AnsiConsoleSettings { Ansi = AnsiSupport.No, Out = new AnsiConsoleOutput(written) });
         terminal.Profile.Width = 80;
 
-        terminal.Write(CommandOutput.TableOf(
+        terminal.Write(CommandOutputWriter.TableOf(
             ["name", "kind", "held by", "since", "token", "waiting"],
             [["orders/42", "lock", "worker-3/812, shipping for all shops, session 1797832120470007", "3 min 2 s", "1797832120470002", "2"]]));
 

@@ -62,7 +62,7 @@ public sealed partial class CommandExamplesTests(InProcessGroupFixture group) : 
     private static string[] ErrorsIn(string command, bool isComplete)
     {
         using StopSignalHandler signals = new();
-        ParseResult parsed = CommandTree.Build(signals).Parse(WordsOf(command), new ParserConfiguration { ResponseFileTokenReplacer = null });
+        ParseResult parsed = CommandLineApplication.Build(signals).Parse(WordsOf(command), new ParserConfiguration { ResponseFileTokenReplacer = null });
         return
         [
             .. parsed.UnmatchedTokens.Select(word => $"Unknown word: {word}"),

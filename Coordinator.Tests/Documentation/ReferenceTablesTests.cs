@@ -66,7 +66,8 @@ public sealed partial class ReferenceTablesTests
     {
         using StopSignalHandler signals = new();
 
-        new GeneratedSection("docs/reference/coordctl.md", "commands").AssertRows(["Command", "Description"], RowsOf(CommandTree.Build(signals), ""));
+        new GeneratedSection("docs/reference/coordctl.md", "commands")
+            .AssertRows(["Command", "Description"], RowsOf(CommandLineApplication.Build(signals), ""));
     }
 
     [Fact]
@@ -101,7 +102,7 @@ public sealed partial class ReferenceTablesTests
         [
             .. Instruments.OfCoordinator().Select(instrument => new[]
             {
-                $"`{instrument.Name}` ({instrument.Unit!.Trim('{', '}')})<br>`{PrometheusNames.Of(instrument)}`", instrument.Description!,
+                $"`{instrument.Name}` ({instrument.Unit!.Trim('{', '}')})<br>`{PrometheusNameConverter.Of(instrument)}`", instrument.Description!,
             }),
         ];
         Assert.InRange(rows.Length, 25, 1000);

@@ -8,5 +8,5 @@ public sealed class FactWithNetworkAttribute : FactAttribute
 {
     public FactWithNetworkAttribute() => Skip = IPAddress.IsLoopback(Address) ? "This machine has only loopback addresses." : null;
 
-    public static IPAddress Address { get; } = AdvertisedAddress.Of(IPAddress.Any);
+    public static IPAddress Address { get; } = AdvertisedAddressResolver.Of(IPAddress.Any);
 }

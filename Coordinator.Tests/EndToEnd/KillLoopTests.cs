@@ -48,7 +48,7 @@ public sealed class KillLoopTests(ITestOutputHelper output)
         {
             await silo.ReadyAsync();
             await using CoordinatorClient client = ClientOf(home);
-            await using ChaosLoad load = new(() => ClientOf(home), seed, "killed", pauseMaxMs: 1, holdersLeave: true);
+            await using ChaosWorkloadRunner load = new(() => ClientOf(home), seed, "killed", pauseMaxMs: 1, holdersLeave: true);
             await load.StartAsync();
             for (int kill = 1; kill <= kills; kill++)
             {

@@ -25,8 +25,8 @@ public sealed class LockRunTests(ITestOutputHelper output)
     private static readonly TimeSpan HangAfter = TimeSpan.FromSeconds(60);
 
     private readonly OperationRecorder<LockOperationInput, LockOperationOutput> _recorder = new(TimeProvider.System);
-    private readonly FencedResource[] _resources =
-        [.. Enumerable.Range(0, Names).Select(name => new FencedResource($"run/{name}"))];
+    private readonly FencedCounter[] _resources =
+        [.. Enumerable.Range(0, Names).Select(name => new FencedCounter($"run/{name}"))];
 
     private readonly long[] _grants = new long[Clients * WorkersPerClient];
     private long _notAcquired;
@@ -80,7 +80,7 @@ public sealed class LockRunTests(ITestOutputHelper output)
         var locks = new RecordingLockClient(_recorder);
         while (!stopping.IsCancellationRequested)
         {
-            FencedResource resource = _resources[random.Next(Names)];
+            FencedCounter resource = _resources[random.Next(Names)];
             TimeSpan wait = random.Next(4) switch
             {
                 0 => TimeSpan.Zero,
@@ -116,7 +116,7 @@ public sealed class LockRunTests(ITestOutputHelper output)
 
     private void Report(TimeSpan length, int kills, int seed)
     {
-        LinearizabilityResult locks = HistoryAssert.IsLinearizable(new LockModel(), _recorder);
+        LinearizabilityResult locks = HistoryAssert.IsLinearizable(new LockSequentialModel(), _recorder);
         output.WriteLine(
             $"{Clients * WorkersPerClient} workers, {Names} names, {length.TotalSeconds:F0} s, {kills} kills (seed {seed}): "
             + $"{_grants.Sum()} grants, {_resources.Sum(resource => resource.Updates)} updates, 0 lost, "

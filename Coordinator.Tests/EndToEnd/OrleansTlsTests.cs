@@ -89,7 +89,7 @@ public sealed class OrleansTlsTests : IDisposable
                 TargetHost = "localhost",
                 ClientCertificates = certificate is null
                     ? null
-                    : [CertificateFile.Read(new CertificateOptions(certificate, null, null)).TargetCertificate],
+                    : [CertificateFileReader.Read(new CertificateOptions(certificate, null, null)).TargetCertificate],
             });
             return secured.ReadByte() < 0;
         }

@@ -77,7 +77,7 @@ public sealed class RenewedSecretsTests(ITestOutputHelper output)
                 RequestTimeout = WaitTimeout,
             });
         }
-        await using ChaosLoad load = new(Connect, seed: 1, "renewed");
+        await using ChaosWorkloadRunner load = new(Connect, seed: 1, "renewed");
         await load.StartAsync();
         await load.ProgressAsync();
 

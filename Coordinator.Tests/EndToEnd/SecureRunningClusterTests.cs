@@ -29,7 +29,7 @@ public sealed class SecureRunningClusterTests(ITestOutputHelper output)
         await using ClusterToSecure cluster = new();
         await cluster.MakeCertificateAsync();
         await cluster.StartAsync();
-        await using (ChaosLoad open = new(() => ClientOf(cluster, "http", token: null), seed: 1, "open"))
+        await using (ChaosWorkloadRunner open = new(() => ClientOf(cluster, "http", token: null), seed: 1, "open"))
         {
             await open.StartAsync();
             await RestartAsync(cluster, SecuringRound.AcceptBoth, open);
@@ -41,7 +41,7 @@ public sealed class SecureRunningClusterTests(ITestOutputHelper output)
         await cluster.AdministerAsync(HttpMethod.Put, "/v1/access", Policy(enabled: false));
         string token = (await cluster.AdministerAsync(HttpMethod.Post, "/v1/access/tokens", new { identity = "shop", groups = (string[])["services"] }))
             .GetProperty("token").GetString()!;
-        await using ChaosLoad closed = new(() => ClientOf(cluster, "https", token), seed: 2, "closed");
+        await using ChaosWorkloadRunner closed = new(() => ClientOf(cluster, "https", token), seed: 2, "closed");
         await closed.StartAsync();
         await closed.ProgressAsync();
         JsonElement sessions = await cluster.AdministerAsync(HttpMethod.Get, "/v1/sessions");
@@ -57,7 +57,7 @@ public sealed class SecureRunningClusterTests(ITestOutputHelper output)
         await AssertClosedAsync(cluster, token);
     }
 
-    private async Task RestartAsync(ClusterToSecure cluster, SecuringRound round, ChaosLoad load)
+    private async Task RestartAsync(ClusterToSecure cluster, SecuringRound round, ChaosWorkloadRunner load)
     {
         long startedAt = Stopwatch.GetTimestamp();
         load.Gaps.Begin();
@@ -71,7 +71,7 @@ public sealed class SecureRunningClusterTests(ITestOutputHelper output)
         });
     }
 
-    private async Task AssertNothingFailedAsync(ChaosLoad load)
+    private async Task AssertNothingFailedAsync(ChaosWorkloadRunner load)
     {
         output.WriteLine($"closing: {await load.EndAsync()}");
         TimingAssert.True(load.Ledger.Uncertain == 0, $"Writes with an unknown outcome: {string.Join('\n', load.Ledger.UncertainWrites)}");

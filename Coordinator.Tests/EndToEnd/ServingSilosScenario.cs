@@ -80,7 +80,7 @@ public abstract class ServingSilosScenario(ITestOutputHelper output)
     {
         int losses = TestRunSize.Of(LossesVariable, 1);
         await using CoordinatorClient client = Connect();
-        await using ChaosLoad load = new(() => Connect(), seed: 1, space);
+        await using ChaosWorkloadRunner load = new(() => Connect(), seed: 1, space);
         await load.StartAsync();
         for (int loss = 1; loss <= losses; loss++)
         {

@@ -45,15 +45,15 @@ public sealed class InApplicationFootprintTests(PostgresServer server) : InAppli
     public async Task Unknown_certificates_open_no_connection_and_cause_one_query_per_pause()
     {
         FakeTimeProvider time = new();
-        await using SiloTlsKeys keys = await SiloTlsKeys.OpenAsync(Named("keys"), null, time, CancellationToken.None);
-        await using SiloTlsKeys stranger = await SiloTlsKeys.OpenAsync(ConnectionString, null, time, CancellationToken.None);
+        await using SiloTlsCertificateManager keys = await SiloTlsCertificateManager.OpenAsync(Named("keys"), null, time, CancellationToken.None);
+        await using SiloTlsCertificateManager stranger = await SiloTlsCertificateManager.OpenAsync(ConnectionString, null, time, CancellationToken.None);
         await ExecuteAsync("CREATE TABLE kept AS TABLE coordinator_orleans.instance_key; DELETE FROM coordinator_orleans.instance_key");
         int backend = Assert.Single(await BackendsAsync("keys"));
 
         Assert.False(keys.IsListed(stranger.Own));
         await ExecuteAsync("INSERT INTO coordinator_orleans.instance_key TABLE kept");
         Assert.False(keys.IsListed(stranger.Own));
-        time.Advance(SiloTlsKeys.RejectionPause);
+        time.Advance(SiloTlsCertificateManager.RejectionPause);
         Assert.True(keys.IsListed(stranger.Own));
 
         Assert.Equal(backend, Assert.Single(await BackendsAsync("keys")));

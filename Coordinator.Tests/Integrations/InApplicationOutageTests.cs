@@ -120,7 +120,7 @@ public class InApplicationOutageTests(PostgresServer server) : InApplicationTest
         await using NpgsqlCommand block = new("BEGIN; LOCK coordinator.log", blocker);
         await block.ExecuteNonQueryAsync();
         IHost instance = Add(Builder());
-        InstanceAvailability availability = instance.Services.GetRequiredService<InstanceAvailability>();
+        InstanceAvailabilityTracker availability = instance.Services.GetRequiredService<InstanceAvailabilityTracker>();
         availability.Report(new InstanceFailure("The database is unavailable.", InstanceFailureKind.DatabaseUnavailable));
 
         Task starting = instance.StartAsync();

@@ -95,7 +95,7 @@ public sealed class InApplicationStartTests(PostgresServer server) : InApplicati
         HostApplicationBuilder builder = Builder(new NpgsqlConnectionStringBuilder(ConnectionString) { Username = role, Password = "secret" }.ConnectionString);
         builder.Services.Configure<InstanceOptions>(options => options.Connections = connections);
         IHost instance = await StartAsync(builder);
-        InstanceAvailability availability = instance.Services.GetRequiredService<InstanceAvailability>();
+        InstanceAvailabilityTracker availability = instance.Services.GetRequiredService<InstanceAvailabilityTracker>();
         using CancellationTokenSource timeout = new(WaitTimeout);
         async Task UntilReportedAsync(string cause)
         {

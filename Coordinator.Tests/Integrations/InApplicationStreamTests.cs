@@ -69,7 +69,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
 
         first.Services.GetRequiredService<IFatalErrorHandler>().OnFatalException(this, "The silo was declared dead.");
         using CancellationTokenSource timeout = new(WaitTimeout);
-        while (silo.Running is null || silo.Running == first || other.Services.GetRequiredService<InstanceAvailability>().Route is null)
+        while (silo.Running is null || silo.Running == first || other.Services.GetRequiredService<InstanceAvailabilityTracker>().Route is null)
             await Task.Delay(20, timeout.Token);
 
         ClientFrame read = new() { CorrelationId = 1, Query = new Query { GetConfig = new GetConfig { Key = "a" } } };
@@ -85,8 +85,10 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         IHost primary = await StartAsync();
         await PutAsync(primary, "1");
         IPEndPoint port = await FindOnlyPortAsync();
-        await using SiloTlsKeys listed = await SiloTlsKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
-        await using SiloTlsKeys unlisted = await SiloTlsKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await using SiloTlsCertificateManager listed = await SiloTlsCertificateManager.OpenAsync(
+            ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await using SiloTlsCertificateManager unlisted = await SiloTlsCertificateManager.OpenAsync(
+            ConnectionString, null, TimeProvider.System, CancellationToken.None);
         await ExecuteAsync($"DELETE FROM coordinator_orleans.instance_key WHERE hash = '\\x{Convert.ToHexString(SHA256.HashData(unlisted.Own.RawData))}'");
         HttpInterfaceOptions different = new() { SecretPrefixes = ["private/"] };
 
@@ -102,7 +104,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         IHost other = await StartAsync(builder);
         await PutAsync(other, "2");
         Assert.Equal("2", (await Of(primary).Configuration.GetAsync("a"))?.GetString());
-        Assert.Empty(other.Services.GetRequiredService<InstanceAvailability>().Route ?? "");
+        Assert.Empty(other.Services.GetRequiredService<InstanceAvailabilityTracker>().Route ?? "");
     }
 
     [Fact]
@@ -131,7 +133,8 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         using UserProcess primary = StarvingInstance.Start(ConnectionString, Folder);
         await primary.ReadAsync("ready");
         IPEndPoint port = await FindOnlyPortAsync();
-        await using SiloTlsKeys keys = await SiloTlsKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await using SiloTlsCertificateManager keys = await SiloTlsCertificateManager.OpenAsync(
+            ConnectionString, null, TimeProvider.System, CancellationToken.None);
         primary.Write("");
         await primary.ReadAsync("starved");
         CoordinatorClientOptions options = new() { Endpoints = ["http://unused"], SessionTtl = WaitTimeout, RequestTimeout = WaitTimeout };
@@ -169,7 +172,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         return Assert.Single(await UnreachableInstanceDetector.ReadAsync(connection, CancellationToken.None)).Place;
     }
 
-    private static Task ConnectAsync(IPEndPoint port, SiloTlsKeys keys, HttpInterfaceOptions options) => Task.Factory.StartNew(
+    private static Task ConnectAsync(IPEndPoint port, SiloTlsCertificateManager keys, HttpInterfaceOptions options) => Task.Factory.StartNew(
         () =>
         {
             using StreamToPrimaryInstance stream = new(WaitTimeout, () => { }, _ => { });
@@ -178,7 +181,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).WaitAsync(WaitTimeout);
 
     // A handshake can exceed its time limit on a busy machine.
-    private static async Task ConnectUntilAcceptedAsync(IPEndPoint port, SiloTlsKeys keys)
+    private static async Task ConnectUntilAcceptedAsync(IPEndPoint port, SiloTlsCertificateManager keys)
     {
         using CancellationTokenSource timeout = new(WaitTimeout);
         while (await Record.ExceptionAsync(() => ConnectAsync(port, keys, new HttpInterfaceOptions())) is not null)

@@ -49,8 +49,10 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     [Fact]
     public async Task An_instance_is_trusted_only_while_its_TLS_key_is_listed_in_the_database()
     {
-        await using SiloTlsKeys one = await SiloTlsKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
-        await using SiloTlsKeys other = await SiloTlsKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await using SiloTlsCertificateManager one = await SiloTlsCertificateManager.OpenAsync(
+            ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await using SiloTlsCertificateManager other = await SiloTlsCertificateManager.OpenAsync(
+            ConnectionString, null, TimeProvider.System, CancellationToken.None);
         Assert.True(one.IsListed(other.Own));
         await ExecuteAsync("DELETE FROM coordinator_orleans.instance_key");
         Assert.False(other.IsListed(one.Own));
@@ -59,8 +61,10 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     [Fact]
     public async Task A_reachability_probe_accepts_only_instances_whose_TLS_key_is_listed_in_the_database()
     {
-        await using SiloTlsKeys one = await SiloTlsKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
-        await using SiloTlsKeys other = await SiloTlsKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await using SiloTlsCertificateManager one = await SiloTlsCertificateManager.OpenAsync(
+            ConnectionString, null, TimeProvider.System, CancellationToken.None);
+        await using SiloTlsCertificateManager other = await SiloTlsCertificateManager.OpenAsync(
+            ConnectionString, null, TimeProvider.System, CancellationToken.None);
         using TcpListener listener = new(IPAddress.Loopback, 0);
         listener.Start();
         IPEndPoint place = (IPEndPoint)listener.LocalEndpoint;

@@ -27,8 +27,8 @@ public sealed class InApplicationUpgradeTests
         using IHost application = builder.Build();
         await using GatewayAtLevel gateway = new(level);
         await using HostOf host = new(gateway);
-        InstanceAvailability availability = application.Services.GetRequiredService<InstanceAvailability>();
-        RunningHost stopping = new(host, Task.FromResult(Guid.Empty), Address: null, new CancellationToken(canceled: true));
+        InstanceAvailabilityTracker availability = application.Services.GetRequiredService<InstanceAvailabilityTracker>();
+        RunningSiloHost stopping = new(host, Task.FromResult(Guid.Empty), Address: null, new CancellationToken(canceled: true));
 
         await availability.FollowAsync(stopping, database: null!);
         await availability.FollowAsync(stopping, database: null!);

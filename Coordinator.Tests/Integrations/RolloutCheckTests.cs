@@ -151,7 +151,7 @@ public sealed class RolloutCheckTests(InProcessGroupFixture group) : IClassFixtu
             services.AddHostedService<FailingWorker>();
         using IHost host = web?.Build() ?? plain.Build();
 
-        HostHealthSample sample = await new ApplicationHost(host, HostIntegrationServices.In(host, view)).SampleAsync(CancellationToken.None);
+        HostHealthSample sample = await new ApplicationHostMonitor(host, HostIntegrationServices.In(host, view)).SampleAsync(CancellationToken.None);
 
         Assert.Equal(isStarting ? HostLifetimePhase.Starting : HostLifetimePhase.Built, sample.Phase);
     }

@@ -10,7 +10,7 @@ public sealed class BruteForceCheckerTests(ITestOutputHelper output)
     private const int MinEachVerdict = 200;
 
     [Fact]
-    public void On_register_histories_the_checker_agrees_with_brute_force() => Compare(new RegisterModel(), random =>
+    public void On_register_histories_the_checker_agrees_with_brute_force() => Compare(new RegisterSequentialModel(), random =>
     {
         int? value = null;
         return RandomHistory.Create<RegisterOperationInput, RegisterOperationOutput>(random,
@@ -44,7 +44,7 @@ public sealed class BruteForceCheckerTests(ITestOutputHelper output)
     });
 
     [Fact]
-    public void On_key_value_histories_the_checker_agrees_with_brute_force() => Compare(new KeyValueModel(), random =>
+    public void On_key_value_histories_the_checker_agrees_with_brute_force() => Compare(new KeyValueSequentialModel(), random =>
     {
         string value = "";
         return RandomHistory.Create<KeyValueOperationInput, KeyValueOperationOutput>(random,
@@ -85,7 +85,7 @@ public sealed class BruteForceCheckerTests(ITestOutputHelper output)
     });
 
     [Fact]
-    public void On_lock_histories_the_checker_agrees_with_brute_force() => Compare(new LockModel(), random =>
+    public void On_lock_histories_the_checker_agrees_with_brute_force() => Compare(new LockSequentialModel(), random =>
     {
         ReferenceLock truth = new(random);
         return RandomHistory.Create<LockOperationInput, LockOperationOutput>(random,

@@ -24,7 +24,7 @@ public sealed class HistoryFileTests
     [Fact]
     public void Every_lock_operation_and_result_round_trips_through_the_file_format()
     {
-        LockModel model = new();
+        LockSequentialModel model = new();
         LockOperationInput[] inputs =
         [
             new LockOperationInput.Acquire("ключ \"q\"\n", 1), new LockOperationInput.Release("l", 1, 4), new LockOperationInput.Look("l"),

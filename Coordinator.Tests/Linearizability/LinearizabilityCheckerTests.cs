@@ -185,7 +185,7 @@ public sealed class LinearizabilityCheckerTests
         keys.Return(keys.Invoke(1, new KeyValueOperationInput.Append("b", "y")), new KeyValueOperationOutput.Done());
         keys.Return(keys.Invoke(1, new KeyValueOperationInput.Get("a")), new KeyValueOperationOutput.Value("x"));
         keys.Return(keys.Invoke(1, new KeyValueOperationInput.Get("b")), new KeyValueOperationOutput.Value("x"));
-        LinearizabilityResult result = LinearizabilityChecker.Check(new KeyValueModel(), keys.History());
+        LinearizabilityResult result = LinearizabilityChecker.Check(new KeyValueSequentialModel(), keys.History());
         Assert.Equal(LinearizabilityVerdict.NotLinearizable, result.Verdict);
         Assert.Equal(["a", "b"], result.Partitions.Select(p => p.Key));
         Assert.Equal("b", Assert.Single(result.Failing).Key);
@@ -201,12 +201,12 @@ public sealed class LinearizabilityCheckerTests
         foreach (HistoryEvent<RegisterOperationInput, RegisterOperationOutput>[] events in
             (HistoryEvent<RegisterOperationInput, RegisterOperationOutput>[][])[[ended], [invoked, invoked], [invoked, ended, ended]])
         {
-            Assert.Throws<FormatException>(() => LinearizabilityChecker.Check(new RegisterModel(), events));
+            Assert.Throws<FormatException>(() => LinearizabilityChecker.Check(new RegisterSequentialModel(), events));
         }
     }
 
     private LinearizabilityResult Check(long maxSteps = LinearizabilityChecker.StepsMaxDefault) =>
-        LinearizabilityChecker.Check(new RegisterModel(), recorder.History(), maxSteps);
+        LinearizabilityChecker.Check(new RegisterSequentialModel(), recorder.History(), maxSteps);
 
     private void Write(int value) => Run(new RegisterOperationInput.Write(value), new RegisterOperationOutput.Written());
 

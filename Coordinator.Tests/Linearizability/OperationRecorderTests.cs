@@ -32,7 +32,7 @@ public sealed class OperationRecorderTests
         IReadOnlyList<HistoryEvent<LockOperationInput, LockOperationOutput>> history = recorder.History();
         Assert.Equal(history.Select(e => e.AtUs).Order(), history.Select(e => e.AtUs));
         Assert.Equal(2 * ((Clients * Rounds) + token), history.Count);
-        LinearizabilityResult result = LinearizabilityChecker.Check(new LockModel(), history);
+        LinearizabilityResult result = LinearizabilityChecker.Check(new LockSequentialModel(), history);
         Assert.True(result.Verdict == LinearizabilityVerdict.Linearizable, result.ToString());
     }
 

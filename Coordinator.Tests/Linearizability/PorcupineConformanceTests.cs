@@ -54,8 +54,8 @@ public sealed class PorcupineConformanceTests(ITestOutputHelper output)
         string path = Path.Combine(ConformanceFolder.Of(Folder), history);
         return history.Split('/')[0] switch
         {
-            "etcd" => LinearizabilityChecker.Check(new RegisterModel(), PorcupineHistories.ReadEtcd(path)),
-            "kv" => LinearizabilityChecker.Check(new KeyValueModel(), PorcupineHistories.ReadKeyValue(path)),
+            "etcd" => LinearizabilityChecker.Check(new RegisterSequentialModel(), PorcupineHistories.ReadEtcd(path)),
+            "kv" => LinearizabilityChecker.Check(new KeyValueSequentialModel(), PorcupineHistories.ReadKeyValue(path)),
             string kind => throw new FormatException($"No model for histories of kind \"{kind}\": {history}"),
         };
     }

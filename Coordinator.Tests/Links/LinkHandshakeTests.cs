@@ -80,7 +80,7 @@ public sealed class LinkHandshakeTests
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo b = await cluster.StartAsync("b");
         using RawLink caller = await RawLink.ConnectAsync(b.Links.Address);
-        (LinkVerdict? verdict, LinkAuthentication proofs) = await caller.ShakeHandsAsync(RawLink.Hello(), Secret);
+        (LinkVerdict? verdict, HandshakeAuthenticator proofs) = await caller.ShakeHandsAsync(RawLink.Hello(), Secret);
         Assert.Equal(LinkRefusal.Accepted, verdict!.Refusal);
         Assert.Equal(proofs.OfVerdict(verdict), verdict.Proof.ToByteArray());
         Assert.NotEqual(proofs.OfDialer(), proofs.OfVerdict(verdict));

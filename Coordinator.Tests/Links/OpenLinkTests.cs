@@ -80,7 +80,7 @@ public sealed class OpenLinkTests : IAsyncLifetime
 
     private static async Task<LinkHmac> OpenAsync(RawLink caller)
     {
-        (LinkVerdict? verdict, LinkAuthentication proofs) =
+        (LinkVerdict? verdict, HandshakeAuthenticator proofs) =
             await caller.ShakeHandsAsync(RawLink.Hello(), "a secret of the tests' own");
         Assert.Equal(LinkRefusal.Accepted, verdict?.Refusal);
         return proofs.SealToListener();

@@ -76,12 +76,12 @@ internal sealed class RawLink : IDisposable
     /// Performs a complete handshake with the given secret. Returns the listener's acceptance or rejection, and the
     /// proofs that were computed for the handshake.
     /// </summary>
-    public async Task<(LinkVerdict? Verdict, LinkAuthentication Proofs)> ShakeHandsAsync(LinkHello hello, string secret)
+    public async Task<(LinkVerdict? Verdict, HandshakeAuthenticator Proofs)> ShakeHandsAsync(LinkHello hello, string secret)
     {
         byte[] helloMessage = await SendAsync(new LinkFrame { Hello = hello });
         (LinkFrame? challenge, byte[] challengeMessage) = await ReceiveAsync();
         Assert.NotNull(challenge?.Challenge);
-        LinkAuthentication proofs = new(Encoding.UTF8.GetBytes(secret), helloMessage, challengeMessage);
+        HandshakeAuthenticator proofs = new(Encoding.UTF8.GetBytes(secret), helloMessage, challengeMessage);
         await SendAsync(new LinkFrame { Proof = new LinkProof { Proof = ByteString.CopyFrom(proofs.OfDialer()) } });
         return ((await ReceiveAsync()).Frame?.Verdict, proofs);
     }

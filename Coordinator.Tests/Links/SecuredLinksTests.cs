@@ -72,7 +72,7 @@ public sealed class SecuredLinksTests : IDisposable
 
     private LinkOptions Secured(LinkOptions options, ServerCertificate certificate, bool calls, bool acceptsPlaintext) => options with
     {
-        SecureListener = listen => TlsListener.Use(listen, () => certificate, acceptsPlaintext),
+        SecureListener = listen => ListenerTlsConfigurator.Use(listen, () => certificate, acceptsPlaintext),
         SecureDialer = dialer => OutgoingTlsOptions.Trust(dialer, Authority),
         Peers = [.. options.Peers.Select(peer => calls
             ? peer with { Address = new UriBuilder(peer.Address) { Scheme = Uri.UriSchemeWss }.Uri }

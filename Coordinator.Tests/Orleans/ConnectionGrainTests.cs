@@ -65,7 +65,7 @@ public sealed class ConnectionGrainTests : IDisposable
     private static extern ref CancellationTokenSource StoppingOf(ConnectionGrain grain);
 
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_channel")]
-    private static extern ref MemoryChannel ChannelOf(ConnectionGrain grain);
+    private static extern ref InMemoryMessageChannel ChannelOf(ConnectionGrain grain);
 
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_running")]
     private static extern ref Task? RunningOf(ConnectionGrain grain);

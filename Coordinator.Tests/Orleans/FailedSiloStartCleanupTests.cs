@@ -36,6 +36,6 @@ public sealed class FailedSiloStartCleanupTests(PostgresServer server) : IClassF
             .WaitAsync(TimeSpan.FromSeconds(60)));
 
         Assert.Equal(ExitCode.AddressUnavailable, failure.ExitCode);
-        Assert.True(ListenAddress.IsFree(endpoint));
+        Assert.True(ListenAddressParser.IsFree(endpoint));
     }
 }

@@ -16,7 +16,7 @@ public sealed class FailureDetectorTests
     public async Task A_server_that_exits_during_its_shutdown_does_not_count_as_responsive()
     {
         SiloProbeResults probes = new(new MembershipHeartbeats(TimeProvider.System));
-        probes.Report(Other, MemberProbeResult.Responsive, PortState.Open);
+        probes.Report(Other, MemberProbeResult.Responsive, PortProbeResult.Open);
         UnchangedHeartbeatStore heartbeats = new();
         SiloLifecycleSubject lifecycle = new(NullLogger<SiloLifecycleSubject>.Instance);
         ISiloStatusOracle silos = DispatchProxy.Create<ISiloStatusOracle, ShuttingDownOracle>();
@@ -41,7 +41,7 @@ public sealed class FailureDetectorTests
 
         public TimeSpan Interval => TimeSpan.FromMilliseconds(50);
 
-        public Task<HeartbeatReading> ExchangeAsync(CancellationToken cancellationToken) => Task.FromResult(new HeartbeatReading(
+        public Task<HeartbeatReadResult> ExchangeAsync(CancellationToken cancellationToken) => Task.FromResult(new HeartbeatReadResult(
             [new MemberLivenessEvidence<SiloAddress>(Other, Heartbeat: 1, Timeout: 2 * Interval)], NeedsRefresh: false,
             (verdict, _) => Task.FromResult(Verdict.TrySetResult(verdict))));
     }

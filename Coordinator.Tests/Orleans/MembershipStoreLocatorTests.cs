@@ -44,7 +44,7 @@ public sealed class MembershipStoreLocatorTests(PostgresServer server) : IClassF
         GrainAddress peer = new() { GrainId = GrainId.Create("coordinator.peer", "0/2"), SiloAddress = Address(1), ActivationId = ActivationId.NewId() };
         await store.Original.UseAsync(source => new PeerGrainDirectory(source, Cluster).Register(peer));
 
-        await AdoNetMembershipTables.SealAsync(store.Original, Cluster);
+        await AdoNetMembershipTableSealer.SealAsync(store.Original, Cluster);
 
         Assert.False(await TryInsertAsync(earlier, 3));
         await Assert.ThrowsAsync<PostgresException>(() => store.Original.ExecuteAsync("UPDATE coordinator_orleans.membership SET version = version + 1"));
@@ -154,7 +154,7 @@ public sealed class MembershipStoreLocatorTests(PostgresServer server) : IClassF
 
         (MembershipStoreLocator store, _) = await JoinAsync(2);
         MembershipRegisterContent known = store.Register.Recent!.Content;
-        await AdoNetMembershipTables.WriteHeartbeatAsync(store.Original, Cluster, known.Members[0], known, store.Register.IsVoter(store.Original));
+        await AdoNetMembershipTableSealer.WriteHeartbeatAsync(store.Original, Cluster, known.Members[0], known, store.Register.IsVoter(store.Original));
 
         Assert.Empty((await foreign.ReadAllAsync(default)).Members);
         Assert.True(await TryInsertAsync(foreign, 3));

@@ -147,8 +147,8 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
             Task<IReadOnlyList<SiloClusterIdReport>> Alone(CancellationToken _) => Task.FromResult<IReadOnlyList<SiloClusterIdReport>>([]);
             var notice = new BootstrapWaitReporter(_ => { }, NullLogger.Instance);
             var bootstrap = new PeerDatabaseBootstrapper(
-                databases, places, options, new RestoreOptionsCheck(null, Alone, notice),
-                new ClusterIdentityCheck(Alone, notice, TimeProvider.System), new WitnessOptions { Rows = table.Of },
+                databases, places, options, new RestoreOptionsValidator(null, Alone, notice),
+                new ClusterIdentityValidator(Alone, notice, TimeProvider.System), new WitnessOptions { Rows = table.Of },
                 TimeProvider.System, NullLogger.Instance);
             await bootstrap.SettleAsync(CancellationToken.None).WaitAsync(WaitTimeout);
             await databases.CloseAsync();

@@ -85,8 +85,8 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
         if (clusterExists)
             await ExecuteAsync(connection, "INSERT INTO coordinator_orleans.membership VALUES ('coordinator', 2)");
 
-        Assert.Equal(expected, await AutomaticOrleansTls.DecideAsync(tables, wanted, CancellationToken.None));
-        Assert.Equal(expected, await AutomaticOrleansTls.DecideAsync(tables, !wanted, CancellationToken.None));
+        Assert.Equal(expected, await AutomaticOrleansTlsSetup.DecideAsync(tables, wanted, CancellationToken.None));
+        Assert.Equal(expected, await AutomaticOrleansTlsSetup.DecideAsync(tables, !wanted, CancellationToken.None));
     }
 
     [Theory]
@@ -110,7 +110,7 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
             Orleans = defaults.Orleans! with { Tls = Enum.Parse<OrleansTlsMode>(configured) },
         };
 
-        (CoordinatorOptions secured, SiloTlsKeys? keys) = await AutomaticOrleansTls.SecureAsync(
+        (CoordinatorOptions secured, SiloTlsCertificateManager? keys) = await AutomaticOrleansTlsSetup.SecureAsync(
             tables, connectionString, options, NullLogger.Instance, CancellationToken.None);
 
         Assert.Equal(expected, secured.Orleans!.Tls.ToString());
@@ -126,7 +126,7 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
     {
         await using NpgsqlDataSource tables = OrleansTables.Source(server.ConnectionString(await server.CreateDatabaseAsync()), application: null);
         await OrleansTables.InstallAsync(tables, CancellationToken.None);
-        await AutomaticOrleansTls.DecideAsync(tables, wanted: true, CancellationToken.None);
+        await AutomaticOrleansTlsSetup.DecideAsync(tables, wanted: true, CancellationToken.None);
 
         await using NpgsqlCommand read = tables.CreateCommand(
             "SELECT string_agg(tablename, ' ' ORDER BY tablename) FROM pg_tables WHERE schemaname = 'coordinator_orleans'");

@@ -23,7 +23,7 @@ public sealed class ReplicatedDurabilityMarkerTests(PostgresServer server) : Sto
     [Fact]
     public async Task A_hanging_database_blocks_nothing_and_catches_up_in_order()
     {
-        await using DurabilityMarkerCopies copies = await OpenAsync();
+        await using DurabilityMarkerCopyTables copies = await OpenAsync();
         await WriteFirstAsync(copies, Known(9, 90, "old"));
         await using (await HangAsync())
         {
@@ -39,7 +39,7 @@ public sealed class ReplicatedDurabilityMarkerTests(PostgresServer server) : Sto
     [Fact]
     public async Task The_only_copy_is_reported_when_its_database_returns()
     {
-        await using DurabilityMarkerCopies copies = await OpenAsync();
+        await using DurabilityMarkerCopyTables copies = await OpenAsync();
         await WriteFirstAsync(copies, Known(9, 90));
         IDurabilityMarker marker = Marker(copies);
         await using (await HangAsync())
@@ -52,7 +52,7 @@ public sealed class ReplicatedDurabilityMarkerTests(PostgresServer server) : Sto
     [Fact]
     public async Task An_emptied_database_receives_the_next_write()
     {
-        await using DurabilityMarkerCopies copies = await OpenAsync();
+        await using DurabilityMarkerCopyTables copies = await OpenAsync();
         await WriteFirstAsync(copies, Known(1, 1));
         await ExecuteAsync("DROP SCHEMA coordinator_orleans CASCADE");
         Assert.False(await copies.HasVotesOrAcksAsync(CancellationToken.None).WaitAsync(WaitTimeout));
@@ -67,13 +67,13 @@ public sealed class ReplicatedDurabilityMarkerTests(PostgresServer server) : Sto
         DirectoryInfo folder = Directory.CreateTempSubdirectory("witness-");
         try
         {
-            await using (DurabilityMarkerCopies before = await OpenAsync(folder.FullName))
+            await using (DurabilityMarkerCopyTables before = await OpenAsync(folder.FullName))
             {
                 await WriteAsync(before, Known(4, 7));
                 await WriteFirstAsync(before, Known(4, 7));
             }
             await ExecuteAsync($"UPDATE {Table} SET epoch = 99");
-            await using DurabilityMarkerCopies copies = await OpenAsync(folder.FullName);
+            await using DurabilityMarkerCopyTables copies = await OpenAsync(folder.FullName);
             Assert.Equal(Known(4, 7) with { Moment = default }, await Marker(copies).ReadAsync(CancellationToken.None).WaitAsync(WaitTimeout));
             await UntilAsync(() => Task.FromResult(_events.ContainsKey(3150)), "the corrupt row is logged");
         }
@@ -86,13 +86,13 @@ public sealed class ReplicatedDurabilityMarkerTests(PostgresServer server) : Sto
     private static StorageWitness Known(long epoch, long writeSeq, string? verdict = null) =>
         new(new StorageMark(StorageId, epoch, writeSeq), new DatabaseMoment(-5, 3, 1L << 40), verdict);
 
-    private static IDurabilityMarker Marker(DurabilityMarkerCopies copies) => copies.Of(Key(1), StorageId);
+    private static IDurabilityMarker Marker(DurabilityMarkerCopyTables copies) => copies.Of(Key(1), StorageId);
 
-    private static Task<StorageMark> WriteAsync(DurabilityMarkerCopies copies, StorageWitness marker) =>
+    private static Task<StorageMark> WriteAsync(DurabilityMarkerCopyTables copies, StorageWitness marker) =>
         Marker(copies).WriteAsync(marker, CancellationToken.None).WaitAsync(WaitTimeout);
 
     /// <summary>Writes only the first database's copy, as an earlier version does.</summary>
-    private static Task<StorageMark> WriteFirstAsync(DurabilityMarkerCopies copies, StorageWitness marker) =>
+    private static Task<StorageMark> WriteFirstAsync(DurabilityMarkerCopyTables copies, StorageWitness marker) =>
         copies.Tables[0].WriteAsync(Key(1), marker, CancellationToken.None).WaitAsync(WaitTimeout);
 
     private async Task<NpgsqlTransaction> HangAsync()
@@ -102,12 +102,12 @@ public sealed class ReplicatedDurabilityMarkerTests(PostgresServer server) : Sto
         return locked;
     }
 
-    private async Task<DurabilityMarkerCopies> OpenAsync(string? folder = null)
+    private async Task<DurabilityMarkerCopyTables> OpenAsync(string? folder = null)
     {
         Dictionary<string, string> databases = new() { ["a"] = Server.ConnectionString(Database) };
         foreach (string name in (string[])["b", "c"])
             databases[name] = Server.ConnectionString(await Server.CreateDatabaseAsync());
         OrleansGroupOptions options = new() { ConnectionString = databases["a"], Databases = databases, DurabilityMarkerFolder = folder };
-        return new DurabilityMarkerCopies(options, TimeProvider.System, new EventLog(_events));
+        return new DurabilityMarkerCopyTables(options, TimeProvider.System, new EventLog(_events));
     }
 }

@@ -132,13 +132,13 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         var cluster = new ClusterBootstrap
         {
             ClusterId = ByteString.CopyFrom(clusterId.ToByteArray()),
-            Restore = await RestoreOptionsCheck.ReadAsync(database, CancellationToken.None),
+            Restore = await RestoreOptionsValidator.ReadAsync(database, CancellationToken.None),
         };
         Assert.Equal(order, cluster.Restore);
         List<string?> reported = [];
         IReadOnlyList<SiloClusterIdReport> others = [new("silo 2", IsBefore: true, Responses: false, ClusterId: null)];
-        RestoreOptionsCheck NewStart() => new(Files, _ => Task.FromResult(others), new BootstrapWaitReporter(reported.Add, NullLogger.Instance));
-        Task<bool> AgreesAsync(RestoreOptionsCheck start) => start.AgreesAsync(cluster, [database], lacking: [], CancellationToken.None);
+        RestoreOptionsValidator NewStart() => new(Files, _ => Task.FromResult(others), new BootstrapWaitReporter(reported.Add, NullLogger.Instance));
+        Task<bool> AgreesAsync(RestoreOptionsValidator start) => start.AgreesAsync(cluster, [database], lacking: [], CancellationToken.None);
 
         // The restored cluster has never had a leader, so an earlier restore attempt must have crashed. This silo may
         // therefore continue the restore.
@@ -146,7 +146,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
         await using var lead = new NpgsqlCommand("UPDATE coordinator.peer SET term = 2 WHERE peer_id = 3", connection);
         await lead.ExecuteNonQueryAsync();
-        RestoreOptionsCheck start = NewStart();
+        RestoreOptionsValidator start = NewStart();
         Assert.False(await AgreesAsync(start));
         Assert.False(await AgreesAsync(start));
         Assert.Contains("silo 2, which may be running it, is not responding", Assert.Single(reported), StringComparison.Ordinal);
@@ -156,7 +156,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         others = [];
         Assert.True(await AgreesAsync(start));
         await Assert.ThrowsAsync<GroupStartException>(() => AgreesAsync(NewStart()));
-        RestoreOptionsCheck first = NewStart();
+        RestoreOptionsValidator first = NewStart();
         first.RecordNoCluster();
         Assert.True(await AgreesAsync(first));
     }

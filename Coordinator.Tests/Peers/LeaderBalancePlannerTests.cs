@@ -25,7 +25,7 @@ public sealed class LeaderBalancePlannerTests
     public void Only_the_silo_that_leads_the_most_groups_transfers_leadership()
     {
         var led = Led(("a", 4), ("b", 3), ("c", 0));
-        LeaderTransferCandidate[] movable = [.. Movable("a", "b", "c"), .. Movable("b", "a", "c")];
+        TransferableGroup[] movable = [.. Movable("a", "b", "c"), .. Movable("b", "a", "c")];
         Assert.NotEmpty(LeaderBalancePlanner.Plan("a", led, 0, movable).Steps);
         LeaderBalancePlan other = LeaderBalancePlanner.Plan("b", led, 0, movable);
         Assert.True(other.IsUneven);
@@ -36,7 +36,7 @@ public sealed class LeaderBalancePlannerTests
     public void Only_one_of_two_equally_loaded_silos_transfers_leadership()
     {
         var led = Led(("a", 3), ("b", 3), ("c", 0));
-        LeaderTransferCandidate[] movable = [.. Movable("a", "b", "c"), .. Movable("b", "a", "c")];
+        TransferableGroup[] movable = [.. Movable("a", "b", "c"), .. Movable("b", "a", "c")];
         Assert.NotEmpty(LeaderBalancePlanner.Plan("a", led, 0, movable).Steps);
         Assert.Empty(LeaderBalancePlanner.Plan("b", led, 0, movable).Steps);
     }
@@ -45,7 +45,7 @@ public sealed class LeaderBalancePlannerTests
     public void Second_most_loaded_silo_transfers_leadership_if_the_most_loaded_silo_cannot()
     {
         var led = Led(("a", 5), ("b", 4), ("c", 0));
-        LeaderTransferCandidate[] movable = [.. Movable("a", "a", "b"), .. Movable("b", "a", "c")];
+        TransferableGroup[] movable = [.. Movable("a", "a", "b"), .. Movable("b", "a", "c")];
         Assert.Empty(LeaderBalancePlanner.Plan("a", led, 0, movable).Steps);
         Assert.Equal(["c"], LeaderBalancePlanner.Plan("b", led, 0, movable).Steps.Select(step => step.Silo));
     }
@@ -60,7 +60,7 @@ public sealed class LeaderBalancePlannerTests
     [Fact]
     public void One_round_of_transfers_moves_a_quarter_of_the_imbalance_to_the_least_loaded_silos()
     {
-        LeaderTransferCandidate[] movable = [.. Enumerable.Range(0, 40).Select(group => new LeaderTransferCandidate(group, "a", ["a", "b", "c"]))];
+        TransferableGroup[] movable = [.. Enumerable.Range(0, 40).Select(group => new TransferableGroup(group, "a", ["a", "b", "c"]))];
         LeaderBalancePlan plan = LeaderBalancePlanner.Plan("a", Led(("a", 40), ("b", 8), ("c", 4)), 0, movable);
         Assert.Equal(9, plan.Steps.Select(step => step.Group).Distinct().Count());
         Assert.Equal(["c", "c", "c", "c", "b", "c", "b", "c", "b"], plan.Steps.Select(step => step.Silo));
@@ -172,7 +172,7 @@ public sealed class LeaderBalancePlannerTests
     /// <param name="leaders">The leader of each group, or <see langword="null"/> if the leader is unknown.</param>
     private static LeaderBalancePlan Plan(string own, string?[] leaders, string[] silos) => LeaderBalancePlanner.Plan(
         own, silos.ToDictionary(silo => silo, silo => leaders.Count(leader => leader == silo)), leaders.Count(leader => leader is null),
-        [.. leaders.Index().Where(one => one.Item is not null).Select(one => new LeaderTransferCandidate(one.Index, one.Item!, silos))]);
+        [.. leaders.Index().Where(one => one.Item is not null).Select(one => new TransferableGroup(one.Index, one.Item!, silos))]);
 
     private static void AssertEven(string[] leaders)
     {
@@ -183,5 +183,5 @@ public sealed class LeaderBalancePlannerTests
     private static Dictionary<string, int> Led(params (string Silo, int Count)[] led) =>
         led.ToDictionary(one => one.Silo, one => one.Count);
 
-    private static LeaderTransferCandidate[] Movable(string leader, params string[] silos) => [new(0, leader, silos), new(1, leader, silos)];
+    private static TransferableGroup[] Movable(string leader, params string[] silos) => [new(0, leader, silos), new(1, leader, silos)];
 }

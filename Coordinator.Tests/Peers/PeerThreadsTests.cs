@@ -87,7 +87,7 @@ public sealed class PeerThreadsTests : IDisposable
     [Fact]
     public async Task A_periodic_timer_fires_outside_the_thread_pool_and_a_disposed_timer_cannot_be_restarted()
     {
-        TimeProvider time = DedicatedTimerThread.For(TimeProvider.System);
+        TimeProvider time = DedicatedThreadTimeProvider.For(TimeProvider.System);
         int late = 0, ticks = 0;
         using ITimer distant = time.CreateTimer(_ => late++, null, TimeSpan.FromDays(100), Timeout.InfiniteTimeSpan);
         ITimer disposed = time.CreateTimer(_ => late++, null, TimeSpan.FromDays(1), Timeout.InfiniteTimeSpan);

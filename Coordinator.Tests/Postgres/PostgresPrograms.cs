@@ -100,7 +100,7 @@ internal static class PostgresPrograms
         PostgresOptions options = StorageOptionsReader.Read(environment, settings).Postgres;
         if (settings.Problems.Count > 0)
             throw new StartupException(ExitCode.BadOptions, string.Join('\n', settings.Problems));
-        PostgresLocator locator = PostgresLocator.Create(options, Progress);
+        PostgresBinariesProvider locator = PostgresBinariesProvider.Create(options, Progress);
         return ((await locator.LocateAsync(major: null, CancellationToken.None)).Folder,
             await PostgresOsAccount.ChooseAsync(options.RunAs, CancellationToken.None));
     }

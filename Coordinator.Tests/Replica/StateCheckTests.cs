@@ -39,7 +39,7 @@ public sealed class StateCheckTests
     [Fact]
     public void State_hashes_are_compared_less_often_when_the_state_is_large()
     {
-        var checks = new StateHashSchedule(new ReplicaOptions());
+        var checks = new StateHashCheckTracker(new ReplicaOptions());
         Assert.True(checks.IsDue(10_000, 1_000_000, bytes: 10_000_000));
         Assert.False(checks.IsDue(10_000, 49_000_000, bytes: 500_000_000));
         Assert.True(checks.IsDue(10_000, 50_000_000, bytes: 500_000_000));
@@ -48,7 +48,7 @@ public sealed class StateCheckTests
     [Fact]
     public void State_hash_dispute_ends_when_a_majority_agrees_in_a_later_comparison()
     {
-        var checks = new StateHashSchedule(new ReplicaOptions());
+        var checks = new StateHashCheckTracker(new ReplicaOptions());
         checks.Evaluate(Three, peer => new StateHashAtIndex(Check, (ulong)peer.Value));
         Assert.True(checks.IsDisputed);
         checks.Evaluate(Three, _ => new StateHashAtIndex(Check + 1, 7));
@@ -107,7 +107,7 @@ public sealed class StateCheckTests
     private static void IsJudged(JointConfig voters, string reports, ulong hash, bool disputed)
     {
         string[] said = reports.Split(' ');
-        var checks = new StateHashSchedule(new ReplicaOptions());
+        var checks = new StateHashCheckTracker(new ReplicaOptions());
         CheckState check = checks.Evaluate(
             voters, peer => said[peer.Value - 1] == "-" ? default : new StateHashAtIndex(Check, ulong.Parse(said[peer.Value - 1])));
         Assert.Equal(new CheckState { VerifiedIndex = hash == 0 ? 0 : Check, VerifiedHash = hash }, check);

@@ -84,7 +84,7 @@ internal sealed class StateMachineGateway(StateSettings? settings = null) : Grou
         WatchPage? page;
         lock (_lock)
         {
-            ErrorCode error = AccessChecks.Check(Log.State, watch);
+            ErrorCode error = PermissionChecker.Check(Log.State, watch);
             page = error != ErrorCode.Ok
                 ? new WatchPage { Error = error }
                 : WatchPageBuilder.Next(Log.State, new WatchTicket(watch), 1024, Log.State.LogTimeUs)

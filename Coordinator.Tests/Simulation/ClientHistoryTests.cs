@@ -32,7 +32,7 @@ public sealed class ClientHistoryTests
     [InlineData("sessions expire early", 5UL)]
     public void Client_histories_alone_detect_a_planted_bug(string name, ulong seed)
     {
-        PlantedBug bug = PlantedBugs.Named(name) with
+        PlantedBug bug = PlantedBugCatalog.Named(name) with
         {
             IsJudgedByHistoriesAlone = true,
             NoticedBy = ["linearizable histories"],

@@ -92,7 +92,7 @@ public sealed class CommandLineTests
     public void A_failing_run_prints_how_to_replay_it_and_how_to_shrink_it()
     {
         const string Bug = "a write is acknowledged before it is durable";
-        ulong seed = PlantedBugBuild.With(PlantedBugs.Named(Bug)).Hunt(50).Seed!.Value;
+        ulong seed = PlantedBugBuild.With(PlantedBugCatalog.Named(Bug)).Hunt(50).Seed!.Value;
         using var output = new StringWriter();
         Assert.Equal(1, CommandLine.Run(["--seed", $"{seed}", "--only", Bug], output, TextWriter.Null));
         Assert.Contains($"-- --seed {seed} --only \"{Bug}\" --trace", output.ToString(), StringComparison.Ordinal);

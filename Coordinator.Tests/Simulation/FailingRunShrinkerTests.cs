@@ -23,8 +23,8 @@ public sealed class FailingRunShrinkerTests
 
     private static void Shrinks(string name)
     {
-        PlantedBug bug = PlantedBugs.Named(name);
-        ulong seed = PlantedBugSearch.Hunt(bug, MaxSeeds).Seed!.Value;
+        PlantedBug bug = PlantedBugCatalog.Named(name);
+        ulong seed = PlantedBugDetectionChecker.Hunt(bug, MaxSeeds).Seed!.Value;
 
         MinimalFailingRun shrunk = Assert.IsType<MinimalFailingRun>(new FailingRunShrinker(seed, bug, MaxRuns).Shrink());
 
@@ -32,7 +32,7 @@ public sealed class FailingRunShrinkerTests
         Assert.True(shrunk.SafetyUs < shrunk.Scenario.SafetyUs);
         Assert.InRange(shrunk.Runs, 2, MaxRuns);
         Assert.Equal(shrunk.Whole.Invariant, shrunk.Violation.Invariant);
-        var replayed = Assert.Throws<InvariantViolation>(() => SimulationRun.Run(seed, bug, reduction: shrunk.Smallest));
+        var replayed = Assert.Throws<InvariantViolationException>(() => SimulationRun.Run(seed, bug, reduction: shrunk.Smallest));
         Assert.Equal(shrunk.Violation.Message, replayed.Message);
         Assert.Equal(shrunk.Violation.AtUs, replayed.AtUs);
     }
@@ -40,7 +40,7 @@ public sealed class FailingRunShrinkerTests
     [Fact]
     public void Bug_that_needs_no_fault_shrinks_to_a_run_without_faults()
     {
-        PlantedBug bug = PlantedBugs.Named("a write is acknowledged before it is durable");
+        PlantedBug bug = PlantedBugCatalog.Named("a write is acknowledged before it is durable");
         // Every seed exposes this bug, but some need network disturbance or a fault to expose it in time.
         MinimalFailingRun[] shrunk =
             [.. Enumerable.Range(1, 6).Select(seed => new FailingRunShrinker((ulong)seed, bug, MaxRuns).Shrink()).OfType<MinimalFailingRun>()];
@@ -53,7 +53,7 @@ public sealed class FailingRunShrinkerTests
     [Trait("Category", "Extended")]
     public void Replay_command_that_the_shrinker_prints_reproduces_the_violation()
     {
-        PlantedBugBuild program = PlantedBugBuild.With(PlantedBugs.Named("a fencing token is reused"));
+        PlantedBugBuild program = PlantedBugBuild.With(PlantedBugCatalog.Named("a fencing token is reused"));
         ulong seed = program.Hunt(MaxSeeds).Seed!.Value;
         using var shrinking = new StringWriter();
         Assert.Equal(1, program.Run(["--shrink", $"{seed}", "--only", "a fencing token is reused", "--limit", "40"], shrinking, TextWriter.Null));

@@ -41,7 +41,7 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
     public void The_source_contains_the_lines_that_each_planted_bug_changes()
     {
         var problems = new List<string>();
-        foreach (PlantedBug bug in PlantedBugs.All)
+        foreach (PlantedBug bug in PlantedBugCatalog.All)
         {
             try
             {
@@ -57,7 +57,7 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
 
     private void AssertNoticed(string name)
     {
-        PlantedBug bug = PlantedBugs.Named(name);
+        PlantedBug bug = PlantedBugCatalog.Named(name);
         (ulong? seed, string others) = PlantedBugBuild.With(bug).Hunt(MaxSeeds);
         Assert.True(seed is not null, $"""
             "{name}" is no longer noticed by {string.Join(" or ", bug.NoticedBy)}: not at seed {bug.Seed}, nor at 1 to {MaxSeeds}, where only this was violated: {others}.

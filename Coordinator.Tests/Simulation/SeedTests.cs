@@ -118,9 +118,10 @@ public sealed class SeedTests
         {
             return SimulationRun.Run(seed, PlantedBug.None).Happenings;
         }
-        catch (InvariantViolation violation)
+        catch (InvariantViolationException violation)
         {
-            throw new XunitException($"{violation.Message}\n{FailureReport.ReplayCommand(seed, PlantedBug.None, RetainedFaultsAndClients.None)}\n{violation}");
+            throw new XunitException(
+                $"{violation.Message}\n{FailingRunReporter.ReplayCommand(seed, PlantedBug.None, RetainedFaultsAndClients.None)}\n{violation}");
         }
     }
 

@@ -66,9 +66,9 @@ public sealed class SimulatedDatabaseTests
     public void Late_write_either_commits_before_the_reactivation_or_is_fenced_by_it()
     {
         Activate();
-        _database.Faults = new StorageFaults { UnknownLateChance = 1 };
+        _database.Faults = new StorageFaultProfile { UnknownLateChance = 1 };
         Assert.Equal(WriteOutcome.Unknown, Write(Entries(1, 1, 11), waitUs: 400));
-        _database.Faults = StorageFaults.None;
+        _database.Faults = StorageFaultProfile.None;
         StorageActivationResult? response = null;
         _database.Reactivate(Key, 1, 0, _database.NewMark(), [], given => response = given);
         _events.RunUntil(_events.NowUs + 10_000_000);
@@ -131,9 +131,9 @@ public sealed class SimulatedDatabaseTests
         Activate();
         Assert.Equal(WriteOutcome.Committed, Write(Entries(1, 1, 11) with { HardState = new HardState(new Term(2), new PeerId(2), 11) }));
         PeerWrite vote = Entries(1, 2) with { HardState = new HardState(new Term(2), new PeerId(3), 11) };
-        Assert.Throws<InvariantViolation>(() => Write(vote));
+        Assert.Throws<InvariantViolationException>(() => Write(vote));
         PeerWrite cut = Entries(1, 2, 11) with { HardState = new HardState(new Term(2), new PeerId(2), 11) };
-        Assert.Throws<InvariantViolation>(() => Write(cut));
+        Assert.Throws<InvariantViolationException>(() => Write(cut));
     }
 
     [Fact]

@@ -112,9 +112,9 @@ public sealed class AccessPropertyTests
         watch.Identity = who;
         ErrorCode expected = rights.Of(who, watch);
         Note(expected, watch.WatchCase);
-        Require(expected, AccessChecks.Check(there.Group.State, watch), who, watch, there.Group.State.Access.Policy);
+        Require(expected, PermissionChecker.Check(there.Group.State, watch), who, watch, there.Group.State.Access.Policy);
         if (expected != ErrorCode.Ok)
-            Assert.Equal(expected, AccessChecks.Check(missing.Group.State, watch));
+            Assert.Equal(expected, PermissionChecker.Check(missing.Group.State, watch));
     }
 
     private static QueryAnswer WithoutPosition(QueryAnswer response)

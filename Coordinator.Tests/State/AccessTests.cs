@@ -49,7 +49,7 @@ public sealed class AccessTests
         {
             Assert.All(changes, change => Assert.Equal(ErrorCode.PermissionDenied, Do(group, change, admitted)));
             Assert.All(questions, question => Assert.Equal(ErrorCode.PermissionDenied, Find(group, question, admitted)));
-            Assert.Equal(ErrorCode.PermissionDenied, AccessChecks.Check(group.State, new Watch { Audit = new WatchAudit(), Identity = admitted }));
+            Assert.Equal(ErrorCode.PermissionDenied, PermissionChecker.Check(group.State, new Watch { Audit = new WatchAudit(), Identity = admitted }));
             Assert.Equal(ErrorCode.Ok, Do(group, new Command { PutConfig = new PutConfig { Key = "a" } }, admitted));
             Assert.Equal(ErrorCode.Ok, Find(group, new Query { ListQuotas = new ListQuotas { Own = true } }, admitted));
             // The operator can administer, and so can any caller of a silo that does not require authentication.
@@ -121,7 +121,7 @@ public sealed class AccessTests
         ErrorCode Put(string key) => group.Apply(new Command { PutConfig = new PutConfig { Key = key }, Identity = Shop }).Result.Error;
         ErrorCode List(string prefix) => group.State.Query(new Query { ListConfig = new ListConfig { Prefix = prefix }, Identity = Shop }).Error;
         ErrorCode Watch(string prefix) =>
-            AccessChecks.Check(group.State, new Watch { Config = new WatchConfig { Key = prefix, IsPrefix = true }, Identity = Shop });
+            PermissionChecker.Check(group.State, new Watch { Config = new WatchConfig { Key = prefix, IsPrefix = true }, Identity = Shop });
 
         Assert.Equal((expected, expected, expected), (Put("~releases/shop/~release"), List("~releases/shop/"), Watch("~releases2/shop/")));
         foreach (string foreign in (string[])["~releases/stock/x", "~releasesx/shop/x", "~releases/", "~releases", "~"])

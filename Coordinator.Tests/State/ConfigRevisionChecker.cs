@@ -89,7 +89,7 @@ internal static class ConfigRevisionChecker
 
     private static void CheckBytes(StateGroup group)
     {
-        ConfigHistory history = group.State.Config.History;
+        ConfigWatchBuffer history = group.State.Config.History;
         Assert.Equal(Enumerable.Range(0, history.Count).Sum(i => history[i].Bytes), history.Bytes);
     }
 

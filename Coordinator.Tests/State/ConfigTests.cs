@@ -52,7 +52,7 @@ public sealed class ConfigTests
         foreach (int _ in Enumerable.Range(0, 3))
             _group.Apply(new Command { PutConfig = new PutConfig { Key = new string('a', 10) } });
 
-        ConfigHistory history = _group.State.Config.History;
+        ConfigWatchBuffer history = _group.State.Config.History;
         Assert.Same(history[0].Key, history[1].Key);
         Assert.Same(history[0].Key, history[2].Key);
     }

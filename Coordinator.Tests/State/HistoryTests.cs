@@ -65,7 +65,7 @@ public sealed class HistoryTests
     [Fact]
     public void History_cleanup_keeps_up_with_large_revisions()
     {
-        const int Keys = 3 * ConfigHistory.DroppedPerEntry;
+        const int Keys = 3 * ConfigWatchBuffer.DroppedPerEntry;
         var group = new StateGroup(StateSettings.Default with { HistoryRevisions = 2 });
         for (int i = 0; i < Keys; i++)
             group.Put($"k/{i}", "v");
@@ -83,11 +83,11 @@ public sealed class HistoryTests
     [Fact]
     public void Compacted_history_is_deleted_incrementally_without_affecting_the_hash_or_snapshot()
     {
-        for (int i = 0; i < 3 * ConfigHistory.DroppedPerEntry; i++)
+        for (int i = 0; i < 3 * ConfigWatchBuffer.DroppedPerEntry; i++)
             _group.Put($"k/{i}", "v");
         Compact(_group.State.Revision);
 
-        Assert.Equal(2 * ConfigHistory.DroppedPerEntry, _group.State.Config.History.Backlog);
+        Assert.Equal(2 * ConfigWatchBuffer.DroppedPerEntry, _group.State.Config.History.Backlog);
         StateGroup copy = _group.Copy();
         Assert.Equal(0, copy.State.Config.History.Backlog);
         Assert.Equal(_group.State.ContentsHash(), copy.State.ContentsHash());

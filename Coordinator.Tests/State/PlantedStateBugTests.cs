@@ -43,7 +43,7 @@ public sealed class PlantedStateBugTests
     /// <param name="check">The property test, which must be a static method.</param>
     private static void AssertNoticed(string name, Action check)
     {
-        Action planted = PlantedBugBuild.With(PlantedBugs.Named(name)).Its(check);
+        Action planted = PlantedBugBuild.With(PlantedBugCatalog.Named(name)).Its(check);
         // The property test must fail on an assertion, not with an unrelated exception.
         Assert.IsAssignableFrom<XunitException>(Assert.Throws<XunitException>(planted).InnerException);
     }

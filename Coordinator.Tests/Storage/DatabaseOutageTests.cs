@@ -70,7 +70,7 @@ public sealed class DatabaseOutageTests
     public void An_outage_that_Orleans_and_a_peer_detect_is_logged_once_each_time()
     {
         using RecordedLog log = new();
-        using OutageLoggerFactory loggers = new(log, Tables);
+        using OutageDeduplicatingLoggerFactory loggers = new(log, Tables);
         ILogger peerLog = loggers.CreateLogger("Coordinator.Peer");
         DatabaseOutageTracker peer = new(Tables, TimeProvider.System);
         for (int round = 0; round < 2; round++)
@@ -92,7 +92,7 @@ public sealed class DatabaseOutageTests
     {
         const string Tls = "Orleans.Connections.Security.TlsServerConnectionMiddleware";
         using RecordedLog log = new();
-        using OutageLoggerFactory loggers = new(log, Tables);
+        using OutageDeduplicatingLoggerFactory loggers = new(log, Tables);
         Fail(loggers, Tls, 1, new IOException("Received an unexpected EOF or 0 bytes from the transport stream."));
         Fail(loggers, Tls, 1, new System.Security.Authentication.AuthenticationException());
         Assert.Equal([1], ShownIds(log));
@@ -102,7 +102,7 @@ public sealed class DatabaseOutageTests
     public void Other_Orleans_errors_are_logged_during_an_outage()
     {
         using RecordedLog log = new();
-        using OutageLoggerFactory loggers = new(log, Tables);
+        using OutageDeduplicatingLoggerFactory loggers = new(log, Tables);
         Fail(loggers, "Orleans.Messaging", 100071, new NpgsqlException("Connection lost"));
         Fail(loggers, "Orleans.Messaging", 100071, new InvalidOperationException());
         Fail(loggers, "Orleans.Runtime.MembershipService.MembershipAgent", 1, new PostgresException("denied", "ERROR", "ERROR", "42501"));
@@ -114,7 +114,7 @@ public sealed class DatabaseOutageTests
     public void A_stopping_silo_logs_no_routing_errors()
     {
         using RecordedLog log = new();
-        using OutageLoggerFactory loggers = new(log, Tables);
+        using OutageDeduplicatingLoggerFactory loggers = new(log, Tables);
         loggers.OnStopping();
         Fail(loggers, "Orleans.Messaging", 100071, new OperationCanceledException());
         Fail(loggers, "Orleans.Messaging", 1, new InvalidOperationException());
@@ -123,6 +123,6 @@ public sealed class DatabaseOutageTests
 
     private static IEnumerable<int> ShownIds(RecordedLog log) => log.Lines.Where(line => line.Level > LogLevel.Debug).Select(line => line.Id);
 
-    private static void Fail(OutageLoggerFactory loggers, string category, int eventId, Exception failure) =>
+    private static void Fail(OutageDeduplicatingLoggerFactory loggers, string category, int eventId, Exception failure) =>
         loggers.CreateLogger(category).Log(LogLevel.Error, eventId, "Failed", failure, (text, _) => text);
 }

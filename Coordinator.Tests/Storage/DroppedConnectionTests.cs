@@ -36,7 +36,7 @@ public sealed class DroppedConnectionTests(PostgresServer server) : StorageTest(
     {
         PostgresProxy proxy = StartProxy();
         await using NpgsqlDataSource source = DataSourceFactory.Source(
-            DataSourceFactory.Build(Options(proxy.Port)), application: null, PostgresSessionSettings.InitializeAsync);
+            DataSourceFactory.Build(Options(proxy.Port)), application: null, PostgresSessionConfigurator.InitializeAsync);
         await using NpgsqlConnection connection = await source.OpenConnectionAsync();
         await using NpgsqlCommand command = new("SELECT 1", connection) { CommandTimeout = 1 };
         proxy.HoldRequests();

@@ -234,7 +234,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     [Fact]
     public void Each_unsafe_server_setting_has_its_own_rejection_message()
     {
-        var safe = new PostgresDurabilityRequirements("on", "on", false, 150000);
+        var safe = new PostgresDurabilitySettings("on", "on", false, 150000);
         Assert.Empty(safe.Rejections());
 
         Assert.Contains("PostgreSQL 14", Assert.Single((safe with { ServerVersion = 130012 }).Rejections()), StringComparison.Ordinal);

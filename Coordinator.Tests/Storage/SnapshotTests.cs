@@ -42,7 +42,7 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
             Write(peer, 3, Hard(commit: 14), Entry(15)),
             Write(peer, 4, Hard(commit: 14)) with { CompactThrough = 13 },
         ];
-        StoredLogRanges tails = new();
+        StoredLogRangeTracker tails = new();
         List<long> droppedBefore = [];
         foreach (PeerWrite write in writes)
         {

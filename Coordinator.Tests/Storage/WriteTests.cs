@@ -41,7 +41,7 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
-        var tails = new StoredLogRanges();
+        var tails = new StoredLogRangeTracker();
         PeerSighting[] seen = [];
         for (int i = 1; i <= 4; i++)
         {

@@ -45,7 +45,7 @@ internal static class Instruments
         RuntimeHelpers.RunClassConstructor(JobTelemetry.TypeHandle);
         RuntimeHelpers.RunClassConstructor(JobTelemetry.Assembly.GetType("Coordinator.Hosting.PartitionTelemetry", throwOnError: true)!.TypeHandle);
         using GroupGauges groups = new([], TimeProvider.System);
-        SiloWarningChecks monitor = new([], null, new SiloWarnings(), NullLogger.Instance, TimeProvider.System);
+        SiloWarningMonitor monitor = new([], null, new SiloWarnings(), NullLogger.Instance, TimeProvider.System);
         using SiloGauges silo = new(new Dictionary<string, string>(), monitor, null);
         listener.Start();
         return [.. found.DistinctBy(instrument => instrument.Name).OrderBy(instrument => instrument.Name, StringComparer.Ordinal)];
@@ -53,7 +53,7 @@ internal static class Instruments
 
     private static string[] SeriesOf(Instrument instrument)
     {
-        string name = PrometheusNames.Of(instrument);
-        return PrometheusNames.IsOf(instrument, typeof(Histogram<>)) ? [$"{name}_bucket", $"{name}_sum", $"{name}_count"] : [name];
+        string name = PrometheusNameConverter.Of(instrument);
+        return PrometheusNameConverter.IsOf(instrument, typeof(Histogram<>)) ? [$"{name}_bucket", $"{name}_sum", $"{name}_count"] : [name];
     }
 }

@@ -82,7 +82,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
             // Use a long TTL, because the client treats its lock as lost if no keep-alive succeeds within this time.
             SessionTtl = TimeSpan.FromSeconds(60),
         });
-        await using ChaosLoad load = new(Connect, seed: 1, "upgraded", pauseMaxMs: 150);
+        await using ChaosWorkloadRunner load = new(Connect, seed: 1, "upgraded", pauseMaxMs: 150);
         await load.StartAsync();
         await using CoordinatorClient holder = Connect(), other = Connect();
         await using LockHandle held = await holder.Locks.AcquireAsync(Kept);

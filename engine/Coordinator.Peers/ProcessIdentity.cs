@@ -17,7 +17,7 @@ namespace Coordinator.Peers;
 /// </remarks>
 internal static class ProcessIdentity
 {
-    private static readonly string Space = HashOf(OperatingSystem.IsLinux() ? LinuxProcess.Space : Machine());
+    private static readonly string Space = HashOf(OperatingSystem.IsLinux() ? LinuxProcessInfoReader.Space : Machine());
 
     /// <summary>
     /// The string that identifies this process, or an empty string if the process cannot be identified uniquely.
@@ -26,7 +26,8 @@ internal static class ProcessIdentity
 
     /// <summary>Identifies this machine. All containers on a Linux machine have the same value, its boot ID.</summary>
     public static ulong MachineId { get; } =
-        BitConverter.ToUInt64(SHA256.HashData(Encoding.UTF8.GetBytes(LinuxProcess.Space.Split(' ') is [var boot, _] ? boot : Environment.MachineName + Space)));
+        BitConverter.ToUInt64(
+            SHA256.HashData(Encoding.UTF8.GetBytes(LinuxProcessInfoReader.Space.Split(' ') is [var boot, _] ? boot : Environment.MachineName + Space)));
 
     public static string Of(int process) => Space.Length > 0 && StartOf(process) is { } start ? $"{Space}.{process}.{start}" : "";
 
@@ -43,7 +44,7 @@ internal static class ProcessIdentity
         if (!Exists(process))
             return true;
         // Linux can hide the processes of other users. A process that exists but cannot be read may still be running.
-        if (OperatingSystem.IsLinux() && LinuxProcess.Stat(process) is null)
+        if (OperatingSystem.IsLinux() && LinuxProcessInfoReader.Stat(process) is null)
             return Exists(process) ? null : true;
         try
         {
@@ -60,7 +61,7 @@ internal static class ProcessIdentity
     private static string? StartOf(int process)
     {
         if (OperatingSystem.IsLinux())
-            return LinuxProcess.StartOf(process);
+            return LinuxProcessInfoReader.StartOf(process);
         try
         {
             using var found = Process.GetProcessById(process);

@@ -8,8 +8,8 @@ namespace Coordinator.Replica;
 /// <summary>The state that all components of a replica share.</summary>
 /// <remarks>
 /// Each value has one writer. <see cref="ReplicaMachine"/> sets the time and the activation, <see cref="EntryApplier"/>
-/// sets the replicated state, and <see cref="ReplicaAvailability"/> sets the service state. All components can add work
-/// for the host to <see cref="Effects"/>.
+/// sets the replicated state, and <see cref="ReplicaAvailabilityController"/> sets the service state. All components
+/// can add work for the host to <see cref="Effects"/>.
 /// </remarks>
 internal sealed class ReplicaContext(ReplicaOptions options, PeerKey key, CoordinationState state, long nowUs)
 {

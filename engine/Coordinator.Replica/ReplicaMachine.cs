@@ -21,7 +21,7 @@ namespace Coordinator.Replica;
 public sealed class ReplicaMachine
 {
     private readonly ReplicaContext _replica;
-    private readonly ReplicaAvailability _service;
+    private readonly ReplicaAvailabilityController _service;
     private readonly PeerContactTracker _peers;
     private readonly LogTimeTracker _time;
     private readonly GracePeriodEndEstimator _holdBack;
@@ -29,10 +29,10 @@ public sealed class ReplicaMachine
     private readonly StorageRollbackDetector _history;
     private readonly StorageStallDetector _stall;
     private readonly Quiescence _quiescence;
-    private readonly ElectionTimingOverride _elections;
+    private readonly ElectionTimingController _elections;
     private readonly LeadershipTransferHandler _transfer;
-    private readonly LeaderWarnings _warnings;
-    private readonly StateHashComparison _comparison;
+    private readonly LeaderWarningMonitor _warnings;
+    private readonly ReplicaDivergenceDetector _comparison;
     private readonly ReplicaSnapshotManager _snapshots;
     private readonly CommandResponder _commands;
     private readonly LockCommandBatcher _ordered;
@@ -69,7 +69,7 @@ public sealed class ReplicaMachine
             loaded = loaded.WithBlankState();
         _replica = new ReplicaContext(options, loaded.Key, CoordinationState.ReadShared(loaded.Snapshot.Data, options.RecordPool), nowUs);
         _tickedUs = nowUs;
-        var checks = new StateHashSchedule(options);
+        var checks = new StateHashCheckTracker(options);
         var rounds = new ReadIndexBatcher(options.TickUs * options.HeartbeatTicks * 2);
         _peers = new PeerContactTracker(_replica, checks);
         _time = new LogTimeTracker(_replica, _peers);
@@ -79,19 +79,20 @@ public sealed class ReplicaMachine
         _history = new StorageRollbackDetector(_replica, _peers, envelopes, _epochs);
         _stall = new StorageStallDetector(_replica, _epochs);
         _quiescence = new Quiescence(_replica, _peers, envelopes, Woken);
-        _elections = new ElectionTimingOverride(_replica);
+        _elections = new ElectionTimingController(_replica);
         _transfer = new LeadershipTransferHandler(_replica, _stall);
-        _warnings = new LeaderWarnings(_replica, _peers);
-        _comparison = new StateHashComparison(_replica, _peers, checks, _time);
+        _warnings = new LeaderWarningMonitor(_replica, _peers);
+        _comparison = new ReplicaDivergenceDetector(_replica, _peers, checks, _time);
         _snapshots = new ReplicaSnapshotManager(_replica, _peers);
         _commands = new CommandResponder(_replica, _time);
         _raises = new FeatureLevelUpgrader(_replica, _peers, _commands);
         var peerChanges = new MembershipChangeHandler(_replica, _peers, _quiescence, _commands);
         _ordered = new LockCommandBatcher(_replica, _commands, rounds);
-        _proposer = new CommandProposer(_replica, _time, _commands, new CommandPreconditions(_replica, _commands), _transfer, peerChanges, _raises, _ordered);
+        _proposer = new CommandProposer(
+            _replica, _time, _commands, new CommandPreconditionChecker(_replica, _commands), _transfer, peerChanges, _raises, _ordered);
         _watches = new WatchResponder(_replica, rounds, _quiescence, _time);
         _reads = new ReadResponder(_replica, rounds, _epochs, _time, _snapshots, _watches);
-        _service = new ReplicaAvailability(_replica, _quiescence, _time, _history, _commands, _proposer, _reads, _watches);
+        _service = new ReplicaAvailabilityController(_replica, _quiescence, _time, _history, _commands, _proposer, _reads, _watches);
         _applier = new EntryApplier(_replica, _service, _history, _comparison, _quiescence, _commands, _watches);
         _incoming = new IncomingPeerMessageHandler(_replica, _service, _peers, _history, _epochs, _quiescence, _time, _commands, DrainRaft);
         _outgoing = new OutgoingPeerMessageSender(_replica, envelopes, _epochs, _stall, _quiescence, _snapshots);

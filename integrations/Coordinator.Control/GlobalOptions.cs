@@ -114,7 +114,7 @@ internal static class GlobalOptions
     }
 
     /// <summary>Creates a client for operations that only the HTTP interface provides.</summary>
-    public static ServerHttpApi OpenHttp(ParseResult parsed) => new(OptionsOf(parsed));
+    public static ServerHttpApiClient OpenHttp(ParseResult parsed) => new(OptionsOf(parsed));
 
     public static CoordinatorClientOptions OptionsOf(ParseResult parsed)
     {
@@ -126,7 +126,7 @@ internal static class GlobalOptions
                 options.Endpoints.Add(endpoint);
         }
         for (int i = 0; i < options.Endpoints.Count; i++)
-            options.Endpoints[i] = ListenAddress.ReachableFromHere(options.Endpoints[i]);
+            options.Endpoints[i] = ListenAddressParser.ReachableFromHere(options.Endpoints[i]);
         options.CertificateAuthority = parsed.GetValue(Authority) ?? options.CertificateAuthority;
         if (parsed.GetValue(TokenFile) is { } file)
         {
@@ -146,7 +146,7 @@ internal static class GlobalOptions
     {
         try
         {
-            return parsed.GetValue(KeyFile) is { } file ? SecretKeyFile.Read(file) : [];
+            return parsed.GetValue(KeyFile) is { } file ? SecretKeyFileReader.Read(file) : [];
         }
         catch (FormatException e)
         {

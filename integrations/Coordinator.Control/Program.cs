@@ -14,7 +14,7 @@ internal static class Program
             CultureInfo.DefaultThreadCurrentCulture = CultureInfo.DefaultThreadCurrentUICulture = CultureInfo.InvariantCulture;
         }
 
-        CommandOutput.EnableBrokenPipeDetection();
-        return CommandTree.RunAsync(args);
+        CommandOutputWriter.EnableBrokenPipeDetection();
+        return CommandLineApplication.RunAsync(args);
     }
 }

@@ -92,7 +92,7 @@ public sealed class CoordinatorDistributedSynchronizationProvider :
     public IDistributedLockProvider Alongside(IDistributedLockProvider before)
     {
         ArgumentNullException.ThrowIfNull(before);
-        return new MigrationLockProvider(before, this);
+        return new DualLockProvider(before, this);
     }
 
     /// <summary>Acquires several locks atomically, waiting until all of them are available.</summary>

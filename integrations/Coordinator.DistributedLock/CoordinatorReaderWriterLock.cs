@@ -13,7 +13,7 @@ internal sealed class CoordinatorReaderWriterLock(CoordinatorClient client, stri
     private readonly AcquireMethodAdapter<ReaderWriterLockHandle, IDistributedLockUpgradeableHandle> _upgradeable = new(
         (options, cancellationToken) => client.ReaderWriterLocks.AcquireUpgradeableReadLockAsync(name, options, cancellationToken),
         (options, cancellationToken) => client.ReaderWriterLocks.TryAcquireUpgradeableReadLockAsync(name, options, cancellationToken),
-        holding => new UpgradeableHandle(holding));
+        holding => new UpgradeableReadLockHandle(holding));
 
     private readonly AcquireMethodAdapter<ReaderWriterLockHandle, IDistributedSynchronizationHandle> _write = new(
         (options, cancellationToken) => client.ReaderWriterLocks.AcquireWriteLockAsync(name, options, cancellationToken),

@@ -26,7 +26,7 @@ public static class FenceExtensions
         ArgumentNullException.ThrowIfNull(options);
         return options.Options.FindExtension<CoreOptionsExtension>()?.Interceptors?.Contains(SaveChangesFenceInterceptor.Instance) == true
             ? options
-            : options.AddInterceptors(SaveChangesFenceInterceptor.Instance, CommandFenceInterceptor.Instance);
+            : options.AddInterceptors(SaveChangesFenceInterceptor.Instance, DbCommandFenceInterceptor.Instance);
     }
 
     /// <summary>
@@ -158,11 +158,11 @@ public static class FenceExtensions
         where TContext : DbContext
     {
         ArgumentNullException.ThrowIfNull(work);
-        BackgroundWorkFence fence = new(typeof(TContext));
-        if (work is IFencedWorkOptions fenced)
-            fenced.FenceEachWith(fence.Begin, BackgroundWorkFence.Check<TContext>);
+        BackgroundWorkDbContextFence fence = new(typeof(TContext));
+        if (work is ISupportsDeferredFencing fenced)
+            fenced.FenceEachWith(fence.Begin, BackgroundWorkDbContextFence.Check<TContext>);
         else
-            work.BeginEachWith(fence.Begin, BackgroundWorkFence.Check<TContext>);
+            work.BeginEachWith(fence.Begin, BackgroundWorkDbContextFence.Check<TContext>);
     }
 
     internal static string? FindProblem(DbContext context) => InterceptorsOf(context).Contains(SaveChangesFenceInterceptor.Instance)

@@ -11,11 +11,11 @@ namespace Coordinator.Fences.EntityFrameworkCore;
 /// The transaction is begun directly on the connection. Entity Framework Core is unaware of it, so a retrying execution
 /// strategy accepts the transaction and retries it together with the command.
 /// </remarks>
-internal sealed class FencedCommandTransaction(FenceCommands commands, NpgsqlTransaction transaction)
+internal sealed class FencedCommandTransaction(FenceSqlExecutor commands, NpgsqlTransaction transaction)
 {
     /// <summary>Begins a transaction.</summary>
     /// <returns>The transaction, or null if the application has already begun one directly on the connection.</returns>
-    public static FencedCommandTransaction? TryBegin(FenceCommands commands)
+    public static FencedCommandTransaction? TryBegin(FenceSqlExecutor commands)
     {
         try
         {
@@ -38,7 +38,7 @@ internal sealed class FencedCommandTransaction(FenceCommands commands, NpgsqlTra
             // Send SQL, because the transaction object throws if the command's own text has ended the transaction. The
             // call is not cancelable, because canceling would hide the outcome.
             await (commands with { IsAsync = isAsync, CancellationToken = CancellationToken.None })
-                .RunAsync(FenceCommands.Sql(commits ? "COMMIT" : "ROLLBACK")).ConfigureAwait(false);
+                .RunAsync(FenceSqlExecutor.Sql(commits ? "COMMIT" : "ROLLBACK")).ConfigureAwait(false);
         }
         // PostgreSQL rolls back when a connection is lost. The caller is already reporting the original failure.
         catch (Exception e) when (!commits && e is NpgsqlException or InvalidOperationException && commands.Connection.State != ConnectionState.Open)

@@ -42,7 +42,7 @@ internal sealed class UnfencedWriteObserver : IObserver<DiagnosticListener>, IOb
 
     // A function is assumed to write if its statement is executed instead of queried.
     private static bool IsWrite(CommandEventData command) => command.CommandSource == CommandSource.SaveChanges
-        || (SqlWriteDetector.Of(command.Command.CommandText) is var effects
+        || (SqlCommandTraits.Of(command.Command.CommandText) is var effects
             && (effects.Writes || (effects.Routines.Count > 0 && command.CommandSource == CommandSource.ExecuteSqlRaw)));
 
     private static bool IsObserved(string eventName) => eventName == RelationalEventId.CommandExecuting.Name;

@@ -58,15 +58,15 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
     /// The transaction, or <see langword="null"/> if the connection is enlisted in a System.Transactions transaction.
     /// </param>
     public Task ExecuteAsync(NpgsqlConnection connection, NpgsqlTransaction? transaction, CancellationToken cancellationToken) =>
-        ExecuteAsync(new FenceCommands(connection, Timeout ?? connection.CommandTimeout, IsAsync: true, cancellationToken), transaction);
+        ExecuteAsync(new FenceSqlExecutor(connection, Timeout ?? connection.CommandTimeout, IsAsync: true, cancellationToken), transaction);
 
     /// <inheritdoc cref="ExecuteAsync(NpgsqlConnection, NpgsqlTransaction, CancellationToken)"/>
     public void Execute(NpgsqlConnection connection, NpgsqlTransaction? transaction) =>
-        ExecuteAsync(new FenceCommands(connection, Timeout ?? connection.CommandTimeout, IsAsync: false, CancellationToken.None), transaction)
+        ExecuteAsync(new FenceSqlExecutor(connection, Timeout ?? connection.CommandTimeout, IsAsync: false, CancellationToken.None), transaction)
             .GetAwaiter().GetResult();
 
     /// <summary>Executes the assertion synchronously or asynchronously, as the commands specify.</summary>
-    public async Task ExecuteAsync(FenceCommands commands, NpgsqlTransaction? transaction)
+    public async Task ExecuteAsync(FenceSqlExecutor commands, NpgsqlTransaction? transaction)
     {
         RequireOpen(transaction, commands.Connection);
         // Each lock of a shared multi-lock grant has its own floor.

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using Npgsql;
-using static Coordinator.Fences.Npgsql.FenceCommands;
+using static Coordinator.Fences.Npgsql.FenceSqlExecutor;
 
 namespace Coordinator.Fences.Npgsql;
 
@@ -11,7 +11,7 @@ namespace Coordinator.Fences.Npgsql;
 /// </summary>
 /// <param name="floor">The floor to store in the rows.</param>
 /// <param name="lowestHeld">The lowest token that might still hold any of the resources.</param>
-internal sealed class FenceRowLocker(FenceCommands commands, string[] resources, long floor, long lowestHeld)
+internal sealed class FenceRowLocker(FenceSqlExecutor commands, string[] resources, long floor, long lowestHeld)
 {
     private const string Savepoint = "SAVEPOINT coordinator_fence";
     private const string Rollback = $"ROLLBACK TO {Savepoint}";
@@ -40,7 +40,7 @@ internal sealed class FenceRowLocker(FenceCommands commands, string[] resources,
             bool hasEnded = false;
             try
             {
-                hasEnded = denial is null && await FenceHoldingTransactions.EndOlderAsync(commands, resources, lowestHeld).ConfigureAwait(false);
+                hasEnded = denial is null && await FenceHolderTerminator.EndOlderAsync(commands, resources, lowestHeld).ConfigureAwait(false);
             }
             catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.InsufficientPrivilege)
             {
@@ -55,7 +55,7 @@ internal sealed class FenceRowLocker(FenceCommands commands, string[] resources,
                 wait = Math.Min(wait, remaining);
                 continue;
             }
-            PostgresException blocked = await FenceHoldingTransactions.DescribeAsync(commands, resources, lowestHeld, waited, denial).ConfigureAwait(false);
+            PostgresException blocked = await FenceHolderTerminator.DescribeAsync(commands, resources, lowestHeld, waited, denial).ConfigureAwait(false);
             // If this last attempt fails, it aborts the transaction, so that the caller cannot write without the fence.
             if (!await TryAssertAsync(token, 1).ConfigureAwait(false))
                 throw blocked;
@@ -84,7 +84,7 @@ internal sealed class FenceRowLocker(FenceCommands commands, string[] resources,
                     waitMilliseconds),
                 Sql(
                     $"""
-                    SELECT coordinator.assert_fence(resource, $2, $3), {FenceHoldingTransactions.MarkSql}
+                    SELECT coordinator.assert_fence(resource, $2, $3), {FenceHolderTerminator.MarkSql}
                     FROM unnest($1::text[]) AS asserted (resource)
                     WHERE current_setting('coordinator.last_fence', true) IS DISTINCT FROM $4
                     """,

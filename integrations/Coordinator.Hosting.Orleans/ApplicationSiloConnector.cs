@@ -19,15 +19,16 @@ namespace Coordinator.Hosting.Orleans;
 /// Connects the settings, endpoints and health checks to the groups in the application's own silo. This service starts
 /// directly after Orleans, which owns the groups.
 /// </summary>
-internal sealed class ApplicationSiloConnector(IServiceProvider services, InApplicationSettingsSource settings, InstanceAvailability availability)
+internal sealed class ApplicationSiloConnector(IServiceProvider services, InApplicationSettingsSource settings, InstanceAvailabilityTracker availability)
     : ILocalSilo, IHostedLifecycleService
 {
-    private volatile RunningHost? _running;
+    private volatile RunningSiloHost? _running;
     private Task _following = Task.CompletedTask;
 
     public SiloHost? Running => _running?.Host;
 
-    private InstanceDatabase Database => field ??= InstanceDatabase.Of(SiloOptionsReader.DatabaseOf(services.GetRequiredService<OrleansGroupOptions>()));
+    private InstanceDatabase Database =>
+        field ??= InstanceDatabase.Of(OrleansGroupOptionsReader.DatabaseOf(services.GetRequiredService<OrleansGroupOptions>()));
 
     public async Task<IMessageChannel> OpenSocketAsync(CancellationToken cancellationToken)
     {
@@ -58,7 +59,7 @@ internal sealed class ApplicationSiloConnector(IServiceProvider services, InAppl
     {
         OrleansGroups groups = services.GetRequiredService<OrleansGroups>();
         ILocalSiloDetails silo = services.GetRequiredService<ILocalSiloDetails>();
-        _running = new RunningHost(
+        _running = new RunningSiloHost(
             new GroupsHost(groups, services.GetRequiredService<DatabaseOwnership>(), silo.Name), groups.Founded, silo.SiloAddress.Endpoint.Address,
             services.GetRequiredService<SiloStoppingSignal>().Token);
         Database.Tables = OrleansTables.SourceOf(services);

@@ -65,20 +65,20 @@ public static class CoordinatorSiloHostingExtensions
         ArgumentNullException.ThrowIfNull(builder);
         IServiceCollection services = builder.Services;
         var environment = services.LastOrDefault(service => service.ServiceType == typeof(IHostEnvironment))?.ImplementationInstance as IHostEnvironment;
-        SiloOptionsReader reader = new(connect, configure, environment);
+        OrleansGroupOptionsReader reader = new(connect, configure, environment);
         OrleansGroupOptions ReadOptions() => reader.Read(builder.Configuration, NullLogger.Instance);
-        InApplicationSettingsSource settings = new(() => SiloOptionsReader.DatabaseOf(ReadOptions()), services, environment)
+        InApplicationSettingsSource settings = new(() => OrleansGroupOptionsReader.DatabaseOf(ReadOptions()), services, environment)
         {
             IsInApplicationSilo = true,
             ReadPeerDatabases = () => ReadOptions().Databases.Values,
         };
         InApplicationRegistration.Add<ApplicationSiloConnector>(services, builder.Configuration, settings);
         services.Replace(ServiceDescriptor.Singleton(provider => provider.GetRequiredService<IClusterClient>().GetCoordinator()));
-        services.AddOptions<CoordinatorClientOptions>().PostConfigure<InstanceAvailability>((options, availability) =>
+        services.AddOptions<CoordinatorClientOptions>().PostConfigure<InstanceAvailabilityTracker>((options, availability) =>
         {
             (options.IsOverGrains, options.IsWithinProcess, options.LocalServer) = (true, true, availability);
             options.Endpoints.Clear();
-            options.Endpoints.Add(InApplicationCluster.Endpoint);
+            options.Endpoints.Add(InApplicationClusterAccessor.Endpoint);
         });
         if (DesignTimeDetector.IsActive)
             return builder;

@@ -99,7 +99,7 @@ public static class CoordinatorServiceCollectionExtensions
         if (configure is not null)
             options.Configure(configure);
         options.PostConfigure<ILoggerFactory>((read, loggers) => read.LoggerFactory ??= loggers);
-        services.AddSingleton<IValidateOptions<CoordinatorClientOptions>>(new ClientOptionsValidation(name, section?.Path));
+        services.AddSingleton<IValidateOptions<CoordinatorClientOptions>>(new ClientOptionsValidator(name, section?.Path));
         // If the application's silo hosts Coordinator, a client was registered automatically. An explicitly registered
         // client replaces that client.
         if (key is null && services.Any(service => service.ServiceType == typeof(SiloHostedClientMarker)))

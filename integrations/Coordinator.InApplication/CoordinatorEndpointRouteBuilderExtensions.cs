@@ -74,7 +74,7 @@ public static class CoordinatorEndpointRouteBuilderExtensions
         InApplicationHttpEndpoint pages = new(silo, endpoints, policies, log);
         // The endpoint's conventions are complete only after the application has started.
         services.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.Register(
-            () => EndpointPolicyWarning.LogAsync(services, pages, log).GetAwaiter().GetResult());
+            () => EndpointPolicyWarningLogger.LogAsync(services, pages, log).GetAwaiter().GetResult());
         return endpoints.Map($"{pattern.TrimEnd('/')}/{{**path}}", pages.ServeAsync)
             .WithDisplayName("Coordinator").WithMetadata(pages).ExcludeFromDescription();
     }

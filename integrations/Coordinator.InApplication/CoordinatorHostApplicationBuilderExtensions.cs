@@ -133,9 +133,9 @@ public static class CoordinatorHostApplicationBuilderExtensions
         builder.Services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(
             services => UsesTestCluster(services) ? new NoSilo() : services.GetRequiredService<InApplicationSiloHost>()));
         builder.Services.AddOptions<CoordinatorClientOptions>()
-            .PostConfigure<InApplicationSiloHost, InstanceAvailability>((options, silo, availability) =>
+            .PostConfigure<InApplicationSiloHost, InstanceAvailabilityTracker>((options, silo, availability) =>
             {
-                InApplicationCluster.Connect(options, silo.OpenSocketAsync);
+                InApplicationClusterAccessor.Connect(options, silo.OpenSocketAsync);
                 options.LocalServer = availability;
                 options.OpenRoute = availability.OpenRoute;
             });
@@ -145,7 +145,7 @@ public static class CoordinatorHostApplicationBuilderExtensions
     private static bool HasDatabase(InstanceOptions options) => options.DataSource is not null || options.ConnectionString.Length > 0;
 
     private static bool UsesTestCluster(IServiceProvider services) =>
-        InApplicationCluster.IsReplaced(services.GetRequiredService<IOptionsMonitor<CoordinatorClientOptions>>().CurrentValue);
+        InApplicationClusterAccessor.IsReplaced(services.GetRequiredService<IOptionsMonitor<CoordinatorClientOptions>>().CurrentValue);
 
     private sealed class NoSilo : IHostedService
     {

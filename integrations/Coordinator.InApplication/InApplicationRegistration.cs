@@ -23,7 +23,7 @@ internal static class InApplicationRegistration
             settings.Service.AddTo(sources);
         services.AddSingleton(settings);
         services.AddSingleton<OutageSignal>();
-        services.AddSingleton(provider => new InstanceAvailability(provider.GetRequiredService<OutageSignal>(), settings.IsResettable, LogOf(provider))
+        services.AddSingleton(provider => new InstanceAvailabilityTracker(provider.GetRequiredService<OutageSignal>(), settings.IsResettable, LogOf(provider))
         {
             ProblemBeforeStart = settings.IsInApplicationSilo
                 ? "The Orleans silo that hosts Coordinator has not started yet. Move this work to a startup task that is registered after UseOrleans."

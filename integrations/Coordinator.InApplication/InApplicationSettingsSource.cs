@@ -36,7 +36,7 @@ internal sealed class InApplicationSettingsSource(Func<InstanceOptions> read, IS
 
     public bool IsResettable => environment.IsDevelopmentOrTest();
 
-    public InApplicationCluster Service => new("the application's database", Prepare, ReadStoredAsync, OpenAsync, _running.Task, JoinBrieflyAsync)
+    public InApplicationClusterAccessor Service => new("the application's database", Prepare, ReadStoredAsync, OpenAsync, _running.Task, JoinBrieflyAsync)
     {
         IsResettable = IsResettable,
         HasSeveralPeers = IsInApplicationSilo,
@@ -104,11 +104,11 @@ internal sealed class InApplicationSettingsSource(Func<InstanceOptions> read, IS
         await new InstanceSiloRunner(
             options, _interfaces, InstanceDatabase.Of(options), IsResettable, NullLoggerFactory.Instance, ServeAsync, _ => { }, cancellationToken).RunAsync();
 
-        async Task ServeAsync(RunningHost running, CancellationTokenSource ending)
+        async Task ServeAsync(RunningSiloHost running, CancellationTokenSource ending)
         {
             Guid cluster = await running.Bootstrapped.WaitAsync(ending.Token);
             CoordinatorClientOptions connection = new();
-            InApplicationCluster.Connect(
+            InApplicationClusterAccessor.Connect(
                 connection, _ => Task.FromResult(InProcessConnection.Open(running.Host.Groups, _interfaces, cluster, NullLogger.Instance, running.Ending)));
             await using CoordinatorClient client = new(connection);
             await use(client);

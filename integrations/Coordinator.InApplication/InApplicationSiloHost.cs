@@ -28,8 +28,8 @@ namespace Coordinator.InApplication;
 /// </remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class InApplicationSiloHost(
-    IOptions<InstanceOptions> options, IOptions<HttpInterfaceOptions> interfaces, InApplicationSettingsSource settings, InstanceAvailability availability,
-    IServiceProvider services, ILoggerFactory loggers)
+    IOptions<InstanceOptions> options, IOptions<HttpInterfaceOptions> interfaces, InApplicationSettingsSource settings,
+    InstanceAvailabilityTracker availability, IServiceProvider services, ILoggerFactory loggers)
     : ILocalSilo, IHostedLifecycleService, IAsyncDisposable, IDisposable
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
@@ -53,7 +53,7 @@ internal sealed class InApplicationSiloHost(
 
     private readonly ILogger _log = loggers.CreateLogger(InstanceLogMessages.Category);
     private readonly CancellationTokenSource _stopping = new();
-    private volatile TaskCompletionSource<RunningHost> _running = NewRunning();
+    private volatile TaskCompletionSource<RunningSiloHost> _running = NewRunning();
     private readonly Lock _gate = new();
     private Task? _runs;
     private volatile bool _isStopped;
@@ -82,7 +82,7 @@ internal sealed class InApplicationSiloHost(
 
     /// <summary>
     /// Starts the silo before the application's own hosted services, so that locks and settings are available to them.
-    /// If the database is rejected, or the silo is not ready within <see cref="InstanceAvailability.MaxStart"/>,
+    /// If the database is rejected, or the silo is not ready within <see cref="InstanceAvailabilityTracker.MaxStart"/>,
     /// application startup continues and the first requests wait instead.
     /// </summary>
     public async Task StartingAsync(CancellationToken cancellationToken)
@@ -199,7 +199,7 @@ internal sealed class InApplicationSiloHost(
         await Runs;
     }
 
-    private static TaskCompletionSource<RunningHost> NewRunning() => new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private static TaskCompletionSource<RunningSiloHost> NewRunning() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private async Task RunAsync()
     {
@@ -249,7 +249,7 @@ internal sealed class InApplicationSiloHost(
     }
 
     /// <summary>Makes the host available until it fails or must stop.</summary>
-    private async Task ServeAsync(RunningHost running, CancellationTokenSource ending)
+    private async Task ServeAsync(RunningSiloHost running, CancellationTokenSource ending)
     {
         _running.SetResult(running);
         Task following = availability.FollowAsync(running, Database);

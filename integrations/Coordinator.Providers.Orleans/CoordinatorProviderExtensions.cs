@@ -186,7 +186,7 @@ public static class CoordinatorProviderExtensions
         if (configure is not null)
             options.Configure(configure);
         SharedClientRegistration.Add(services, provider);
-        services.AddSingleton<IConfigurationValidator>(built => new ProviderValidator(services, built, provider));
+        services.AddSingleton<IConfigurationValidator>(built => new ProviderConfigurationValidator(services, built, provider));
     }
 
     private static CoordinatorClient ClientOf(IServiceProvider services, string provider) =>

@@ -32,7 +32,7 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     private readonly SimulatedTimeProvider _time;
     private readonly SimulatedTimeDriver _driver;
     private readonly SimulatedRaftGroup _group;
-    private readonly StallDetector _watch;
+    private readonly HungTestDetector _watch;
     private readonly string _id = Guid.NewGuid().ToString("N");
     private readonly Lock _gate = new();
     private readonly List<SimulatedClientPlatform> _platforms = [];
@@ -63,7 +63,7 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
                 $"{nameof(options.MaxAutoAdvance)} must not be negative.");
         }
         _group = new SimulatedRaftGroup(_time, options.Silos);
-        _watch = new StallDetector(_activity, _driver, options.InactivityTimeout, () => ReportStall(options.InactivityTimeout));
+        _watch = new HungTestDetector(_activity, _driver, options.InactivityTimeout, () => ReportStall(options.InactivityTimeout));
         if (options.MaxAutoAdvance > TimeSpan.Zero)
             _driver.StartAutoAdvance(options.MaxAutoAdvance);
     }
@@ -208,7 +208,7 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     }
 
     /// <summary>Calls <see cref="DisposeAsync"/> and blocks for at most 5 seconds until it completes.</summary>
-    public void Dispose() => SynchronousDisposal.Dispose(this);
+    public void Dispose() => SynchronousDisposer.Dispose(this);
 
     private void ReportStall(TimeSpan after)
     {

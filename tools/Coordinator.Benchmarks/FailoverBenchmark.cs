@@ -59,7 +59,7 @@ internal static class FailoverBenchmark
                 longest.Add(without.TotalMilliseconds);
                 await cluster.RestartAsync(leader);
             }
-            Console.WriteLine($"{name,-10} {(isKilled ? "killed" : "silent"),-14} {BenchmarkResults.Median(longest),8:F0} {longest.Max(),8:F0}");
+            Console.WriteLine($"{name,-10} {(isKilled ? "killed" : "silent"),-14} {BenchmarkTargetResult.Median(longest),8:F0} {longest.Max(),8:F0}");
         }
     }
 

@@ -16,12 +16,12 @@ internal static class ProcessUsageReader
         .. Directory.EnumerateDirectories("/proc").Select(Path.GetFileName)
             .Where(name => int.TryParse(name, CultureInfo.InvariantCulture, out _))
             .Select(name => int.Parse(name!, CultureInfo.InvariantCulture))
-            .Where(pid => LinuxProcess.Stat(pid) is { } fields && int.Parse(fields[1], CultureInfo.InvariantCulture) == root),
+            .Where(pid => LinuxProcessInfoReader.Stat(pid) is { } fields && int.Parse(fields[1], CultureInfo.InvariantCulture) == root),
     ];
 
     /// <summary>Returns the user and system CPU time of the live processes and their exited children.</summary>
     public static TimeSpan Of(IEnumerable<int> pids) => TimeSpan.FromSeconds(
-        pids.Sum(pid => LinuxProcess.Stat(pid) is { } fields
+        pids.Sum(pid => LinuxProcessInfoReader.Stat(pid) is { } fields
             ? fields[11..15].Sum(ticks => double.Parse(ticks, CultureInfo.InvariantCulture))
             : 0) / TicksPerSecond);
 

@@ -30,7 +30,7 @@ return args switch
     [OverloadGenerator.Command, .. string[] rest] => await OverloadGenerator.RunAsync(rest),
     ["rights", .. string[] rest] => await SecurityBenchmark.RunAsync(rest),
     ["fairness", .. string[] rest] => await FairnessBenchmark.RunAsync(rest),
-    ["locks", .. string[] rest] => await LocksBenchmark.RunAsync(rest),
+    ["locks", .. string[] rest] => await LockComparisonBenchmark.RunAsync(rest),
     [LockBenchmarkApp.Command, .. string[] rest] => await LockBenchmarkApp.RunAsync(rest),
     ["takeover", .. string[] rest] => await TakeoverBenchmark.RunAsync(rest),
     [TakeoverBenchmarkApp.Command, .. string[] rest] => TakeoverBenchmarkApp.Run(rest),

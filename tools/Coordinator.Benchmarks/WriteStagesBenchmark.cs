@@ -38,7 +38,7 @@ internal static class WriteStagesBenchmark
             string[] addresses = await cluster.AddressesAsync(stopped);
             Dictionary<string, double>[] before = await ReadMetricsAsync(http, addresses, stopped);
             Dictionary<string, long> switchesBefore = ProcessUsageReader.Switches(cluster.SiloPids);
-            BenchmarkResults figures = await WorkloadRunner.RunAsync(silos, workload, row, duration, stopped);
+            BenchmarkTargetResult figures = await WorkloadRunner.RunAsync(silos, workload, row, duration, stopped);
             long switches = ProcessUsageReader.Switches(cluster.SiloPids)
                 .Sum(thread => thread.Value - switchesBefore.GetValueOrDefault(thread.Key, thread.Value));
             Dictionary<string, double>[] after = await ReadMetricsAsync(http, addresses, stopped);
@@ -48,7 +48,7 @@ internal static class WriteStagesBenchmark
 
     /// <summary>Prints the latency breakdown of one benchmark.</summary>
     /// <param name="rise">Returns the increase of a metric on a silo. Silo 0 hosts the leader.</param>
-    private static void Print(BenchmarkCase row, BenchmarkResults figures, long switches, Func<int, string, double> rise)
+    private static void Print(BenchmarkCase row, BenchmarkTargetResult figures, long switches, Func<int, string, double> rise)
     {
         double Mean(int silo, string name) => rise(silo, $"{name}_sum") / rise(silo, $"{name}_count");
         double puts = rise(0, "coordinator_command_commit_duration_seconds_count");

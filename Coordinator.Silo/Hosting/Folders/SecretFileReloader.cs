@@ -87,7 +87,7 @@ internal sealed class SecretFileReloader(CoordinatorOptions options, Action<Coor
         if (options.OperatorTokenPath is { } token)
             yield return SecretFile.Of(token, OperatorTokenFile.Read, (now, read) => now with { OperatorToken = read });
         if (options.SecretKeyPath is { } keys)
-            yield return SecretFile.Of(keys, SecretKeyFile.Read, (now, read) => AreSame(read, now.SecretKeys) ? now : now with { SecretKeys = read });
+            yield return SecretFile.Of(keys, SecretKeyFileReader.Read, (now, read) => AreSame(read, now.SecretKeys) ? now : now with { SecretKeys = read });
         if (options.Cluster is { SecretPath: { } secret })
         {
             yield return SecretFile.Of(

@@ -135,6 +135,6 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
 
     private static IPEndPoint? ParseListen(string text) =>
         text.StartsWith("ws://", StringComparison.OrdinalIgnoreCase) || text.StartsWith("wss://", StringComparison.OrdinalIgnoreCase)
-            ? ListenAddress.Parse("http" + text[2..])
+            ? ListenAddressParser.Parse("http" + text[2..])
             : null;
 }

@@ -117,7 +117,7 @@ internal sealed record CoordinatorOptions : StorageOptions
     /// <summary>
     /// The warning to log if other machines can reach the Orleans ports without TLS and <see cref="AllowInsecure"/> is
     /// not set. Otherwise, null. A new cluster does not log the warning and instead protects the ports with
-    /// <see cref="AutomaticOrleansTls"/>.
+    /// <see cref="AutomaticOrleansTlsSetup"/>.
     /// </summary>
     public string? OpenPortWarning { get; init; }
 

@@ -33,7 +33,7 @@ internal static class OptionsReader
     {
         SettingReader settings = new(configuration.GetSection(CoordinatorOptions.SectionName));
         CoordinatorOptions options = Read(configuration, settings);
-        LoggingSettings.Read(configuration, settings);
+        LoggingSettingsReader.Read(configuration, settings);
         CheckCombinations(options, settings);
         settings.CheckForUnknownKeys();
         return settings.Problems.Count > 0
@@ -68,7 +68,7 @@ internal static class OptionsReader
 
     private static CoordinatorOptions Read(IConfiguration configuration, SettingReader settings)
     {
-        IPEndPoint listen = settings.Read("Listen", ListenAddress.Default, ListenAddress.Parse, ListenAddress.Allowed);
+        IPEndPoint listen = settings.Read("Listen", ListenAddressParser.Default, ListenAddressParser.Parse, ListenAddressParser.Allowed);
         HostKind host = StorageOptionsReader.ReadHost(settings);
         StorageOptions storage = StorageOptionsReader.Read(configuration, settings);
         CertificateOptions? certificate = ReadCertificate(settings, storage.SharedFolder);
@@ -130,9 +130,10 @@ internal static class OptionsReader
         string? password = settings.ExactText("Certificate:Password");
         bool acceptsPlaintext = settings.Flag("Certificate:AcceptPlaintext", false);
         string? clientAuthority = settings.Path("Certificate:ClientAuthority");
-        bool isCreated = settings.Flag("Certificate:Create", false) && file is null && ListenAddress.IsSecure(settings.Text("Listen", ListenAddress.Default));
+        bool isCreated = settings.Flag("Certificate:Create", false) && file is null
+            && ListenAddressParser.IsSecure(settings.Text("Listen", ListenAddressParser.Default));
         if (isCreated)
-            file = SelfSignedCertificate.FileIn(sharedFolder);
+            file = SelfSignedCertificateManager.FileIn(sharedFolder);
         if (file is not null)
         {
             return new CertificateOptions(file, isCreated ? null : key, isCreated ? null : password)
@@ -144,7 +145,7 @@ internal static class OptionsReader
         }
         if (key is not null || password is not null)
             settings.AddProblem("Coordinator:Certificate:Key and Coordinator:Certificate:Password require Coordinator:Certificate:File (--certificate).");
-        if (ListenAddress.IsSecure(settings.Text("Listen", ListenAddress.Default)))
+        if (ListenAddressParser.IsSecure(settings.Text("Listen", ListenAddressParser.Default)))
         {
             settings.AddProblem(
                 "Coordinator:Listen uses https, but no certificate is configured. "
@@ -196,7 +197,7 @@ internal static class OptionsReader
             return [];
         try
         {
-            return SecretKeyFile.Read(file);
+            return SecretKeyFileReader.Read(file);
         }
         catch (Exception e) when (e is FormatException or IOException or UnauthorizedAccessException)
         {
@@ -243,7 +244,7 @@ internal static class OptionsReader
                 $"Coordinator:Listen is {options.Listen}, which other machines can reach, but this server does not "
                 + string.Join(" or ", MissingFrom(options))
                 + ". Anyone who can reach it can acquire and break any lock. Listen on a loopback address such as "
-                + $"{ListenAddress.Default}. If the network is trusted, set Coordinator:AllowInsecure to true (--allow-insecure true) instead.");
+                + $"{ListenAddressParser.Default}. If the network is trusted, set Coordinator:AllowInsecure to true (--allow-insecure true) instead.");
         }
 
         if (options.Orleans is { } orleans)

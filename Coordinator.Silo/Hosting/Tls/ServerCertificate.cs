@@ -42,7 +42,7 @@ internal sealed class ServerCertificate
         _checkedAt = time.GetTimestamp();
         CertificateContent content = CertificateContent.Read(options);
         _taken = content.Hash();
-        _current = CertificateFile.Parse(content, options);
+        _current = CertificateFileReader.Parse(content, options);
         Report();
     }
 
@@ -77,7 +77,7 @@ internal sealed class ServerCertificate
             return;
         try
         {
-            SelfSignedCertificate.Renew(_options, Current.TargetCertificate, _time.GetUtcNow());
+            SelfSignedCertificateManager.Renew(_options, Current.TargetCertificate, _time.GetUtcNow());
         }
         catch (Exception e) when (e is StartupException or IOException or UnauthorizedAccessException or CryptographicException)
         {
@@ -112,7 +112,7 @@ internal sealed class ServerCertificate
                 _doubted = _rejected = null;
                 return;
             }
-            _current = CertificateFile.Parse(content, _options);
+            _current = CertificateFileReader.Parse(content, _options);
             _taken = seen;
             _doubted = _rejected = null;
             Report();
@@ -141,7 +141,7 @@ internal sealed class ServerCertificate
 
     private void Report()
     {
-        if (!TrustedCertificateAuthority.IsFor(_current.TargetCertificate, TrustedCertificateAuthority.ForServers))
+        if (!CertificateChainValidator.IsFor(_current.TargetCertificate, CertificateChainValidator.ForServers))
             _logger.CertificateNotForServers(_options.File);
         DateTimeOffset begins = _current.TargetCertificate.NotBefore;
         if (begins > _time.GetUtcNow())

@@ -126,7 +126,7 @@ internal sealed class HandshakeInitiator(SharedSiloLinkContext context, LinkPeer
         if (HandshakeRules.Check(challenge, peer.SiloId, context) is { Refusal: not LinkRefusal.Accepted } rejection)
             return Reject(rejection.Refusal, rejection.Message);
 
-        LinkAuthentication proofs = new(context.Options.Secret, helloMessage, challengeMessage);
+        HandshakeAuthenticator proofs = new(context.Options.Secret, helloMessage, challengeMessage);
         LinkProof proof = new() { Proof = ByteString.CopyFrom(proofs.OfDialer()) };
         if (!context.Options.ExactSecret.IsEmpty)
             proof.ExactProof = ByteString.CopyFrom(proofs.With(context.Options.ExactSecret).OfDialer());
@@ -136,7 +136,7 @@ internal sealed class HandshakeInitiator(SharedSiloLinkContext context, LinkPeer
             return Reject(LinkRefusal.BadHandshake, problem);
         if (frame!.Verdict is not { } verdict)
             return Reject(LinkRefusal.BadHandshake, $"Expected a verdict in response to the proof, but received {frame.BodyCase}.");
-        bool proved = LinkAuthentication.AreSame(proofs.OfVerdict(verdict), verdict.Proof);
+        bool proved = HandshakeAuthenticator.AreSame(proofs.OfVerdict(verdict), verdict.Proof);
         if (verdict.Refusal != LinkRefusal.Accepted)
             return new ConnectOutcome.Rejected(verdict.Refusal, verdict.Message, proved);
         return proved

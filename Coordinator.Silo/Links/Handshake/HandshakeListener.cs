@@ -28,7 +28,7 @@ internal sealed class HandshakeListener(SharedSiloLinkContext context)
             return await RejectAsync(socket, remote, hello.FromSilo, rejection, deadline);
 
         byte[] challengeMessage = await socket.SendAsync(new LinkFrame { Challenge = NewChallenge() }, deadline);
-        LinkAuthentication proofs = new(context.Options.Secret, helloMessage, challengeMessage);
+        HandshakeAuthenticator proofs = new(context.Options.Secret, helloMessage, challengeMessage);
         (frame, _, problem) = await socket.ReceiveAsync(deadline);
         if (frame?.Proof is not { } proof)
         {
@@ -37,7 +37,7 @@ internal sealed class HandshakeListener(SharedSiloLinkContext context)
         }
         if (SecretProblem(proofs, proof, hello.FromSilo) is { } difference)
         {
-            LinkAuthentication accepted = proofs.With(context.Options.AcceptedSecret);
+            HandshakeAuthenticator accepted = proofs.With(context.Options.AcceptedSecret);
             if (!IsAccepted(accepted, proof))
                 return await RejectAsync(socket, remote, hello.FromSilo, (LinkRefusal.WrongSecret, difference), deadline);
             // The connecting silo used the alternative cluster secret (AcceptedSecret). Use that secret to authenticate
@@ -58,24 +58,25 @@ internal sealed class HandshakeListener(SharedSiloLinkContext context)
         await new HandshakeSocket(handshake.Socket).SendAsync(new LinkFrame { Verdict = reported }, deadline);
     }
 
-    private bool IsAccepted(LinkAuthentication proofs, LinkProof given)
+    private bool IsAccepted(HandshakeAuthenticator proofs, LinkProof given)
     {
         LinkOptions own = context.Options;
-        return !own.AcceptedSecret.IsEmpty && LinkAuthentication.AreSame(proofs.OfDialer(), given.Proof)
+        return !own.AcceptedSecret.IsEmpty && HandshakeAuthenticator.AreSame(proofs.OfDialer(), given.Proof)
             && IsSameExactly(proofs, own.AcceptedSecret, own.ExactAcceptedSecret, given);
     }
 
     // Accept a missing ExactProof. Silos of earlier versions send a proof only for the UTF-8 text form of the secret,
     // not for its exact bytes.
-    private static bool IsSameExactly(LinkAuthentication proofs, ReadOnlyMemory<byte> text, ReadOnlyMemory<byte> exact, LinkProof given) =>
-        given.ExactProof.IsEmpty || LinkAuthentication.AreSame(proofs.With(exact.IsEmpty ? text : exact).OfDialer(), given.ExactProof);
+    private static bool IsSameExactly(HandshakeAuthenticator proofs, ReadOnlyMemory<byte> text, ReadOnlyMemory<byte> exact, LinkProof given) =>
+        given.ExactProof.IsEmpty || HandshakeAuthenticator.AreSame(proofs.With(exact.IsEmpty ? text : exact).OfDialer(), given.ExactProof);
 
-    private string? SecretProblem(LinkAuthentication proofs, LinkProof given, string caller)
+    private string? SecretProblem(HandshakeAuthenticator proofs, LinkProof given, string caller)
     {
         LinkOptions own = context.Options;
-        if (!LinkAuthentication.AreSame(proofs.OfDialer(), given.Proof))
+        if (!HandshakeAuthenticator.AreSame(proofs.OfDialer(), given.Proof))
         {
-            return SecretMismatchDiagnosis.Find(own.Secret, secret => LinkAuthentication.AreSame(proofs.With(secret).OfDialer(), given.Proof)) is { } found
+            return SecretFormatMismatchDetector.Find(
+                own.Secret, secret => HandshakeAuthenticator.AreSame(proofs.With(secret).OfDialer(), given.Proof)) is { } found
                 ? $"The cluster secrets differ only in formatting: server {caller} has the secret with {found.Callers}, "
                     + $"but server {own.SiloId} has it with {found.Own}. Write it identically on all servers, "
                     + $"preferably in a file (Coordinator:Cluster:SecretFile)."

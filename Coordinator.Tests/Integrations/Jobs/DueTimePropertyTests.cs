@@ -55,7 +55,7 @@ public sealed class DueTimePropertyTests
         private JobGroup _group = new() { NowMs = Midnight + 20_000 };
         private JobGroup _standby = null!;
         private int _schedule;
-        private JobState? _instance;
+        private LocalJobState? _instance;
         private long _session;
         private Attempt? _attempt;
         private long _failedOverAt;
@@ -184,7 +184,7 @@ public sealed class DueTimePropertyTests
         {
             Stop();
             _schedule = schedule;
-            _instance = new JobState(JobGroup.Job, _options, JobSchedule.Parse(Schedules[schedule].Text, Schedules[schedule].Zone, JobGroup.Job));
+            _instance = new LocalJobState(JobGroup.Job, _options, JobSchedule.Parse(Schedules[schedule].Text, Schedules[schedule].Zone, JobGroup.Job));
             Register();
         }
 

@@ -18,7 +18,7 @@ public sealed class GroupJobWatcherTests : JobTest
         CoordinatorClient client = Cluster.CreateClient();
         GroupJobWatcher follower = new(client.Jobs, 0, TimeProvider.System, NullLogger.Instance, new JobEventLogger(NullLogger.Instance));
         using CancellationTokenSource stopping = new();
-        JobState first = New("first"), second = New("second");
+        LocalJobState first = New("first"), second = New("second");
         follower.Expect(first);
         follower.Follow(first, await PutAsync("first"), stopping.Token);
         follower.Expect(second);
@@ -41,5 +41,5 @@ public sealed class GroupJobWatcherTests : JobTest
         Assert.Equal(["x"], ((StreamItem.Jobs)item).Lost);
     }
 
-    private static JobState New(string name) => new(name, new ScheduledJobOptions { Schedule = "1h" }, JobSchedule.Parse("1h", "", name));
+    private static LocalJobState New(string name) => new(name, new ScheduledJobOptions { Schedule = "1h" }, JobSchedule.Parse("1h", "", name));
 }

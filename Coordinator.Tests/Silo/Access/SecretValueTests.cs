@@ -163,14 +163,14 @@ public sealed class SecretValueTests
         {
             string key = Convert.ToBase64String(OtherKey.Span);
             File.WriteAllText(file, $"# made in May\r\n\r\n{key}\r\n", Encoding.Unicode);
-            Assert.Equal(OtherKey.ToArray(), Assert.Single(SecretKeyFile.Read(file)).ToArray());
+            Assert.Equal(OtherKey.ToArray(), Assert.Single(SecretKeyFileReader.Read(file)).ToArray());
 
             File.WriteAllText(file, key[..20]);
-            string problem = Assert.Throws<FormatException>(() => SecretKeyFile.Read(file)).Message;
+            string problem = Assert.Throws<FormatException>(() => SecretKeyFileReader.Read(file)).Message;
             Assert.Contains("line 1", problem, StringComparison.Ordinal);
             Assert.DoesNotContain(key[..20], problem, StringComparison.Ordinal);
             File.WriteAllText(file, "");
-            Assert.Contains("no key", Assert.Throws<FormatException>(() => SecretKeyFile.Read(file)).Message, StringComparison.Ordinal);
+            Assert.Contains("no key", Assert.Throws<FormatException>(() => SecretKeyFileReader.Read(file)).Message, StringComparison.Ordinal);
         }
         finally
         {

@@ -139,7 +139,7 @@ public sealed class CertificateTests : IDisposable
         Assert.Equal("{\"status\":\"live\"}\n", await client.GetStringAsync(live));
         // The WebSocket client also trusts the certificate. Its request fails only because the server does not serve
         // any Raft group yet.
-        SocketConnector sockets = new(options, new ConnectionAttemptState(), TimeSpan.FromSeconds(30), stalled: () => { }, wake: () => { });
+        SocketConnector sockets = new(options, new SharedConnectionAttemptState(), TimeSpan.FromSeconds(30), stalled: () => { }, wake: () => { });
         Assert.Throws<WebSocketException>(() => sockets.Open(new UriBuilder(live) { Scheme = "wss" }.Uri, CancellationToken.None));
         Assert.False(unresponsive.Pending());
     }
@@ -203,7 +203,7 @@ public sealed class CertificateTests : IDisposable
     {
         await CreateAsync();
         string pem = File.ReadAllText(Silo);
-        string expected = CertificateFile.Read(new CertificateOptions(Silo, null, null)).TargetCertificate.Thumbprint;
+        string expected = CertificateFileReader.Read(new CertificateOptions(Silo, null, null)).TargetCertificate.Thumbprint;
         using var both = X509Certificate2.CreateFromPem(pem, pem);
         string certificate = both.ExportCertificatePem();
         string key = pem[pem.IndexOf("-----BEGIN PRIVATE KEY", StringComparison.Ordinal)..];
@@ -223,7 +223,7 @@ public sealed class CertificateTests : IDisposable
         Assert.Contains("no certificate", Rejection(Encoding.UTF8.GetBytes(key)), StringComparison.Ordinal);
         Assert.Contains("password", Rejection(both.Export(X509ContentType.Pkcs12, "secret"), "wrong"), StringComparison.Ordinal);
         Assert.Contains("cannot be read", Assert.Throws<CertificateException>(
-            () => CertificateFile.Read(new CertificateOptions(Path.Combine(_folder, "none"), null, null))).Message, StringComparison.Ordinal);
+            () => CertificateFileReader.Read(new CertificateOptions(Path.Combine(_folder, "none"), null, null))).Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -277,7 +277,7 @@ public sealed class CertificateTests : IDisposable
         await CreateAsync();
         await using WebServer server = await StartAsync(Silo);
         SocketConnector dialer = new(
-            new CoordinatorClientOptions(), new ConnectionAttemptState(), TimeSpan.FromSeconds(30), stalled: () => { }, wake: () => { });
+            new CoordinatorClientOptions(), new SharedConnectionAttemptState(), TimeSpan.FromSeconds(30), stalled: () => { }, wake: () => { });
         Uri uri = new UriBuilder(server.Address) { Scheme = scheme }.Uri;
 
         Exception rejected = Assert.ThrowsAny<Exception>(() => dialer.Open(uri, CancellationToken.None));
@@ -290,13 +290,13 @@ public sealed class CertificateTests : IDisposable
     {
         await CreateAsync();
         CoordinatorOptions options = OptionsReader.Read(Configuration(("Certificate:File", Silo)));
-        Assert.Contains($"curl -s --cacert {Authority} ", ServerReadyBanner.For(new Uri("https://127.0.0.1:7400"), options), StringComparison.Ordinal);
-        Assert.Contains("curl -sk ", ServerReadyBanner.For(new Uri("https://10.1.2.3:7400"), options), StringComparison.Ordinal);
+        Assert.Contains($"curl -s --cacert {Authority} ", ServerReadyBannerBuilder.For(new Uri("https://127.0.0.1:7400"), options), StringComparison.Ordinal);
+        Assert.Contains("curl -sk ", ServerReadyBannerBuilder.For(new Uri("https://10.1.2.3:7400"), options), StringComparison.Ordinal);
 
         string other = Path.Combine(_folder, "other");
         await CertificatesCommand.RunAsync(other, [], TextWriter.Null);
         File.Copy(Path.Combine(other, CertificatesCommand.Authority), Authority, overwrite: true);
-        Assert.Contains("curl -sk ", ServerReadyBanner.For(new Uri("https://127.0.0.1:7400"), options), StringComparison.Ordinal);
+        Assert.Contains("curl -sk ", ServerReadyBannerBuilder.For(new Uri("https://127.0.0.1:7400"), options), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -365,7 +365,7 @@ public sealed class CertificateTests : IDisposable
         File.WriteAllBytes(file, [.. certificate]);
         if (key is not null)
             File.WriteAllBytes(keyFile, [.. key]);
-        return CertificateFile.Read(new CertificateOptions(file, key is null ? null : keyFile, password)).TargetCertificate.Thumbprint;
+        return CertificateFileReader.Read(new CertificateOptions(file, key is null ? null : keyFile, password)).TargetCertificate.Thumbprint;
     }
 
     private string Rejection(byte[] certificate, string? password = null) =>

@@ -103,13 +103,13 @@ public sealed class ContainerTests : IDisposable
     public void The_generated_certificate_is_reused_while_it_covers_the_configured_names()
     {
         CoordinatorOptions options = Start();
-        string first = Made(options), authority = File.ReadAllText(SelfSignedCertificate.AuthorityOf(options.Certificate!));
+        string first = Made(options), authority = File.ReadAllText(SelfSignedCertificateManager.AuthorityOf(options.Certificate!));
         Assert.Equal(first, Made(options));
 
         string second = Made(Start(("Coordinator:AllowedHosts", "coordinator:8080,*.example.com,*")));
 
         Assert.NotEqual(first, second);
-        Assert.Equal(authority, File.ReadAllText(SelfSignedCertificate.AuthorityOf(options.Certificate!)));
+        Assert.Equal(authority, File.ReadAllText(SelfSignedCertificateManager.AuthorityOf(options.Certificate!)));
         using var certificate = X509Certificate2.CreateFromPem(second);
         Assert.All((string[])["localhost", "127.0.0.1", "::1", "coordinator", "silo1.example.com"],
             name => Assert.True(certificate.MatchesHostname(name), name));
@@ -122,8 +122,8 @@ public sealed class ContainerTests : IDisposable
         CoordinatorOptions options = Start();
         FrozenTimeProvider wrong = new();
         wrong.Pass(DateTimeOffset.UtcNow.AddDays(3) - wrong.GetUtcNow());
-        SelfSignedCertificate.EnsureFor(options, wrong);
-        using var authority = X509Certificate2.CreateFromPem(File.ReadAllText(SelfSignedCertificate.AuthorityOf(options.Certificate!)));
+        SelfSignedCertificateManager.EnsureFor(options, wrong);
+        using var authority = X509Certificate2.CreateFromPem(File.ReadAllText(SelfSignedCertificateManager.AuthorityOf(options.Certificate!)));
 
         // A new host name requires a new certificate, which later starts reuse. The certificate's validity period
         // cannot start before the CA's validity period.
@@ -135,7 +135,7 @@ public sealed class ContainerTests : IDisposable
 
         // A certificate that is not yet valid is replaced if the CA allows an earlier start date.
         wrong.Pass(TimeSpan.FromDays(300));
-        SelfSignedCertificate.EnsureFor(options, wrong);
+        SelfSignedCertificateManager.EnsureFor(options, wrong);
         using (var certificate = X509Certificate2.CreateFromPem(Made(options)))
             Assert.Equal(authority.NotBefore, certificate.NotBefore);
     }
@@ -146,7 +146,7 @@ public sealed class ContainerTests : IDisposable
         CoordinatorOptions options = Start();
         FrozenTimeProvider wrong = new();
         wrong.Pass(new DateTimeOffset(2000, 1, 1, 0, 0, 0, TimeSpan.Zero) - wrong.GetUtcNow());
-        SelfSignedCertificate.EnsureFor(options, wrong);
+        SelfSignedCertificateManager.EnsureFor(options, wrong);
 
         StartupException rejection = Assert.Throws<StartupException>(() => Made(options));
         Assert.All((string[])["2009-12-29", "clock", "ca.pem", "ca-key.pem"], part => Assert.Contains(part, rejection.Message, StringComparison.Ordinal));
@@ -160,7 +160,7 @@ public sealed class ContainerTests : IDisposable
     [Fact]
     public void The_ready_message_explains_how_to_call_the_silo_from_outside_the_container()
     {
-        string message = ServerReadyBanner.For(new Uri("https://0.0.0.0:8080"), Start(), "3f2a");
+        string message = ServerReadyBannerBuilder.For(new Uri("https://0.0.0.0:8080"), Start(), "3f2a");
 
         Assert.Contains($"docker cp 3f2a:{Volume}/certificates/ca.pem . && docker cp 3f2a:{Volume}/operator.token .", message, StringComparison.Ordinal);
         Assert.Contains(
@@ -189,7 +189,7 @@ public sealed class ContainerTests : IDisposable
 
     private static string Made(CoordinatorOptions options)
     {
-        SelfSignedCertificate.EnsureFor(options, TimeProvider.System);
+        SelfSignedCertificateManager.EnsureFor(options, TimeProvider.System);
         return File.ReadAllText(options.Certificate!.File);
     }
 

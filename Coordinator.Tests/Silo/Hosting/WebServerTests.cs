@@ -45,7 +45,7 @@ public sealed class WebServerTests
     [InlineData("fd00::1", true, "::1", "fe80::1", "fd00::1")]
     [InlineData(null, false, "fe80::1", "fd00::1")]
     public void Advertised_address_uses_an_available_address_family(string? reported, bool hasV6, params string[] own) =>
-        Assert.Equal(reported, AdvertisedAddress.Choose(own.Select(IPAddress.Parse), hasV6)?.ToString());
+        Assert.Equal(reported, AdvertisedAddressResolver.Choose(own.Select(IPAddress.Parse), hasV6)?.ToString());
 
     [Fact]
     public async Task Dead_client_connection_is_detected_within_30_seconds()

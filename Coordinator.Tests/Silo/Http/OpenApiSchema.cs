@@ -11,7 +11,7 @@ internal static class OpenApiSchema
 {
     public static readonly IReadOnlyList<HttpRoute> Routes = HttpTestSilo.CreateRouter().Routes;
 
-    public static readonly JsonElement Document = JsonElement.Parse(OpenApiDocument.Of(Routes).ToJsonString());
+    public static readonly JsonElement Document = JsonElement.Parse(OpenApiDocumentBuilder.Of(Routes).ToJsonString());
 
     /// <summary>Follows the node's "$ref", if it has one.</summary>
     public static JsonElement Resolve(JsonElement node) => node.TryGetProperty("$ref", out JsonElement target)

@@ -19,7 +19,7 @@ public sealed class AuditedActionTests
         await using RolloutServer server = await RolloutServer.StartAsync(options => options.SecretKeys = [new byte[32]]);
         await server.Operator.PutAsync("app/Items", "5");
         long revision = (await server.Operator.SnapshotAsync("app/")).Revision;
-        RolloutDraftKeys draft =
+        RolloutDraftWriter draft =
             new(new ClientRolloutStore(server.Operator), TimeProvider.System, "~releases/", new StoredRollout { Id = "1", Prefix = "app/" });
         await draft.PostAsync(CancellationToken.None);
         await draft.RemoveAsync();
@@ -63,7 +63,7 @@ public sealed class AuditedActionTests
         await using StateMachineGateway group = new();
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group);
         const string Name = "coordctl jürgen@pc-100%41/7";
-        using ServerHttpApi coordctl = new(new CoordinatorClientOptions { Endpoints = [silo.Address.ToString()], ClientName = Name });
+        using ServerHttpApiClient coordctl = new(new CoordinatorClientOptions { Endpoints = [silo.Address.ToString()], ClientName = Name });
 
         await coordctl.RequestAsync(
             HttpMethod.Post, "/v1/groups/0/end-hold-back", new JsonObject { ["formerHoldersStopped"] = true }, isRepeatable: true, default);

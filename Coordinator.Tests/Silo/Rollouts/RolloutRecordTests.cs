@@ -109,7 +109,7 @@ public sealed class RolloutRecordTests : IAsyncLifetime
         Assert.Equal(rollout.Keys.Order(), (await Stored.FindRolloutAsync("app/"))!.Keys.Order());
 
         // A canary keeps the new values until the published settings arrive.
-        KnownRollouts known = new("app/", ["canary"]);
+        ActiveRolloutTracker known = new("app/", ["canary"]);
         foreach (ConfigEntry record in (ConfigEntry[])[active, published])
             known.Replace(await Stored.SnapshotAsync("~releases/", new ReadOptions { Revision = record.ModifyRevision }));
         Assert.Contains(Assert.Single(known.LiveAt(active.ModifyRevision)).Rollout.Changes, change => change.After?.Text == "new-secret");
@@ -199,12 +199,12 @@ public sealed class RolloutRecordTests : IAsyncLifetime
     public async Task Watches_on_rollouts_have_their_own_allowance_of_the_watch_quota()
     {
         await _server.SendAsync("PUT", "/v1/access", """{"quotas":[{"everybody":true,"watches":1}]}""");
-        WatchQuota quota = new();
+        WatchQuotaEnforcer quota = new();
         Identity who = new() { Name = "shop" };
         Watch settings = new() { Config = new WatchConfig { Key = "app/" } }, rollouts = new() { Config = new WatchConfig { Key = "~releases/app/" } };
         Task<ExceededQuota?> EnterAsync(Watch watch) => quota.EnterAsync(_server.Group, who, watch, CancellationToken.None);
 
-        Assert.True(WatchQuota.IsCounted(rollouts));
+        Assert.True(WatchQuotaEnforcer.IsCounted(rollouts));
         Assert.Null(await EnterAsync(settings));
         Assert.Null(await EnterAsync(rollouts));
         Assert.Equal(QuotaKind.Watches, (await EnterAsync(rollouts))?.Kind);

@@ -11,19 +11,19 @@ internal sealed partial class ModelStorage
         switch (step)
         {
             case ScriptStep.Writes writes:
-                return Settle(Begin(writes.Sending, StorageFaults.None));
+                return Settle(Begin(writes.Sending, StorageFaultProfile.None));
             case ScriptStep.WritesPending { IsExecuted: var isExecuted } writes:
                 return Settle(Begin(writes.Sending, isExecuted
-                    ? new StorageFaults { UnknownExecutedChance = 1 }
-                    : new StorageFaults { UnknownNotExecutedChance = 1 }));
+                    ? new StorageFaultProfile { UnknownExecutedChance = 1 }
+                    : new StorageFaultProfile { UnknownNotExecutedChance = 1 }));
             case ScriptStep.WritesLate writes:
                 _lateAtUs = _events.NowUs + BegunUs + LateUs;
-                return Settle(Begin(writes.Sending, new StorageFaults { UnknownLateChance = 1, LateMinUs = LateUs, LateMaxUs = LateUs }));
+                return Settle(Begin(writes.Sending, new StorageFaultProfile { UnknownLateChance = 1, LateMinUs = LateUs, LateMaxUs = LateUs }));
             case ScriptStep.LateLands:
                 _events.RunUntil(_lateAtUs);
                 return StepResult.Done;
             case ScriptStep.WritesRejected writes:
-                return Settle(Begin(writes.Sending, new StorageFaults { FailedChance = 1 }));
+                return Settle(Begin(writes.Sending, new StorageFaultProfile { FailedChance = 1 }));
             case ScriptStep.WritesNonsense writes:
                 return Nonsense(writes.Sending);
             case ScriptStep.WritesKilled writes:
@@ -33,7 +33,7 @@ internal sealed partial class ModelStorage
                 // if it had been sent after the other client activated the peer. For this reason, the model runs the
                 // activation first.
                 StepResult taken = Settle(Begin(writes.Taking));
-                return Settle(Begin(writes.Sending, StorageFaults.None)).And(taken);
+                return Settle(Begin(writes.Sending, StorageFaultProfile.None)).And(taken);
             case ScriptStep.WritesWhileTaken writes:
                 return Settle(BeginCommit(writes.Sending), () => Settle(Begin(writes.Taking)));
             case ScriptStep.WritesWhileWritten writes:
@@ -49,7 +49,7 @@ internal sealed partial class ModelStorage
 
     private List<Pending<WriteOutcome>> BeginCommit(ScriptWrites sending) => Begin(sending, SlowCommit, BegunUs);
 
-    private List<Pending<WriteOutcome>> Begin(ScriptWrites sending, StorageFaults faults, long thenUs = 0)
+    private List<Pending<WriteOutcome>> Begin(ScriptWrites sending, StorageFaultProfile faults, long thenUs = 0)
     {
         _database.Faults = faults;
         List<Pending<WriteOutcome>> pending =
@@ -80,9 +80,9 @@ internal sealed partial class ModelStorage
     {
         try
         {
-            return Settle(Begin(sending, StorageFaults.None));
+            return Settle(Begin(sending, StorageFaultProfile.None));
         }
-        catch (InvariantViolation)
+        catch (InvariantViolationException)
         {
             return new StepResult("nonsense");
         }

@@ -17,7 +17,7 @@ internal sealed partial class ModelStorage : IScriptedStorage
     private const long LateUs = 1_000_000_000;
     private const long LockedForEverUs = long.MaxValue / 4;
 
-    private static readonly StorageFaults SlowCommit = new() { CommitMinUs = CommitUs, CommitMaxUs = CommitUs };
+    private static readonly StorageFaultProfile SlowCommit = new() { CommitMinUs = CommitUs, CommitMaxUs = CommitUs };
 
     private readonly EventQueue _events = new();
     private readonly SimulatedDatabase _database;
@@ -49,7 +49,7 @@ internal sealed partial class ModelStorage : IScriptedStorage
     public Task<StepResult> RunAsync(ScriptStep step)
     {
         StepResult result = Run(step);
-        _database.Faults = StorageFaults.None;
+        _database.Faults = StorageFaultProfile.None;
         _events.RunUntil(_events.NowUs + SettledUs);
         return Task.FromResult(result);
     }
@@ -169,7 +169,7 @@ internal sealed partial class ModelStorage : IScriptedStorage
         _ => new StepResult("unavailable"),
     };
 
-    private static StorageFaults Lost(bool isExecuted) =>
+    private static StorageFaultProfile Lost(bool isExecuted) =>
         new() { ResponseLostChance = 1, LostExecutedChance = isExecuted ? 1 : 0 };
 
     private T Response<T>(Action<Action<T>> ask) => Settle(Begin(ask));

@@ -252,7 +252,7 @@ internal sealed class ScriptGenerator(Prng random, IReadOnlyList<PeerKey> peers)
         foreach ((PeerWrite write, WriteOutcome outcome) in sending.Writes.Zip(outcomes))
         {
             if (outcome == WriteOutcome.Committed)
-                FencedWriteModel.Apply(View(sending.Client, write.Key)!, write, PlantedStorageBugs.None);
+                SimulatedFencedWrite.Apply(View(sending.Client, write.Key)!, write, PlantedStorageBugs.None);
         }
     }
 }

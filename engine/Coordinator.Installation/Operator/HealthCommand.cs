@@ -23,7 +23,7 @@ internal static class HealthCommand
     {
         (string question, string[] options) = words is ["live" or "started" or "ready", ..] ? (words[0], words[1..]) : ("ready", words);
         (Uri silo, RemoteCertificateValidationCallback? trust) = options is ["--url", var url]
-            ? (SiloUrl.Parse(url), SiloUrl.TrustOfEnvironment())
+            ? (ServerUrlParser.Parse(url), ServerUrlParser.TrustOfEnvironment())
             : OwnSilo(options);
         using SocketsHttpHandler handler = new() { UseProxy = false };
         ServerCertificateValidator.Use(handler.SslOptions, trust);
@@ -60,7 +60,7 @@ internal static class HealthCommand
             $"No server has run from the data folder {folder} yet. Specify another data folder with --data or the environment "
             + $"variable Coordinator__DataFolder, or specify the server with --url.");
         return (
-            ListenAddress.ReachableFromHere(address),
+            ListenAddressParser.ReachableFromHere(address),
             fingerprint is null ? null : ServerCertificateValidator.Of(new CoordinatorClientOptions { CertificateFingerprint = fingerprint }));
     }
 }

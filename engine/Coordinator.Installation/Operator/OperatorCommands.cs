@@ -11,7 +11,7 @@ namespace Coordinator.Installation.Operator;
 internal static class OperatorCommands
 {
     public const string Commands = $"""
-          snapshot save FILE [--url URL] [--group N]   save a group to a new snapshot file (default {ListenAddress.Default}, 0)
+          snapshot save FILE [--url URL] [--group N]   save a group to a new snapshot file (default {ListenAddressParser.Default}, 0)
           snapshot save FOLDER --all [--url URL]   save all groups to a new folder, one file per group
           snapshot show FILE|FOLDER        verify a snapshot file, or all files in a folder, and print a summary
           recover plan SILO… [--group N|--all]   show what can be recovered from a group that lost its quorum (read-only)
@@ -103,7 +103,7 @@ internal static class OperatorCommands
         return (parsed.Errors.Count == 0 ? parsed.CommandResult.Command.Name : null) switch
         {
             "save" when !Target().StartsWith("--", StringComparison.Ordinal) => SnapshotSaveCommand.SaveAsync(
-                Target(), GroupOf(Last(group), parsed.GetValue(all)) ?? (parsed.GetValue(all) ? null : 0), Last(url) ?? ListenAddress.Default,
+                Target(), GroupOf(Last(group), parsed.GetValue(all)) ?? (parsed.GetValue(all) ? null : 0), Last(url) ?? ListenAddressParser.Default,
                 EnvironmentOptionsReader.Read(), stopping),
             "show" => SnapshotShowCommand.RunAsync(Target()),
             "plan" => recover.CreateCommand(parsed, Last(group), Console.Out).PlanAsync(stopping),
@@ -113,7 +113,7 @@ internal static class OperatorCommands
             "certificates" when !Target().StartsWith('-') => CertificatesCommand.RunAsync(Target(), parsed.GetValue(names) ?? [], Console.Out),
             "health" => HealthCommand.RunAsync(args[1..], Console.Out, stopping),
             _ => throw new StartupException(
-                ExitCode.BadOptions, $"\"{RedactedArguments.All(args)}\" is not a valid command. Usage:\n\n{Commands}"),
+                ExitCode.BadOptions, $"\"{ArgumentRedactor.All(args)}\" is not a valid command. Usage:\n\n{Commands}"),
         };
 
         string Target() => parsed.GetRequiredValue(path);

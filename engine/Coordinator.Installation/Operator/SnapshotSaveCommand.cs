@@ -17,11 +17,11 @@ internal static class SnapshotSaveCommand
     public static async Task SaveAsync(
         string path, int? group, string url, CoordinatorClientOptions options, CancellationToken stopping, bool shows = true)
     {
-        using SnapshotClient source = new(url, options);
+        using SnapshotDownloader source = new(url, options);
         await (group is { } one ? SaveAsync(path, source, one, shows, stopping) : SaveAllAsync(path, source, shows, stopping));
     }
 
-    private static async Task SaveAsync(string file, SnapshotClient source, int group, bool shows, CancellationToken stopping)
+    private static async Task SaveAsync(string file, SnapshotDownloader source, int group, bool shows, CancellationToken stopping)
     {
         await using PendingSnapshotFile target = PendingSnapshotFile.Create(file);
         await source.FetchAsync(group, target.Stream, waits: false, stopping);
@@ -31,7 +31,7 @@ internal static class SnapshotSaveCommand
             await SnapshotShowCommand.WriteAsync(Console.Out, target.Path, snapshot);
     }
 
-    private static async Task SaveAllAsync(string folder, SnapshotClient source, bool shows, CancellationToken stopping)
+    private static async Task SaveAllAsync(string folder, SnapshotDownloader source, bool shows, CancellationToken stopping)
     {
         using PendingSnapshotFolder target = PendingSnapshotFolder.Create(folder);
         int groups = await source.CountGroupsAsync(stopping);

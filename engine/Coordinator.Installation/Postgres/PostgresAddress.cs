@@ -102,7 +102,7 @@ internal sealed record PostgresAddress(string Host, int Port)
     {
         if (!IsSocket)
         {
-            return ListenAddress.IsFree(new IPEndPoint(IPAddress.Loopback, Port));
+            return ListenAddressParser.IsFree(new IPEndPoint(IPAddress.Loopback, Port));
         }
 
         string parent = Path.GetDirectoryName(Host)!;

@@ -11,8 +11,8 @@ namespace Coordinator.Installation.Postgres;
 /// </summary>
 /// <remarks>
 /// The file has four lines. They hold the host, the port, the data folder, and the machine or container in which
-/// PostgreSQL was started (<see cref="LinuxProcess.Space"/>). Earlier versions of Coordinator read only the first lines
-/// and ignore the lines that were added later.
+/// PostgreSQL was started (<see cref="LinuxProcessInfoReader.Space"/>). Earlier versions of Coordinator read only the
+/// first lines and ignore the lines that were added later.
 /// </remarks>
 internal sealed class PostgresAddressFile(string dataFolder, PostgresOsAccount user)
 {
@@ -42,7 +42,7 @@ internal sealed class PostgresAddressFile(string dataFolder, PostgresOsAccount u
         PostgresAddress? kept = noted ?? (last is { IsGenerated: true } ? last : null);
         using Postmaster? running = Postmaster.Find(clusterFolder);
         bool isOutOfReach = running is null
-            ? startedIn.Length > 0 && startedIn != LinuxProcess.Space
+            ? startedIn.Length > 0 && startedIn != LinuxProcessInfoReader.Space
             : last is not null && last.IsHiddenBy(running.Pid);
         if (isOutOfReach && !mayChange)
         {
@@ -65,7 +65,7 @@ internal sealed class PostgresAddressFile(string dataFolder, PostgresOsAccount u
             kept = await PostgresAddress.ChooseAsync(dataFolder, user, cancellationToken);
         }
 
-        string space = mayChange || running is not null ? LinuxProcess.Space : startedIn;
+        string space = mayChange || running is not null ? LinuxProcessInfoReader.Space : startedIn;
         if (kept != noted || space != startedIn)
         {
             Write(kept, space);

@@ -20,7 +20,8 @@ internal sealed class PostgresLivenessFileLock(string folder)
 
     /// <summary>
     /// The file that records the machine or container in which the PostgreSQL processes run
-    /// (<see cref="LinuxProcess.Space"/>). It is separate from the lock file, because a locked file cannot be read.
+    /// (<see cref="LinuxProcessInfoReader.Space"/>). It is separate from the lock file, because a locked file cannot be
+    /// read.
     /// </summary>
     private readonly string _spacePath = Path.Combine(folder, "postgres.server.space");
 
@@ -28,7 +29,7 @@ internal sealed class PostgresLivenessFileLock(string folder)
     /// Whether PostgreSQL processes of this cluster are running in another container. Leftover processes in this
     /// container are detected by PostgreSQL itself.
     /// </summary>
-    public bool AreElsewhere => OperatingSystem.IsLinux() && IsHeld && DurableFile.Read(_spacePath) != LinuxProcess.Space;
+    public bool AreElsewhere => OperatingSystem.IsLinux() && IsHeld && DurableFile.Read(_spacePath) != LinuxProcessInfoReader.Space;
 
     private bool IsHeld
     {
@@ -42,7 +43,7 @@ internal sealed class PostgresLivenessFileLock(string folder)
     /// <summary>Wraps the command so that it and all of its child processes hold the lock. Linux only.</summary>
     public void HoldBy(ProcessStartInfo start)
     {
-        DurableFile.Write(_spacePath, LinuxProcess.Space);
+        DurableFile.Write(_spacePath, LinuxProcessInfoReader.Space);
         string program = start.FileName;
         start.FileName = "flock"; // Part of util-linux, like setsid and setpriv.
 

@@ -25,7 +25,7 @@ internal sealed class Postmaster : IDisposable
     public int Pid => File.Pid;
 
     public bool IsAlive => OperatingSystem.IsLinux()
-        ? _linuxStartTicks == LinuxProcess.StartOf(Pid)
+        ? _linuxStartTicks == LinuxProcessInfoReader.StartOf(Pid)
         : !_process.HasExited;
 
     /// <summary>
@@ -38,7 +38,7 @@ internal sealed class Postmaster : IDisposable
             return null;
         }
 
-        string? startTicks = OperatingSystem.IsLinux() ? LinuxProcess.StartOf(file.Pid) : null;
+        string? startTicks = OperatingSystem.IsLinux() ? LinuxProcessInfoReader.StartOf(file.Pid) : null;
         bool isAlive = startTicks is not null || !OperatingSystem.IsLinux();
         if (isAlive && Wrote(process, file, clusterFolder) == true)
         {
@@ -56,7 +56,7 @@ internal sealed class Postmaster : IDisposable
     public static PostmasterPidOwner HolderOf(PostmasterPidFile file, string clusterFolder)
     {
         using Process? process = OpenProcess(file.Pid);
-        bool isZombie = OperatingSystem.IsLinux() && LinuxProcess.StartOf(file.Pid) is null;
+        bool isZombie = OperatingSystem.IsLinux() && LinuxProcessInfoReader.StartOf(file.Pid) is null;
         return process is null ? PostmasterPidOwner.Nobody
             : isZombie || Wrote(process, file, clusterFolder) == false ? PostmasterPidOwner.Stranger
             : PostmasterPidOwner.Unknown;

@@ -59,7 +59,7 @@ internal sealed class PrivatePostgres : IDisposable
         PostgresFolder home = await PostgresFolder.OpenAsync(_dataFolder, user, _logger, cancellationToken);
         Elsewhere = home.Parent == _dataFolder ? null : home.Parent;
         bool hasTerminal = Environment.UserInteractive && !Console.IsInputRedirected && !Console.IsOutputRedirected;
-        PostgresBinaries programs = await PostgresLocator.Create(_options, _logger, hasTerminal).LocateAsync(home.DataMajor, cancellationToken);
+        PostgresBinaries programs = await PostgresBinariesProvider.Create(_options, _logger, hasTerminal).LocateAsync(home.DataMajor, cancellationToken);
 
         // Register this silo as a user of PostgreSQL. From now on, other silos leave PostgreSQL running when they exit.
         // Create the launcher immediately, because this silo may have to stop PostgreSQL.
@@ -70,7 +70,7 @@ internal sealed class PrivatePostgres : IDisposable
         if (!home.HasCluster)
         {
             _logger.CreatingCluster(programs.Version, home.Folder);
-            await PostgresClusterCreator.CreateAsync(home, programs, user, password, cancellationToken);
+            await InitdbRunner.CreateAsync(home, programs, user, password, cancellationToken);
         }
 
         PostgresAddress address =

@@ -13,7 +13,7 @@ internal static class CommandLine
         Coordinator server: locks, leases, elections and configuration.
 
           --config FILE             JSON file with options that override appsettings.json
-          --listen ADDRESS          address to listen on (default: {ListenAddress.Default})
+          --listen ADDRESS          address to listen on (default: {ListenAddressParser.Default})
           --certificate FILE        enable TLS with this certificate (PEM or PFX)
           --data FOLDER             data folder (default: {StorageOptionsReader.DefaultDataFolder}, relative to the current directory)
           --join FOLDER             run an additional server on this machine, joining the one with this data folder
@@ -85,8 +85,8 @@ internal static class CommandLine
             if (!ShortNames.ContainsKey(name)
                 && !Sections.Any(section => name.StartsWith(section, StringComparison.OrdinalIgnoreCase)))
             {
-                string word = RedactedArguments.One(args, i);
-                string which = word == RedactedArguments.Hidden
+                string word = ArgumentRedactor.One(args, i);
+                string which = word == ArgumentRedactor.Hidden
                     ? $"Argument {i + 1} is not recognized (quote any value that contains spaces, ; or &)"
                     : $"Unknown argument \"{word}\"";
                 throw new StartupException(ExitCode.BadOptions, $"{which}.\n\n{Usage}");

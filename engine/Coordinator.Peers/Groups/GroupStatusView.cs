@@ -30,9 +30,9 @@ internal sealed class GroupStatusView
         Local = local;
         // The peer with the highest applied index has the latest membership.
         GroupFact? best = facts.Where(fact => fact.Members.Count > 0)
-            .OrderByDescending(fact => (PeerStatusReport.Runs(fact), fact.AppliedIndex)).FirstOrDefault();
+            .OrderByDescending(fact => (PeerStatusMapper.Runs(fact), fact.AppliedIndex)).FirstOrDefault();
         Members = best is null ? [] : [.. best.Members];
-        GroupFact? leader = facts.Where(PeerStatusReport.Leads).MaxBy(fact => fact.Term);
+        GroupFact? leader = facts.Where(PeerStatusMapper.Leads).MaxBy(fact => fact.Term);
         HeldBackUntilMs = leader?.HeldBackUntilMs ?? 0;
         bool isLocalLater = local is { Service: ServiceState.Running, Leader.IsNone: false }
             && local.Term.Value >= (leader?.Term ?? 0);
@@ -72,7 +72,7 @@ internal sealed class GroupStatusView
     /// group's current feature level.
     /// </summary>
     public int PossibleLevel => Math.Max(
-        FeatureLevel, _facts.Where(PeerStatusReport.Leads).MaxBy(fact => fact.Term)?.PossibleLevel ?? 0);
+        FeatureLevel, _facts.Where(PeerStatusMapper.Leads).MaxBy(fact => fact.Term)?.PossibleLevel ?? 0);
 
     /// <summary>Whether the group can still be downgraded to the previous software version.</summary>
     public bool CanGoBack => FeatureLevel is > 0 and <= FeatureLevels.KnownBefore;
@@ -91,7 +91,7 @@ internal sealed class GroupStatusView
         {
             ReplicaStatus status = peer.Status;
             statuses.Add(status);
-            facts.Add(PeerStatusReport.Of(group, peer, status));
+            facts.Add(PeerStatusMapper.Of(group, peer, status));
             if (local is null || Rank(status).CompareTo(Rank(local)) > 0)
                 local = status;
         }
@@ -188,5 +188,5 @@ internal sealed class GroupStatusView
     }
 
     private bool HasCaughtUp(MemberFact member) => FactOf(member) is { } fact
-        && PeerStatusReport.Runs(fact) && fact.LastIndex >= CommitIndex - MaxLag;
+        && PeerStatusMapper.Runs(fact) && fact.LastIndex >= CommitIndex - MaxLag;
 }

@@ -74,7 +74,7 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
     private static IEnumerable<string> FindMissing(GroupStatusView view) =>
         from member in view.Members
         let fact = view.FactOf(member)
-        where (member.Voter || member.Outgoing) && (fact is null || !PeerStatusReport.Runs(fact))
+        where (member.Voter || member.Outgoing) && (fact is null || !PeerStatusMapper.Runs(fact))
         select $"{(member.Silo.Length > 0 ? member.Silo : $"peer {member.PeerId}")} "
             + $"({(fact is null ? "unreachable" : $"{fact.State}: {fact.Detail}".TrimEnd(' ', ':'))})";
 }

@@ -27,7 +27,7 @@ internal static class LeaderBalancePlanner
     /// </param>
     /// <param name="movable">The groups that another silo could lead immediately.</param>
     public static LeaderBalancePlan Plan(
-        string own, IReadOnlyDictionary<string, int> led, int unknown, IReadOnlyList<LeaderTransferCandidate> movable)
+        string own, IReadOnlyDictionary<string, int> led, int unknown, IReadOnlyList<TransferableGroup> movable)
     {
         // Only the silo that leads the most groups moves leaders. If two silos did so at once, both would choose the
         // same target.
@@ -41,10 +41,10 @@ internal static class LeaderBalancePlanner
     }
 
     private static List<PlannedLeaderTransfer> Steps(
-        string own, IReadOnlyDictionary<string, int> led, int unknown, IReadOnlyList<LeaderTransferCandidate> movable)
+        string own, IReadOnlyDictionary<string, int> led, int unknown, IReadOnlyList<TransferableGroup> movable)
     {
         var counts = new Dictionary<string, int>(led, StringComparer.Ordinal);
-        List<LeaderTransferCandidate> left = [.. movable.Where(group => group.Leader == own)];
+        List<TransferableGroup> left = [.. movable.Where(group => group.Leader == own)];
         List<PlannedLeaderTransfer> steps = [];
         for (int maxSteps = 1; steps.Count < maxSteps && Step(own, counts, unknown, left) is { } step;)
         {
@@ -58,7 +58,7 @@ internal static class LeaderBalancePlanner
         return steps;
     }
 
-    private static PlannedLeaderTransfer? Step(string own, Dictionary<string, int> led, int unknown, List<LeaderTransferCandidate> left)
+    private static PlannedLeaderTransfer? Step(string own, Dictionary<string, int> led, int unknown, List<TransferableGroup> left)
     {
         foreach ((string silo, int theirs) in led.OrderBy(one => one.Value).ThenBy(one => one.Key, StringComparer.Ordinal))
         {
@@ -75,7 +75,7 @@ internal static class LeaderBalancePlanner
 /// <summary>A group whose leadership can be transferred.</summary>
 /// <param name="Leader">The silo that leads the group.</param>
 /// <param name="Silos">The silos that have a voter of the group.</param>
-internal sealed record LeaderTransferCandidate(int Group, string Leader, IReadOnlyCollection<string> Silos);
+internal sealed record TransferableGroup(int Group, string Leader, IReadOnlyCollection<string> Silos);
 
 /// <summary>The result of leader balancing for one silo.</summary>
 /// <param name="IsUneven">Whether any silo needs to move leaders.</param>

@@ -17,7 +17,7 @@ internal sealed record LeaderDistribution(LeaderBalancePlan Plan, IReadOnlyDicti
         long changes = ChangesOf(groups);
         var led = silo.AvailableSilos().ToDictionary(one => one, _ => 0, StringComparer.Ordinal);
         int unknown = 0;
-        var movable = new List<LeaderTransferCandidate>();
+        var movable = new List<TransferableGroup>();
         // Start at a random group. Otherwise, a group whose transfer is never confirmed would block all later groups.
         int first = Random.Shared.Next(groups.Count);
         foreach (HostedGroup group in groups.Skip(first).Concat(groups.Take(first)))
@@ -34,7 +34,7 @@ internal sealed record LeaderDistribution(LeaderBalancePlan Plan, IReadOnlyDicti
                 led[leader] = count + 1;
             if (view.Members.All(member => member.Voter && !member.Outgoing))
             {
-                movable.Add(new LeaderTransferCandidate(
+                movable.Add(new TransferableGroup(
                     view.Group, leader, [.. view.Members.Select(member => silo.SiloOf(group, member)).OfType<string>()]));
             }
         }
@@ -55,5 +55,5 @@ internal sealed record LeaderDistribution(LeaderBalancePlan Plan, IReadOnlyDicti
     /// </summary>
     private static string? LeaderOf(LeaderBalancerContext silo, HostedGroup group, GroupStatusView view) =>
         view.Members.FirstOrDefault(member => member.PeerId == view.Leader.Value) is { } leader
-            && view.FactOf(leader) is { } fact && PeerStatusReport.Leads(fact) ? silo.SiloOf(group, leader) : null;
+            && view.FactOf(leader) is { } fact && PeerStatusMapper.Leads(fact) ? silo.SiloOf(group, leader) : null;
 }

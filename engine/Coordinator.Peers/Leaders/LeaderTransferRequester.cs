@@ -62,8 +62,8 @@ internal sealed class LeaderTransferRequester(
             .Where(fact => fact is { State: "follower" or "candidate" or "leader" })
             // Prefer the longest log. Ties are broken deterministically, in an order that differs between groups.
             .OrderByDescending(fact => fact!.LastIndex)
-            .ThenBy(fact => LeaderElectionOrder.Of(PeerStatusReport.IdOf(fact!), now.Group, membership))
-            .Select(fact => (PeerId?)PeerStatusReport.IdOf(fact!))
+            .ThenBy(fact => LeaderElectionOrder.Of(PeerStatusMapper.IdOf(fact!), now.Group, membership))
+            .Select(fact => (PeerId?)PeerStatusMapper.IdOf(fact!))
             .FirstOrDefault();
     }
 

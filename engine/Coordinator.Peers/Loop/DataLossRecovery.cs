@@ -78,7 +78,7 @@ internal static class DataLossRecovery
     public static bool MayBeUpgrade(LoadedPeer loaded, StorageEvidence evidence) =>
         evidence.File?.Moment is { System: not 0 } last && evidence.VerdictOn(loaded) is null
         && loaded.Moment.System != last.System && loaded.Moment.Timeline <= 1
-        && (last.Origin == 0 || DatabaseCopyFingerprint.HaveSameTransaction(loaded.Moment.Origin, last.Origin));
+        && (last.Origin == 0 || DatabaseCopyDetector.HaveSameTransaction(loaded.Moment.Origin, last.Origin));
 
     /// <summary>
     /// Creates the peer's new stored state after possible data loss, and computes the grace period during which no
@@ -90,7 +90,7 @@ internal static class DataLossRecovery
     /// <exception cref="RecoveryException">The data was written by a newer version.</exception>
     public static (NewPeer Peer, TimeSpan HoldBack)? Create(LoadedPeer loaded, bool isUpgrade, DateTimeOffset now)
     {
-        LogReplay replay = new(new Survivor("the database", Guid.Empty, loaded));
+        RaftLogReplayer replay = new(new Survivor("the database", Guid.Empty, loaded));
         // In a single-peer group, every stored entry is committed.
         replay.ApplyTo(long.MaxValue);
         CoordinationState state = replay.State;

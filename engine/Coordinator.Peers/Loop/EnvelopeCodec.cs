@@ -26,7 +26,7 @@ public static class EnvelopeCodec
     public static Envelope? Decode(ReadOnlySpan<byte> bytes, out string? problem)
     {
         if (UntrustedMessage.TryParse(Parser, bytes, out problem) is { } envelope)
-            return EnvelopeReader.Read(envelope, out problem);
+            return PeerEnvelopeReader.Read(envelope, out problem);
         problem = $"The data is not a valid envelope: {problem}";
         return null;
     }
@@ -63,7 +63,7 @@ public static class EnvelopeCodec
     }
 
     /// <summary>Converts an envelope from its wire form, or returns <see langword="null"/> if it is invalid.</summary>
-    public static Envelope? FromWire(PeerEnvelope wire, out string? problem) => EnvelopeReader.Read(wire, out problem);
+    public static Envelope? FromWire(PeerEnvelope wire, out string? problem) => PeerEnvelopeReader.Read(wire, out problem);
 
     private static PeerMessage ToWire(Message message, long clockUs, bool withSnapshotData)
     {

@@ -12,8 +12,9 @@ namespace Coordinator.Peers;
 internal sealed class PeerTickSubscription(ReplicaOptions options, Action tick, TimeProvider time)
 {
     private readonly TickSource _withOthers = TickSource.Of(time, TimeSpan.FromMicroseconds(options.TickUs));
-    private readonly TickSource _alone = TickSource.Of(DedicatedTimerThread.For(time), TimeSpan.FromMicroseconds(options.TickUs));
-    private readonly TickSource _slow = TickSource.Of(DedicatedTimerThread.For(time), TimeSpan.FromMicroseconds(options.TickUs * options.ElectionTicks / 2));
+    private readonly TickSource _alone = TickSource.Of(DedicatedThreadTimeProvider.For(time), TimeSpan.FromMicroseconds(options.TickUs));
+    private readonly TickSource _slow = TickSource.Of(
+        DedicatedThreadTimeProvider.For(time), TimeSpan.FromMicroseconds(options.TickUs * options.ElectionTicks / 2));
     private TickSource? _current;
 
     /// <summary>

@@ -18,7 +18,7 @@ internal static class PollIntervalAligner
 
     /// <summary>Returns the time until the next poll. Only the system clock is aligned.</summary>
     public static TimeSpan Align(TimeSpan interval, TimeProvider time) =>
-        time == TimeProvider.System || time is DedicatedTimerThread ? Align(interval, Environment.TickCount64) : interval;
+        time == TimeProvider.System || time is DedicatedThreadTimeProvider ? Align(interval, Environment.TickCount64) : interval;
 
     /// <param name="nowMs">The reading of the clock that .NET timers use.</param>
     internal static TimeSpan Align(TimeSpan interval, long nowMs) =>

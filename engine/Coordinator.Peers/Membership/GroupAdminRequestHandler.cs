@@ -119,7 +119,8 @@ internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider t
     private async Task<ClusterAnswer> ConfirmAsync(int level, CancellationToken cancellationToken)
     {
         long startedAt = time.GetTimestamp();
-        while (group.View().FeatureLevel < level && UpgradeReadiness.GetRejectionReason(level, group.Host.GetSupportedLevels(), group.ViewOthers()) is { } why)
+        while (group.View().FeatureLevel < level
+            && UpgradeReadinessCheck.GetRejectionReason(level, group.Host.GetSupportedLevels(), group.ViewOthers()) is { } why)
         {
             if (time.GetElapsedTime(startedAt) >= NewsTimeout)
                 return Rejected(ErrorCode.MemberNotUpgraded, why);

@@ -179,7 +179,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
             : view.Facts.FirstOrDefault(fact => fact.Purpose is not null && fact.PeerId >= membership.NextPeerId.Value);
         if (made is null)
             return null;
-        PeerId id = PeerStatusReport.IdOf(made);
+        PeerId id = PeerStatusMapper.IdOf(made);
         return new PeerRecord(id, new Guid(made.StorageId.Span), _group.Host.LocationOf(id));
     }
 

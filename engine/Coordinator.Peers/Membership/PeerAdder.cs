@@ -84,7 +84,7 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
     {
         if (group.Host.IsAlone || group.View().Facts.FirstOrDefault(fact => fact.Purpose?.Nonce == nonce) is not { } made)
             return null;
-        PeerId id = PeerStatusReport.IdOf(made);
+        PeerId id = PeerStatusMapper.IdOf(made);
         return membership.Find(id)?.Silo ?? group.Host.LocationOf(id);
     }
 

@@ -94,7 +94,7 @@ public sealed record RecoveryPlan
         Term certainTerm = survivors.First(one => one.CommitIndex == certain).TermAt(certain)!.Value;
         Survivor best = survivors.Where(one => one.TermAt(certain) == certainTerm)
             .MaxBy(one => (one.LastTerm, one.LastIndex))!;
-        var replay = new LogReplay(best);
+        var replay = new RaftLogReplayer(best);
         replay.ApplyTo(certain);
         GroupMembership atCertain = replay.State.Membership;
         replay.ApplyTo(best.LastIndex);

@@ -184,7 +184,7 @@ public static class SurvivorReader
     private static async Task RequireUnusedAsync(
         NpgsqlConnection connection, string source, CancellationToken cancellationToken)
     {
-        await using var direct = new NpgsqlCommand($"SELECT {PostgresSessionSettings.IsOwnBackend(connection)}", connection);
+        await using var direct = new NpgsqlCommand($"SELECT {PostgresSessionConfigurator.IsOwnBackend(connection)}", connection);
         if (await direct.ExecuteScalarAsync(cancellationToken) is false)
         {
             await RequireUnchangedAsync(connection, source, cancellationToken);

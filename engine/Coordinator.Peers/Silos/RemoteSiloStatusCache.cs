@@ -94,7 +94,7 @@ internal sealed class RemoteSiloStatusCache(
     /// Returns the PostgreSQL server that stores a running peer, or <see langword="null"/> if no silo reports the peer.
     /// </summary>
     public string? ServerOf(PeerId peer) => Ids
-        .Where(silo => FactsOf(silo).Any(fact => fact.PeerId == peer.Value && PeerStatusReport.Runs(fact)))
+        .Where(silo => FactsOf(silo).Any(fact => fact.PeerId == peer.Value && PeerStatusMapper.Runs(fact)))
         .Select(silo => NameOf(_facts.GetValueOrDefault(silo).Server))
         .FirstOrDefault();
 

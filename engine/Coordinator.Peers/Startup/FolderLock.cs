@@ -25,7 +25,7 @@ internal sealed class FolderLock : IDisposable
     /// <summary>
     /// Returns a string that identifies the folder for its lifetime. A copy of the folder has a different identifier.
     /// </summary>
-    public static string MarkOf(string folder) => FileIdentity.MarkOf(Path.Combine(folder, LockName));
+    public static string MarkOf(string folder) => FileIdentityReader.MarkOf(Path.Combine(folder, LockName));
 
     /// <summary>
     /// Returns whether the folder has the given identifier from <see cref="MarkOf"/> and is currently locked by a

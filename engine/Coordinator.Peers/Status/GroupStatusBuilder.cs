@@ -33,7 +33,7 @@ internal static class GroupStatusBuilder
             Revision = view.Local?.Revision ?? 0,
             Sessions = view.Local?.Sessions ?? 0,
             FeatureLevel = view.FeatureLevel,
-            PossibleLevel = UpgradeReadiness.PossibleLevel(view, silos),
+            PossibleLevel = UpgradeReadinessCheck.PossibleLevel(view, silos),
             CanGoBack = view.CanGoBack,
             HeldBackUntilMs = view.HeldBackUntilMs,
             FailuresTolerated = GroupStatusView.FailuresTolerated((voters, caughtUp)),
@@ -58,7 +58,7 @@ internal static class GroupStatusBuilder
         // peers are listed this way.
         IEnumerable<PeerStatus> more = view.Facts
             .Where(fact => !view.Members.Any(member => view.FactOf(member) == fact))
-            .Select(fact => From(fact) with { Silo = others?.SiloOrOwn(PeerStatusReport.IdOf(fact)) });
+            .Select(fact => From(fact) with { Silo = others?.SiloOrOwn(PeerStatusMapper.IdOf(fact)) });
         return new GroupStatus(
             view.Group, view.Leader.Value, view.Term, view.CommitIndex, view.Local?.Revision ?? 0,
             view.Local?.Sessions ?? 0, [.. members.Concat(more).OrderBy(peer => peer.PeerId)])
@@ -67,7 +67,7 @@ internal static class GroupStatusBuilder
             VotersCaughtUp = caughtUp,
             Upgrade = view.FeatureLevel == 0
                 ? null
-                : new UpgradeStatus(view.FeatureLevel, UpgradeReadiness.PossibleLevel(view, silos), view.CanGoBack),
+                : new UpgradeStatus(view.FeatureLevel, UpgradeReadinessCheck.PossibleLevel(view, silos), view.CanGoBack),
             HeldBackUntil = view.HeldBackUntilMs == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(view.HeldBackUntilMs),
             Silos = others?.Describe() ?? [],
             Notice = notice,

@@ -61,7 +61,7 @@ internal static class CommandTimeoutWatchdog
         // The command and the timer race to take the socket, so a late timer cannot close it under the next command.
         Socket? socket = NpgsqlSocketAccessor.Of(connection);
         Socket? Take() => Interlocked.Exchange(ref socket, null);
-        using ITimer timer = DedicatedTimerThread.For(time).CreateTimer(_ => Take()?.Dispose(), null, timeout, Timeout.InfiniteTimeSpan);
+        using ITimer timer = DedicatedThreadTimeProvider.For(time).CreateTimer(_ => Take()?.Dispose(), null, timeout, Timeout.InfiniteTimeSpan);
         using CancellationTokenRegistration registration = cancellationToken.UnsafeRegister(_ => Take()?.Dispose(), null);
         Exception Aborted() => cancellationToken.IsCancellationRequested ? new OperationCanceledException(cancellationToken) : TimedOut(timeout);
         T result;

@@ -19,8 +19,8 @@ public static class ConnectionStringReader
     public static NpgsqlConnectionStringBuilder Read(string text)
     {
         ArgumentNullException.ThrowIfNull(text);
-        NpgsqlConnectionStringBuilder settings = PostgresUriParser.IsUri(text) ? LibpqSettings.Apply(PostgresUriParser.Read(text))
-            : LibpqKeywordParser.Read(text) is { } words ? LibpqSettings.Apply(words)
+        NpgsqlConnectionStringBuilder settings = PostgresUriParser.IsUri(text) ? LibpqSettingsMapper.Apply(PostgresUriParser.Read(text))
+            : LibpqKeywordParser.Read(text) is { } words ? LibpqSettingsMapper.Apply(words)
             : ReadNpgsql(text);
         CheckLoggedValues(settings);
         if (!settings.ShouldSerialize("GSS Encryption Mode"))

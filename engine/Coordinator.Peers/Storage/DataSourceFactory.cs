@@ -8,7 +8,7 @@ namespace Coordinator.Peers.Storage;
 /// </summary>
 /// <remarks>
 /// Invariants: no startup parameter is added that a connection pooler would reject (see
-/// <see cref="PostgresSessionSettings"/>). No statement is ever canceled at the protocol level (safety rule 7).
+/// <see cref="PostgresSessionConfigurator"/>). No statement is ever canceled at the protocol level (safety rule 7).
 /// </remarks>
 internal static class DataSourceFactory
 {
@@ -100,7 +100,7 @@ internal static class DataSourceFactory
         if (initialize is not null)
             builder.UseLoggerFactory(NpgsqlCancelRequestSuppressor.Instance);
         if (application is not null)
-            DataSourceCredentials.Share(application, builder);
+            DataSourceCredentialRegistry.Share(application, builder);
         builder.UsePhysicalConnectionInitializer(
             connection =>
             {

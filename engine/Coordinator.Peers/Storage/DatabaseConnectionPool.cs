@@ -47,7 +47,7 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
         SlowDatabaseDetector = new SlowDatabaseDetector(Outage.Name, time);
         _source = DataSourceFactory.Source(connectionString, options.DataSource, VerifyAsync);
         _reconnection = new DatabaseReconnectBackoff(
-            options.ReconnectDelayMin, options.ReconnectDelayMax, options.IsCompact ? DedicatedTimerThread.For(time) : time);
+            options.ReconnectDelayMin, options.ReconnectDelayMax, options.IsCompact ? DedicatedThreadTimeProvider.For(time) : time);
         if (options.IsCompact)
             (_commands, _background) = (new PeerThreads("Coordinator database", maxThreads: 1), SingleThreadContext.Start("Coordinator storage"));
         _time = time;
@@ -129,10 +129,10 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
 
     /// <summary>Verifies that the connection's database is writable.</summary>
     /// <exception cref="DatabaseRefusedException">The database is read-only. All connections are discarded.</exception>
-    public async Task RequireWritableAsync(NpgsqlConnection connection) => RequireWritable(await PostgresDurabilityRequirements.ReadAsync(connection));
+    public async Task RequireWritableAsync(NpgsqlConnection connection) => RequireWritable(await PostgresDurabilitySettings.ReadAsync(connection));
 
     /// <inheritdoc cref="RequireWritableAsync"/>
-    public void RequireWritable(PostgresDurabilityRequirements settings)
+    public void RequireWritable(PostgresDurabilitySettings settings)
     {
         if (settings.IsReadOnly)
         {
@@ -296,10 +296,10 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
     private async Task VerifyAsync(NpgsqlConnection connection)
     {
         IsLocal = NpgsqlSocketAccessor.IsLocal(connection);
-        await PostgresSessionSettings.InitializeAsync(connection);
+        await PostgresSessionConfigurator.InitializeAsync(connection);
         if (_showsPresence)
             await ServerPresenceLock.AcquireAsync(connection);
-        PostgresDurabilityRequirements settings = await PostgresDurabilityRequirements.ReadAsync(connection);
+        PostgresDurabilitySettings settings = await PostgresDurabilitySettings.ReadAsync(connection);
         if (settings.Rejections(_allowFsyncOff) is { Count: > 0 } rejections)
         {
             throw Rejected(rejections);

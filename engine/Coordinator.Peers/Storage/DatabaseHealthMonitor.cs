@@ -111,7 +111,7 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
 
     private async Task<DatabaseHealth> ReadAsync(NpgsqlConnection connection)
     {
-        PostgresDurabilityRequirements settings = await PostgresDurabilityRequirements.ReadAsync(connection);
+        PostgresDurabilitySettings settings = await PostgresDurabilitySettings.ReadAsync(connection);
         EndRequest();
         if (settings.IsReadOnly)
         {

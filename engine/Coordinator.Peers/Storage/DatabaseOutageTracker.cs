@@ -104,7 +104,7 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
     /// <summary>Starts an outage, or updates the cause of the current outage.</summary>
     public void Begin(ILogger log, Exception failure)
     {
-        string reason = ConnectionPoolerErrors.Explain(ReasonOf(failure), failure, Name);
+        string reason = ConnectionPoolerErrorClassifier.Explain(ReasonOf(failure), failure, Name);
         lock (_gate)
         {
             string? before = _description;

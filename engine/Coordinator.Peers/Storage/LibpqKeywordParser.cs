@@ -17,7 +17,7 @@ internal static class LibpqKeywordParser
         {
             int equals = text.IndexOf('=', at);
             string name = equals < 0 ? "" : text[at..equals].Trim();
-            if (!LibpqSettings.IsKnown(name))
+            if (!LibpqSettingsMapper.IsKnown(name))
             {
                 return null;
             }

@@ -147,7 +147,7 @@ internal sealed class MultiPeerWriteStatement : IDisposable
     private readonly NpgsqlConnection _connection;
     private readonly NpgsqlBatch _command;
     private readonly FastLogAppendStatements _appends;
-    private readonly StoredLogRanges _tails = new();
+    private readonly StoredLogRangeTracker _tails = new();
     private readonly UnconfirmedCommitDetector _warnings;
 
     private MultiPeerWriteStatement(NpgsqlConnection connection, DatabaseConnectionPool connections, bool hasBatches)

@@ -11,7 +11,7 @@ namespace Coordinator.Peers.Storage;
 /// write (safety rules 2 and 4).
 /// </summary>
 /// <remarks>Invariant: the state is loaded only after the new epoch has committed.</remarks>
-internal sealed class PeerActivationStore(DatabaseConnectionPool connections, PostUpgradeMigrations schema, ILogger log)
+internal sealed class PeerActivationStore(DatabaseConnectionPool connections, PostUpgradeSchemaMigrator schema, ILogger log)
 {
     private const int MaxReactivationTries = 3;
 

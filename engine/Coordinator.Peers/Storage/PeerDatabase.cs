@@ -26,7 +26,7 @@ public sealed class PeerDatabase : IAsyncDisposable
         _connections = connections;
         _options = options;
         _log = log;
-        _activations = new PeerActivationStore(connections, new PostUpgradeMigrations(connections, schemaVersion, log), log);
+        _activations = new PeerActivationStore(connections, new PostUpgradeSchemaMigrator(connections, schemaVersion, log), log);
         _writer = new BatchingPeerWriter(connections, options, Threads, log);
         _epochs = new PeerEpochReader(connections, Threads, log);
         _monitor = new DatabaseHealthMonitor(connections, options, health => HealthChanged?.Invoke(health), log);
@@ -55,9 +55,9 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// <summary>The threads that run this database's writes and epoch reads, and the loops of its peers.</summary>
     internal PeerThreads Threads { get; } = new();
 
-    /// <inheritdoc cref="PostgresSessionSettings.ReadServerStartAsync"/>
+    /// <inheritdoc cref="PostgresSessionConfigurator.ReadServerStartAsync"/>
     internal Task<long> ReadServerStartAsync(CancellationToken cancellationToken) =>
-        _connections.UseAsync(PostgresSessionSettings.ReadServerStartAsync, cancellationToken);
+        _connections.UseAsync(PostgresSessionConfigurator.ReadServerStartAsync, cancellationToken);
 
     /// <summary>Creates the tables again if the database was emptied while it was open.</summary>
     internal Task EnsureSchemaAsync(CancellationToken cancellationToken) =>
@@ -265,15 +265,15 @@ public sealed class PeerDatabase : IAsyncDisposable
 
     internal Task<DatabaseMoment> ReadMomentAsync(CancellationToken cancellationToken) => _connections.UseAsync(
         async connection =>
-            await WalPositionReader.ReadMomentAsync(connection) with { Origin = await DatabaseCopyFingerprint.ReadAsync(connection) }, cancellationToken);
+            await WalPositionReader.ReadMomentAsync(connection) with { Origin = await DatabaseCopyDetector.ReadAsync(connection) }, cancellationToken);
 
-    /// <inheritdoc cref="DatabaseCopyFingerprint.WasUpgradedAsync"/>
+    /// <inheritdoc cref="DatabaseCopyDetector.WasUpgradedAsync"/>
     internal Task<bool> WasUpgradedAsync(CancellationToken cancellationToken) =>
-        _connections.UseAsync(DatabaseCopyFingerprint.WasUpgradedAsync, cancellationToken);
+        _connections.UseAsync(DatabaseCopyDetector.WasUpgradedAsync, cancellationToken);
 
-    /// <inheritdoc cref="DatabaseCopyFingerprint.IsUnusedRestoreAsync"/>
+    /// <inheritdoc cref="DatabaseCopyDetector.IsUnusedRestoreAsync"/>
     internal Task<bool> IsUnusedRestoreAsync(PeerKey key, CancellationToken cancellationToken) =>
-        _connections.UseAsync(connection => DatabaseCopyFingerprint.IsUnusedRestoreAsync(connection, key), cancellationToken);
+        _connections.UseAsync(connection => DatabaseCopyDetector.IsUnusedRestoreAsync(connection, key), cancellationToken);
 
     /// <summary>Takes over the peer from any previous activation (safety rule 2).</summary>
     public Task<ActivationResult> ActivateAsync(PeerKey key, string owner, CancellationToken cancellationToken) =>

@@ -19,8 +19,8 @@ internal static class PeerLoader
         await TableLockDeadlockGuard.ShareAllAsync(connection);
         try
         {
-            long origin = await DatabaseCopyFingerprint.ReadAsync(connection);
-            long databaseStart = await PostgresSessionSettings.ReadServerStartAsync(connection);
+            long origin = await DatabaseCopyDetector.ReadAsync(connection);
+            long databaseStart = await PostgresSessionConfigurator.ReadServerStartAsync(connection);
             PeerRow? row = await PeerRow.ReadAsync(connection, key);
             if (row is null)
             {

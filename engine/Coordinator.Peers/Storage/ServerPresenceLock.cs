@@ -18,7 +18,7 @@ internal static class ServerPresenceLock
         if (!connection.IsDirect())
             return;
         await using NpgsqlCommand acquire = new($"SELECT pg_try_advisory_lock_shared({Key})", connection);
-        acquire.CommandTimeout = PostgresSessionSettings.InitializeTimeoutSeconds;
+        acquire.CommandTimeout = PostgresSessionConfigurator.InitializeTimeoutSeconds;
         await acquire.ExecuteNonQueryAsync();
     }
 

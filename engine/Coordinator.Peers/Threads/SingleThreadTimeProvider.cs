@@ -13,6 +13,6 @@ internal sealed class SingleThreadTimeProvider : TimeProvider
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
         SynchronizationContext.Current is SingleThreadContext context
-            ? DedicatedTimerThread.For(System).CreateTimer(_ => context.Post(callback.Invoke, state), null, dueTime, period)
+            ? DedicatedThreadTimeProvider.For(System).CreateTimer(_ => context.Post(callback.Invoke, state), null, dueTime, period)
             : System.CreateTimer(callback, state, dueTime, period);
 }

@@ -87,7 +87,7 @@ internal sealed partial class RaftCore
 
     private ProposalResult Append(EntrySlice entries)
     {
-        if (!_uncommitted.TryAdd(EntrySize.Payload(entries.Span)))
+        if (!_uncommitted.TryAdd(EntrySizeCalculator.Payload(entries.Span)))
         {
             return ProposalResult.UncommittedLimit;
         }

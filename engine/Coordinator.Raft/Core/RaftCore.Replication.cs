@@ -71,7 +71,7 @@ internal sealed partial class RaftCore
             Entries = entries,
             Commit = Log.Committed,
         });
-        progress.SentAppend(entries.Count, EntrySize.Payload(entries.Span), Log.Committed);
+        progress.SentAppend(entries.Count, EntrySizeCalculator.Payload(entries.Span), Log.Committed);
         return true;
     }
 

@@ -28,8 +28,8 @@ internal sealed partial class RaftCore
     {
         if (!entries.IsEmpty)
         {
-            AppliedTo(entries.Last.Index, EntrySize.Encoded(entries.Span));
-            _uncommitted.Remove(EntrySize.Payload(entries.Span));
+            AppliedTo(entries.Last.Index, EntrySizeCalculator.Encoded(entries.Span));
+            _uncommitted.Remove(EntrySizeCalculator.Payload(entries.Span));
         }
     }
 

@@ -31,7 +31,7 @@ internal sealed class EntryApplyTracker(long applied, long maxBytes)
     public void Started(EntrySlice entries, long appliable)
     {
         Applying = entries.Last.Index;
-        _bytes += EntrySize.Encoded(entries.Span);
+        _bytes += EntrySizeCalculator.Encoded(entries.Span);
         Paused = _bytes >= maxBytes || Applying < appliable;
     }
 

@@ -122,7 +122,7 @@ internal sealed class EntryRingBuffer
         long bytes = 0;
         for (int i = 0; i < count; i++)
         {
-            bytes += EntrySize.Encoded(ChunkAt(lo + i)[(lo + i) & SlotMask]);
+            bytes += EntrySizeCalculator.Encoded(ChunkAt(lo + i)[(lo + i) & SlotMask]);
             if (bytes > maxBytes)
             {
                 return Math.Max(i, 1);

@@ -184,14 +184,14 @@ internal sealed partial class RaftLog
             return stored;
         }
 
-        long left = maxBytes - (maxBytes == long.MaxValue ? 0 : EntrySize.Encoded(stored.Span));
+        long left = maxBytes - (maxBytes == long.MaxValue ? 0 : EntrySizeCalculator.Encoded(stored.Span));
         if (left <= 0)
         {
             return stored;
         }
 
         EntrySlice rest = Unstable.Slice(cut, hi, left);
-        return rest.Count == 1 && EntrySize.Encoded(rest[0]) > left
+        return rest.Count == 1 && EntrySizeCalculator.Encoded(rest[0]) > left
             ? stored
             : new EntrySlice([.. stored.Span, .. rest.Span], 0, stored.Count + rest.Count);
     }

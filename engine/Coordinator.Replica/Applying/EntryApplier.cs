@@ -10,7 +10,7 @@ namespace Coordinator.Replica;
 /// configuration equals the membership in the replicated state, unless a snapshot is being installed.
 /// </remarks>
 internal sealed class EntryApplier(
-    ReplicaContext replica, ReplicaAvailability service, StorageRollbackDetector history, StateHashComparison comparison, Quiescence quiescence,
+    ReplicaContext replica, ReplicaAvailabilityController service, StorageRollbackDetector history, ReplicaDivergenceDetector comparison, Quiescence quiescence,
     CommandResponder commands, WatchResponder watches)
 {
     private readonly ApplyEffects _applied = new();
@@ -56,7 +56,7 @@ internal sealed class EntryApplier(
     /// Replaces the replicated state with a snapshot from the leader, after storage has committed that snapshot. The
     /// state is kept if it is already at or beyond the snapshot.
     /// </summary>
-    public void Installed(PreparedSnapshot stored)
+    public void Installed(WrittenSnapshot stored)
     {
         replica.Effects.SnapshotInForce = stored.Pointer;
         if (stored.Snapshot.Index <= replica.State.AppliedIndex)

@@ -10,7 +10,7 @@ namespace Coordinator.Replica;
 /// keep-alives are always proposed before any entry whose timestamp could expire their sessions (safety rule 11).
 /// </summary>
 internal sealed class CommandProposer(
-    ReplicaContext replica, LogTimeTracker time, CommandResponder responses, CommandPreconditions checks, LeadershipTransferHandler transfer,
+    ReplicaContext replica, LogTimeTracker time, CommandResponder responses, CommandPreconditionChecker checks, LeadershipTransferHandler transfer,
     MembershipChangeHandler peerChanges, FeatureLevelUpgrader raises, LockCommandBatcher ordered)
 {
     /// <summary>

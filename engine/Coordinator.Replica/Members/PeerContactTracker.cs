@@ -7,7 +7,7 @@ namespace Coordinator.Replica;
 /// current activation, the time of the peer's last message, and the peer's last report. A report contains a feature
 /// level and a state hash. A stored report is always from the peer's latest activation.
 /// </summary>
-internal sealed class PeerContactTracker(ReplicaContext replica, StateHashSchedule checks)
+internal sealed class PeerContactTracker(ReplicaContext replica, StateHashCheckTracker checks)
 {
     private readonly KnownPeerEpochs _activations = new();
     private readonly Dictionary<PeerId, long> _lastContactUs = [];

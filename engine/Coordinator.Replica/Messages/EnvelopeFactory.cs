@@ -6,7 +6,7 @@ namespace Coordinator.Replica;
 /// Wraps each outgoing Raft message in an <see cref="Envelope"/> that identifies the sending activation (safety rule
 /// 5).
 /// </summary>
-internal sealed class EnvelopeFactory(ReplicaContext replica, PeerContactTracker peers, StateHashSchedule checks, LogTimeTracker time)
+internal sealed class EnvelopeFactory(ReplicaContext replica, PeerContactTracker peers, StateHashCheckTracker checks, LogTimeTracker time)
 {
     public Envelope Of(Message message) => new(
         replica.Key.Group, replica.Key.Peer, replica.Stored.StorageId, replica.Stored.Epoch, message.To, peers.EpochOf(message.To), checks.Report,

@@ -9,7 +9,7 @@ namespace Coordinator.Replica;
 /// </remarks>
 /// <param name="drainRaft">Processes all of Raft's pending output.</param>
 internal sealed class IncomingPeerMessageHandler(
-    ReplicaContext replica, ReplicaAvailability service, PeerContactTracker peers, StorageRollbackDetector history, StorageOwnershipVerifier epochs,
+    ReplicaContext replica, ReplicaAvailabilityController service, PeerContactTracker peers, StorageRollbackDetector history, StorageOwnershipVerifier epochs,
     Quiescence quiescence,
     LogTimeTracker time, CommandResponder commands, Action drainRaft)
 {

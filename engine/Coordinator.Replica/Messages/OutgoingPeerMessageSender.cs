@@ -83,7 +83,7 @@ internal sealed class OutgoingPeerMessageSender(
     /// The snapshot that the write installed, if any. The caller must load that snapshot before it calls
     /// <see cref="Release"/>.
     /// </returns>
-    public PreparedSnapshot? WriteCommitted() => replica.Writes.Committed(_released);
+    public WrittenSnapshot? WriteCommitted() => replica.Writes.Committed(_released);
 
     /// <summary>Sends the messages that were waiting for the storage write that has just committed.</summary>
     public void Release()

@@ -106,13 +106,13 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
 
     /// <summary>Records that all chunks are durable.</summary>
     /// <param name="bytes">The total number of bytes written.</param>
-    public PreparedSnapshot? Written(long id, long bytes)
+    public WrittenSnapshot? Written(long id, long bytes)
     {
         if (_writing?.Snapshot is not { } snapshot || id != _writingId)
             return null;
         _writing = null;
         _lastBytes = bytes;
-        return new PreparedSnapshot(
+        return new WrittenSnapshot(
             snapshot, new SnapshotPointer(epoch, id, snapshot.Index, snapshot.Term, SnapshotPointer.ChunksOf(bytes), bytes));
     }
 

@@ -19,7 +19,7 @@ public sealed partial class CoordinationState
     /// Checks a command against the access policy that is in effect when the command is applied, not when the command
     /// was proposed (safety rule 28).
     /// </summary>
-    private ErrorCode FindForbidden(Command command) => AccessChecks.Check(Access, command);
+    private ErrorCode FindForbidden(Command command) => PermissionChecker.Check(Access, command);
 
     /// <summary>
     /// Returns the owner for the session or lease that a command creates. If the command has no identity, only the
@@ -109,7 +109,7 @@ public sealed partial class CoordinationState
 
     private ApplyResult EndAccessToken(Command command, in EntryApplyContext context)
     {
-        StoredCommandResult result = AccessTokens.End(command.EndAccessToken.TokenId, out AccessToken? ended);
+        StoredCommandResult result = AccessTokens.End(command.EndAccessToken.TokenId, out StoredAccessToken? ended);
         if (ended is not null)
             Record(command, new AuditedChange("end-token", ended.Identity, OldVersion: ended.Id), context);
         return result.ToApplyResult();

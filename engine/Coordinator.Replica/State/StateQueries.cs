@@ -24,7 +24,7 @@ internal static class StateQueries
         };
         if (QueryRules.Check(query) is { } rejection)
             return Reject(response, rejection.Code, rejection.Message);
-        if (AccessChecks.Check(state, query) is not ErrorCode.Ok and var forbidden)
+        if (PermissionChecker.Check(state, query) is not ErrorCode.Ok and var forbidden)
             return Reject(response, forbidden);
         return query.QueryCase switch
         {
@@ -41,7 +41,7 @@ internal static class StateQueries
             Query.QueryOneofCase.FindHoldings => LockSearch.Respond(state.Holdings, query.FindHoldings, nowUs, response),
             Query.QueryOneofCase.ListPastHoldings => PastGrantSearch.Respond(state.Holdings, query.ListPastHoldings, response),
             Query.QueryOneofCase.FindRevision => ConfigQueries.FindRevision(state.Config, query.FindRevision, response),
-            Query.QueryOneofCase.GetSummary => GroupSummaryQuery.Respond(state, query, response),
+            Query.QueryOneofCase.GetSummary => GroupSummaryBuilder.Respond(state, query, response),
             Query.QueryOneofCase.FindKeys => ConfigKeySearch.Respond(state.Config, query.FindKeys, response),
             Query.QueryOneofCase.GetAccessPolicy or Query.QueryOneofCase.ListAccessTokens or Query.QueryOneofCase.FindAccessToken
                 or Query.QueryOneofCase.CheckAccess or Query.QueryOneofCase.ListAudit

@@ -26,8 +26,8 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
     private long _commitChangedUs;
     private SnapshotPointer? _pointerInForce = loaded.Snapshot.Pointer;
     private Snapshot? _install;
-    private PreparedSnapshot? _prepared;
-    private PreparedSnapshot? _inFlightSnapshot;
+    private WrittenSnapshot? _prepared;
+    private WrittenSnapshot? _inFlightSnapshot;
     private bool _inFlightPromises;
 
     public PeerWrite? InFlight { get; private set; }
@@ -97,7 +97,7 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
     /// Records that a snapshot's chunks are written, so that the next write makes that snapshot current. A local
     /// snapshot is discarded if a leader's snapshot has superseded it.
     /// </summary>
-    public void Prepare(PreparedSnapshot prepared)
+    public void Prepare(WrittenSnapshot prepared)
     {
         if (_install is null || ReferenceEquals(_install, prepared.Snapshot))
             _prepared = prepared;
@@ -174,7 +174,7 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
     /// the write.
     /// </summary>
     /// <returns>The snapshot that this write made current, if any.</returns>
-    public PreparedSnapshot? Committed(List<DeferredMessage> released)
+    public WrittenSnapshot? Committed(List<DeferredMessage> released)
     {
         PeerWrite write = InFlight ?? throw new InvalidOperationException("No write is in flight.");
         InFlight = null;
@@ -182,7 +182,7 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
         if (_inFlightPromises)
             PromisedWriteSeq = write.WriteSeq;
         _stored = write.HardState;
-        PreparedSnapshot? switched = _inFlightSnapshot;
+        WrittenSnapshot? switched = _inFlightSnapshot;
         _inFlightSnapshot = null;
         if (switched is not null)
             SwitchTo(switched, write.ReplaceLog);
@@ -268,7 +268,7 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
         }
     }
 
-    private void SwitchTo(PreparedSnapshot switched, bool replaceLog)
+    private void SwitchTo(WrittenSnapshot switched, bool replaceLog)
     {
         _pointerInForce = switched.Pointer;
         if (replaceLog)
@@ -313,4 +313,4 @@ internal readonly record struct DeferredMessage(Envelope? Remote, Message? Local
 /// <summary>
 /// A snapshot whose chunks have been written to storage, so that the next write can make it the current snapshot.
 /// </summary>
-internal sealed record PreparedSnapshot(Snapshot Snapshot, SnapshotPointer Pointer);
+internal sealed record WrittenSnapshot(Snapshot Snapshot, SnapshotPointer Pointer);

@@ -10,26 +10,26 @@ namespace Coordinator.Replica;
 /// </summary>
 internal sealed class WatchIndex
 {
-    private readonly Dictionary<string, TargetWatchList> _keys = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, TargetWatchList> _prefixes = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, TargetWatchList> _elections = new(StringComparer.Ordinal);
-    private readonly Dictionary<long, TargetWatchList> _sessions = [];
+    private readonly Dictionary<string, PerTargetWatchList> _keys = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, PerTargetWatchList> _prefixes = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, PerTargetWatchList> _elections = new(StringComparer.Ordinal);
+    private readonly Dictionary<long, PerTargetWatchList> _sessions = [];
 
     /// <summary>The watches on scheduled jobs, by the ID of the session that registered the jobs.</summary>
-    private readonly Dictionary<long, TargetWatchList> _jobs = [];
-    private readonly TargetWatchList _audit = new();
-    private readonly Dictionary<string, TargetWatchList>.AlternateLookup<ReadOnlySpan<char>> _prefixesBySpan;
+    private readonly Dictionary<long, PerTargetWatchList> _jobs = [];
+    private readonly PerTargetWatchList _audit = new();
+    private readonly Dictionary<string, PerTargetWatchList>.AlternateLookup<ReadOnlySpan<char>> _prefixesBySpan;
 
     /// <summary>The number of watched prefixes of each length.</summary>
     private readonly SortedList<int, int> _prefixLengths = [];
-    private readonly List<TargetWatchList> _changed = [];
+    private readonly List<PerTargetWatchList> _changed = [];
 
     public WatchIndex() => _prefixesBySpan = _prefixes.GetAlternateLookup<ReadOnlySpan<char>>();
 
     public void Add(WatchTicket ticket)
     {
         Watch watch = ticket.Watch;
-        TargetWatchList bucket = watch.WatchCase switch
+        PerTargetWatchList bucket = watch.WatchCase switch
         {
             Watch.WatchOneofCase.Session => GetOrAdd(_sessions, watch.Session.SessionId),
             Watch.WatchOneofCase.Election => GetOrAdd(_elections, watch.Election.Name),
@@ -46,7 +46,7 @@ internal sealed class WatchIndex
 
     public void Remove(WatchTicket ticket)
     {
-        TargetWatchList bucket = ticket.Bucket!;
+        PerTargetWatchList bucket = ticket.Bucket!;
         bucket.Tickets.Remove(ticket.InBucket!);
         (ticket.Bucket, ticket.InBucket) = (null, null);
         if (bucket.Tickets.Count > 0)
@@ -79,24 +79,24 @@ internal sealed class WatchIndex
     public void KeyChanged(ConfigChange change)
     {
         string key = change.Key;
-        if (_keys.TryGetValue(key, out TargetWatchList? ofKey))
+        if (_keys.TryGetValue(key, out PerTargetWatchList? ofKey))
             Changed(ofKey, change);
         for (int i = 0; i < _prefixLengths.Count && _prefixLengths.GetKeyAtIndex(i) <= key.Length; i++)
         {
-            if (_prefixesBySpan.TryGetValue(key.AsSpan(0, _prefixLengths.GetKeyAtIndex(i)), out TargetWatchList? ofPrefix))
+            if (_prefixesBySpan.TryGetValue(key.AsSpan(0, _prefixLengths.GetKeyAtIndex(i)), out PerTargetWatchList? ofPrefix))
                 Changed(ofPrefix, change);
         }
     }
 
     public void ElectionChanged(string name)
     {
-        if (_elections.TryGetValue(name, out TargetWatchList? bucket))
+        if (_elections.TryGetValue(name, out PerTargetWatchList? bucket))
             Changed(bucket);
     }
 
     public void SessionChanged(long sessionId)
     {
-        if (_sessions.TryGetValue(sessionId, out TargetWatchList? bucket))
+        if (_sessions.TryGetValue(sessionId, out PerTargetWatchList? bucket))
             Changed(bucket);
         JobsChanged(sessionId);
     }
@@ -106,19 +106,19 @@ internal sealed class WatchIndex
     /// </summary>
     public void JobsChanged(long sessionId)
     {
-        if (_jobs.TryGetValue(sessionId, out TargetWatchList? bucket))
+        if (_jobs.TryGetValue(sessionId, out PerTargetWatchList? bucket))
             Changed(bucket);
     }
 
     public void AuditLogChanged() => Changed(_audit);
 
-    private void Changed(TargetWatchList bucket, ConfigChange change)
+    private void Changed(PerTargetWatchList bucket, ConfigChange change)
     {
         Changed(bucket);
         (bucket.Changes ??= []).Add(change);
     }
 
-    private void Changed(TargetWatchList bucket)
+    private void Changed(PerTargetWatchList bucket)
     {
         if (bucket.IsChanged)
             return;
@@ -131,7 +131,7 @@ internal sealed class WatchIndex
     /// </summary>
     public void TakeChanged(List<WatchTicket> tickets)
     {
-        foreach (TargetWatchList bucket in _changed)
+        foreach (PerTargetWatchList bucket in _changed)
         {
             foreach (WatchTicket ticket in bucket.Tickets)
             {
@@ -147,11 +147,11 @@ internal sealed class WatchIndex
         _changed.Clear();
     }
 
-    private static TargetWatchList GetOrAdd<T>(Dictionary<T, TargetWatchList> buckets, T name)
+    private static PerTargetWatchList GetOrAdd<T>(Dictionary<T, PerTargetWatchList> buckets, T name)
         where T : notnull
     {
-        if (!buckets.TryGetValue(name, out TargetWatchList? bucket))
-            buckets.Add(name, bucket = new TargetWatchList());
+        if (!buckets.TryGetValue(name, out PerTargetWatchList? bucket))
+            buckets.Add(name, bucket = new PerTargetWatchList());
         return bucket;
     }
 }

@@ -164,7 +164,7 @@ internal sealed class WatchResponder(ReplicaContext replica, ReadIndexBatcher ro
     /// </summary>
     private bool IsForbidden(WatchTicket ticket)
     {
-        if (AccessChecks.Check(replica.State, ticket.Watch) is not ErrorCode.Ok and var forbidden)
+        if (PermissionChecker.Check(replica.State, ticket.Watch) is not ErrorCode.Ok and var forbidden)
         {
             End(ticket, forbidden, ErrorText.Of(forbidden));
             return true;

@@ -38,7 +38,7 @@ public class WatchTicket(Watch watch) : ReadTicket
     /// The bucket that contains this request and the other waiting watches on the same target, or
     /// <see langword="null"/> if this request is not waiting for a change.
     /// </summary>
-    internal TargetWatchList? Bucket { get; set; }
+    internal PerTargetWatchList? Bucket { get; set; }
 
     internal LinkedListNode<WatchTicket>? InBucket { get; set; }
 

@@ -95,5 +95,5 @@ internal sealed class Authenticator(
     /// page, which must load before it can prompt for a token.
     /// </summary>
     private static bool AllowsAnonymous(HttpContext context) =>
-        StatusEndpoints.IsHealth(context) || ConsolePage.Serves(context);
+        StatusEndpoints.IsHealth(context) || WebConsoleHandler.Serves(context);
 }

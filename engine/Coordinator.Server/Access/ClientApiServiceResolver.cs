@@ -28,7 +28,7 @@ internal static class ClientApiServiceResolver
     /// <summary>Creates the gateway for remote clients, which enforces the request and watch quotas.</summary>
     public static ValidatingGateway GatewayOf(IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways) => new(
         gateways, OptionsOf(app), LoggerOf(app), RejectionsOf(app), app.ApplicationServices.GetRequiredService<RequestRateLimiter>(),
-        app.ApplicationServices.GetRequiredService<WatchQuota>());
+        app.ApplicationServices.GetRequiredService<WatchQuotaEnforcer>());
 
     public static LongRunningRequestLimiter LongRunningRequestsOf(HttpContext context) =>
         context.RequestServices.GetRequiredService<LongRunningRequestLimiter>();

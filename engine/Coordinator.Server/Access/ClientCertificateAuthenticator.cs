@@ -39,7 +39,7 @@ internal static class ClientCertificateAuthenticator
     public static bool IsSignedBy(string authority, X509Certificate client, X509Chain? sent)
     {
         using X509Certificate2 own = new(client);
-        return TrustedCertificateAuthority.HasSigned(authority, own, sent, TrustedCertificateAuthority.ForClients) && IdentityOf(own, "").Name.Length > 0;
+        return CertificateChainValidator.HasSigned(authority, own, sent, CertificateChainValidator.ForClients) && IdentityOf(own, "").Name.Length > 0;
     }
 
     /// <summary>

@@ -171,7 +171,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     /// Returns whether a put writes rollout data that might contain a secret. Other records stay plaintext, so that a
     /// rollout can be dropped without the key. The reason for an automatic drop can quote any setting.
     /// </summary>
-    private bool RecordMightHaveSecrets(PutConfig put) => ReleaseNames.IsRelease(put.Key) && !EmptyRolloutMarker.IsMarker(put.Key)
+    private bool RecordMightHaveSecrets(PutConfig put) => ReleaseNames.IsRelease(put.Key) && !EmptyRolloutRecorder.IsMarker(put.Key)
         && (StoredRollout.IsDraftKey(put.Key) || StoredRollout.Read(put.Key, put.Value.Span) is not { } record
             || record.Reason?.StartsWith("by ", StringComparison.Ordinal) == false
             || record.Changes.Any(change => (change.Before ?? change.After) is not null && (change.LacksPreviousValue || HasPrefix(change.Key))));

@@ -27,7 +27,7 @@ namespace Coordinator.Server.Access;
 internal sealed class ValidatingGateway(
     IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, ILogger logger, AccessRejectionTracker? rejections = null,
     RequestRateLimiter? quota = null,
-    WatchQuota? watches = null)
+    WatchQuotaEnforcer? watches = null)
 {
     private readonly SecretValueProtector _secrets = SecretValueProtector.Of(options, gateways);
 
@@ -101,7 +101,7 @@ internal sealed class ValidatingGateway(
                     proposed = await new RolloutRecordSanitizer(this, caller, abandoned).CorrectAsync(command, group.Group);
                     // A corrected drop can restore secrets that the client's command did not contain.
                     if (command.AuditAction == AuditAction.DropRollout && _secrets.Check(proposed) is { } problem)
-                        throw Client.ErrorMapper.Of(problem.Code, problem.Message);
+                        throw Client.CoordinatorExceptionFactory.Of(problem.Code, problem.Message);
                 }
                 proposed = _secrets.Protect(proposed);
                 CommandAnswer response = options.CheckedPrefixes.Count > 0 || command.Validate || command.ValidationBasis is not null
@@ -111,7 +111,7 @@ internal sealed class ValidatingGateway(
                 if (response.Result.Quota is { } quota)
                     RequestMetrics.RejectedByQuota(QuotaJsonMapper.NameOf(quota.Kind));
                 if (response.Result.Error == ErrorCode.PermissionDenied)
-                    return new CommandAnswer(response) { Message = PermissionDeniedMessage.Of(caller, command) };
+                    return new CommandAnswer(response) { Message = PermissionDeniedMessageBuilder.Of(caller, command) };
                 return _secrets.Reveal(response);
             },
             (code, message) => new CommandAnswer { Result = new CommandResult { Error = code }, Message = message },
@@ -139,7 +139,7 @@ internal sealed class ValidatingGateway(
             if (query.ListConfig is not { } list || !ReleaseNames.IsRelease(list.Prefix))
                 rejections?.Note(caller, query.QueryCase, response.Error);
             if (response.Error == ErrorCode.PermissionDenied)
-                return new QueryAnswer(response) { Message = PermissionDeniedMessage.Of(caller, query) };
+                return new QueryAnswer(response) { Message = PermissionDeniedMessageBuilder.Of(caller, query) };
             return _secrets.Reveal(response, showsSecrets);
         },
         (code, message) => new QueryAnswer { Error = code, Message = message },
@@ -216,7 +216,7 @@ internal sealed class ValidatingGateway(
         bool isCounted = false;
         try
         {
-            if (isNew && route.Refusal is null && watches is not null && WatchQuota.IsCounted(watch))
+            if (isNew && route.Refusal is null && watches is not null && WatchQuotaEnforcer.IsCounted(watch))
             {
                 if (await AskForPageAsync(EnterAsync) is { } rejected)
                 {
@@ -229,7 +229,7 @@ internal sealed class ValidatingGateway(
             {
                 rejections?.Note(caller, watch.WatchCase, page.Error);
                 yield return page.Error == ErrorCode.PermissionDenied
-                    ? new WatchPage(page) { Message = PermissionDeniedMessage.Of(caller, watch) }
+                    ? new WatchPage(page) { Message = PermissionDeniedMessageBuilder.Of(caller, watch) }
                     : page;
                 if (page.Error != ErrorCode.Ok)
                     yield break;
@@ -334,7 +334,7 @@ internal sealed class ValidatingGateway(
     /// <summary>Returns the message for a failed authorization.</summary>
     /// <param name="rejection">The result of a check for the administer permission.</param>
     private static string MessageOf(Caller caller, QueryAnswer rejection) =>
-        rejection.Error == ErrorCode.PermissionDenied ? PermissionDeniedMessage.OfAdministration(caller) : rejection.Message;
+        rejection.Error == ErrorCode.PermissionDenied ? PermissionDeniedMessageBuilder.OfAdministration(caller) : rejection.Message;
 
     private ErrorCode RecordRejection(Caller caller, string what, ErrorCode code)
     {

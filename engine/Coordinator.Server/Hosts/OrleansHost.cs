@@ -32,7 +32,7 @@ internal sealed class OrleansHost : SiloHost
     private readonly OrleansHostOptions _options;
     private readonly OrleansGroups _groups;
     private readonly SiloNameResolver _names;
-    private readonly OutageLoggerFactory _loggers;
+    private readonly OutageDeduplicatingLoggerFactory _loggers;
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task _following = Task.CompletedTask;
     private volatile bool _hasStarted;
@@ -42,7 +42,7 @@ internal sealed class OrleansHost : SiloHost
     {
         _host = host;
         _options = options;
-        _loggers = host.Services.GetRequiredService<OutageLoggerFactory>();
+        _loggers = host.Services.GetRequiredService<OutageDeduplicatingLoggerFactory>();
         _groups = host.Services.GetRequiredService<OrleansGroups>();
         _names = host.Services.GetRequiredService<SiloNameResolver>();
         Failed = Task.WhenAny(_failed.Task, host.Services.GetRequiredService<OrleansFatalErrorHandler>().Failed).Unwrap();
@@ -75,14 +75,14 @@ internal sealed class OrleansHost : SiloHost
     /// The automatically generated security keys that this host owns, or null if it owns none. The host disposes the
     /// keys after its silo has stopped.
     /// </summary>
-    public SiloTlsKeys? Keys { get; set; }
+    public SiloTlsCertificateManager? Keys { get; set; }
 
     /// <summary>The membership store that this host disposes after its keys, or null if it owns none.</summary>
     public MembershipStoreLocator? Membership { get; set; }
 
     public override void RenewSecretKeys(IReadOnlyList<ReadOnlyMemory<byte>> keys)
     {
-        _host.Services.GetRequiredService<LocalSiloCapabilities>().SecretKey = SecretKey.IdOfFirst(keys);
+        _host.Services.GetRequiredService<LocalSiloCapabilityReporter>().SecretKey = SecretKey.IdOfFirst(keys);
         _host.Services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.SecretKeys = keys;
     }
 
@@ -119,7 +119,8 @@ internal sealed class OrleansHost : SiloHost
     {
         IPAddress address = orleans.Address!;
         SiloPorts ports = SiloPorts.Choose(
-            options.DataFolder, orleans.ListensEverywhere ? ListenAddress.AnyOf(address) : address, orleans.SiloPort, orleans.GatewayPort, orleans.FirstPort);
+            options.DataFolder, orleans.ListensEverywhere ? ListenAddressParser.AnyOf(address) : address, orleans.SiloPort, orleans.GatewayPort,
+            orleans.FirstPort);
         while (true)
         {
             OrleansHost host = new(Build(connectionString, options, orleans, address, ports, url, restore, loggers), orleans);
@@ -237,8 +238,8 @@ internal sealed class OrleansHost : SiloHost
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Services.AddSingleton(
-            _ => new OutageLoggerFactory(loggers, connectionString) { HasSeveralDatabases = () => orleans.Membership is { HasMoved: true } });
-        builder.Services.AddSingleton<ILoggerFactory>(services => services.GetRequiredService<OutageLoggerFactory>());
+            _ => new OutageDeduplicatingLoggerFactory(loggers, connectionString) { HasSeveralDatabases = () => orleans.Membership is { HasMoved: true } });
+        builder.Services.AddSingleton<ILoggerFactory>(services => services.GetRequiredService<OutageDeduplicatingLoggerFactory>());
         // Replace the default host lifetime, because StopSignals handles Ctrl-C and the other stop signals.
         builder.Services.AddSingleton<IHostLifetime, NoOpHostLifetime>();
         // These options apply to clients that connect through the Orleans cluster.

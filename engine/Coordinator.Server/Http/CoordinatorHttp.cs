@@ -50,7 +50,7 @@ public static class CoordinatorHttp
     internal static OptionsBuilder<HttpInterfaceOptions> AddInterfaceServices(this IServiceCollection services)
     {
         services.AddSingleton<AccessRejectionTracker>();
-        services.AddSingleton(provider => new WatchQuota(provider.GetService<TimeProvider>()));
+        services.AddSingleton(provider => new WatchQuotaEnforcer(provider.GetService<TimeProvider>()));
         services.AddSingleton(provider => new RequestRateLimiter(provider.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.RequestsPerSecondMax));
         services.AddSingleton(provider => new LongRunningRequestLimiter(provider.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.ConnectionsMax));
         return services.AddOptions<HttpInterfaceOptions>();
@@ -133,7 +133,7 @@ public static class CoordinatorHttp
     /// Adds terminal middleware that reports that the silo is starting. It is used until the groups are available.
     /// </summary>
     internal static void MapStarting(this IApplicationBuilder app) => app.Run(
-        context => ConsolePage.Serves(context) ? ConsolePage.ServeAsync(context) : ServerStartingResponse.WriteAsync(context));
+        context => WebConsoleHandler.Serves(context) ? WebConsoleHandler.ServeAsync(context) : ServerStartingResponseWriter.WriteAsync(context));
 
     /// <summary>
     /// Adds the HTTP interface as the terminal middleware of the pipeline or of a branch. The web console is served at
@@ -168,7 +168,7 @@ public static class CoordinatorHttp
             // on its other routes.
             if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } body)
                 body.MaxRequestBodySize = HttpInterfaceOptions.MaxBodyBytes;
-            return ConsolePage.Serves(context) ? ConsolePage.ServeAsync(context) : router.RouteAsync(context);
+            return WebConsoleHandler.Serves(context) ? WebConsoleHandler.ServeAsync(context) : router.RouteAsync(context);
         });
     }
 }

@@ -14,11 +14,11 @@ namespace Coordinator.Server.Instances;
 /// </summary>
 /// <remarks>
 /// The database is polled only while the silo is not ready. A ready silo learns of a switch from its
-/// <see cref="InstanceHeartbeat"/>, or stops being ready when the new primary instance takes over the peer.
+/// <see cref="InstanceHeartbeatExchanger"/>, or stops being ready when the new primary instance takes over the peer.
 /// </remarks>
 /// <param name="report">Receives the failure if an instance is running but has stayed unreachable.</param>
 internal sealed class DirectConnectionModeMonitor(
-    NpgsqlDataSource tables, SiloTlsKeys keys, IPAddress own, Func<bool> isReady, Action<InstanceFailure> report, ILogger log)
+    NpgsqlDataSource tables, SiloTlsCertificateManager keys, IPAddress own, Func<bool> isReady, Action<InstanceFailure> report, ILogger log)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 

@@ -27,7 +27,7 @@ internal static class InProcessConnection
     public static IMessageChannel Open(
         IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, CancellationToken stopping)
     {
-        MemoryChannel channel = new();
+        InMemoryMessageChannel channel = new();
         // The connection logs its own failure, and ends when either side closes it.
         _ = SingleThreadContext.RunAsync("Coordinator own client", () => ServeAsync(channel, gateways, options, clusterId, log, stopping));
         return channel.OtherEnd;

@@ -91,7 +91,7 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
         {
             string reason = limit.IsCancellationRequested ? $"The database did not respond within {MaxResponse.TotalSeconds} s" : e.Message;
-            return ConnectionPoolerErrors.Explain(reason, e, DatabaseOutageTracker.NameOf(ConnectionString));
+            return ConnectionPoolerErrorClassifier.Explain(reason, e, DatabaseOutageTracker.NameOf(ConnectionString));
         }
     }
 
@@ -158,13 +158,13 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         NpgsqlDataSourceBuilder builder = new(connectionString);
         if (builder.ConnectionStringBuilder.Password is not { Length: > 0 } first || options.ReadAgain is not { } read || read() != options.ConnectionString)
         {
-            return DataSourceCredentials.Register(
+            return DataSourceCredentialRegistry.Register(
                 DataSourceFactory.Source(connectionString, application: null), () => builder.ConnectionStringBuilder.Password);
         }
         string Password() => read() is { Length: > 0 } now ? ConnectionStringReader.Read(now).Password ?? first : first;
         builder.ConnectionStringBuilder.Password = null;
         builder.UsePasswordProvider(_ => Password(), (_, _) => ValueTask.FromResult(Password()));
-        return DataSourceCredentials.Register(builder.Build(), Password);
+        return DataSourceCredentialRegistry.Register(builder.Build(), Password);
     }
 
     /// <summary>Opens a data source with a single connection for the Orleans tables.</summary>
@@ -179,6 +179,6 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         PeerDatabaseOptions database = new() { ConnectionString = ConnectionString, DataSource = DataSource };
         NpgsqlConnectionStringBuilder messages = DataSourceFactory.Parse(DataSourceFactory.Build(database));
         messages.Pooling = false;
-        return DataSourceFactory.Source(messages.ConnectionString, DataSource, PostgresSessionSettings.InitializeAsync);
+        return DataSourceFactory.Source(messages.ConnectionString, DataSource, PostgresSessionConfigurator.InitializeAsync);
     }
 }

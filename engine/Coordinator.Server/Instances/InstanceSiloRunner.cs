@@ -19,7 +19,7 @@ namespace Coordinator.Server.Instances;
 /// <param name="Bootstrapped">Completes with the cluster id when it is known.</param>
 /// <param name="Address">The address for other instances, or null if they communicate through the database.</param>
 /// <param name="Ending">Canceled before the host stops.</param>
-internal sealed record RunningHost(SiloHost Host, Task<Guid> Bootstrapped, IPAddress? Address, CancellationToken Ending)
+internal sealed record RunningSiloHost(SiloHost Host, Task<Guid> Bootstrapped, IPAddress? Address, CancellationToken Ending)
 {
     /// <summary>The route to the primary instance, or null if the instances communicate through the database.</summary>
     public PrimaryStreamConnector? Route { get; } = (Host as OrleansHost)?.Services.GetService<PrimaryStreamConnector>();
@@ -42,7 +42,7 @@ internal sealed record RunningHost(SiloHost Host, Task<Guid> Bootstrapped, IPAdd
 /// <param name="report">Receives the failures that a host survives.</param>
 internal sealed class InstanceSiloRunner(
     InstanceOptions options, HttpInterfaceOptions interfaces, InstanceDatabase database, bool isResettable, ILoggerFactory loggers,
-    Func<RunningHost, CancellationTokenSource, Task> serve, Action<InstanceFailure> report, CancellationToken stopping)
+    Func<RunningSiloHost, CancellationTokenSource, Task> serve, Action<InstanceFailure> report, CancellationToken stopping)
 {
     /// <summary>
     /// The first port to try when looking for a free silo port. It differs from the default Orleans port, because the
@@ -52,13 +52,13 @@ internal sealed class InstanceSiloRunner(
 
     private readonly StorageWritePositionCache _committedPositionCache = new();
     private readonly ILogger _log = loggers.CreateLogger(InstanceLogMessages.Category);
-    private readonly ConnectionModeStore _mode = new(options, loggers.CreateLogger(InstanceLogMessages.Category));
+    private readonly ConnectionModeResolver _mode = new(options, loggers.CreateLogger(InstanceLogMessages.Category));
     private readonly Lazy<string?> _folder = new(
         () => InstanceFolderResolver.Choose(options, database.ConnectionString, loggers.CreateLogger(InstanceLogMessages.Category)),
         LazyThreadSafetyMode.PublicationOnly);
     private MissingClusterPolicy? _guard;
     private TimeSpan _admittedAt;
-    private volatile RunningHost? _running;
+    private volatile RunningSiloHost? _running;
 
     /// <summary>The session TTL of the application's client. A short TTL speeds up failure detection.</summary>
     public TimeSpan SessionTtl { get; init; } = TimeSpan.MaxValue;
@@ -126,7 +126,8 @@ internal sealed class InstanceSiloRunner(
     private async Task RunHostsAsync(NpgsqlDataSource tables, ServerOptions silo, CancellationToken lost)
     {
         using QuietLoggerFactory quiet = new(loggers, isResettable);
-        await using SiloTlsKeys? keys = await _mode.IsThroughDatabaseAsync(tables, _guard!.IsNewCluster, stopping) ? null : await OpenKeysAsync(tables);
+        await using SiloTlsCertificateManager? keys =
+            await _mode.IsThroughDatabaseAsync(tables, _guard!.IsNewCluster, stopping) ? null : await OpenKeysAsync(tables);
         Task direct = Task.CompletedTask;
         try
         {
@@ -147,12 +148,12 @@ internal sealed class InstanceSiloRunner(
         }
     }
 
-    private async Task<SiloTlsKeys> OpenKeysAsync(NpgsqlDataSource tables)
+    private async Task<SiloTlsCertificateManager> OpenKeysAsync(NpgsqlDataSource tables)
     {
         try
         {
             long startedAt = Stopwatch.GetTimestamp();
-            SiloTlsKeys keys = await SiloTlsKeys.OpenAsync(tables, TimeProvider.System, stopping);
+            SiloTlsCertificateManager keys = await SiloTlsCertificateManager.OpenAsync(tables, TimeProvider.System, stopping);
             // This write can stall like the registration.
             if (Stopwatch.GetElapsedTime(startedAt) > FailoverTimeouts.Read)
                 _admittedAt = Stopwatch.GetElapsedTime(0);
@@ -167,7 +168,7 @@ internal sealed class InstanceSiloRunner(
     }
 
     /// <summary>Closes the connection that only the Orleans silo needs, after that silo has stopped.</summary>
-    private static async Task ReleaseAfterAsync(Task siloStopped, SiloTlsKeys? keys, NpgsqlDataSource tables)
+    private static async Task ReleaseAfterAsync(Task siloStopped, SiloTlsCertificateManager? keys, NpgsqlDataSource tables)
     {
         await siloStopped;
         if (keys is not null)
@@ -177,7 +178,7 @@ internal sealed class InstanceSiloRunner(
 
     private async Task ServeAsync(SiloHost host, Task<Guid> bootstrapped, IPAddress? address, CancellationTokenSource ending)
     {
-        RunningHost running = _running = new RunningHost(host, _guard!.AcceptAsync(bootstrapped, ending.Token), address, ending.Token);
+        RunningSiloHost running = _running = new RunningSiloHost(host, _guard!.AcceptAsync(bootstrapped, ending.Token), address, ending.Token);
         Task tools = CoordctlConnectionAcceptor.AcceptAsync(database, running, interfaces, _log);
         await using SecretPrefixRecorder secrets = new(() => running.IsReady ? host.Groups : null, interfaces, _log);
         try
@@ -199,7 +200,8 @@ internal sealed class InstanceSiloRunner(
     /// database, the shutdown is still in progress when this method returns. The caller can start the new host without
     /// waiting for the shutdown.
     /// </returns>
-    private async Task<Task> RunDirectlyAsync(SiloTlsKeys keys, NpgsqlDataSource tables, ServerOptions silo, ILoggerFactory quiet, CancellationToken lost)
+    private async Task<Task> RunDirectlyAsync(
+        SiloTlsCertificateManager keys, NpgsqlDataSource tables, ServerOptions silo, ILoggerFactory quiet, CancellationToken lost)
     {
         IPAddress address = options.Address ?? await InstanceAddressResolver.TowardsAsync(database.ConnectionString, stopping);
         DirectConnectionModeMonitor monitor = new(tables, keys, address, () => _running is { IsReady: true }, report, _log);
@@ -212,7 +214,7 @@ internal sealed class InstanceSiloRunner(
             Configure = builder =>
             {
                 ExceptionSafeLogger log = new(_log);
-                InstanceHeartbeat.AddTo(builder, HeartbeatTimeout, _admittedAt, tables, monitor.ReportSwitch, database.Invitations, log);
+                InstanceHeartbeatExchanger.AddTo(builder, HeartbeatTimeout, _admittedAt, tables, monitor.ReportSwitch, database.Invitations, log);
                 builder.Services.PostConfigure<EndpointOptions>(endpoints => monitor.OwnEndpoint = new IPEndPoint(address, endpoints.SiloPort));
                 OrleansFootprintTuning.Configure(builder);
                 InstanceStreamServer.AddTo(builder, keys, interfaces, log);
@@ -274,7 +276,7 @@ internal sealed class InstanceSiloRunner(
 
     private int ChoosePort()
     {
-        if (options.Port == 0 || ListenAddress.IsFree(new IPEndPoint(IPAddress.Any, options.Port)))
+        if (options.Port == 0 || ListenAddressParser.IsFree(new IPEndPoint(IPAddress.Any, options.Port)))
             return options.Port;
         if (!options.IsPortFromConfiguration)
             throw new InvalidOperationException($"Port {options.Port} is already in use on this machine. Each instance on a machine needs its own port.");

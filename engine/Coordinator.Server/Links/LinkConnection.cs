@@ -27,10 +27,10 @@ internal sealed class LinkConnection
     private readonly LinkTrafficCounters _counters;
     private readonly AuthenticatedLinkSocket _socket;
     private readonly LinkOutbox _outbox;
-    private readonly IncomingForwardedRequests _calls;
+    private readonly IncomingForwardedRequestHandler _calls;
     private readonly FrameDecoder<LinkFrame> _decoder;
     private readonly SnapshotAssembler _snapshot;
-    private readonly SiloStatusDeltas _reported = new();
+    private readonly SiloStatusDeltaEncoder _reported = new();
     private readonly ConcurrentDictionary<long, TaskCompletionSource> _asked = new();
     private readonly CancellationTokenSource _aborted = new();
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -49,8 +49,8 @@ internal sealed class LinkConnection
         _counters = counters;
         _socket = handshake.OpenSocket();
         _outbox = new LinkOutbox(_socket, context, handshake.Silo, counters);
-        _calls = new IncomingForwardedRequests(_outbox, context, handshake.Silo);
-        Forwards = new OutgoingForwardedRequests(_outbox, context.Options, handshake.Silo);
+        _calls = new IncomingForwardedRequestHandler(_outbox, context, handshake.Silo);
+        Forwards = new OutgoingForwardedRequestTracker(_outbox, context.Options, handshake.Silo);
         int maxFrameBytes = context.Options.FrameBytesMax;
         _decoder = FrameDecoder.ForLink(new ReassemblyLimits(maxFrameBytes, (int)Math.Min(2L * maxFrameBytes, int.MaxValue)));
         _snapshot = new SnapshotAssembler(context.Options.SnapshotBytesMax);
@@ -58,7 +58,7 @@ internal sealed class LinkConnection
 
     public ByteString Process => _handshake.Process;
 
-    public OutgoingForwardedRequests Forwards { get; }
+    public OutgoingForwardedRequestTracker Forwards { get; }
 
     /// <summary>
     /// Completes when this connection delivers no more messages and the host has been notified. The task never faults.

@@ -37,7 +37,7 @@ internal sealed class ConnectionGrain(
     private static readonly TimeSpan ShortPollTimeout = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(20);
 
-    private readonly MemoryChannel _channel = new();
+    private readonly InMemoryMessageChannel _channel = new();
     private readonly byte[] _message = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);
 
     // A stopping silo waits for all pending grain calls, so the client's long polls must end when the silo stops.

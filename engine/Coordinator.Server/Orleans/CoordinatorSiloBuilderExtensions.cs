@@ -62,9 +62,9 @@ public static class CoordinatorSiloBuilderExtensions
         builder.Services.AddSingleton<SiloStoppingSignal>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<SiloStoppingSignal>());
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, GrainsSessionCloser>();
-        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SecretKeyIdPublisher>();
+        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, EncryptionKeyIdInitializer>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, AbandonedSessionExpirerRunner>();
-        builder.Services.AddSingleton<IGrainGateway, GrainGateway>();
+        builder.Services.AddSingleton<IGrainGateway, GatewayForGrainCallers>();
         return builder.AddOrleansGroup(tables, membership);
     }
 }

@@ -47,13 +47,13 @@ internal sealed class SiloJoinGate(
             .Select(member => member.SiloAddress)];
         SiloAddress[] exited = [.. active.Where(silo => silo.Equals(before) || signs.HasEnded(silo) == true)];
         foreach (SiloAddress silo in exited)
-            probes.Report(silo, MemberProbeResult.Exited, PortState.Closed);
+            probes.Report(silo, MemberProbeResult.Exited, PortProbeResult.Closed);
         if (exited.Length > 0)
             return false;
 
-        PortState[] ports = await Task.WhenAll(active.Select(silo => ProbeAsync(silo, cancellationToken)));
-        bool reachesAny = ports.Contains(PortState.Open), canJoin = reachesAny || active.Length == 0;
-        foreach ((SiloAddress silo, PortState port) in active.Zip(ports))
+        PortProbeResult[] ports = await Task.WhenAll(active.Select(silo => ProbeAsync(silo, cancellationToken)));
+        bool reachesAny = ports.Contains(PortProbeResult.Open), canJoin = reachesAny || active.Length == 0;
+        foreach ((SiloAddress silo, PortProbeResult port) in active.Zip(ports))
         {
             StartupException? problem = FindProblem(silo, port, reachesAny);
             canJoin &= problem is null;
@@ -71,19 +71,21 @@ internal sealed class SiloJoinGate(
         return canJoin;
     }
 
-    private async Task<PortState> ProbeAsync(SiloAddress silo, CancellationToken cancellationToken)
+    private async Task<PortProbeResult> ProbeAsync(SiloAddress silo, CancellationToken cancellationToken)
     {
         // A probe of this silo's own endpoint would reach this silo instead of the listed one.
-        PortState port = silo.Endpoint.Equals(own.SiloAddress.Endpoint) ? PortState.Closed : await SiloPortProbe.ProbeAsync(silo.Endpoint, cancellationToken);
-        probes.Report(silo, port == PortState.Open ? MemberProbeResult.Unknown : MemberProbeResult.Unresponsive, port);
+        PortProbeResult port = silo.Endpoint.Equals(own.SiloAddress.Endpoint)
+            ? PortProbeResult.Closed
+            : await SiloPortProbe.ProbeAsync(silo.Endpoint, cancellationToken);
+        probes.Report(silo, port == PortProbeResult.Open ? MemberProbeResult.Unknown : MemberProbeResult.Unresponsive, port);
         return port;
     }
 
     /// <summary>Returns the configuration error that exists if the listed silo is alive, or null.</summary>
-    private StartupException? FindProblem(SiloAddress silo, PortState port, bool reachesAny)
+    private StartupException? FindProblem(SiloAddress silo, PortProbeResult port, bool reachesAny)
     {
         bool isLoopback = IPAddress.IsLoopback(silo.Endpoint.Address);
-        if (silo.Endpoint.Equals(own.SiloAddress.Endpoint) || (port == PortState.Closed && isLoopback && !reachesAny && signs.IsElsewhere(silo)))
+        if (silo.Endpoint.Equals(own.SiloAddress.Endpoint) || (port == PortProbeResult.Closed && isLoopback && !reachesAny && signs.IsElsewhere(silo)))
             return NotReached(silo, own.SiloAddress);
         return IPAddress.IsLoopback(own.SiloAddress.Endpoint.Address) && !isLoopback && signs.IsElsewhere(silo) ? NotReached(own.SiloAddress, silo) : null;
     }

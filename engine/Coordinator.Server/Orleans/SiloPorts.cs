@@ -68,8 +68,8 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
     /// <returns>False if the conflict involves an explicitly configured port, which cannot be replaced.</returns>
     public bool TryOthers()
     {
-        bool isTaken = (_isSiloGiven && !ListenAddress.IsFree(new IPEndPoint(_address, Silo)))
-            || (_isGatewayGiven && !ListenAddress.IsFree(new IPEndPoint(_address, Gateway)));
+        bool isTaken = (_isSiloGiven && !ListenAddressParser.IsFree(new IPEndPoint(_address, Silo)))
+            || (_isGatewayGiven && !ListenAddressParser.IsFree(new IPEndPoint(_address, Gateway)));
         if (isTaken || (_isSiloGiven && _isGatewayGiven))
             return false;
         if (!_isSiloGiven)
@@ -112,7 +112,7 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
     private bool TryReserve(int port)
     {
         IPEndPoint endpoint = new(_address, port);
-        if (!ListenAddress.IsFree(endpoint))
+        if (!ListenAddressParser.IsFree(endpoint))
             return false;
         string name = $"coordinator-port-{Environment.UserName}-{Convert.ToHexString(_address.GetAddressBytes())}-{port}.lock";
         try
@@ -127,6 +127,6 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
             // belong to another user.
         }
         // Check again, because the previous holder of the lock may have started listening in the meantime.
-        return ListenAddress.IsFree(endpoint);
+        return ListenAddressParser.IsFree(endpoint);
     }
 }

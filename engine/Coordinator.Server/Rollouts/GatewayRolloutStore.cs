@@ -49,7 +49,8 @@ internal sealed class GatewayRolloutStore(ValidatingGateway gateway, Caller call
         CommandAnswer response = await gateway.ExecuteAsync(
             null, new Command { Transaction = transaction, ValidationBasis = validation?.Basis }, caller, cancellationToken);
         validation?.AddWarning(response.ValidationWarning);
-        return response.Result.Error != ErrorCode.Ok ? throw ErrorMapper.Of(response.Result.Error, response.Message, quota: response.Result.Quota)
+        return response.Result.Error != ErrorCode.Ok
+            ? throw CoordinatorExceptionFactory.Of(response.Result.Error, response.Message, quota: response.Result.Quota)
             : response.Result.Outcome == Outcome.DoneElse ? null
             : response.Result.Revision;
     }
@@ -74,5 +75,5 @@ internal sealed class GatewayRolloutStore(ValidatingGateway gateway, Caller call
     }
 
     private static QueryAnswer Checked(QueryAnswer response) =>
-        response.Error == ErrorCode.Ok ? response : throw ErrorMapper.Of(response.Error, response.Message, response.CompactedRevision);
+        response.Error == ErrorCode.Ok ? response : throw CoordinatorExceptionFactory.Of(response.Error, response.Message, response.CompactedRevision);
 }

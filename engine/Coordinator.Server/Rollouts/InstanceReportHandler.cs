@@ -28,7 +28,7 @@ internal sealed class InstanceReportHandler(
         string prefix = request.ReportInstance?.Prefix ?? request.FindInstances.Prefix;
         Query read = ReadOf(prefix);
         if (await RequestAsync(read) is { Error: not ErrorCode.Ok } denial)
-            return Reject(request, denial.Error, denial.Error == ErrorCode.PermissionDenied ? PermissionDeniedMessage.Of(caller, read) : denial.Message);
+            return Reject(request, denial.Error, denial.Error == ErrorCode.PermissionDenied ? PermissionDeniedMessageBuilder.Of(caller, read) : denial.Message);
         if (request.ReportInstance is { } claimed)
         {
             // Acknowledge a report that does not count. The instance is allowed to read the settings, and it follows
@@ -73,7 +73,7 @@ internal sealed class InstanceReportHandler(
             if (other.Key == claimed.Prefix || await IsAllowedAsync(ReadOf(other.Key)))
                 continue;
             foreach (SettingsVersion source in other)
-                ValidatedSettingsWrite.Withhold(source);
+                ValidatedSettingsWriteExecutor.Withhold(source);
         }
         report.Releases.Clear();
         foreach (InstanceRelease rollout in claimed.Releases)
@@ -89,7 +89,7 @@ internal sealed class InstanceReportHandler(
     {
         QueryAnswer response = await RequestAsync(query);
         if (response.Error is not (ErrorCode.Ok or ErrorCode.PermissionDenied or ErrorCode.Unauthenticated))
-            throw ErrorMapper.Of(response.Error, response.Message);
+            throw CoordinatorExceptionFactory.Of(response.Error, response.Message);
         rejections?.Note(caller, ClusterRequest.RequestOneofCase.ReportInstance, response.Error);
         return response.Error == ErrorCode.Ok;
     }

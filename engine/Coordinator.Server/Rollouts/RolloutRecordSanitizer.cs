@@ -143,6 +143,6 @@ internal sealed class RolloutRecordSanitizer(ValidatingGateway gateway, Caller c
             new ClusterRequest { Group = group, Describe = new DescribeGroup() }, FailedRolloutCanceler.Cluster, abandoned);
         return response.Error == ErrorCode.Ok
             ? response.Group.FeatureLevel is not (> 0 and < FeatureLevels.GuardedReleases)
-            : throw ErrorMapper.Of(response.Error, response.Message);
+            : throw CoordinatorExceptionFactory.Of(response.Error, response.Message);
     }
 }

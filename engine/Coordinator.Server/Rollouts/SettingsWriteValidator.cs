@@ -54,9 +54,9 @@ internal static class SettingsWriteValidator
             foreach (IGrouping<string, SettingsVersion> same in sources.GroupBy(source => source.Prefix))
             {
                 if (!await IsAllowedAsync(group, Permission.Read, [same.Key], caller, abandoned))
-                    same.ToList().ForEach(ValidatedSettingsWrite.Withhold);
+                    same.ToList().ForEach(ValidatedSettingsWriteExecutor.Withhold);
             }
-            return new CommandAnswer(await ValidatedSettingsWrite.ExecuteAsync(gateway, group, proposed, sources, abandoned))
+            return new CommandAnswer(await ValidatedSettingsWriteExecutor.ExecuteAsync(gateway, group, proposed, sources, abandoned))
             {
                 RequiresValidation = BranchesOf(command).Any(branch => branch.Any(operation => IsChecked(operation, prefixes))),
                 Encrypted = SecretValueProtector.PutsOf(command).All(put => gateway.IsSecret(put.Key)),
@@ -68,7 +68,8 @@ internal static class SettingsWriteValidator
             IReadOnlyList<InstanceSummary> checks = await ValidateAsync(gateway, group, prefixes, command, caller, began, abandoned);
             if (checks.Count == 0)
                 return await group.ExecuteAsync(proposed, abandoned);
-            CommandAnswer response = await ValidatedSettingsWrite.ExecuteAsync(gateway, group, proposed, new ReleaseCheck(checks).Basis.Sources, abandoned);
+            CommandAnswer response = await ValidatedSettingsWriteExecutor.ExecuteAsync(
+                gateway, group, proposed, new ReleaseCheck(checks).Basis.Sources, abandoned);
             if (response.Result.Error != ErrorCode.ReleaseNotChecked || Stopwatch.GetElapsedTime(began) > WaitTimeout - MinRetryTime)
                 return new CommandAnswer(response) { Checks = { checks } };
         }
@@ -131,7 +132,7 @@ internal static class SettingsWriteValidator
     {
         TimeSpan left = WaitTimeout - Stopwatch.GetElapsedTime(began);
         if (!await Turns.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, abandoned))
-            throw ErrorMapper.Of(ErrorCode.ReleaseNotChecked, "Too many changes are being validated at the same time. Nothing was changed.");
+            throw CoordinatorExceptionFactory.Of(ErrorCode.ReleaseNotChecked, "Too many changes are being validated at the same time. Nothing was changed.");
         try
         {
             return await new RolloutWorkflow(new GatewayRolloutStore(gateway, FailedRolloutCanceler.Cluster), TimeProvider.System)
@@ -155,7 +156,7 @@ internal static class SettingsWriteValidator
             if (response.Error is ErrorCode.PermissionDenied or ErrorCode.Unauthenticated)
                 return false;
             if (response.Error != ErrorCode.Ok)
-                throw ErrorMapper.Of(response.Error, response.Message);
+                throw CoordinatorExceptionFactory.Of(response.Error, response.Message);
         }
         return true;
     }
@@ -211,7 +212,7 @@ internal static class SettingsWriteValidator
             {
                 page = await group.QueryAsync(new Query { Identity = FailedRolloutCanceler.Cluster.Identity, ListConfig = list.Clone() }, abandoned);
                 if (page.Error != ErrorCode.Ok)
-                    throw ErrorMapper.Of(page.Error, page.Message);
+                    throw CoordinatorExceptionFactory.Of(page.Error, page.Message);
                 changes.AddRange(page.Entries.Select(entry => new RolloutSettingChange(entry.Key, 0, null, null)));
                 list.AfterKey = page.Entries.LastOrDefault()?.Key ?? "";
             }

@@ -21,8 +21,8 @@ internal abstract class MetricValues(Instrument instrument)
     /// its value is correct only if it is collected from process start.
     /// </returns>
     public static MetricValues? For(Instrument instrument) =>
-        PrometheusNames.IsOf(instrument, typeof(Histogram<>)) ? new HistogramValues(instrument)
-        : PrometheusNames.IsOf(instrument, typeof(Counter<>)) ? new CounterMetricValues(instrument)
+        PrometheusNameConverter.IsOf(instrument, typeof(Histogram<>)) ? new HistogramValues(instrument)
+        : PrometheusNameConverter.IsOf(instrument, typeof(Counter<>)) ? new CounterMetricValues(instrument)
         : instrument.IsObservable ? new ObservableMetricValues(instrument)
         : null;
 

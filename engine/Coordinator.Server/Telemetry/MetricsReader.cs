@@ -51,7 +51,7 @@ internal sealed class MetricsReader : IDisposable
         {
             // Export each metric name only once. If several meters use the same name, use the most recently created
             // meter.
-            MetricValues[] all = [.. _all.GroupBy(values => PrometheusNames.Of(values.Instrument), (_, same) => same.Last())
+            MetricValues[] all = [.. _all.GroupBy(values => PrometheusNameConverter.Of(values.Instrument), (_, same) => same.Last())
                 .OrderBy(values => values.Instrument.Name, StringComparer.Ordinal)];
             foreach (MetricValues values in all)
                 values.BeginReading();

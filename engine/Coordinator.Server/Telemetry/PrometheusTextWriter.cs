@@ -20,7 +20,7 @@ internal sealed class PrometheusTextWriter
         StringBuilder labels = new();
         foreach ((string name, object? value) in tags)
         {
-            labels.Append(labels.Length == 0 ? "" : ",").Append(PrometheusNames.Plain(name)).Append("=\"")
+            labels.Append(labels.Length == 0 ? "" : ",").Append(PrometheusNameConverter.Plain(name)).Append("=\"")
                 .Append(Escaped(Convert.ToString(value, CultureInfo.InvariantCulture) ?? "").Replace("\"", "\\\"", StringComparison.Ordinal)).Append('"');
         }
         return labels.ToString();
@@ -29,8 +29,10 @@ internal sealed class PrometheusTextWriter
     /// <summary>Writes the HELP and TYPE lines that precede an instrument's samples.</summary>
     public void Begin(Instrument instrument)
     {
-        _name = PrometheusNames.Of(instrument);
-        string type = PrometheusNames.IsOf(instrument, typeof(Histogram<>)) ? "histogram" : PrometheusNames.IsCounter(instrument) ? "counter" : "gauge";
+        _name = PrometheusNameConverter.Of(instrument);
+        string type = PrometheusNameConverter.IsOf(instrument, typeof(Histogram<>)) ? "histogram"
+            : PrometheusNameConverter.IsCounter(instrument) ? "counter"
+            : "gauge";
         _text.Append("# HELP ").Append(_name).Append(' ').Append(Escaped(instrument.Description ?? "")).Append('\n')
             .Append("# TYPE ").Append(_name).Append(' ').Append(type).Append('\n');
     }

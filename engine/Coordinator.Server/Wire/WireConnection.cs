@@ -29,7 +29,7 @@ internal sealed class WireConnection : IDisposable
     private readonly WireServerContext _settings;
     private readonly string _id;
     private readonly Caller _caller;
-    private readonly WireReader _reader;
+    private readonly WireMessageReader _reader;
     private readonly WireSendQueue _outbox;
     private readonly SessionEndSubscriptions _watches;
     private readonly WireRequestHandler _requests;
@@ -40,7 +40,7 @@ internal sealed class WireConnection : IDisposable
         _settings = settings;
         _id = id;
         _caller = caller;
-        _reader = new WireReader(channel);
+        _reader = new WireMessageReader(channel);
         _outbox = new WireSendQueue(channel, settings.Options);
         _watches = new SessionEndSubscriptions(settings.Gateway.Gateways,
             ended => _outbox.Send(new ServerFrame { SessionEnded = ended }), settings.Options.SessionsPerConnectionMax);

@@ -16,7 +16,7 @@ internal sealed class WireRequestHandler(
     ValidatingGateway gateway, WatchMultiplexer shared, WireSendQueue outbox, SessionEndSubscriptions watches, HttpInterfaceOptions options,
     Caller caller)
 {
-    private readonly PendingRequests _open = new();
+    private readonly PendingRequestTracker _open = new();
     private readonly PendingRequestLimiter _limits = new(options);
 
     // Queries and transactions have separate memory budgets for their responses. Without a quorum, transactions are

@@ -90,7 +90,7 @@ internal static partial class AzureExportReader
             return new Setting(path, isEnabled ? "true" : "false", IsJson: true);
         // Configuration is case-insensitive, so the "name" and "parameters" of each filter need no conversion.
         string requirement = JsonSettingsFormat.Quote(TextOf(conditions, "requirement_type") ?? "Any");
-        return new Setting(path, $$"""{"RequirementType":{{requirement}},"{{FeatureFlag.Conditions}}":[{{string.Join(',', filters)}}]}""", IsJson: true);
+        return new Setting(path, $$"""{"RequirementType":{{requirement}},"{{FeatureFlagConventions.Conditions}}":[{{string.Join(',', filters)}}]}""", IsJson: true);
     }
 
     private static JsonElement Member(JsonElement item, string name) =>

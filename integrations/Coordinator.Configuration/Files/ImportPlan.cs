@@ -189,9 +189,9 @@ internal sealed class ImportPlan
             Keep(path);
             return;
         }
-        else if (FeatureFlag.IsSwitch(setting.Value))
+        else if (FeatureFlagConventions.IsSwitch(setting.Value))
         {
-            _replaced.Add(FeatureFlag.ConditionsOf(path));
+            _replaced.Add(FeatureFlagConventions.ConditionsOf(path));
         }
         if (present is not null && SettingsTransferExtensions.IsSame(present, setting))
         {
@@ -233,7 +233,7 @@ internal sealed class ImportPlan
     private void DeleteSwitches()
     {
         HashSet<string> flags = new(
-            _imported.Select(FeatureFlag.FlagOf).OfType<string>().Where(flag => !_imported.Contains(flag)), StringComparer.OrdinalIgnoreCase);
+            _imported.Select(FeatureFlagConventions.FlagOf).OfType<string>().Where(flag => !_imported.Contains(flag)), StringComparer.OrdinalIgnoreCase);
         _deleted.UnionWith(flags.SelectMany(flag => _keys.GetValueOrDefault(flag) ?? []).Where(SettingsByKeyIndex.IsSwitch).Select(entry => entry.Key));
         foreach (string parent in flags.SelectMany(SettingPath.AncestorsOf).Distinct(StringComparer.OrdinalIgnoreCase))
         {

@@ -32,7 +32,7 @@ internal static class JsonSettingsEditor
         foreach ((string name, JsonNode? value) in members)
         {
             string below = SettingPath.Join(path, name);
-            if (value is JsonValue && flags.Contains(below) && FeatureFlag.IsSwitch(value.ToString()))
+            if (value is JsonValue && flags.Contains(below) && FeatureFlagConventions.IsSwitch(value.ToString()))
             {
                 isChanged = true;
                 continue;

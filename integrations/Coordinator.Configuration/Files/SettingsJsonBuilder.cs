@@ -79,8 +79,8 @@ internal sealed class SettingsJsonBuilder(bool listsByNumbers = false)
                 default:
                     if (value is JsonArray)
                         _parts.Clear();
-                    else if (FeatureFlag.IsSwitch(value?.ToString()))
-                        _parts.Remove(FeatureFlag.Conditions);
+                    else if (FeatureFlagConventions.IsSwitch(value?.ToString()))
+                        _parts.Remove(FeatureFlagConventions.Conditions);
                     (_value, _hasValue) = (value, true);
                     break;
             }

@@ -72,7 +72,7 @@ public static class SettingsRollBackExtensions
     {
         Dictionary<string, string> counted = Counting(then, prefix), counting = Counting(now, prefix);
         return counted.Where(pair => counting.TryGetValue(pair.Key, out string? key) && key != pair.Value).Select(pair => pair.Value)
-            .Concat(Hidden(then, prefix).Except(Hidden(now, prefix)).Select(key => counted[FeatureFlag.FlagOf(SettingPath.Of(key, prefix))!]));
+            .Concat(Hidden(then, prefix).Except(Hidden(now, prefix)).Select(key => counted[FeatureFlagConventions.FlagOf(SettingPath.Of(key, prefix))!]));
     }
 
     /// <summary>

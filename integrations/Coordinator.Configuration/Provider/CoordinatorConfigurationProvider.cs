@@ -29,7 +29,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     private readonly StartupWaitBudget _timeout;
     private readonly string _endpoints;
 
-    private readonly InApplicationCluster? _own;
+    private readonly InApplicationClusterAccessor? _own;
     private readonly CoordinatorClientOptions _clientOptions;
     private readonly CoordinatorClient _client;
     private readonly DeferredLoggerFactory _loggers;
@@ -56,14 +56,15 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     /// The cluster that is hosted inside this application, or null if the client connects to external servers.
     /// </param>
     public CoordinatorConfigurationProvider(
-        string prefix, CoordinatorConfigurationOptions options, CoordinatorClientOptions client, StartupWaitBudget timeout, InApplicationCluster? own = null)
+        string prefix, CoordinatorConfigurationOptions options, CoordinatorClientOptions client, StartupWaitBudget timeout,
+        InApplicationClusterAccessor? own = null)
     {
         _own = own;
         _prefix = prefix;
         _options = options;
         _timeout = timeout;
         _loggers = new DeferredLoggerFactory(options.LoggerFactory ?? client.LoggerFactory);
-        _log = _loggers.CreateLogger(SettingsLog.Category);
+        _log = _loggers.CreateLogger(ConfigurationProviderLogMessages.Category);
         client.LoggerFactory ??= _loggers;
         _endpoints = own is not null ? own.Name : client.Endpoints.Count > 0 ? string.Join(", ", client.Endpoints) : CoordinatorClientOptions.DefaultEndpoint;
         _clientOptions = client;
@@ -77,7 +78,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         _view = new ScopedSettingsView(() => (MergedSettings)Data);
         _host = new HostBuildObserver(
             this, services => HostIntegrationServices.AddTo(services, _view, _rollouts.HasLabels ? _rollouts : null, this), Use,
-            e => SettingsLog.ReleasesNotRead(_log, prefix, e.Message));
+            e => ConfigurationProviderLogMessages.ReleasesNotRead(_log, prefix, e.Message));
     }
 
     /// <summary>The revision up to which all changes have been applied.</summary>
@@ -142,7 +143,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         try
         {
             Func<IMessageChannel>? openStored = null;
-            if (_own is not null && !InApplicationCluster.IsReplaced(_clientOptions))
+            if (_own is not null && !InApplicationClusterAccessor.IsReplaced(_clientOptions))
             {
                 openStored = await _own.ReadStored(timeout).ConfigureAwait(false);
                 (timeout, began) = (timeout > MinStoredCopyTimeout ? timeout : MinStoredCopyTimeout, Stopwatch.GetTimestamp());
@@ -198,10 +199,10 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         _clientOptions.RequestTimeout = StartupSettingsReader.RequestTimeout(timeout);
         if (openStored is null)
             return new CoordinatorClient(_clientOptions);
-        InApplicationCluster.Connect(_clientOptions, _ => Task.FromResult(openStored()));
+        InApplicationClusterAccessor.Connect(_clientOptions, _ => Task.FromResult(openStored()));
         CoordinatorClient client = new(_clientOptions);
         // The options outlive the startup, and must not keep the copy of the state in memory.
-        InApplicationCluster.Connect(_clientOptions, _own!.Open);
+        InApplicationClusterAccessor.Connect(_clientOptions, _own!.Open);
         return client;
     }
 
@@ -226,7 +227,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         if (copy is not null)
         {
             Use(copy);
-            SettingsLog.StartedFromCopy(_log, _prefix, copy.Revision, _options.CacheFile!, reason.Message);
+            ConfigurationProviderLogMessages.StartedFromCopy(_log, _prefix, copy.Revision, _options.CacheFile!, reason.Message);
             return;
         }
         if (!_options.Optional)
@@ -240,12 +241,12 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
                 + $"{reason.Message}{noCopy} To start the application without them, set {nameof(CoordinatorConfigurationOptions.Optional)} to true.",
                 reason);
         }
-        SettingsLog.StartedWithout(_log, _prefix, reason.Message + noCopy);
+        ConfigurationProviderLogMessages.StartedWithout(_log, _prefix, reason.Message + noCopy);
     }
 
     private void Notify()
     {
-        foreach (ApplicationHost host in _rollouts.Hosts.All)
+        foreach (ApplicationHostMonitor host in _rollouts.Hosts.All)
             host.Hook?.ForgetInvalidOptions();
         OnReload();
     }
@@ -254,7 +255,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     {
         if (_options.LoggerFactory is null && host.Services.GetService(typeof(ILoggerFactory)) is ILoggerFactory loggers)
             _loggers.Use(loggers);
-        ApplicationHost built = new(host, HostIntegrationServices.In(host, _view));
+        ApplicationHostMonitor built = new(host, HostIntegrationServices.In(host, _view));
         _exit.Watch(built);
         _rollouts.HostBuilt(built, _stopping.Token);
     }
@@ -304,14 +305,14 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             {
                 // The watch cannot resume, because the history has been compacted past this revision or the cluster has
                 // changed. Reload all settings.
-                SettingsLog.Interrupted(_log, _prefix, e.Message);
+                ConfigurationProviderLogMessages.Interrupted(_log, _prefix, e.Message);
                 revision = 0;
                 continue;
             }
             // Catch every exception, because a long-running application must never stop receiving settings.
             catch (Exception e)
             {
-                SettingsLog.Interrupted(_log, _prefix, e.Message);
+                ConfigurationProviderLogMessages.Interrupted(_log, _prefix, e.Message);
                 revision = 0;
             }
             await Task.Delay(backoff.NextDelay(), CancellationToken.None).ConfigureAwait(false);
@@ -402,7 +403,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         if (missing == 0 || _own is { IsResettable: true })
             return false;
         string restart = _options.CacheFile is { } copy ? $"delete {copy} and restart the application" : "restart the application";
-        SettingsLog.AnotherCluster(_log, snapshot.ClusterId, _endpoints, missing, _prefix,
+        ConfigurationProviderLogMessages.AnotherCluster(_log, snapshot.ClusterId, _endpoints, missing, _prefix,
             $"If this is the correct cluster, import the settings into it, or {restart}. Otherwise, restart the previous cluster ({_clusterId}).");
         return true;
     }
@@ -419,11 +420,11 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         bool isWhole = _table.Broken.Count == 0
             || await StartupSettingsReader.ReadFormerAsync(configuration, _table, timeout, _stopping.Token).ConfigureAwait(false);
         _clusterId = snapshot.ClusterId;
-        SettingsLog.Read(_log, snapshot.Entries.Count, _prefix, snapshot.Revision);
+        ConfigurationProviderLogMessages.Read(_log, snapshot.Entries.Count, _prefix, snapshot.Revision);
         return isWhole;
     }
 
-    private async Task LogNearbyPrefixesAsync(CoordinatorConfiguration configuration) => SettingsLog.NothingFound(
+    private async Task LogNearbyPrefixesAsync(CoordinatorConfiguration configuration) => ConfigurationProviderLogMessages.NothingFound(
         _log, _prefix, _endpoints, await KeyPrefixSuggester.DescribeAsync(configuration, _prefix, _stopping.Token).ConfigureAwait(false));
 
     /// <returns>Whether the update contains more than the keys of partitioned services.</returns>
@@ -439,7 +440,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         }
         if (update.Changes.Count > 0 && update.Changes.All(change => PartitionedServiceKeyNames.IsRecord(change.Key)))
             return false;
-        SettingsLog.Changed(_log, update.Revision, _prefix, string.Join(", ", update.Changes.Select(change => change.Key)));
+        ConfigurationProviderLogMessages.Changed(_log, update.Revision, _prefix, string.Join(", ", update.Changes.Select(change => change.Key)));
         return true;
     }
 
@@ -470,7 +471,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         catch (Exception e)
         {
             if (!_stopping.IsCancellationRequested)
-                SettingsLog.ReleasesNotRead(_log, _prefix, e.Message);
+                ConfigurationProviderLogMessages.ReleasesNotRead(_log, _prefix, e.Message);
         }
         return revision;
     }
@@ -544,7 +545,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         }
         catch (IOException e)
         {
-            SettingsLog.CopyNotWritten(_log, e.Message);
+            ConfigurationProviderLogMessages.CopyNotWritten(_log, e.Message);
         }
     }
 }

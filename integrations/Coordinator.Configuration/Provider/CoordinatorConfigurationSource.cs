@@ -15,7 +15,9 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
         CoordinatorClientOptions client = new();
         // If the application hosts its own cluster, use that cluster. A custom ClientSection overrides this and selects
         // the cluster that is configured in that section.
-        InApplicationCluster? own = options.ClientSection == CoordinatorConfigurationOptions.DefaultClientSection ? InApplicationCluster.Of(builder) : null;
+        InApplicationClusterAccessor? own = options.ClientSection == CoordinatorConfigurationOptions.DefaultClientSection
+            ? InApplicationClusterAccessor.Of(builder)
+            : null;
         IReadOnlyList<string> problems = own is null ? ReadSection(builder, client) : [];
         if (own is not null && builder is IConfiguration ofOwn)
             client.Labels = ofOwn.GetSection(options.ClientSection)[nameof(CoordinatorClientOptions.Labels)];
@@ -30,7 +32,7 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
         else if (own is not null)
         {
             own.Check();
-            InApplicationCluster.Connect(client, own.Open);
+            InApplicationClusterAccessor.Connect(client, own.Open);
         }
         return new CoordinatorConfigurationProvider(prefix, options, client, StartupWaitBudget.Of(builder), own);
     }

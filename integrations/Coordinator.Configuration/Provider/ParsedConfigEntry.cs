@@ -80,5 +80,5 @@ internal sealed record ParsedConfigEntry(
     }
 
     private static IEnumerable<string> ConditionsBelow(IEnumerable<KeyValuePair<string, string?>> settings) =>
-        settings.Where(setting => FeatureFlag.IsSwitch(setting.Value)).Select(setting => FeatureFlag.ConditionsOf(setting.Key));
+        settings.Where(setting => FeatureFlagConventions.IsSwitch(setting.Value)).Select(setting => FeatureFlagConventions.ConditionsOf(setting.Key));
 }

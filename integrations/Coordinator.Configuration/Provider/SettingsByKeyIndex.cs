@@ -65,15 +65,15 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
         {
             _used[entry.Key] = new Used(entry, setting, IsDoubtful: problem is not null);
             if (problem is not null)
-                SettingsLog.TakenAsText(log, entry.Key, problem);
+                ConfigurationProviderLogMessages.TakenAsText(log, entry.Key, problem);
         }
         else if (former is not null)
         {
-            SettingsLog.ValueRefused(log, entry.Key, entry.ModifyRevision, problem);
+            ConfigurationProviderLogMessages.ValueRefused(log, entry.Key, entry.ModifyRevision, problem);
         }
         else
         {
-            SettingsLog.ValueLeftOut(log, entry.Key, entry.ModifyRevision, problem);
+            ConfigurationProviderLogMessages.ValueLeftOut(log, entry.Key, entry.ModifyRevision, problem);
         }
     }
 
@@ -98,7 +98,7 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
         {
             IsChanged = true;
             _used[former.Key] = new Used(former, setting, IsDoubtful: !isCertain);
-            SettingsLog.FormerUsed(log, former.Key, former.ModifyRevision, entry.ModifyRevision);
+            ConfigurationProviderLogMessages.FormerUsed(log, former.Key, former.ModifyRevision, entry.ModifyRevision);
         }
         return isCertain;
     }
@@ -129,7 +129,7 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
         foreach (ConfigEntry entry in InOrder(entries, prefix))
         {
             string path = SettingPath.Of(entry.Key, prefix);
-            if (FeatureFlag.FlagOf(path) is { } flag && switches.TryGetValue(flag, out long switched) && switched > entry.ModifyRevision)
+            if (FeatureFlagConventions.FlagOf(path) is { } flag && switches.TryGetValue(flag, out long switched) && switched > entry.ModifyRevision)
                 continue;
             if (IsSwitch(entry))
                 switches[path] = entry.ModifyRevision;
@@ -141,7 +141,7 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
 
     /// <summary>Returns whether the entry's value is a plain true or false.</summary>
     public static bool IsSwitch(ConfigEntry entry) =>
-        entry.Value.Length <= MaxSwitchBytes && FeatureFlag.IsSwitch(TextDecoder.Decode(entry.Value.Span));
+        entry.Value.Length <= MaxSwitchBytes && FeatureFlagConventions.IsSwitch(TextDecoder.Decode(entry.Value.Span));
 
     /// <summary>
     /// Merges the entries into a new dictionary, because readers may still use the previous dictionary.

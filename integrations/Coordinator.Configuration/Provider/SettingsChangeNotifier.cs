@@ -37,7 +37,7 @@ internal sealed class SettingsChangeNotifier(Action report, ILogger log)
         }
         catch (TimeoutException)
         {
-            SettingsLog.ListenerSlow(log, WaitTimeout.TotalSeconds);
+            ConfigurationProviderLogMessages.ListenerSlow(log, WaitTimeout.TotalSeconds);
         }
     }
 
@@ -52,7 +52,7 @@ internal sealed class SettingsChangeNotifier(Action report, ILogger log)
             // A failing handler must not prevent later notifications.
             catch (Exception e)
             {
-                SettingsLog.ListenerFailed(log, e);
+                ConfigurationProviderLogMessages.ListenerFailed(log, e);
             }
         }
         while (TakePendingNotification());

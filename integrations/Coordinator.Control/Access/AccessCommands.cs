@@ -10,7 +10,7 @@ internal static class AccessCommands
 {
     private const string Path = "/v1/access";
 
-    private static readonly JsonSerializerOptions Indented = new() { WriteIndented = true, Encoder = CommandOutput.EncoderFor(Console.OutputEncoding) };
+    private static readonly JsonSerializerOptions Indented = new() { WriteIndented = true, Encoder = CommandOutputWriter.EncoderFor(Console.OutputEncoding) };
 
     private static readonly JsonDocumentOptions LenientJson = new() { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true };
 
@@ -21,9 +21,9 @@ internal static class AccessCommands
         Command get = new("get", "Prints the policy in the format that \"access put\" accepts.");
         get.SetAction(async (parsed, cancelled) =>
         {
-            using ServerHttpApi api = GlobalOptions.OpenHttp(parsed);
+            using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
             JsonObject policy = await api.GetAsync(Path, cancelled);
-            Console.WriteLine(CommandOutput.IsJson(parsed) ? policy.ToJsonString() : policy.ToJsonString(Indented));
+            Console.WriteLine(CommandOutputWriter.IsJson(parsed) ? policy.ToJsonString() : policy.ToJsonString(Indented));
             return ExitCode.Done;
         });
         return get;
@@ -54,12 +54,12 @@ internal static class AccessCommands
             {
                 throw new FormatException($"{path} is not valid JSON: {e.Message}", e);
             }
-            using ServerHttpApi api = GlobalOptions.OpenHttp(parsed);
+            using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
             JsonObject response = await api.RequestAsync(HttpMethod.Put, Path, policy, isRepeatable: false, cancelled);
             // The server treats a missing "enabled" as true.
             bool isEnabled = policy?["enabled"]?.GetValue<bool>() ?? true;
             response["enabled"] = isEnabled;
-            Console.WriteLine(CommandOutput.IsJson(parsed) ? response.ToJsonString() : $"version {response["version"]}");
+            Console.WriteLine(CommandOutputWriter.IsJson(parsed) ? response.ToJsonString() : $"version {response["version"]}");
             if (!isEnabled)
                 await Console.Error.WriteLineAsync("coordctl: the policy was stored but is not enforced until it has \"enabled\": true.");
             return ExitCode.Done;
@@ -72,16 +72,16 @@ internal static class AccessCommands
         Command me = new("me", "Shows your identity and permissions.");
         me.SetAction(async (parsed, cancelled) =>
         {
-            using ServerHttpApi api = GlobalOptions.OpenHttp(parsed);
+            using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
             JsonObject caller = await api.GetAsync($"{Path}/me", cancelled);
-            if (CommandOutput.IsJson(parsed))
+            if (CommandOutputWriter.IsJson(parsed))
             {
                 Console.WriteLine(caller.ToJsonString());
                 return ExitCode.Done;
             }
             string name = caller["identity"]!.ToString();
-            string groups = CommandOutput.ListOf(caller["groups"]);
-            Console.WriteLine(CommandOutput.Printable(
+            string groups = CommandOutputWriter.ListOf(caller["groups"]);
+            Console.WriteLine(CommandOutputWriter.Printable(
                 (name.Length > 0 ? name : "anonymous") + (groups.Length > 0 ? $", member of {groups}" : "")
                 + (caller["operator"]!.GetValue<bool>() ? ", with all permissions" : "")));
             Console.WriteLine(caller["enabled"]?.GetValue<bool>() switch
@@ -93,7 +93,7 @@ internal static class AccessCommands
             if (caller["grants"] is JsonArray grants)
             {
                 foreach (JsonNode? grant in grants)
-                    Console.WriteLine(CommandOutput.Printable($"  {Describe(grant!)}"));
+                    Console.WriteLine(CommandOutputWriter.Printable($"  {Describe(grant!)}"));
             }
             return ExitCode.Done;
         });
@@ -106,7 +106,7 @@ internal static class AccessCommands
     /// </summary>
     public static async Task<string[]> GrantedPrefixesAsync(ParseResult parsed, CancellationToken cancelled)
     {
-        using ServerHttpApi api = GlobalOptions.OpenHttp(parsed);
+        using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
         JsonObject caller;
         try
         {
@@ -124,9 +124,9 @@ internal static class AccessCommands
 
     private static string Describe(JsonNode grant)
     {
-        string kinds = CommandOutput.ListOf(grant["kinds"]);
+        string kinds = CommandOutputWriter.ListOf(grant["kinds"]);
         string prefix = grant["prefix"]!.ToString();
-        return $"{CommandOutput.ListOf(grant["permissions"])}: {(kinds.Length > 0 ? kinds : "all kinds")}, "
+        return $"{CommandOutputWriter.ListOf(grant["permissions"])}: {(kinds.Length > 0 ? kinds : "all kinds")}, "
             + (prefix.Length > 0 ? $"names that begin with {prefix}" : "all names");
     }
 }

@@ -31,7 +31,7 @@ internal static class AuditCommand
         };
         audit.SetAction(async (parsed, cancelled) =>
         {
-            using ServerHttpApi api = GlobalOptions.OpenHttp(parsed);
+            using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
             if (parsed.GetValue(rejections))
             {
                 JsonObject response = await api.GetAsync("/v1/audit/refusals", cancelled);
@@ -57,7 +57,7 @@ internal static class AuditCommand
                 changes.AddRange(some);
             }
             // JSON output stays complete, so that a script can verify the hash chain.
-            if (!parsed.GetValue(partitions) && !CommandOutput.IsJson(parsed) && changes.RemoveAll(IsPartitionRecord) is > 0 and var hidden)
+            if (!parsed.GetValue(partitions) && !CommandOutputWriter.IsJson(parsed) && changes.RemoveAll(IsPartitionRecord) is > 0 and var hidden)
                 await Console.Error.WriteLineAsync($"coordctl: changes of partition records are hidden ({hidden}). Use --partitions to show them.");
             Write(parsed, changes, ["group", "number", "time", "who", "from", "action", "name", "version"], change =>
             [
@@ -83,10 +83,10 @@ internal static class AuditCommand
 
     private static void Write(ParseResult parsed, List<JsonNode> items, string[] columns, Func<JsonNode, IReadOnlyList<string>> row)
     {
-        if (CommandOutput.IsJson(parsed))
+        if (CommandOutputWriter.IsJson(parsed))
             items.ForEach(item => Console.WriteLine(item.ToJsonString()));
         else
-            CommandOutput.WriteTable(columns, items.Select(row));
+            CommandOutputWriter.WriteTable(columns, items.Select(row));
     }
 
     private static string Text(JsonNode item, string name) => item[name]?.ToString() ?? "";

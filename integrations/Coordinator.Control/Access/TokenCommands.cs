@@ -16,17 +16,17 @@ internal static class TokenCommands
         Command list = new("ls", "Lists the valid tokens. The token values are not shown, because the cluster does not store them.");
         list.SetAction(async (parsed, cancelled) =>
         {
-            using ServerHttpApi api = GlobalOptions.OpenHttp(parsed);
+            using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
             List<JsonNode> tokens = await api.ListAsync($"{Path}?limit=1000", "tokens", token => token["tokenId"]!.ToString(), after: null, cancelled);
-            if (CommandOutput.IsJson(parsed))
+            if (CommandOutputWriter.IsJson(parsed))
             {
                 tokens.ForEach(token => Console.WriteLine(token.ToJsonString()));
                 return ExitCode.Done;
             }
-            CommandOutput.WriteTable(["id", "identity", "groups", "made", "by", "ends", "note"], tokens.Select(token => (IReadOnlyList<string>)
+            CommandOutputWriter.WriteTable(["id", "identity", "groups", "made", "by", "ends", "note"], tokens.Select(token => (IReadOnlyList<string>)
             [
                 token["tokenId"]!.ToString(), token["identity"]!.ToString(),
-                CommandOutput.ListOf(token["groups"]), HumanTimeFormat.OfJson(token["createdAt"]), token["createdBy"]!.ToString(),
+                CommandOutputWriter.ListOf(token["groups"]), HumanTimeFormat.OfJson(token["createdAt"]), token["createdBy"]!.ToString(),
                 HumanTimeFormat.OfJson(token["expiresAt"]), token["note"]!.ToString(),
             ]));
             return ExitCode.Done;
@@ -55,9 +55,9 @@ internal static class TokenCommands
                 ["expiresInSeconds"] = parsed.GetValue(expires)?.TotalSeconds,
                 ["note"] = parsed.GetValue(note),
             };
-            using ServerHttpApi api = GlobalOptions.OpenHttp(parsed);
+            using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
             JsonObject made = await api.RequestAsync(HttpMethod.Post, Path, body, isRepeatable: false, cancelled);
-            if (CommandOutput.IsJson(parsed))
+            if (CommandOutputWriter.IsJson(parsed))
             {
                 Console.WriteLine(made.ToJsonString());
                 return ExitCode.Done;
@@ -77,7 +77,7 @@ internal static class TokenCommands
         Command end = new("end", "Revokes a token. It stops working within five seconds.") { id };
         end.SetAction(async (parsed, cancelled) =>
         {
-            using ServerHttpApi api = GlobalOptions.OpenHttp(parsed);
+            using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
             await api.RequestAsync(
                 HttpMethod.Delete, $"{Path}/{parsed.GetValue(id).ToString(CultureInfo.InvariantCulture)}", null, isRepeatable: false, cancelled);
             return ExitCode.Done;

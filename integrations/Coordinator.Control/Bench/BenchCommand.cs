@@ -56,8 +56,8 @@ internal static class BenchCommand
             if (!parsed.GetValue(yes) && !await ConfirmLoadAsync(parsed, cancelled))
                 return ExitCode.No;
             List<BenchResults> figures = await MeasureAsync(() => GlobalOptions.Open(parsed), count, duration, cancelled);
-            if (CommandOutput.IsJson(parsed))
-                figures.ForEach(CommandOutput.WriteJson);
+            if (CommandOutputWriter.IsJson(parsed))
+                figures.ForEach(CommandOutputWriter.WriteJson);
             else
                 Write(figures);
             foreach (BenchResults failed in figures.Where(one => one.Failure is not null))
@@ -133,7 +133,7 @@ internal static class BenchCommand
         return (await StandardInput.ReadLineAsync(cancelled))?.Trim().ToUpperInvariant() is "Y" or "YES";
     }
 
-    private static void Write(List<BenchResults> figures) => CommandOutput.WriteTable(
+    private static void Write(List<BenchResults> figures) => CommandOutputWriter.WriteTable(
         ["", "ops/s", "p50 ms", "p99 ms", "max ms", "done", "failed"], figures.Select(one => (IReadOnlyList<string>)
         [
             one.Operation, Number(one.PerSecond, "#,0"), Number(one.P50Ms, "0.0"), Number(one.P99Ms, "0.0"), Number(one.MaxMs, "0.0"), Number(one.Done, "#,0"),

@@ -28,8 +28,8 @@ internal static class ClusterCommands
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             List<GroupInfo> groups = await ReadAsync(client, null, cancelled);
             JsonObject reported = await ReadStatusAsync(parsed, cancelled);
-            if (CommandOutput.IsJson(parsed))
-                groups.ForEach(group => CommandOutput.WriteJson(JsonOf(group, reported)));
+            if (CommandOutputWriter.IsJson(parsed))
+                groups.ForEach(group => CommandOutputWriter.WriteJson(JsonOf(group, reported)));
             else
                 Write(groups, reported);
             // A group with a single voter never tolerates a failure, so that is not reported as a problem.
@@ -49,15 +49,15 @@ internal static class ClusterCommands
             List<SessionDescription> all = [];
             await foreach (SessionDescription session in client.Sessions.ListAsync(cancelled))
                 all.Add(session);
-            if (CommandOutput.IsJson(parsed))
+            if (CommandOutputWriter.IsJson(parsed))
             {
-                all.ForEach(CommandOutput.WriteJson);
+                all.ForEach(CommandOutputWriter.WriteJson);
                 return ExitCode.Done;
             }
             PendingAcquiresBySession? sessionWaits = all.Exists(session => session.Waiting > 0)
                 ? await PendingAcquiresBySession.ReadAsync(client, [""], cancelled)
                 : null;
-            CommandOutput.WriteTable(["session", "group", "who", "age", "expires in", "locks", "waits for"], all.Select(session => (IReadOnlyList<string>)
+            CommandOutputWriter.WriteTable(["session", "group", "who", "age", "expires in", "locks", "waits for"], all.Select(session => (IReadOnlyList<string>)
             [
                 Number(session.Id), Number(session.Group), session.Caller.Length > 0 ? $"{session.Caller}: {session.Metadata}" : session.Metadata,
                 CommandLineDurationFormat.Format(session.Age), CommandLineDurationFormat.Format(session.Remaining), string.Join(", ", session.Held),
@@ -79,8 +79,8 @@ internal static class ClusterCommands
             // report an error even though the transfer succeeded.
             JsonObject status = await ReadStatusAsync(parsed, cancelled);
             GroupInfo group = await client.Cluster.TransferLeadershipAsync(parsed.GetValue(peer), parsed.GetValue(Group) ?? 0, cancelled);
-            if (CommandOutput.IsJson(parsed))
-                CommandOutput.WriteJson(JsonOf(group, status));
+            if (CommandOutputWriter.IsJson(parsed))
+                CommandOutputWriter.WriteJson(JsonOf(group, status));
             else
                 Write([group], status);
             return ExitCode.Done;
@@ -104,7 +104,7 @@ internal static class ClusterCommands
             int before = groups.Min(group => group.FeatureLevel);
             int wanted = parsed.GetValue(level) ?? LevelToConfirm(groups);
             await client.Cluster.ConfirmUpgradeAsync(wanted, cancelled);
-            Console.WriteLine(CommandOutput.IsJson(parsed) ? $"{{\"level\":{wanted}}}"
+            Console.WriteLine(CommandOutputWriter.IsJson(parsed) ? $"{{\"level\":{wanted}}}"
                 : wanted > before ? $"feature level {wanted}"
                 : $"already at feature level {before}; nothing to confirm");
             return ExitCode.Done;
@@ -141,14 +141,14 @@ internal static class ClusterCommands
     /// </summary>
     public static async Task<JsonObject> ReadStatusAsync(ParseResult parsed, CancellationToken cancelled)
     {
-        using ServerHttpApi api = GlobalOptions.OpenHttp(parsed);
+        using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
         return await api.GetAsync("/v1/status", cancelled);
     }
 
     public static void WritePeers(IReadOnlyList<GroupInfo> groups, JsonObject status)
     {
         bool hasDatabases = PeersIn(status).Any(peer => peer["database"] is not null);
-        CommandOutput.WriteTable(
+        CommandOutputWriter.WriteTable(
             ["group", "peer", "silo", .. hasDatabases ? ["database"] : Array.Empty<string>(), "state", "applied", "behind", ""],
             groups.SelectMany(group => group.Peers.Select(peer => (IReadOnlyList<string>)
             [
@@ -167,7 +167,7 @@ internal static class ClusterCommands
     /// </summary>
     public static JsonObject JsonOf(GroupInfo group, PeerInfo peer, JsonObject status)
     {
-        JsonObject json = CommandOutput.ToJson(peer);
+        JsonObject json = CommandOutputWriter.ToJson(peer);
         (string silo, string? database) = PlaceOf(group, peer, status);
         json["silo"] = silo;
         if (database is not null)
@@ -177,7 +177,7 @@ internal static class ClusterCommands
 
     private static JsonObject JsonOf(GroupInfo group, JsonObject status)
     {
-        JsonObject json = CommandOutput.ToJson(group);
+        JsonObject json = CommandOutputWriter.ToJson(group);
         json["peers"] = new JsonArray([.. group.Peers.Select(peer => JsonOf(group, peer, status))]);
         return json;
     }
@@ -203,10 +203,10 @@ internal static class ClusterCommands
                 1 => "1 PostgreSQL server",
                 var count => $"{count} PostgreSQL servers",
             };
-            Console.WriteLine(CommandOutput.Printable($"{servers} can be lost safely: {durability["because"]}"));
+            Console.WriteLine(CommandOutputWriter.Printable($"{servers} can be lost safely: {durability["because"]}"));
         }
         if (status["groups"]!.AsArray().Where(one => one!["limitedBy"] is not null).MinBy(one => one!["failuresTolerated"]!.GetValue<int>()) is { } weakest)
-            Console.WriteLine(CommandOutput.Printable($"Failures that the service tolerates: {weakest["failuresTolerated"]}. {weakest["limitedBy"]}"));
+            Console.WriteLine(CommandOutputWriter.Printable($"Failures that the service tolerates: {weakest["failuresTolerated"]}. {weakest["limitedBy"]}"));
         WritePeers(groups, status);
         ServerTablePrinter.Write(status);
     }

@@ -54,13 +54,13 @@ internal static class EndGracePeriodCommand
             if (!parsed.GetValue(stopped))
                 throw new ArgumentException(Risk);
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
-            using ServerHttpApi api = GlobalOptions.OpenHttp(parsed);
+            using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
             foreach (GroupInfo group in await ClusterCommands.ReadAsync(client, parsed.GetValue(ClusterCommands.Group), cancelled))
             {
                 JsonObject response = await api.RequestAsync(
                     HttpMethod.Post, $"/v1/groups/{group.Group}/end-hold-back",
                     new JsonObject { ["formerHoldersStopped"] = true }, isRepeatable: true, cancelled);
-                Console.WriteLine(CommandOutput.IsJson(parsed) ? response.ToJsonString() : $"Group {group.Group} is granting locks.");
+                Console.WriteLine(CommandOutputWriter.IsJson(parsed) ? response.ToJsonString() : $"Group {group.Group} is granting locks.");
             }
             return ExitCode.Done;
         });

@@ -29,10 +29,10 @@ internal static class OperatorCommands
         certificates.SetAction(async (parsed, _) =>
         {
             string path = Path.GetFullPath(parsed.GetRequiredValue(folder));
-            await CertificatesCommand.RunAsync(path, parsed.GetValue(names) ?? [], CommandOutput.IsJson(parsed) ? TextWriter.Null : Console.Out);
-            if (CommandOutput.IsJson(parsed))
+            await CertificatesCommand.RunAsync(path, parsed.GetValue(names) ?? [], CommandOutputWriter.IsJson(parsed) ? TextWriter.Null : Console.Out);
+            if (CommandOutputWriter.IsJson(parsed))
             {
-                CommandOutput.WriteJson(new
+                CommandOutputWriter.WriteJson(new
                 {
                     Certificate = Path.Combine(path, CertificatesCommand.Silo),
                     Authority = Path.Combine(path, CertificatesCommand.Authority),
@@ -56,11 +56,11 @@ internal static class OperatorCommands
         survivors.AddTo(plan, ClusterCommands.Group);
         plan.SetAction(async (parsed, cancelled) =>
         {
-            TextWriter output = CommandOutput.IsJson(parsed) ? TextWriter.Null : Console.Out;
+            TextWriter output = CommandOutputWriter.IsJson(parsed) ? TextWriter.Null : Console.Out;
             foreach (RecoveryPlan found in await survivors.CreateCommand(parsed, GroupText(parsed), output).PlanAsync(cancelled))
             {
-                if (CommandOutput.IsJson(parsed))
-                    CommandOutput.WriteJson(RecoveryPlanOutput.Of(found));
+                if (CommandOutputWriter.IsJson(parsed))
+                    CommandOutputWriter.WriteJson(RecoveryPlanOutput.Of(found));
             }
             return ExitCode.Done;
         });
@@ -81,9 +81,9 @@ internal static class OperatorCommands
         {
             string? confirmed = parsed.GetValue(yes);
             // If the command prompts for confirmation, show the user which data will be lost, even with --json.
-            TextWriter output = !CommandOutput.IsJson(parsed) ? Console.Out : confirmed is null ? Console.Error : TextWriter.Null;
+            TextWriter output = !CommandOutputWriter.IsJson(parsed) ? Console.Out : confirmed is null ? Console.Error : TextWriter.Null;
             await survivors.CreateCommand(parsed, GroupText(parsed), output).RebuildAsync(parsed.GetRequiredValue(path), confirmed, cancelled);
-            if (CommandOutput.IsJson(parsed))
+            if (CommandOutputWriter.IsJson(parsed))
                 SnapshotOutput.Write(parsed.GetRequiredValue(path));
             return ExitCode.Done;
         });
@@ -110,8 +110,8 @@ internal static class OperatorCommands
                     await SnapshotSaveCommand.SaveAsync(
                         parsed.GetRequiredValue(path), parsed.GetValue(all)
                             ? null
-                            : group ?? 0, options.Endpoints[i], options, cancelled, shows: !CommandOutput.IsJson(parsed));
-                    if (CommandOutput.IsJson(parsed))
+                            : group ?? 0, options.Endpoints[i], options, cancelled, shows: !CommandOutputWriter.IsJson(parsed));
+                    if (CommandOutputWriter.IsJson(parsed))
                         SnapshotOutput.Write(parsed.GetRequiredValue(path));
                     return ExitCode.Done;
                 }
@@ -135,7 +135,7 @@ internal static class OperatorCommands
         Command show = new("show", "Verifies a snapshot and prints a summary of its contents.") { path };
         show.SetAction(async (parsed, _) =>
         {
-            if (CommandOutput.IsJson(parsed))
+            if (CommandOutputWriter.IsJson(parsed))
                 SnapshotOutput.Write(parsed.GetRequiredValue(path));
             else
                 await SnapshotShowCommand.RunAsync(parsed.GetRequiredValue(path));

@@ -15,10 +15,10 @@ internal static class PeerCommands
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             List<GroupInfo> groups = await ClusterCommands.ReadAsync(client, parsed.GetValue(ClusterCommands.Group), cancelled);
             JsonObject status = await ClusterCommands.ReadStatusAsync(parsed, cancelled);
-            if (CommandOutput.IsJson(parsed))
+            if (CommandOutputWriter.IsJson(parsed))
             {
                 groups.ForEach(group => group.Peers.ToList()
-                    .ForEach(peer => CommandOutput.WriteJson(new { group.Group, Peer = ClusterCommands.JsonOf(group, peer, status) })));
+                    .ForEach(peer => CommandOutputWriter.WriteJson(new { group.Group, Peer = ClusterCommands.JsonOf(group, peer, status) })));
             }
             else
             {
@@ -46,7 +46,7 @@ internal static class PeerCommands
             int group = parsed.GetValue(ClusterCommands.Group) ?? 0;
             long peer = await client.Cluster.AddPeerAsync(
                 parsed.GetValue(learner), nonce: null, parsed.GetValue(silo), parsed.GetValue(replaces), group, cancelled);
-            Console.WriteLine(CommandOutput.IsJson(parsed)
+            Console.WriteLine(CommandOutputWriter.IsJson(parsed)
                 ? $"{{\"peer\":{peer}}}"
                 : $"peer {peer} has joined group {group} as a "
                     + $"learner{(parsed.GetValue(learner) ? "" : "; run \"coordctl peers\" to see when it becomes a voter")}");

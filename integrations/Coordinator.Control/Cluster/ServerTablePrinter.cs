@@ -18,11 +18,11 @@ internal static class ServerTablePrinter
             Console.WriteLine($"version {ProgramOf(status)}");
         if (silos.Length > 0)
         {
-            CommandOutput.WriteTable(["silo", "url", "link", "program"],
+            CommandOutputWriter.WriteTable(["silo", "url", "link", "program"],
                 silos.Select(silo => (IReadOnlyList<string>)[$"{silo["silo"]}", $"{silo["url"]}", $"{silo["link"]}", ProgramOf(silo)]));
         }
         foreach (string warning in WarningsOf(status))
-            Console.WriteLine(CommandOutput.Printable(warning));
+            Console.WriteLine(CommandOutputWriter.Printable(warning));
     }
 
     /// <summary>

@@ -15,7 +15,7 @@ internal sealed record SnapshotOutput(
     public static void Write(string path)
     {
         foreach (string file in RestoreOptions.FilesIn(Path.GetFullPath(path)))
-            CommandOutput.WriteJson(Of(file, RestoreOptions.OpenFile(file)));
+            CommandOutputWriter.WriteJson(Of(file, RestoreOptions.OpenFile(file)));
     }
 
     private static SnapshotOutput Of(string path, SnapshotFile file)

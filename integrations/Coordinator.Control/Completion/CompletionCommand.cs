@@ -69,7 +69,7 @@ internal static class CompletionCommand
         complete.Hidden = true;
         complete.SetAction(parsed =>
         {
-            NameCompletion.WaitTimeout = GlobalOptions.TimeoutOf(parsed) ?? NameCompletion.WaitTimeout;
+            NameCompletionProvider.WaitTimeout = GlobalOptions.TimeoutOf(parsed) ?? NameCompletionProvider.WaitTimeout;
             ParseResult typed = root.Parse(parsed.GetRequiredValue(line));
             int at = Math.Clamp(parsed.GetValue(place), 0, parsed.GetRequiredValue(line).Length);
             string word = ((TextCompletionContext)typed.GetCompletionContext()).AtCursorPosition(at).WordToComplete;

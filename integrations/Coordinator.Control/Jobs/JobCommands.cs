@@ -8,7 +8,7 @@ internal static class JobCommands
 {
     private const int MaxConcurrentChanges = 32;
 
-    private static readonly Argument<string> Name = new("name") { CompletionSources = { NameCompletion.Jobs } };
+    private static readonly Argument<string> Name = new("name") { CompletionSources = { NameCompletionProvider.Jobs } };
 
     private static readonly Option<bool> Partitions = new("--partitions")
     {
@@ -24,10 +24,10 @@ internal static class JobCommands
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             List<JobDescription> found = await client.Jobs.ListAsync(parsed.GetRequiredValue(prefix), parsed.GetValue(all), cancelled).ToListAsync(cancelled);
-            if (CommandOutput.IsJson(parsed))
-                found.ForEach(CommandOutput.WriteJson);
+            if (CommandOutputWriter.IsJson(parsed))
+                found.ForEach(CommandOutputWriter.WriteJson);
             else
-                CommandOutput.WriteTable(["job", "schedule", "next run", "last run", "where"], found.Select(RowOf));
+                CommandOutputWriter.WriteTable(["job", "schedule", "next run", "last run", "where"], found.Select(RowOf));
             if (found.Count == 0 && await client.Jobs.ListAsync(parsed.GetRequiredValue(prefix), true, cancelled).AnyAsync(cancelled))
                 await Console.Error.WriteLineAsync("coordctl: jobs exist, but no running instance registers them. Add --all to show them.");
             return ExitCode.Done;
@@ -57,8 +57,8 @@ internal static class JobCommands
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             if (await client.Jobs.GetAsync(parsed.GetRequiredValue(Name), cancelled) is not { } job)
                 return await ReportMissingAsync(client, parsed, cancelled);
-            if (CommandOutput.IsJson(parsed))
-                CommandOutput.WriteJson(job);
+            if (CommandOutputWriter.IsJson(parsed))
+                CommandOutputWriter.WriteJson(job);
             else
                 Write(job);
             return ExitCode.Done;
@@ -110,7 +110,7 @@ internal static class JobCommands
         foreach (JobDescription[] batch in jobs.Where(applies).Chunk(MaxConcurrentChanges))
             changed += (await Task.WhenAll(batch.Select(job => change(job.Name, cancelled)))).Count(exists => exists);
         await Console.Error.WriteLineAsync(
-            CommandOutput.Printable($"coordctl: {parsed.CommandResult.Command.Name} applied to {changed} of {jobs.Count} jobs under {prefix}."));
+            CommandOutputWriter.Printable($"coordctl: {parsed.CommandResult.Command.Name} applied to {changed} of {jobs.Count} jobs under {prefix}."));
         return changed > 0 ? ExitCode.Done : ExitCode.No;
     }
 
@@ -121,7 +121,7 @@ internal static class JobCommands
             ? $" If it has a partition source, each partition is a separate job, such as {job.Name}. Run \"coordctl jobs {name}/\" to list them."
                 + (parsed.CommandResult.Command.Options.Contains(Partitions) ? " Add --partitions to change them all." : "")
             : "";
-        await Console.Error.WriteLineAsync(CommandOutput.Printable($"coordctl: job {name} does not exist.{hint}"));
+        await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: job {name} does not exist.{hint}"));
         return ExitCode.No;
     }
 
@@ -140,21 +140,21 @@ internal static class JobCommands
 
     private static void Write(JobDescription job)
     {
-        Console.WriteLine(CommandOutput.Printable($"{job.Name} ({job.Schedule})"));
-        Console.WriteLine(CommandOutput.Printable($"  next run: {NextOf(job)}"));
+        Console.WriteLine(CommandOutputWriter.Printable($"{job.Name} ({job.Schedule})"));
+        Console.WriteLine(CommandOutputWriter.Printable($"  next run: {NextOf(job)}"));
         foreach (PendingRunDescription pending in job.Pending is { } first ? job.AlsoPending.Prepend(first) : [])
             Console.WriteLine($"  waiting: attempt {pending.Attempt} for {HumanTimeFormat.Format(pending.ScheduledFor)}");
         if (job.Run is { } run)
         {
             Console.WriteLine(
-                CommandOutput.Printable($"  running on {run.Instance} for {CommandLineDurationFormat.Format(run.Duration)}, token {run.FencingToken}"));
+                CommandOutputWriter.Printable($"  running on {run.Instance} for {CommandLineDurationFormat.Format(run.Duration)}, token {run.FencingToken}"));
         }
         Console.WriteLine(job.LastSuccessAgo is { } ago ? $"  last success: {CommandLineDurationFormat.Format(ago)} ago" : "  last success: never");
         if (job.InstanceCount > 0)
-            Console.WriteLine(CommandOutput.Printable($"  instances: {string.Join(", ", job.Instances)}"));
+            Console.WriteLine(CommandOutputWriter.Printable($"  instances: {string.Join(", ", job.Instances)}"));
         if (job.Runs.Count > 0)
         {
-            CommandOutput.WriteTable(["due", "attempt", "outcome", "took", "where", "message"], job.Runs.Select(past => (IReadOnlyList<string>)
+            CommandOutputWriter.WriteTable(["due", "attempt", "outcome", "took", "where", "message"], job.Runs.Select(past => (IReadOnlyList<string>)
             [
                 HumanTimeFormat.Format(past.ScheduledFor), $"{past.Attempt}{(past.IsAskedFor ? ", requested" : "")}",
                 OutcomeOf(past), CommandLineDurationFormat.Format(past.Duration), past.Instance, past.Message,

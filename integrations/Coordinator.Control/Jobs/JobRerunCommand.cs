@@ -21,7 +21,7 @@ internal static class JobRerunCommand
             if (FindDueTime(job, time.At, out DateTimeOffset? earlier) is not { } scheduledFor)
             {
                 string hint = earlier is { } before ? $" The previous due time is \"{HumanTimeFormat.Format(before)}\"." : "";
-                await Console.Error.WriteLineAsync(CommandOutput.Printable($"coordctl: job {jobName} ({job.Schedule}) was not due at {time}.{hint}"));
+                await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: job {jobName} ({job.Schedule}) was not due at {time}.{hint}"));
                 return ExitCode.No;
             }
             if (!await client.Jobs.RerunAsync(jobName, scheduledFor, cancelled))

@@ -22,7 +22,7 @@ internal static class JobRunCommand
 
     public static Command Build(StopSignalHandler signals)
     {
-        Argument<string> name = new("name") { Description = "The job's name.", CompletionSources = { NameCompletion.Jobs } };
+        Argument<string> name = new("name") { Description = "The job's name.", CompletionSources = { NameCompletionProvider.Jobs } };
         Argument<string[]> commandLine = new("command") { Description = "The command to run and its arguments, after --.", Arity = ArgumentArity.OneOrMore };
         Option<string> schedule = new("--schedule")
         {
@@ -69,13 +69,13 @@ internal static class JobRunCommand
         {
             string job = parsed.GetRequiredValue(name);
             JobSchedule due = JobSchedule.ParseCrontab(parsed.GetRequiredValue(schedule), parsed.GetValue(zone), ZoneOf(TimeZoneInfo.Local), job);
-            using LockLossLoggerFactory whyLost = new();
+            using LockLossReasonDetector whyLost = new();
             JobRunCommandOptions options = new(parsed.GetValue(ifLost) == StartAgain, parsed.GetValue(restore), parsed.GetValue(now), parsed.GetValue(verbose));
-            JobProcess process = new(
+            JobProcessRunner process = new(
                 parsed.GetRequiredValue(commandLine), signals, whyLost, options.IsAgainIfLost, parsed.GetValue(limit), KillDelay, parsed.GetValue(retries),
                 parsed.GetValue(retryDelay) ?? TimeSpan.FromMinutes(1));
             await using CoordinatorClient client = GlobalOptions.Open(parsed, parsed.GetValue(ttl), whyLost);
-            return await new CronInvocation(
+            return await new CronInvocationHandler(
                 client, job, due, options, TimeProvider.System, process.RunAsync, line => Console.Error.WriteLine($"coordctl: {line}")).RunAsync(cancelled);
         });
         return command;

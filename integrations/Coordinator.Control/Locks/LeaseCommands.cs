@@ -11,7 +11,7 @@ namespace Coordinator.Control;
 /// </summary>
 internal static class LeaseCommands
 {
-    private static readonly Argument<string> Name = new("name") { CompletionSources = { NameCompletion.Holdings } };
+    private static readonly Argument<string> Name = new("name") { CompletionSources = { NameCompletionProvider.Holdings } };
 
     private static readonly Argument<long> Token = new("token") { Description = "The fencing token that \"lease acquire\" printed." };
 
@@ -31,7 +31,7 @@ internal static class LeaseCommands
         acquire.SetAction(async (parsed, cancelled) =>
         {
             // Use HTTP, because the .NET client releases its leases when it is disposed.
-            using ServerHttpApi api = GlobalOptions.OpenHttp(parsed);
+            using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
             JsonObject body = new()
             {
                 ["owner"] = parsed.GetRequiredValue(owner),
@@ -43,7 +43,7 @@ internal static class LeaseCommands
             {
                 JsonObject lease = await api.RequestAsync(
                     HttpMethod.Post, $"/v1/leases/{Uri.EscapeDataString(name)}/acquire", body, isRepeatable: true, cancelled);
-                Console.WriteLine(CommandOutput.IsJson(parsed) ? lease.ToJsonString() : lease["token"]!.ToString());
+                Console.WriteLine(CommandOutputWriter.IsJson(parsed) ? lease.ToJsonString() : lease["token"]!.ToString());
                 return ExitCode.Done;
             }
             catch (CoordinatorException e) when (e.Code == ErrorCodes.LockNotAcquired)
@@ -62,7 +62,7 @@ internal static class LeaseCommands
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             TimeSpan ttl = await client.Leases.RenewAsync(parsed.GetRequiredValue(Name), parsed.GetRequiredValue(Token), cancelled);
-            Console.WriteLine(CommandOutput.IsJson(parsed)
+            Console.WriteLine(CommandOutputWriter.IsJson(parsed)
                 ? string.Create(CultureInfo.InvariantCulture, $"{{\"expiresInSeconds\":{ttl.TotalSeconds}}}")
                 : $"expires in {CommandLineDurationFormat.Format(ttl)}");
             return ExitCode.Done;

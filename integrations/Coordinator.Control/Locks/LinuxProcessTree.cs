@@ -30,10 +30,10 @@ internal sealed class LinuxProcessTree : UnixProcessTree
     }
 
     public override IReadOnlyList<ProcessIdAndStartTime> GetRunning(IReadOnlyCollection<ProcessIdAndStartTime> processes) =>
-        [.. processes.Where(one => LinuxProcess.StartOf(one.Id) == one.Started)];
+        [.. processes.Where(one => LinuxProcessInfoReader.StartOf(one.Id) == one.Started)];
 
     public override bool IsInForeground() =>
-        LinuxProcess.Stat(Environment.ProcessId) is { } fields && fields[GroupField] == fields[ForegroundField];
+        LinuxProcessInfoReader.Stat(Environment.ProcessId) is { } fields && fields[GroupField] == fields[ForegroundField];
 
     public override void Reap(int command)
     {
@@ -48,7 +48,7 @@ internal sealed class LinuxProcessTree : UnixProcessTree
         .. Directory.EnumerateDirectories("/proc")
             .Select(folder => int.TryParse(Path.GetFileName(folder), NumberStyles.None, CultureInfo.InvariantCulture, out int id) ? id : 0)
             .Where(id => id > 0)
-            .Select(id => (Id: id, Fields: LinuxProcess.Stat(id)))
+            .Select(id => (Id: id, Fields: LinuxProcessInfoReader.Stat(id)))
             .Where(one => one.Fields is not null)
             .Select(one => new ListedProcess(
                 new ProcessIdAndStartTime(one.Id, one.Fields![StartField]),

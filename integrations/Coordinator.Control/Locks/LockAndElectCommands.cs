@@ -80,7 +80,7 @@ internal static class LockAndElectCommands
         ParseResult parsed, Held held, StopSignalHandler signals, Func<CoordinatorClient, AcquireOptions, Task<HoldingHandle>> acquire,
         TimeSpan? usualWait = null)
     {
-        using LockLossLoggerFactory whyLost = new();
+        using LockLossReasonDetector whyLost = new();
         await using CoordinatorClient client = GlobalOptions.Open(parsed, parsed.GetValue(held.Ttl), whyLost);
         Task<HoldingHandle> acquiring = acquire(client, held.OptionsOf(parsed, parsed.GetValue(held.Wait) ?? usualWait ?? Timeout.InfiniteTimeSpan));
         await EndGracePeriodCommand.ExplainWaitAsync(client, parsed.GetRequiredValue(held.Name), acquiring);
@@ -94,7 +94,7 @@ internal static class LockAndElectCommands
         return code ?? ExitCode.NotFound;
     }
 
-    public static Task ReportLossAsync(LockLossLoggerFactory why) =>
+    public static Task ReportLossAsync(LockLossReasonDetector why) =>
         Console.Error.WriteLineAsync($"coordctl: the lock or leadership was lost, so the command was killed. {why.Text}".TrimEnd());
 
     /// <summary>

@@ -31,7 +31,7 @@ internal static class LockHistoryCommand
         {
             DefaultValueFactory = _ => "",
             Description = "The lock, semaphore, election or lease. By default, the past holders of all resources are shown.",
-            CompletionSources = { NameCompletion.Holdings },
+            CompletionSources = { NameCompletionProvider.Holdings },
         };
         Option<ParsedTime?> at = TimeOptionFactory.Create("--at", "Shows the holders at this time."), since = TimeOptionFactory.Create("--since",
             "Shows the holders since this time."), until = TimeOptionFactory.Create("--until", "Shows the holders up to this time.");
@@ -49,7 +49,7 @@ internal static class LockHistoryCommand
                 + TimeOptionFactory.Query("at", TimeOptionFactory.Read(parsed, at)) + TimeOptionFactory.Query("from", TimeOptionFactory.Read(parsed, since))
                 + TimeOptionFactory.Query("to", TimeOptionFactory.Read(parsed, until));
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
-            using ServerHttpApi api = GlobalOptions.OpenHttp(parsed);
+            using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
             int[] groups = wanted.Length > 0 ? [await client.Cluster.GroupOfAsync(wanted, cancelled)]
                 : parsed.GetValue(ClusterCommands.Group) is { } only ? [only]
                 : [.. Enumerable.Range(0, await client.Cluster.CountGroupsAsync(cancelled))];
@@ -59,10 +59,10 @@ internal static class LockHistoryCommand
                 string path = string.Create(CultureInfo.InvariantCulture, $"/v1/holdings/past?group={group}{filter}");
                 all.AddRange(await api.ListAsync(path, "holdings", holding => $"{holding["number"]}", after: null, cancelled, cursor: "before"));
             }
-            if (CommandOutput.IsJson(parsed))
+            if (CommandOutputWriter.IsJson(parsed))
                 all.ForEach(holding => Console.WriteLine(holding.ToJsonString()));
             else if (all.Count > 0)
-                CommandOutput.WriteTable(["name", "kind", "held by", "from", "to", "ended", "token"], all.Select(Row));
+                CommandOutputWriter.WriteTable(["name", "kind", "held by", "from", "to", "ended", "token"], all.Select(Row));
             else
                 await Console.Error.WriteLineAsync($"coordctl: no holder of {(wanted.Length > 0 ? wanted : "any name")} is recorded for that period.");
             return all.Count > 0 ? ExitCode.Done : ExitCode.No;

@@ -18,15 +18,15 @@ internal static class LockInspectionCommands
 
     public static Command Why()
     {
-        Argument<string> name = new("name") { CompletionSources = { NameCompletion.Holdings } };
+        Argument<string> name = new("name") { CompletionSources = { NameCompletionProvider.Holdings } };
         Command why = new("why", "Shows who holds a lock or other resource, who is waiting for it, and what its holders are waiting for.") { name };
         why.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             (List<HoldingDescription> chain, List<string> semaphores) = await ChainAsync(parsed, client, parsed.GetRequiredValue(name), cancelled);
-            if (CommandOutput.IsJson(parsed))
+            if (CommandOutputWriter.IsJson(parsed))
             {
-                chain.ForEach(CommandOutput.WriteJson);
+                chain.ForEach(CommandOutputWriter.WriteJson);
             }
             else if (chain.Count == 0)
             {
@@ -37,9 +37,9 @@ internal static class LockInspectionCommands
                 foreach (HoldingDescription description in chain)
                     Write(description);
                 foreach (string semaphore in semaphores)
-                    Console.WriteLine(CommandOutput.Printable($"A holder is also queued for semaphore {semaphore}, possibly as a standby."));
+                    Console.WriteLine(CommandOutputWriter.Printable($"A holder is also queued for semaphore {semaphore}, possibly as a standby."));
             }
-            if (!CommandOutput.IsJson(parsed) && (await GroupOfAsync(client, parsed.GetRequiredValue(name), cancelled)).GrantsHeldBackUntil is { } until)
+            if (!CommandOutputWriter.IsJson(parsed) && (await GroupOfAsync(client, parsed.GetRequiredValue(name), cancelled)).GrantsHeldBackUntil is { } until)
                 Console.WriteLine(EndGracePeriodCommand.Describe(until));
             return chain.Count > 0 ? ExitCode.Done : ExitCode.No;
         });
@@ -58,12 +58,12 @@ internal static class LockInspectionCommands
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             List<HoldingDescription> all = await PermissionFilteredLockReader.ReadAsync(
                 client, parsed.GetValue(Kind), async holdings => await holdings.ListAsync(parsed.GetRequiredValue(prefix), cancelled).ToListAsync(cancelled));
-            if (CommandOutput.IsJson(parsed))
+            if (CommandOutputWriter.IsJson(parsed))
             {
-                all.ForEach(CommandOutput.WriteJson);
+                all.ForEach(CommandOutputWriter.WriteJson);
                 return ExitCode.Done;
             }
-            CommandOutput.WriteTable(["name", "kind", "held by", "since", "token", "waiting"], all.SelectMany(Rows), isCut: true);
+            CommandOutputWriter.WriteTable(["name", "kind", "held by", "since", "token", "waiting"], all.SelectMany(Rows), isCut: true);
             return ExitCode.Done;
         });
         return holders;
@@ -81,7 +81,7 @@ internal static class LockInspectionCommands
     private static Command End(
         string verb, string description, bool isForced, Func<CoordinatorHoldings, string, string, long?, CancellationToken, Task<bool>> end)
     {
-        Argument<string> name = new("name") { CompletionSources = { NameCompletion.Holdings } };
+        Argument<string> name = new("name") { CompletionSources = { NameCompletionProvider.Holdings } };
         Option<string> reason = new("--reason") { Description = "The reason, which is recorded and shown to the holders.", Required = true };
         Option<long?> token = new("--token")
         {
@@ -193,10 +193,10 @@ internal static class LockInspectionCommands
     private static void Write(HoldingDescription description)
     {
         string kind = description.Kind.ToString().ToLowerInvariant();
-        Console.WriteLine(CommandOutput.Printable($"{description.Name} ({kind}{(description.Limit > 0 ? $" of {description.Limit}" : "")})"));
+        Console.WriteLine(CommandOutputWriter.Printable($"{description.Name} ({kind}{(description.Limit > 0 ? $" of {description.Limit}" : "")})"));
         foreach (HolderDescription holder in description.Holders)
         {
-            Console.WriteLine(CommandOutput.Printable(
+            Console.WriteLine(CommandOutputWriter.Printable(
                 $"  held by {WhoOf(holder)} for {CommandLineDurationFormat.Format(holder.Held)}, token {holder.FencingToken}"
                 + (holder.Remaining is { } remaining ? $", {CommandLineDurationFormat.Format(remaining)} remaining" : "")
                 + (holder.IsReleaseRequested ? $"; release requested: {holder.ReleaseReason}" : "")));
@@ -210,7 +210,7 @@ internal static class LockInspectionCommands
         }
         foreach (WaiterDescription waiter in description.Waiters)
         {
-            Console.WriteLine(CommandOutput.Printable(
+            Console.WriteLine(CommandOutputWriter.Printable(
                 $"  {WhoOf(waiter.SessionMetadata, waiter.Label, waiter.SessionId)} has been waiting for {CommandLineDurationFormat.Format(waiter.Waited)}"));
         }
         if (description.WaitersLeftOut > 0)

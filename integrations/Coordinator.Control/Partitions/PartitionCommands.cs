@@ -23,10 +23,10 @@ internal static class PartitionCommands
                 if (await client.Partitions.DescribeAsync(name, cancelled) is { } service)
                     found.Add(Summary.Of(service));
             }
-            if (CommandOutput.IsJson(parsed))
-                found.ForEach(CommandOutput.WriteJson);
+            if (CommandOutputWriter.IsJson(parsed))
+                found.ForEach(CommandOutputWriter.WriteJson);
             else
-                CommandOutput.WriteTable(["service", "members", "partitions", "owned", "unowned", "failing"], found.Select(RowOf));
+                CommandOutputWriter.WriteTable(["service", "members", "partitions", "owned", "unowned", "failing"], found.Select(RowOf));
             return ExitCode.Done;
         });
         return list;
@@ -51,8 +51,8 @@ internal static class PartitionCommands
             }
             bool isUnownedOnly = parsed.GetValue(unowned);
             PartitionDescription[] shown = [.. service.Partitions.Where(partition => !isUnownedOnly || partition.Owner is null)];
-            if (CommandOutput.IsJson(parsed))
-                CommandOutput.WriteJson(Summary.Of(service) with { Partitions = shown });
+            if (CommandOutputWriter.IsJson(parsed))
+                CommandOutputWriter.WriteJson(Summary.Of(service) with { Partitions = shown });
             else
                 Write(Summary.Of(service), shown, parsed.GetValue(all) ? shown.Length : MaxRows);
             return ExitCode.Done;
@@ -72,7 +72,7 @@ internal static class PartitionCommands
             if (found is not { Members.Count: 0 })
             {
                 string problem = found is null ? "does not exist" : "is still running. Remove it from the application first";
-                await Console.Error.WriteLineAsync(CommandOutput.Printable($"coordctl: partitioned service {service} {problem}."));
+                await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: partitioned service {service} {problem}."));
                 return ExitCode.No;
             }
             string[] keys = [source, source + PartitionedServiceKeyNames.ChangesSuffix, PartitionedServiceKeyNames.PlanChangesOf(service),
@@ -86,11 +86,12 @@ internal static class PartitionCommands
 
     private static void Write(Summary service, PartitionDescription[] partitions, int maxRows)
     {
-        Console.WriteLine(CommandOutput.Printable($"{service.Name}: {service.OwnedCount} of {service.PartitionCount} partitions are owned."));
-        CommandOutput.WriteTable(
+        Console.WriteLine(CommandOutputWriter.Printable($"{service.Name}: {service.OwnedCount} of {service.PartitionCount} partitions are owned."));
+        CommandOutputWriter.WriteTable(
             ["member", "id", "owned"], service.Members.Select(member => (IReadOnlyList<string>)[member.Name, member.Id, $"{member.Owned}"]));
         // Unowned and failing partitions come first, so that a truncated table shows them.
-        CommandOutput.WriteTable(["partition", "owner", "token", "state"], partitions.OrderBy(one => (one.Owner is not null, !one.IsFailing)).Take(maxRows)
+        CommandOutputWriter.WriteTable(
+            ["partition", "owner", "token", "state"], partitions.OrderBy(one => (one.Owner is not null, !one.IsFailing)).Take(maxRows)
             .Select(one => (IReadOnlyList<string>)[one.Name, one.Owner ?? "(none)", $"{one.FencingToken}", one.IsFailing ? "failing" : ""]));
         if (partitions.Length > maxRows)
             Console.WriteLine($"{partitions.Length - maxRows} more partitions are not shown. Add --all or --json to show them.");

@@ -14,9 +14,9 @@ internal sealed record ConfigChangeOutput(
 
     public void Write(ParseResult parsed)
     {
-        if (CommandOutput.IsJson(parsed))
+        if (CommandOutputWriter.IsJson(parsed))
         {
-            CommandOutput.WriteJson(this);
+            CommandOutputWriter.WriteJson(this);
             return;
         }
         string at = (At is { } time ? $"{HumanTimeFormat.Format(time)}  " : "") + (Revision is { } revision ? $"{revision}  " : "");
@@ -31,5 +31,5 @@ internal sealed record ConfigChangeOutput(
     /// <summary>Prints one line of a diff.</summary>
     /// <param name="value">The value, or null if it is unknown.</param>
     public static void WriteLine(char sign, string key, string? value) =>
-        Console.WriteLine(CommandOutput.Printable(value is null ? $"{sign} {key}" : $"{sign} {key} = {value}"));
+        Console.WriteLine(CommandOutputWriter.Printable(value is null ? $"{sign} {key}" : $"{sign} {key} = {value}"));
 }

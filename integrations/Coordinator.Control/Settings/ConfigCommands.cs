@@ -34,7 +34,8 @@ internal static class ConfigCommands
 
     public static Command Build() => new("config", "Reads, changes, watches, compares, rolls back, imports, exports and rolls out settings.")
     {
-        Get(), Put(), Remove(), List(), HistoryCommands.Watch(), HistoryCommands.History(), HistoryCommands.Diff(), HistoryCommands.RollBack(),
+        Get(), Put(), Remove(), List(), ConfigHistoryCommands.Watch(), ConfigHistoryCommands.History(), ConfigHistoryCommands.Diff(),
+        ConfigHistoryCommands.RollBack(),
         RetentionCommand.Build(), ImportExportCommands.Import(), ImportExportCommands.Export(),
         RolloutCommands.RollOut("rollout"), RolloutCommands.Publish(), RolloutCommands.Drop(), RolloutCommands.List("rollouts"),
         RolloutCommands.Instances(), RolloutCommands.RollOut("release", isHidden: true), RolloutCommands.List("releases", isHidden: true),
@@ -54,7 +55,7 @@ internal static class ConfigCommands
 
     private static Command Get()
     {
-        Argument<string> key = new("key") { CompletionSources = { NameCompletion.Keys } };
+        Argument<string> key = new("key") { CompletionSources = { NameCompletionProvider.Keys } };
         Command get = new("get", "Prints a key's value as raw bytes.") { key, AtRevision, At };
         get.SetAction(async (parsed, cancelled) =>
         {
@@ -67,9 +68,9 @@ internal static class ConfigCommands
                 await Console.Error.WriteLineAsync($"coordctl: key {parsed.GetValue(key)} does not exist.");
                 return ExitCode.No;
             }
-            if (CommandOutput.IsJson(parsed))
+            if (CommandOutputWriter.IsJson(parsed))
             {
-                CommandOutput.WriteJson(ConfigEntryOutput.Of(entry));
+                CommandOutputWriter.WriteJson(ConfigEntryOutput.Of(entry));
                 return ExitCode.Done;
             }
             await using Stream output = Console.OpenStandardOutput();
@@ -85,7 +86,7 @@ internal static class ConfigCommands
 
     private static Command Put()
     {
-        Argument<string> key = new("key") { CompletionSources = { NameCompletion.Keys } };
+        Argument<string> key = new("key") { CompletionSources = { NameCompletionProvider.Keys } };
         Argument<string?> value = new("value")
         {
             Description = "The value. If it is omitted, it is read from --file or standard input. Put a value that begins with - after --.",
@@ -141,9 +142,9 @@ internal static class ConfigCommands
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             ConfigRevision written = await client.Configuration.PutAsync(parsed.GetRequiredValue(key), bytes, options, cancelled);
             await ValidationResultPrinter.WarnAsync(written.Check);
-            await ActiveRolloutWarning.WarnOfKeyAsync(client, parsed.GetRequiredValue(key), cancelled);
-            if (CommandOutput.IsJson(parsed))
-                CommandOutput.WriteJson(written);
+            await ActiveRolloutWarningPrinter.WarnOfKeyAsync(client, parsed.GetRequiredValue(key), cancelled);
+            if (CommandOutputWriter.IsJson(parsed))
+                CommandOutputWriter.WriteJson(written);
             else
                 Console.WriteLine($"version {written.Version}, revision {written.Revision}");
             ValidationResultPrinter.Summarize(parsed, written.Check);
@@ -180,14 +181,14 @@ internal static class ConfigCommands
 
     private static Command Remove()
     {
-        Argument<string> key = new("key") { CompletionSources = { NameCompletion.Keys } };
+        Argument<string> key = new("key") { CompletionSources = { NameCompletionProvider.Keys } };
         Command remove = new("rm", "Deletes a key.") { key, IfVersion };
         remove.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             bool existed = await client.Configuration.DeleteAsync(
                 parsed.GetRequiredValue(key), new DeleteOptions { ExpectedVersion = parsed.GetValue(IfVersion) }, cancelled);
-            await ActiveRolloutWarning.WarnOfKeyAsync(client, parsed.GetRequiredValue(key), cancelled);
+            await ActiveRolloutWarningPrinter.WarnOfKeyAsync(client, parsed.GetRequiredValue(key), cancelled);
             if (!existed)
                 await Console.Error.WriteLineAsync($"coordctl: key {parsed.GetValue(key)} does not exist.");
             return existed ? ExitCode.Done : ExitCode.No;
@@ -201,7 +202,7 @@ internal static class ConfigCommands
         {
             DefaultValueFactory = _ => "",
             Description = "Lists only keys that begin with this prefix.",
-            CompletionSources = { NameCompletion.Keys },
+            CompletionSources = { NameCompletionProvider.Keys },
         };
         Command list = new("ls", "Lists keys and their values.") { prefix, AtRevision, At };
         list.SetAction(async (parsed, cancelled) =>
@@ -214,9 +215,9 @@ internal static class ConfigCommands
             {
                 entries.Add(ConfigEntryOutput.Of(entry));
             }
-            if (CommandOutput.IsJson(parsed))
+            if (CommandOutputWriter.IsJson(parsed))
             {
-                entries.ForEach(CommandOutput.WriteJson);
+                entries.ForEach(CommandOutputWriter.WriteJson);
                 return ExitCode.Done;
             }
             if (entries.Count == 0)
@@ -226,7 +227,7 @@ internal static class ConfigCommands
                     : "";
                 await Console.Error.WriteLineAsync($"coordctl: no key begins with \"{parsed.GetValue(prefix)}\". {nearby}".TrimEnd());
             }
-            CommandOutput.WriteTable(["key", "value", "version", "revision", "changed"], entries.Select(entry => (IReadOnlyList<string>)
+            CommandOutputWriter.WriteTable(["key", "value", "version", "revision", "changed"], entries.Select(entry => (IReadOnlyList<string>)
             [
                 entry.Key, entry.Listed, entry.Version.ToString(CultureInfo.InvariantCulture), entry.ModifyRevision.ToString(CultureInfo.InvariantCulture),
                 entry.ModifiedAt is { } at ? HumanTimeFormat.Format(at) : "",

@@ -14,7 +14,7 @@ internal static class ImportExportCommands
         Description = "The key prefix of the settings. With app/, the setting Shop:Currency is stored as app/Shop/Currency.",
         HelpName = "prefix",
         Required = true,
-        CompletionSources = { NameCompletion.Keys },
+        CompletionSources = { NameCompletionProvider.Keys },
     };
 
     public static Command Import()
@@ -46,7 +46,7 @@ internal static class ImportExportCommands
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             string prefix = parsed.GetRequiredValue(Prefix);
             ImportResult result = await client.Configuration.ImportAsync(prefix, settings, options, cancelled);
-            await UnencryptedSecretWarning.WriteAsync(client, prefix, secrets, cancelled);
+            await UnencryptedSecretWarningPrinter.WriteAsync(client, prefix, secrets, cancelled);
             bool isTrial = parsed.GetValue(trial);
             if (result.Transactions > 1)
             {
@@ -56,7 +56,7 @@ internal static class ImportExportCommands
             }
             if (!isTrial)
                 result = await client.Configuration.ImportAsync(prefix, settings, options with { DryRun = false }, cancelled);
-            await ActiveRolloutWarning.WarnOfFolderAsync(client, prefix, cancelled);
+            await ActiveRolloutWarningPrinter.WarnOfFolderAsync(client, prefix, cancelled);
             await ValidationResultPrinter.WarnAsync(result.Check);
             Write(parsed, result, isTrial, hidesValues: secrets is not null);
             ValidationResultPrinter.Summarize(parsed, result.Check);
@@ -81,7 +81,7 @@ internal static class ImportExportCommands
             List<string> leftOut = [];
             IReadOnlyList<Setting> settings = await client.Configuration.ExportAsync(prefix, leftOut.Add, cancelled);
             foreach (string problem in leftOut)
-                await Console.Error.WriteLineAsync($"coordctl: omitted: {CommandOutput.Printable(problem)}");
+                await Console.Error.WriteLineAsync($"coordctl: omitted: {CommandOutputWriter.Printable(problem)}");
             if (settings.Count == 0 && leftOut.Count == 0)
             {
                 await Console.Error.WriteLineAsync(
@@ -133,7 +133,7 @@ internal static class ImportExportCommands
             if (SecretSettingDetector.HasKubernetesSecret(TextDecoder.Decode(text) ?? ""))
                 (secrets ??= []).AddRange(read);
             foreach (string warning in read.Select(setting => setting.Warning).OfType<string>())
-                await Console.Error.WriteLineAsync(CommandOutput.Printable($"coordctl: {warning}"));
+                await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: {warning}"));
             if (files.Length == 1)
                 return (read, secrets);
             settings.AddRange(read);
@@ -147,9 +147,9 @@ internal static class ImportExportCommands
 
     public static void Write(ParseResult parsed, ImportResult result, bool isTrial, bool hidesValues)
     {
-        if (CommandOutput.IsJson(parsed))
+        if (CommandOutputWriter.IsJson(parsed))
         {
-            CommandOutput.WriteJson(new { result.Written, result.Deleted, result.Unchanged, result.Transactions });
+            CommandOutputWriter.WriteJson(new { result.Written, result.Deleted, result.Unchanged, result.Transactions });
             return;
         }
         foreach (SettingChange change in isTrial ? result.Changes : [])

@@ -31,7 +31,7 @@ internal static class RetentionCommand
                 string days = ((double)summary.HistoryRetentionUs / TimeSpan.MicrosecondsPerDay).ToString("0.##", CultureInfo.InvariantCulture);
                 string shown = days == "0" ? "Not set. The history lasts at most one day. To extend it, run coordctl config retention 90d" : $"{days}d";
                 Console.WriteLine(
-                    CommandOutput.IsJson(parsed) ? $"{{\"group\":{group},\"retentionDays\":{days}}}" : groups == 1 ? shown : $"group {group}: {shown}");
+                    CommandOutputWriter.IsJson(parsed) ? $"{{\"group\":{group},\"retentionDays\":{days}}}" : groups == 1 ? shown : $"group {group}: {shown}");
             }
             return ExitCode.Done;
         });

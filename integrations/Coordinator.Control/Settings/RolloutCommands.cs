@@ -49,7 +49,7 @@ internal static class RolloutCommands
             (IReadOnlyList<Setting> settings, IReadOnlyList<Setting>? secrets) =
                 await ReadAsync(parsed.GetValue(files) ?? [], parsed.GetValue(encoding), options, cancelled);
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
-            await UnencryptedSecretWarning.WriteAsync(client, parsed.GetRequiredValue(prefix), secrets, cancelled);
+            await UnencryptedSecretWarningPrinter.WriteAsync(client, parsed.GetRequiredValue(prefix), secrets, cancelled);
             if (parsed.GetValue(isDryRun))
                 return await PreviewAsync(parsed, client, parsed.GetRequiredValue(prefix), settings, secrets is not null, options, cancelled);
             SettingsRelease made = await client.Configuration.RollOutAsync(
@@ -59,9 +59,9 @@ internal static class RolloutCommands
                 await WarnOfUnusedLabelAsync(client, made.Prefix, label, cancelled);
             bool isLate = (parsed.GetValue(isWaiting) || parsed.GetValue(waitTimeout) is not null)
                 && !await WaitAsync(made, parsed.GetValue(waitTimeout), cancelled);
-            if (CommandOutput.IsJson(parsed))
+            if (CommandOutputWriter.IsJson(parsed))
             {
-                CommandOutput.WriteJson(Shown(made));
+                CommandOutputWriter.WriteJson(Shown(made));
             }
             else if (made.Keys.Count == 0)
             {
@@ -100,8 +100,8 @@ internal static class RolloutCommands
             await rollout.PublishAsync(
                 new ReleaseOptions { SkipValidation = parsed.GetValue(isUnchecked), IgnoreCanaries = parsed.GetValue(ignoresCanaries) }, cancelled);
             await ValidationResultPrinter.WarnAsync(rollout.Check);
-            if (CommandOutput.IsJson(parsed))
-                CommandOutput.WriteJson(Shown(rollout));
+            if (CommandOutputWriter.IsJson(parsed))
+                CommandOutputWriter.WriteJson(Shown(rollout));
             else
                 Console.WriteLine($"{Count(rollout)} changed for all instances (rollout {rollout.Id})");
             ValidationResultPrinter.Summarize(parsed, rollout.Check);
@@ -121,18 +121,19 @@ internal static class RolloutCommands
             SettingsRelease rollout = await FindAsync(client, parsed.GetRequiredValue(prefix), parsed.GetValue(id), cancelled);
             (bool wasDropped, bool wasPublished) = (rollout.IsDropped, rollout.IsPublished);
             if (wasPublished && parsed.GetValue(id) is null)
-                await EmptyRolloutMarker.ThrowIfLatestAsync(new ClientRolloutStore(client.Configuration), rollout.Prefix, cancelled);
+                await EmptyRolloutRecorder.ThrowIfLatestAsync(new ClientRolloutStore(client.Configuration), rollout.Prefix, cancelled);
             IReadOnlyList<string> kept = await rollout.DropAsync(cancelled);
             await ValidationResultPrinter.WarnAsync(rollout.Check);
             foreach (string key in kept)
-                await Console.Error.WriteLineAsync($"coordctl: {CommandOutput.Printable(key)} was not reverted because it has changed since the rollout.");
-            if (CommandOutput.IsJson(parsed))
+                await Console.Error.WriteLineAsync(
+                    $"coordctl: {CommandOutputWriter.Printable(key)} was not reverted because it has changed since the rollout.");
+            if (CommandOutputWriter.IsJson(parsed))
             {
-                CommandOutput.WriteJson(Shown(rollout));
+                CommandOutputWriter.WriteJson(Shown(rollout));
             }
             else if (wasDropped)
             {
-                Console.WriteLine($"Nothing was changed. Rollout {rollout.Id} was already dropped ({CommandOutput.Printable(rollout.Reason ?? "")}).");
+                Console.WriteLine($"Nothing was changed. Rollout {rollout.Id} was already dropped ({CommandOutputWriter.Printable(rollout.Reason ?? "")}).");
             }
             else if (wasPublished)
             {
@@ -140,7 +141,7 @@ internal static class RolloutCommands
                 Console.WriteLine(
                     $"Rollout {rollout.Id} was dropped. It had been published to all instances. Reverted:{(reverted.Length == 0 ? " nothing" : "")}");
                 foreach (string key in reverted)
-                    Console.WriteLine($"  {CommandOutput.Printable(key)}");
+                    Console.WriteLine($"  {CommandOutputWriter.Printable(key)}");
             }
             else
             {
@@ -162,13 +163,13 @@ internal static class RolloutCommands
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             IReadOnlyList<SettingsRelease> rollouts = await client.Configuration.ListRolloutsAsync(parsed.GetRequiredValue(prefix), cancelled);
-            if (CommandOutput.IsJson(parsed))
+            if (CommandOutputWriter.IsJson(parsed))
             {
                 foreach (SettingsRelease rollout in rollouts)
-                    CommandOutput.WriteJson(Shown(rollout));
+                    CommandOutputWriter.WriteJson(Shown(rollout));
                 return ExitCode.Done;
             }
-            CommandOutput.WriteTable(["prefix", "rollout", "settings", "live", "by", "at"], rollouts.Select(rollout => (IReadOnlyList<string>)
+            CommandOutputWriter.WriteTable(["prefix", "rollout", "settings", "live", "by", "at"], rollouts.Select(rollout => (IReadOnlyList<string>)
             [
                 rollout.Prefix, rollout.Id, $"{rollout.Keys.Count}", rollout.IsDropped
                     ? $"dropped: {rollout.Reason}"
@@ -188,20 +189,20 @@ internal static class RolloutCommands
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             IReadOnlyList<SettingsInstances> found = await client.Configuration.FindInstancesAsync(parsed.GetRequiredValue(prefix), cancelled);
-            if (CommandOutput.IsJson(parsed))
+            if (CommandOutputWriter.IsJson(parsed))
             {
                 foreach (SettingsInstances same in found)
-                    CommandOutput.WriteJson(same);
+                    CommandOutputWriter.WriteJson(same);
                 return ExitCode.Done;
             }
             if (found.Count == 0)
                 await Console.Error.WriteLineAsync($"coordctl: no running instance uses settings under {parsed.GetValue(prefix)}.");
             foreach (SettingsInstances same in found.Where(same => same.InvalidOptions.Count > 0))
             {
-                await Console.Error.WriteLineAsync(CommandOutput.Printable(
+                await Console.Error.WriteLineAsync(CommandOutputWriter.Printable(
                     $"coordctl: invalid options on {new ReleaseInstances(same.Count, same.Names, "")}: {string.Join(", ", same.InvalidOptions)}."));
             }
-            CommandOutput.WriteTable(["instances", "follow", "labels", "revision", "rollout", "examples"], found.Select(same => (IReadOnlyList<string>)
+            CommandOutputWriter.WriteTable(["instances", "follow", "labels", "revision", "rollout", "examples"], found.Select(same => (IReadOnlyList<string>)
             [
                 $"{same.Count}", same.Prefix, string.Join(", ", same.Labels), $"{same.Revision}",
                 same.Problem is { } problem ? $"rejected: {problem}" : string.Join(", ", same.Releases), string.Join(", ", same.Names.Take(3)),
@@ -229,13 +230,13 @@ internal static class RolloutCommands
     {
         // Show the changes first, because they help to understand a rejection.
         ReleasePreview preview = await client.Configuration.PreviewRolloutAsync(prefix, settings, options with { SkipValidation = true }, cancelled);
-        if (!CommandOutput.IsJson(parsed))
+        if (!CommandOutputWriter.IsJson(parsed))
             ImportExportCommands.Write(parsed, preview.Plan, isTrial: true, hasSecret);
         if (!options.SkipValidation)
             preview = await client.Configuration.PreviewRolloutAsync(prefix, settings, options, cancelled);
         await ValidationResultPrinter.WarnAsync(preview.Check);
-        if (CommandOutput.IsJson(parsed))
-            CommandOutput.WriteJson(new { preview.Plan.Written, preview.Plan.Deleted, preview.Plan.Unchanged, preview.Plan.Transactions, preview.Check });
+        if (CommandOutputWriter.IsJson(parsed))
+            CommandOutputWriter.WriteJson(new { preview.Plan.Written, preview.Plan.Deleted, preview.Plan.Unchanged, preview.Plan.Transactions, preview.Check });
         ValidationResultPrinter.Summarize(parsed, preview.Check);
         return ExitCode.Done;
     }
@@ -254,7 +255,7 @@ internal static class RolloutCommands
         }
         catch (OperationCanceledException) when (limit.IsCancellationRequested && !cancelled.IsCancellationRequested)
         {
-            await Console.Error.WriteLineAsync(CommandOutput.Printable(
+            await Console.Error.WriteLineAsync(CommandOutputWriter.Printable(
                 $"coordctl: the targeted instances did not all confirm rollout {rollout.Id} "
                 + $"within {CommandLineDurationFormat.Format(timeout.GetValueOrDefault())}. "
                 + $"The rollout is still active. To see the instances, run coordctl config instances {rollout.Prefix}"));
@@ -262,7 +263,8 @@ internal static class RolloutCommands
         }
     }
 
-    private static Argument<string> Prefix(string description) => new("prefix") { Description = description, CompletionSources = { NameCompletion.Keys } };
+    private static Argument<string> Prefix(string description) =>
+        new("prefix") { Description = description, CompletionSources = { NameCompletionProvider.Keys } };
 
     private static string Count(SettingsRelease rollout) => rollout.Keys.Count == 1 ? "1 setting was" : $"{rollout.Keys.Count} settings were";
 
@@ -278,10 +280,10 @@ internal static class RolloutCommands
     private static async Task<SettingsRelease> FindAsync(CoordinatorClient client, string prefix, string? id, CancellationToken cancelled)
     {
         SettingsRelease latest = await client.Configuration.FindRolloutAsync(prefix, cancelled)
-            ?? throw ErrorMapper.Of(Contracts.ErrorCode.ReleaseNotFound, $"There is no rollout of the settings under \"{prefix}\".");
+            ?? throw CoordinatorExceptionFactory.Of(Contracts.ErrorCode.ReleaseNotFound, $"There is no rollout of the settings under \"{prefix}\".");
         return id is null || id == latest.Id
             ? latest
-            : throw ErrorMapper.Of(Contracts.ErrorCode.ReleaseNotFound,
+            : throw CoordinatorExceptionFactory.Of(Contracts.ErrorCode.ReleaseNotFound,
                 $"The latest rollout of the settings under \"{prefix}\" is {latest.Id}, not {id}. Nothing was changed.");
     }
 
@@ -295,7 +297,7 @@ internal static class RolloutCommands
         string[] labels = [.. running.SelectMany(same => same.Labels).Distinct().Order(StringComparer.Ordinal)];
         if (!labels.Contains(label))
         {
-            await Console.Error.WriteLineAsync(CommandOutput.Printable(
+            await Console.Error.WriteLineAsync(CommandOutputWriter.Printable(
                 $"coordctl: no running instance has the label {label}, so the rollout has no effect until one starts. "
                 + $"Labels in use: {string.Join(", ", labels.DefaultIfEmpty("none"))}."));
         }

@@ -11,13 +11,13 @@ internal static class ValidationResultPrinter
     public static async Task WarnAsync(ReleaseCheck? check)
     {
         foreach (string warning in check?.Warnings() ?? [])
-            await Console.Error.WriteLineAsync(CommandOutput.Printable($"coordctl: {warning}"));
+            await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: {warning}"));
     }
 
     /// <summary>Names the instances that validated the change. JSON output already contains them.</summary>
     public static void Summarize(ParseResult parsed, ReleaseCheck? check)
     {
-        if (check is not null && !CommandOutput.IsJson(parsed))
-            Console.WriteLine(CommandOutput.Printable(check.Summary()));
+        if (check is not null && !CommandOutputWriter.IsJson(parsed))
+            Console.WriteLine(CommandOutputWriter.Printable(check.Summary()));
     }
 }

@@ -47,7 +47,8 @@ internal sealed class BackgroundWorkExecution : IDisposable
         }
         catch (Exception e) when (!StopExceptionClassifier.IsOrderly(e) || (_held.IsHeld && !stopping.IsCancellationRequested))
         {
-            CallListeners(() => Span?.SetStatus(ActivityStatusCode.Error, FailureSummary.Of(e)).SetTag("error.type", e.GetType().FullName).AddException(e));
+            CallListeners(
+                () => Span?.SetStatus(ActivityStatusCode.Error, FailureSummaryFormatter.Of(e)).SetTag("error.type", e.GetType().FullName).AddException(e));
             throw;
         }
     }

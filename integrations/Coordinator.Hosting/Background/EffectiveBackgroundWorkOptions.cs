@@ -9,7 +9,7 @@ namespace Coordinator.Hosting;
 internal sealed class EffectiveBackgroundWorkOptions : IDisposable
 {
     private readonly ILogger _log;
-    private readonly ReloadingOptions<BackgroundWorkOptions> _options;
+    private readonly ReloadingOptionsMonitor<BackgroundWorkOptions> _options;
     private volatile Period _period = new(IsEnabled: true);
 
     public EffectiveBackgroundWorkOptions(IServiceProvider services, ILogger log)

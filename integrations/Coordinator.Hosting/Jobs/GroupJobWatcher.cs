@@ -18,12 +18,12 @@ internal sealed class GroupJobWatcher(CoordinatorJobs jobs, int group, TimeProvi
     private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(30);
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<string, JobState> _states = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, LocalJobState> _states = new(StringComparer.Ordinal);
     private long _session;
 
     public LeaderClockOffset Clock { get; } = new();
 
-    public bool IsFollowing(JobState state)
+    public bool IsFollowing(LocalJobState state)
     {
         lock (_gate)
             return state.Session != 0 && state.Session == _session;
@@ -33,7 +33,7 @@ internal sealed class GroupJobWatcher(CoordinatorJobs jobs, int group, TimeProvi
     /// Starts tracking a job before it is registered, because the watch can report the job before the registration's
     /// response arrives.
     /// </summary>
-    public void Expect(JobState state)
+    public void Expect(LocalJobState state)
     {
         lock (_gate)
         {
@@ -43,7 +43,7 @@ internal sealed class GroupJobWatcher(CoordinatorJobs jobs, int group, TimeProvi
     }
 
     /// <summary>Stops tracking a job that was unregistered.</summary>
-    public void Forget(JobState state)
+    public void Forget(LocalJobState state)
     {
         lock (_gate)
             _states.Remove(state.Name);
@@ -52,7 +52,7 @@ internal sealed class GroupJobWatcher(CoordinatorJobs jobs, int group, TimeProvi
     /// <summary>
     /// Records that a job was registered in <paramref name="session"/>, and starts watching that session if it is new.
     /// </summary>
-    public void Follow(JobState state, long session, CancellationToken stopping)
+    public void Follow(LocalJobState state, long session, CancellationToken stopping)
     {
         lock (_gate)
         {
@@ -111,7 +111,7 @@ internal sealed class GroupJobWatcher(CoordinatorJobs jobs, int group, TimeProvi
             if (Find(job.Name) is { } known)
                 news.Report(jobs, known, known.Report(job, now), job);
         }
-        foreach (JobState lost in page.Lost.Select(Find).OfType<JobState>())
+        foreach (LocalJobState lost in page.Lost.Select(Find).OfType<LocalJobState>())
         {
             lock (_gate)
                 lost.Session = 0;
@@ -138,17 +138,17 @@ internal sealed class GroupJobWatcher(CoordinatorJobs jobs, int group, TimeProvi
 
     private void SignalAll()
     {
-        foreach (JobState state in States())
+        foreach (LocalJobState state in States())
             state.Signal();
     }
 
-    private JobState? Find(string name)
+    private LocalJobState? Find(string name)
     {
         lock (_gate)
             return _states.GetValueOrDefault(name);
     }
 
-    private JobState[] States()
+    private LocalJobState[] States()
     {
         lock (_gate)
             return [.. _states.Values];

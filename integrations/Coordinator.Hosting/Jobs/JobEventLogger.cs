@@ -11,7 +11,7 @@ internal sealed class JobEventLogger(ILogger log)
     /// <param name="before">
     /// The previous state of the job, or <see langword="null"/> if this is the first update.
     /// </param>
-    public void Report(CoordinatorJobs jobs, JobState state, JobInfo? before, JobInfo now)
+    public void Report(CoordinatorJobs jobs, LocalJobState state, JobInfo? before, JobInfo now)
     {
         bool isInForce = now.Schedule == state.Schedule.Text;
         bool wasInForce = before is null || before.Schedule == state.Schedule.Text;
@@ -40,7 +40,7 @@ internal sealed class JobEventLogger(ILogger log)
     /// Warns if a run might have been missed before a schedule change. Below feature level 11, the cluster does not
     /// keep the replaced schedule, and the missed runs cannot be computed.
     /// </summary>
-    private void ReportUncheckedRuns(JobState state, JobInfo now)
+    private void ReportUncheckedRuns(LocalJobState state, JobInfo now)
     {
         DateTimeOffset lastDue = DateTimeOffset.FromUnixTimeMilliseconds(now.DueAfterUnixMs);
         DateTimeOffset changed = DateTimeOffset.FromUnixTimeMilliseconds(now.ScheduleSinceUnixMs);
@@ -53,7 +53,7 @@ internal sealed class JobEventLogger(ILogger log)
     /// run might have crashed, so another instance must log the loss. Every instance sees the loss, so choosing one by
     /// name avoids duplicate log entries.
     /// </summary>
-    private async Task ReportLossAsync(CoordinatorJobs jobs, JobState state, JobInfo now)
+    private async Task ReportLossAsync(CoordinatorJobs jobs, LocalJobState state, JobInfo now)
     {
         try
         {
@@ -69,13 +69,13 @@ internal sealed class JobEventLogger(ILogger log)
         JobLog.LostElsewhere(LogOf(state), state.Name, DueOf(state, lost), lost.Instance, NextOf(state, now));
     }
 
-    private ILogger LogOf(JobState state) => state.Partition?.Log ?? log;
+    private ILogger LogOf(LocalJobState state) => state.Partition?.Log ?? log;
 
-    private static DateTimeOffset DueOf(JobState state, JobRunInfo run) =>
+    private static DateTimeOffset DueOf(LocalJobState state, JobRunInfo run) =>
         state.Schedule.InZone(DateTimeOffset.FromUnixTimeMilliseconds(run.DueUnixMs));
 
     /// <summary>Returns a sentence for the log that says what happens to the latest lost run.</summary>
-    private static string NextOf(JobState state, JobInfo now) =>
+    private static string NextOf(LocalJobState state, JobInfo now) =>
         now.Run?.DueUnixMs == now.Runs[0].DueUnixMs || now.AlsoPending.Prepend(now.Pending).Any(pending => pending?.DueUnixMs == now.Runs[0].DueUnixMs)
             ? "Another instance will restart the run."
             : state.AfterLastLoss;

@@ -11,7 +11,8 @@ namespace Coordinator.Hosting;
 /// has ended, and the release request reports the outcome of the run.
 /// </summary>
 internal sealed class JobExecution(
-    JobState state, GrantedJobRun start, Func<IServiceProvider, ScheduledJob> create, IServiceScopeFactory scopes, TimeProvider time, ILogger log) : IDisposable
+    LocalJobState state, GrantedJobRun start, Func<IServiceProvider, ScheduledJob> create, IServiceScopeFactory scopes, TimeProvider time,
+    ILogger log) : IDisposable
 {
     private readonly JobRun _run = start.Run;
     private readonly CancellationTokenSource _stop = new();
@@ -126,7 +127,7 @@ internal sealed class JobExecution(
 
     private RunResult Fail(Exception fault, Activity? span)
     {
-        RunResult failed = new() { Outcome = RunOutcome.Failed, Message = FailureSummary.Of(fault, span) };
+        RunResult failed = new() { Outcome = RunOutcome.Failed, Message = FailureSummaryFormatter.Of(fault, span) };
         bool isBlocked = FormerHolderErrorMarker.Find(fault) is not null;
         JobLog.Failed(log, fault, _run.Name, DurationFormat.Of(Duration()), _run.ScheduledFor, _run.Attempt, PlanRetry(failed, isBlocked));
         return failed;
@@ -153,7 +154,7 @@ internal sealed class JobExecution(
         };
         RunResult stopped = new() { Outcome = isHandedOver ? RunOutcome.HandedOver : RunOutcome.Stopped };
         if (!isHandedOver)
-            stopped.Message = FailureSummary.Shorten(why);
+            stopped.Message = FailureSummaryFormatter.Shorten(why);
         string next = isHandedOver ? "Another instance will restart the run."
             : reason == StopReason.Limit ? PlanRetry(stopped)
             : reason == StopReason.Instance

@@ -12,7 +12,7 @@ namespace Coordinator.Hosting;
 /// <param name="runs">The limit on the runs of all jobs of this instance.</param>
 /// <param name="execute">Executes a granted run. The returned task completes when the run has ended.</param>
 internal sealed class JobLoop(
-    JobState state, CoordinatorClient client, JobRegistrar followers, FairConcurrencyLimiter runs, Func<GrantedJobRun, Task> execute, TimeProvider time,
+    LocalJobState state, CoordinatorClient client, JobRegistrar followers, FairConcurrencyLimiter runs, Func<GrantedJobRun, Task> execute, TimeProvider time,
     ILogger log)
 {
     private static readonly TimeSpan MinPause = TimeSpan.FromSeconds(1);

@@ -6,7 +6,7 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Keeps a job's <see cref="JobState"/> up to date with the job's options and the instance's
+/// Keeps a job's <see cref="LocalJobState"/> up to date with the job's options and the instance's
 /// <see cref="EffectiveBackgroundWorkOptions"/>, and logs the meaning of each schedule.
 /// </summary>
 internal sealed class JobOptionsApplier : IDisposable
@@ -16,8 +16,8 @@ internal sealed class JobOptionsApplier : IDisposable
     private readonly EffectiveBackgroundWorkOptions _work;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
-    private readonly ReloadingOptions<ScheduledJobOptions> _options;
-    private JobState? _state;
+    private readonly ReloadingOptionsMonitor<ScheduledJobOptions> _options;
+    private LocalJobState? _state;
 
     public JobOptionsApplier(string name, IServiceProvider services, EffectiveBackgroundWorkOptions work, TimeProvider time, ILogger log)
     {
@@ -27,7 +27,7 @@ internal sealed class JobOptionsApplier : IDisposable
         ApplyBackgroundWork();
     }
 
-    public JobState State => _state!;
+    public LocalJobState State => _state!;
 
     public void Dispose()
     {
@@ -49,7 +49,7 @@ internal sealed class JobOptionsApplier : IDisposable
         if (_state is null || _state.Options.Enabled != options.Enabled || (options.Enabled && _state.Schedule.Text != schedule.Text))
             Log(options, schedule);
         if (_state is null)
-            _state = new JobState(_name, options, schedule);
+            _state = new LocalJobState(_name, options, schedule);
         else
             _state.Configure(options, schedule);
     }

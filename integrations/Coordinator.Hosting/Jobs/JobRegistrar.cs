@@ -16,19 +16,19 @@ internal sealed class JobRegistrar(TimeProvider time, ILogger log, JobEventLogge
     private readonly FairConcurrencyLimiter _requests = new(64);
     private readonly JobSessionAllocator _sessions = new();
     private readonly ConcurrentDictionary<(CoordinatorJobs, int), GroupJobWatcher> _groups = new();
-    private readonly ConcurrentDictionary<JobState, GroupJobWatcher> _ofJobs = new();
+    private readonly ConcurrentDictionary<LocalJobState, GroupJobWatcher> _ofJobs = new();
 
     /// <summary>
     /// Returns whether a job is registered and its state is being watched. Returns <see langword="false"/> if the job
     /// must be registered again. That is necessary when the job's session has ended or the cluster's state for the job
     /// must be corrected.
     /// </summary>
-    public bool IsFollowing(JobState state) =>
+    public bool IsFollowing(LocalJobState state) =>
         _ofJobs.TryGetValue(state, out GroupJobWatcher? follower) && follower.IsFollowing(state) && !state.NeedsRegistration(time.GetUtcNow());
 
     /// <summary>Registers a job and starts watching its state.</summary>
     /// <param name="stopping">Cancels the registration and also ends the watch.</param>
-    public async Task FollowAsync(CoordinatorJobs ofClient, JobState state, CancellationToken stopping)
+    public async Task FollowAsync(CoordinatorJobs ofClient, LocalJobState state, CancellationToken stopping)
     {
         using IDisposable slot = await _requests.EnterAsync(stopping);
         CoordinatorJobs jobs = _sessions.Assign(ofClient, state);
@@ -63,7 +63,7 @@ internal sealed class JobRegistrar(TimeProvider time, ILogger log, JobEventLogge
     /// to an earlier schedule.
     /// </summary>
     /// <returns><see langword="false"/> if the cluster's feature level does not support unregistering.</returns>
-    public async Task<bool> TryUnregisterAsync(CoordinatorJobs ofClient, JobState state, CancellationToken stopping)
+    public async Task<bool> TryUnregisterAsync(CoordinatorJobs ofClient, LocalJobState state, CancellationToken stopping)
     {
         if (!_ofJobs.TryGetValue(state, out GroupJobWatcher? follower))
         {

@@ -53,7 +53,7 @@ internal sealed class JobRunner(
                 throw new InvalidOperationException(
                     $"Job \"{nested.Name}\" has a name that is reserved for the partitions of job \"{job.Name}\". Rename one of the jobs.");
             }
-            states.Add(new PartitionedJob(settings.State, source, client, states, scopes, time, log));
+            states.Add(new PartitionedJobRunner(settings.State, source, client, states, scopes, time, log));
         }
         return base.StartAsync(cancellationToken);
     }
@@ -157,7 +157,7 @@ internal sealed class JobRunner(
         ? partitioned.RunAsync((state, tryRetire) => RunLoopAsync(job, state, followers, tryRetire), _stopping.Token)
         : RunLoopAsync(job, states.Find(job.Name), followers, tryRetire: null);
 
-    private async Task RunLoopAsync(JobDefinition job, JobState state, JobRegistrar followers, Func<bool>? tryRetire)
+    private async Task RunLoopAsync(JobDefinition job, LocalJobState state, JobRegistrar followers, Func<bool>? tryRetire)
     {
         await Task.Yield();
         ILogger jobLog = state.Partition?.Log ?? log;

@@ -10,11 +10,11 @@ namespace Coordinator.Hosting;
 internal sealed class JobSessionAllocator
 {
     private readonly Lock _gate = new();
-    private readonly Dictionary<JobState, Session> _assigned = [];
+    private readonly Dictionary<LocalJobState, Session> _assigned = [];
     private readonly Dictionary<CoordinatorJobs, List<Session>> _ofClients = [];
 
     /// <summary>Returns the session of a job. A new job gets the client's first session that has room.</summary>
-    public CoordinatorJobs Assign(CoordinatorJobs ofClient, JobState state)
+    public CoordinatorJobs Assign(CoordinatorJobs ofClient, LocalJobState state)
     {
         lock (_gate)
         {
@@ -30,7 +30,7 @@ internal sealed class JobSessionAllocator
     }
 
     /// <summary>Frees the place of a job that is no longer registered.</summary>
-    public void Release(JobState state)
+    public void Release(LocalJobState state)
     {
         lock (_gate)
         {

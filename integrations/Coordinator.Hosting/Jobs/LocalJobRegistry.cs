@@ -7,22 +7,22 @@ namespace Coordinator.Hosting;
 /// </summary>
 internal sealed class LocalJobRegistry
 {
-    private readonly ConcurrentDictionary<string, JobState> _states = new(StringComparer.Ordinal);
-    private readonly ConcurrentQueue<PartitionedJob> _partitioned = [];
+    private readonly ConcurrentDictionary<string, LocalJobState> _states = new(StringComparer.Ordinal);
+    private readonly ConcurrentQueue<PartitionedJobRunner> _partitioned = [];
 
     /// <summary>The jobs with a partition source. <see cref="All"/> contains a job for each partition.</summary>
-    public IEnumerable<PartitionedJob> Partitioned => _partitioned;
+    public IEnumerable<PartitionedJobRunner> Partitioned => _partitioned;
 
-    public IEnumerable<JobState> All => _states.Values.OrderBy(state => state.Name, StringComparer.Ordinal);
+    public IEnumerable<LocalJobState> All => _states.Values.OrderBy(state => state.Name, StringComparer.Ordinal);
 
     public IEnumerable<(string Name, string? Problem)> FindProblems(DateTimeOffset now) =>
         Partitioned.Select(job => (job.Name, job.Problem)).Concat(All.Select(job => (job.Name, job.FindProblem(now))));
 
-    public JobState Find(string name) => _states[name];
+    public LocalJobState Find(string name) => _states[name];
 
-    public void Add(JobState state) => _states[state.Name] = state;
+    public void Add(LocalJobState state) => _states[state.Name] = state;
 
-    public void Add(PartitionedJob job) => _partitioned.Enqueue(job);
+    public void Add(PartitionedJobRunner job) => _partitioned.Enqueue(job);
 
     public void Remove(string name) => _states.TryRemove(name, out _);
 }

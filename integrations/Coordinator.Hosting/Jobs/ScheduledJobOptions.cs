@@ -6,7 +6,7 @@ using Coordinator.Hosting.Planning;
 namespace Coordinator.Hosting;
 
 /// <summary>Options that control when a scheduled job runs and how failures and interruptions are handled.</summary>
-public sealed class ScheduledJobOptions : IGuardedWorkOptions, IFencedWorkOptions
+public sealed class ScheduledJobOptions : IGuardedWorkOptions, ISupportsDeferredFencing
 {
     private const int MaxRetries = 100;
     private const int MaxRestarts = 10;
@@ -140,7 +140,7 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions, IFencedWorkOption
     public void BeginEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider>? check = null) =>
         Scopes.Add(begin, check);
 
-    void IFencedWorkOptions.FenceEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider> check) =>
+    void ISupportsDeferredFencing.FenceEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider> check) =>
         Scopes.Add(begin, check, isFence: true);
 
     /// <exception cref="FormatException">The schedule or time zone is invalid.</exception>

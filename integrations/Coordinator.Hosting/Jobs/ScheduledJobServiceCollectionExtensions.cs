@@ -93,7 +93,7 @@ public static class ScheduledJobServiceCollectionExtensions
             options.BindStrictly(section, isMonitored: false);
         if (configure is not null)
             options.Configure(configure);
-        services.AddSingleton<IValidateOptions<ScheduledJobOptions>>(new JobOptionsValidation(name, section?.Path));
+        services.AddSingleton<IValidateOptions<ScheduledJobOptions>>(new JobOptionsValidator(name, section?.Path));
         services.AddSingleton(new JobDefinition(name, provider => provider.GetRequiredService<TJob>()));
         services.TryAddScoped<TJob>();
         services.AddBackgroundWork();

@@ -84,7 +84,7 @@ public class LeaderService<TService>
         }
     }
 
-    private static bool IsPassing(ErrorCode code) => code == ErrorCode.Unauthenticated || ErrorClassifier.IsTransient(code);
+    private static bool IsPassing(ErrorCode code) => code == ErrorCode.Unauthenticated || ErrorCodeClassifier.IsTransient(code);
 
     /// <summary>
     /// Reads the current leaders of a service that allows several leaders. The leaders are the holders of the service's

@@ -5,7 +5,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Hosting;
 
 /// <summary>Options that control how a leader service runs.</summary>
-public sealed class LeaderServiceOptions : IGuardedWorkOptions, IFencedWorkOptions
+public sealed class LeaderServiceOptions : IGuardedWorkOptions, ISupportsDeferredFencing
 {
     /// <summary>
     /// Gets or sets the number of instances that run the service at the same time. All instances must use the same
@@ -63,7 +63,7 @@ public sealed class LeaderServiceOptions : IGuardedWorkOptions, IFencedWorkOptio
     public void BeginEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider>? check = null) =>
         Scopes.Add(begin, check);
 
-    void IFencedWorkOptions.FenceEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider> check) =>
+    void ISupportsDeferredFencing.FenceEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider> check) =>
         Scopes.Add(begin, check, isFence: true);
 
     internal void Check()

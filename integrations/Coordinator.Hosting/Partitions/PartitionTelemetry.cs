@@ -23,11 +23,11 @@ internal static class PartitionTelemetry
         return new Observation(service);
     }
 
-    public static void Record(string service, PartitionEvent reported)
+    public static void Record(string service, PartitionMemberEvent reported)
     {
-        if (reported is PartitionEvent.Stopped stopped)
+        if (reported is PartitionMemberEvent.Stopped stopped)
             Stops.Add(1, TagOf(service), new KeyValuePair<string, object?>("coordinator.reason", Enum.GetName(stopped.Reason)));
-        else if (reported is PartitionEvent.Failed)
+        else if (reported is PartitionMemberEvent.Failed)
             Failures.Add(1, TagOf(service));
     }
 

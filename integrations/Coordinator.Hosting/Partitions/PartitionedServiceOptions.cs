@@ -6,9 +6,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Hosting;
 
 /// <summary>Options that define the partitions of a service and control how they move between instances.</summary>
-public sealed class PartitionedServiceOptions : IGuardedWorkOptions, IFencedWorkOptions
+public sealed class PartitionedServiceOptions : IGuardedWorkOptions, ISupportsDeferredFencing
 {
-    private static readonly PartitionSettings Defaults = new();
+    private static readonly PartitionMemberSettings Defaults = new();
     private static readonly TimeSpan MaxTime = TimeSpan.FromDays(1);
 
     /// <summary>Gets or sets the number of partitions, which are named "0", "1" and so on.</summary>
@@ -65,7 +65,7 @@ public sealed class PartitionedServiceOptions : IGuardedWorkOptions, IFencedWork
 
     internal PartitionSourceType? PartitionSource { get; private set; }
 
-    internal PartitionSettings Settings => new()
+    internal PartitionMemberSettings Settings => new()
     {
         MaxPartitions = MaxPartitionsPerInstance,
         SettlingPeriod = SettlingPeriod,
@@ -88,7 +88,7 @@ public sealed class PartitionedServiceOptions : IGuardedWorkOptions, IFencedWork
     public void BeginEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider>? check = null) =>
         Scopes.Add(begin, check);
 
-    void IFencedWorkOptions.FenceEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider> check) =>
+    void ISupportsDeferredFencing.FenceEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider> check) =>
         Scopes.Add(begin, check, isFence: true);
 
     /// <summary>Validates the options.</summary>

@@ -21,7 +21,7 @@ internal sealed class PartitionedServiceRunner<TService>(
     private readonly DatabaseConnectionGauge _connections = new();
     private readonly ThrottledPartitionLogger _partitionLog = new(state.Name, time, log);
     private readonly TaskCompletionSource _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private ReloadingOptions<PartitionedServiceOptions>? _reloads;
+    private ReloadingOptionsMonitor<PartitionedServiceOptions>? _reloads;
     private PartitionedServiceOptions? _options;
     private CoordinatorClient? _client;
 
@@ -140,7 +140,7 @@ internal sealed class PartitionedServiceRunner<TService>(
                 member.SetCount(options.PartitionCount);
         }
 
-        static (PartitionSettings, string?, TimeSpan, string?) FixedPartOf(PartitionedServiceOptions one) =>
+        static (PartitionMemberSettings, string?, TimeSpan, string?) FixedPartOf(PartitionedServiceOptions one) =>
             (one.Settings, one.ClientKey, one.PartitionRefreshInterval, one.PartitionSource?.Name);
     }
 
@@ -166,27 +166,27 @@ internal sealed class PartitionedServiceRunner<TService>(
             PartitionLog.Returned(_partitionLog, partition.Name, state.Name);
     }
 
-    private void Report(PartitionEvent reported)
+    private void Report(PartitionMemberEvent reported)
     {
         PartitionTelemetry.Record(state.Name, reported);
         switch (reported)
         {
-            case PartitionEvent.Started started:
+            case PartitionMemberEvent.Started started:
                 PartitionLog.Started(_partitionLog, started.Partition, state.Name, started.FencingToken);
                 break;
-            case PartitionEvent.Stopped { Reason: PartitionStopReason.Lost } lost:
+            case PartitionMemberEvent.Stopped { Reason: PartitionStopReason.Lost } lost:
                 PartitionLog.Lost(_partitionLog, lost.Partition, state.Name);
                 break;
-            case PartitionEvent.Stopped stopped:
+            case PartitionMemberEvent.Stopped stopped:
                 PartitionLog.Stopped(_partitionLog, stopped.Partition, state.Name, stopped.Reason);
                 break;
-            case PartitionEvent.Failed failed:
+            case PartitionMemberEvent.Failed failed:
                 PartitionLog.Failed(_partitionLog, failed.Exception, failed.Partition, state.Name);
                 break;
-            case PartitionEvent.IgnoresCancellation overdue:
+            case PartitionMemberEvent.IgnoresCancellation overdue:
                 PartitionLog.IsOverdue(_partitionLog, overdue.Partition, state.Name, DurationFormat.Of(Current.StopTimeout));
                 break;
-            case PartitionEvent.RequestFailed request:
+            case PartitionMemberEvent.RequestFailed request:
                 PartitionLog.RequestFailed(_partitionLog, state.Name, request.Exception.Message);
                 break;
         }

@@ -23,7 +23,7 @@ internal sealed class PartitionedServiceState(string name)
 
     public int Unowned => ActiveStatus?.Unassigned ?? 0;
 
-    private PartitionStatus? ActiveStatus => Members.FirstOrDefault(member => !member.Value.IsCancellationRequested).Key?.Status;
+    private PartitionMemberStatus? ActiveStatus => Members.FirstOrDefault(member => !member.Value.IsCancellationRequested).Key?.Status;
 
     /// <summary>Returns a sentence for each problem that the health check reports.</summary>
     public IEnumerable<string> FindProblems()

@@ -3,7 +3,7 @@ using Coordinator.Client;
 namespace Coordinator.Hosting;
 
 /// <summary>Options that control how a startup task runs.</summary>
-public sealed class StartupTaskOptions : IGuardedWorkOptions, IFencedWorkOptions
+public sealed class StartupTaskOptions : IGuardedWorkOptions, ISupportsDeferredFencing
 {
     /// <summary>
     /// Gets or sets the service key of the client, if it was registered as a keyed service. The default is
@@ -17,6 +17,6 @@ public sealed class StartupTaskOptions : IGuardedWorkOptions, IFencedWorkOptions
     public void BeginEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider>? check = null) =>
         Scopes.Add(begin, check);
 
-    void IFencedWorkOptions.FenceEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider> check) =>
+    void ISupportsDeferredFencing.FenceEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider> check) =>
         Scopes.Add(begin, check, isFence: true);
 }

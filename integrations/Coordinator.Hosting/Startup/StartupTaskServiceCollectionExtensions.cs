@@ -41,7 +41,7 @@ public static class StartupTaskServiceCollectionExtensions
         services.AddSingleton(new StartupTaskDefinition(name, options, scope => scope.GetRequiredService<TTask>()));
         if (DesignTimeDetector.IsActive)
             return services;
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, StartupTaskSequence>(provider => new StartupTaskSequence(
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, StartupTaskSequenceRunner>(provider => new StartupTaskSequenceRunner(
             provider.GetServices<StartupTaskDefinition>(),
             provider,
             provider.GetRequiredService<IServiceScopeFactory>(),

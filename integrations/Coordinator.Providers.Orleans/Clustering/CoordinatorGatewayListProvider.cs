@@ -25,7 +25,7 @@ internal sealed class CoordinatorGatewayListProvider(CoordinatorClient client, O
         await foreach (ConfigEntry entry in client.Configuration.ListAsync(_keys.Rows, cancellationToken: cancellationToken)
             .ConfigureAwait(false))
         {
-            MemberRow row = CoordinatorMembershipTable.RowOf(entry);
+            MembershipEntryRow row = CoordinatorMembershipTable.RowOf(entry);
             SiloAddress silo = SiloAddress.FromParsableString(row.Silo);
             if (row is { Status: SiloStatus.Active, GatewayPort: not 0 })
                 gateways.Add(SiloAddress.New(new IPEndPoint(silo.Endpoint.Address, row.GatewayPort), silo.Generation).ToGatewayUri());

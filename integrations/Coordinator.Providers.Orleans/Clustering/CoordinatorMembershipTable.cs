@@ -53,11 +53,11 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Orlea
             else if (entry.Key.StartsWith(_keys.Rows, StringComparison.Ordinal))
             {
                 DateTime lastSign = signs.GetValueOrDefault(entry.Key[_keys.Rows.Length..]);
-                rows.Add(Tuple.Create(RowOf(entry).ToEntry(lastSign), Etag.Of(entry.ModifyRevision)));
+                rows.Add(Tuple.Create(RowOf(entry).ToEntry(lastSign), ETagConverter.Of(entry.ModifyRevision)));
             }
             else if (entry.Key == _keys.Version)
             {
-                version = new(int.Parse(entry.GetString(), CultureInfo.InvariantCulture), Etag.Of(entry.ModifyRevision));
+                version = new(int.Parse(entry.GetString(), CultureInfo.InvariantCulture), ETagConverter.Of(entry.ModifyRevision));
             }
         }
         return new MembershipTableData(rows, version);
@@ -74,7 +74,7 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Orlea
 
     public Task<bool> UpdateRowAsync(
         MembershipEntry entry, string etag, TableVersion tableVersion, CancellationToken cancellationToken) =>
-        Etag.TryParse(etag, out long revision) && revision > 0
+        ETagConverter.TryParse(etag, out long revision) && revision > 0
             ? WriteAsync(entry, Check.ModifyRevision(_keys.Row(entry.SiloAddress)).Is(revision), tableVersion, cancellationToken)
             : Task.FromResult(false);
 
@@ -96,7 +96,7 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Orlea
         MembershipTableData table = await ReadAllAsync(cancellationToken).ConfigureAwait(false);
         foreach ((MembershipEntry entry, string etag) in table.Members)
         {
-            if (entry.Status != SiloStatus.Dead || LastChange(entry) >= beforeDate.UtcDateTime || !Etag.TryParse(etag, out long revision))
+            if (entry.Status != SiloStatus.Dead || LastChange(entry) >= beforeDate.UtcDateTime || !ETagConverter.TryParse(etag, out long revision))
                 continue;
             string row = _keys.Row(entry.SiloAddress);
             await _configuration.Transaction()
@@ -123,7 +123,8 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Orlea
 
     public Task UpdateIAmAlive(MembershipEntry entry) => UpdateIAmAliveAsync(entry, default);
 
-    internal static MemberRow RowOf(ConfigEntry entry) => JsonSerializer.Deserialize(entry.Value.Span, ProviderRowJsonContext.Default.MemberRow)!;
+    internal static MembershipEntryRow RowOf(ConfigEntry entry) =>
+        JsonSerializer.Deserialize(entry.Value.Span, ProviderRowJsonContext.Default.MembershipEntryRow)!;
 
     /// <summary>
     /// Returns the time of the silo's most recent event. The events are the silo's start, its last heartbeat and the
@@ -140,7 +141,7 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Orlea
     private async Task<bool> WriteAsync(
         MembershipEntry entry, Check isAsItWas, TableVersion version, CancellationToken cancellationToken)
     {
-        if (!Etag.TryParse(version.VersionEtag, out long revision))
+        if (!ETagConverter.TryParse(version.VersionEtag, out long revision))
             return false;
         TransactionResult result = await _configuration.Transaction()
             .If(Check.ModifyRevision(_keys.Version).Is(revision), isAsItWas)
@@ -148,7 +149,7 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Orlea
                 Step.Put(_keys.Version, version.Version.ToString(CultureInfo.InvariantCulture)),
                 Step.Put(
                     _keys.Row(entry.SiloAddress),
-                    JsonSerializer.SerializeToUtf8Bytes(MemberRow.Of(entry), ProviderRowJsonContext.Default.MemberRow),
+                    JsonSerializer.SerializeToUtf8Bytes(MembershipEntryRow.Of(entry), ProviderRowJsonContext.Default.MembershipEntryRow),
                     ProviderRowJsonContext.ContentType))
             .ExecuteAsync(cancellationToken).ConfigureAwait(false);
         return result.Succeeded;

@@ -129,7 +129,7 @@ internal sealed partial class CoordinatorGrainDirectory(
     public Task UnregisterSilos(List<SiloAddress> siloAddresses) => UnregisterSilos(siloAddresses, default);
 
     private static GrainAddress Read(ConfigEntry entry, GrainId grain) =>
-        JsonSerializer.Deserialize(entry.Value.Span, ProviderRowJsonContext.Default.ActivationRow)!.ToAddress(grain);
+        JsonSerializer.Deserialize(entry.Value.Span, ProviderRowJsonContext.Default.GrainActivationRow)!.ToAddress(grain);
 
     private async Task<bool> TryUnregisterAsync(SiloAddress silo, CancellationToken cancellationToken)
     {
@@ -184,7 +184,7 @@ internal sealed partial class CoordinatorGrainDirectory(
     {
         yield return Step.Put(
             GrainKey(address.GrainId),
-            JsonSerializer.SerializeToUtf8Bytes(ActivationRow.Of(address), ProviderRowJsonContext.Default.ActivationRow),
+            JsonSerializer.SerializeToUtf8Bytes(GrainActivationRow.Of(address), ProviderRowJsonContext.Default.GrainActivationRow),
             ProviderRowJsonContext.ContentType);
         yield return Step.Put(SiloKey(address), address.ActivationId.ToParsableString());
         if (replaced is not null && SiloKey(replaced) != SiloKey(address))

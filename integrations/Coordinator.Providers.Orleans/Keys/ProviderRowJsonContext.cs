@@ -12,9 +12,9 @@ namespace Coordinator.Providers.Orleans.Keys;
 /// </summary>
 [JsonSourceGenerationOptions(
     JsonSerializerDefaults.Web, UseStringEnumConverter = true, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault)]
-[JsonSerializable(typeof(MemberRow))]
+[JsonSerializable(typeof(MembershipEntryRow))]
 [JsonSerializable(typeof(ReminderRow))]
-[JsonSerializable(typeof(ActivationRow))]
+[JsonSerializable(typeof(GrainActivationRow))]
 internal sealed partial class ProviderRowJsonContext : JsonSerializerContext
 {
     public const string ContentType = "application/json";

@@ -83,14 +83,14 @@ internal sealed class CoordinatorReminderTable(CoordinatorClient client, Orleans
                 new() { ContentType = ProviderRowJsonContext.ContentType },
                 cancellationToken),
             cancellationToken).ConfigureAwait(false);
-        return Etag.Of(put.Revision);
+        return ETagConverter.Of(put.Revision);
     }
 
     /// <summary>Removes a reminder.</summary>
     /// <returns><see langword="false"/> if it does not exist or has changed since it was read.</returns>
     public async Task<bool> RemoveRow(GrainId grainId, string reminderName, string eTag, CancellationToken cancellationToken)
     {
-        if (!Etag.TryParse(eTag, out long revision) || revision == 0)
+        if (!ETagConverter.TryParse(eTag, out long revision) || revision == 0)
             return false;
         try
         {

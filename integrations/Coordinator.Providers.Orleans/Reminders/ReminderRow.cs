@@ -16,6 +16,6 @@ internal sealed record ReminderRow(string Grain, string Name, DateTime StartAt, 
         ReminderName = Name,
         StartAt = StartAt,
         Period = Period,
-        ETag = Etag.Of(revision),
+        ETag = ETagConverter.Of(revision),
     };
 }

@@ -7,14 +7,14 @@ using Orleans.Providers;
 // Orleans uses these attributes to find the providers that its configuration names, as in
 // Orleans:Clustering:ProviderType.
 [assembly: ApplicationPart("Coordinator.Providers.Orleans")]
-[assembly: RegisterProvider("Coordinator", "Clustering", "Silo", typeof(ClusteringBuilder))]
-[assembly: RegisterProvider("Coordinator", "Clustering", "Client", typeof(ClusteringBuilder))]
-[assembly: RegisterProvider("Coordinator", "Reminders", "Silo", typeof(RemindersBuilder))]
-[assembly: RegisterProvider("Coordinator", "GrainDirectory", "Silo", typeof(GrainDirectoryBuilder))]
+[assembly: RegisterProvider("Coordinator", "Clustering", "Silo", typeof(ClusteringProviderBuilder))]
+[assembly: RegisterProvider("Coordinator", "Clustering", "Client", typeof(ClusteringProviderBuilder))]
+[assembly: RegisterProvider("Coordinator", "Reminders", "Silo", typeof(ReminderProviderBuilder))]
+[assembly: RegisterProvider("Coordinator", "GrainDirectory", "Silo", typeof(GrainDirectoryProviderBuilder))]
 
 namespace Coordinator.Providers.Orleans.Settings;
 
-internal sealed class ClusteringBuilder : IProviderBuilder<ISiloBuilder>, IProviderBuilder<IClientBuilder>
+internal sealed class ClusteringProviderBuilder : IProviderBuilder<ISiloBuilder>, IProviderBuilder<IClientBuilder>
 {
     public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection) =>
         builder.UseCoordinatorClustering(configurationSection);
@@ -23,13 +23,13 @@ internal sealed class ClusteringBuilder : IProviderBuilder<ISiloBuilder>, IProvi
         builder.UseCoordinatorClustering(configurationSection);
 }
 
-internal sealed class RemindersBuilder : IProviderBuilder<ISiloBuilder>
+internal sealed class ReminderProviderBuilder : IProviderBuilder<ISiloBuilder>
 {
     public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection) =>
         builder.UseCoordinatorReminderService(configurationSection);
 }
 
-internal sealed class GrainDirectoryBuilder : IProviderBuilder<ISiloBuilder>
+internal sealed class GrainDirectoryProviderBuilder : IProviderBuilder<ISiloBuilder>
 {
     /// <summary>Adds a grain directory from the Orleans configuration.</summary>
     /// <param name="name">

@@ -30,7 +30,7 @@ internal static class SharedClientRegistration
             .PostConfigure<ILoggerFactory>((client, loggers) => client.LoggerFactory ??= loggers);
         // If this silo also hosts the Coordinator cluster, remove the client that was registered for that cluster.
         // This setup is invalid. That client and the silo would depend on each other, and the circular dependency would
-        // prevent `ProviderValidator` from reporting the problem.
+        // prevent `ProviderConfigurationValidator` from reporting the problem.
         if (services.Any(service => service.ServiceType == typeof(SiloHostedClientMarker)))
             services.RemoveAll<SiloHostedClientMarker>().RemoveAll<CoordinatorClient>();
         services.TryAddSingleton(built =>

@@ -12,7 +12,7 @@ internal sealed class MemorySocket(SimulatedClientPlatform platform) : IMessageS
     private readonly object _gate = new();
     private readonly Queue<byte[]> _incoming = new();
     private readonly Queue<byte[]> _outgoing = new();
-    private ClientConnection? _connection;
+    private SimulatedServerConnection? _connection;
     private string? _end;
     private bool _isAborted;
     private bool _isHeld;
@@ -24,7 +24,7 @@ internal sealed class MemorySocket(SimulatedClientPlatform platform) : IMessageS
     /// </summary>
     public TimeSpan IdleTime => TimeSpan.MaxValue;
 
-    public void Open(ClientConnection connection) => _connection = connection;
+    public void Open(SimulatedServerConnection connection) => _connection = connection;
 
     public int Receive(byte[] message, out string end)
     {

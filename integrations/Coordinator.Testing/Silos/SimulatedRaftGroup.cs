@@ -109,14 +109,14 @@ internal sealed class SimulatedRaftGroup : IDisposable
 
     /// <summary>Accepts a client connection.</summary>
     /// <exception cref="IOException">The silo does not exist or is down.</exception>
-    public ClientConnection Accept(Uri address, MemorySocket socket)
+    public SimulatedServerConnection Accept(Uri address, MemorySocket socket)
     {
         lock (_gate)
         {
             TestSilo? silo = Silos.FirstOrDefault(silo => silo.Name == address.Host);
             if (silo?.Machine is null)
                 throw new IOException(silo is null ? $"The test cluster has no server at {address}." : $"{silo.Name} is down.");
-            ClientConnection connection = new(this, silo, socket);
+            SimulatedServerConnection connection = new(this, silo, socket);
             silo.Accept(connection);
             return connection;
         }

@@ -12,7 +12,7 @@ internal sealed class TestSilo(SimulatedRaftGroup group, int number, InMemoryPee
 {
     private readonly List<Action<ReplicaMachine>> _inbox = [];
     private readonly List<Action<ReplicaMachine>> _batch = [];
-    private readonly List<ClientConnection> _connections = [];
+    private readonly List<SimulatedServerConnection> _connections = [];
 
     public int Number { get; } = number;
 
@@ -46,7 +46,7 @@ internal sealed class TestSilo(SimulatedRaftGroup group, int number, InMemoryPee
     {
         Machine = null;
         _inbox.Clear();
-        foreach (ClientConnection connection in _connections.ToArray())
+        foreach (SimulatedServerConnection connection in _connections.ToArray())
             connection.Break($"{Name} has crashed.");
     }
 
@@ -56,13 +56,13 @@ internal sealed class TestSilo(SimulatedRaftGroup group, int number, InMemoryPee
             _inbox.Add(input);
     }
 
-    public void Accept(ClientConnection connection) => _connections.Add(connection);
+    public void Accept(SimulatedServerConnection connection) => _connections.Add(connection);
 
-    public void Forget(ClientConnection connection) => _connections.Remove(connection);
+    public void Forget(SimulatedServerConnection connection) => _connections.Remove(connection);
 
     public void Flush()
     {
-        foreach (ClientConnection connection in _connections)
+        foreach (SimulatedServerConnection connection in _connections)
             connection.Flush();
     }
 
@@ -97,7 +97,7 @@ internal sealed class TestSilo(SimulatedRaftGroup group, int number, InMemoryPee
             ((ReplicaKeepAliveRequest)ticket).Respond(response);
         foreach (Replica.State.EndedSession ended in effects.SessionsEnded)
         {
-            foreach (ClientConnection connection in _connections)
+            foreach (SimulatedServerConnection connection in _connections)
                 connection.Report(ended);
         }
     }

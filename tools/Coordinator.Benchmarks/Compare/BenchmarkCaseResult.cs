@@ -7,26 +7,27 @@ namespace Coordinator.Benchmarks.Compare;
 /// The median over all rounds of Coordinator's throughput divided by etcd's throughput in the same round.
 /// </param>
 internal sealed record BenchmarkCaseResult(
-    BenchmarkCase Row, string? Host, BenchmarkResults? Coordinator, BenchmarkResults? Etcd, BenchmarkResults? Postgres, double? Ratio)
+    BenchmarkCase Row, string? Host, BenchmarkTargetResult? Coordinator, BenchmarkTargetResult? Etcd, BenchmarkTargetResult? Postgres, double? Ratio)
 {
     /// <summary>The results of the systems that <c>--rivals</c> selects, by name.</summary>
     public IReadOnlyDictionary<string, ComparedSystemResult>? Rivals { get; init; }
 
-    public static BenchmarkCaseResult OfContenders(BenchmarkCase row, string host, IReadOnlyList<(BenchmarkResults Coordinator, BenchmarkResults Etcd)> rounds)
+    public static BenchmarkCaseResult OfContenders(
+        BenchmarkCase row, string host, IReadOnlyList<(BenchmarkTargetResult Coordinator, BenchmarkTargetResult Etcd)> rounds)
     {
         ComparedSystemResult etcd = ComparedSystemResult.Of(rounds);
-        return new(row, host, BenchmarkResults.MedianOf([.. rounds.Select(round => round.Coordinator)]), etcd.Figures, null, etcd.Ratio);
+        return new(row, host, BenchmarkTargetResult.MedianOf([.. rounds.Select(round => round.Coordinator)]), etcd.Figures, null, etcd.Ratio);
     }
 
-    public static BenchmarkCaseResult OfPostgres(BenchmarkCase row, IReadOnlyList<BenchmarkResults> rounds) =>
-        new(row, null, null, null, BenchmarkResults.MedianOf(rounds), null);
+    public static BenchmarkCaseResult OfPostgres(BenchmarkCase row, IReadOnlyList<BenchmarkTargetResult> rounds) =>
+        new(row, null, null, null, BenchmarkTargetResult.MedianOf(rounds), null);
 }
 
 /// <summary>The median results of a system that Coordinator is compared with.</summary>
 /// <param name="Ratio">The median of Coordinator's throughput divided by this system's in the same round.</param>
-internal sealed record ComparedSystemResult(BenchmarkResults Figures, double Ratio)
+internal sealed record ComparedSystemResult(BenchmarkTargetResult Figures, double Ratio)
 {
-    public static ComparedSystemResult Of(IReadOnlyList<(BenchmarkResults Coordinator, BenchmarkResults Rival)> rounds) => new(
-        BenchmarkResults.MedianOf([.. rounds.Select(round => round.Rival)]),
-        BenchmarkResults.Median(rounds.Select(round => round.Coordinator.OpsPerSecond / round.Rival.OpsPerSecond)));
+    public static ComparedSystemResult Of(IReadOnlyList<(BenchmarkTargetResult Coordinator, BenchmarkTargetResult Rival)> rounds) => new(
+        BenchmarkTargetResult.MedianOf([.. rounds.Select(round => round.Rival)]),
+        BenchmarkTargetResult.Median(rounds.Select(round => round.Coordinator.OpsPerSecond / round.Rival.OpsPerSecond)));
 }

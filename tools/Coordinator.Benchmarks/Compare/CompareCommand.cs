@@ -44,7 +44,7 @@ internal sealed class CompareCommand
     private async Task<int> RunAsync()
     {
         Console.WriteLine(MachineDescription.Description);
-        Console.WriteLine(TextReport.Head);
+        Console.WriteLine(TextReportFormatter.Head);
         bool areBaselinesDone = false;
         foreach (string host in _options.Hosts)
         {
@@ -79,7 +79,7 @@ internal sealed class CompareCommand
 
     private async Task<BenchmarkCaseResult> MeasureAloneAsync(BenchmarkCase row, PostgresBenchmarkTarget postgres)
     {
-        List<BenchmarkResults> rounds = [];
+        List<BenchmarkTargetResult> rounds = [];
         for (int round = 0; round < _options.Rounds; round++)
         {
             _progress.Begin($"{row.Name}, {row.Workers} workers, round {round + 1} of {_options.Rounds}");
@@ -100,7 +100,7 @@ internal sealed class CompareCommand
             BenchmarkCaseResult result = await measure();
             _results.Add(result);
             _progress.Clear();
-            Console.WriteLine(TextReport.Of(result));
+            Console.WriteLine(TextReportFormatter.Of(result));
             Write();
         }
         catch (Exception e) when (!_stopped.IsCancellationRequested)
@@ -117,8 +117,8 @@ internal sealed class CompareCommand
     private void Write()
     {
         if (_options.JsonFile is { } file)
-            File.WriteAllText(file, JsonReport.Of(_results));
+            File.WriteAllText(file, JsonReportFormatter.Of(_results));
         if (_options.PlotFolder is { } folder)
-            LatencyPlots.Write(folder, _results);
+            LatencyPlotWriter.Write(folder, _results);
     }
 }

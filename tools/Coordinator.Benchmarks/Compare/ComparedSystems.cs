@@ -79,13 +79,13 @@ internal sealed class ComparedSystems : IAsyncDisposable
 
     private async Task<BenchmarkCaseResult> MeasureAsync(BenchmarkCase row, int rounds, TimeSpan warmUp, TimeSpan duration)
     {
-        (string Name, Func<Task<BenchmarkResults>> MeasureAsync)[] systems =
+        (string Name, Func<Task<BenchmarkTargetResult>> MeasureAsync)[] systems =
         [
             (_coordinator.Name, () => WorkloadRunner.RunAsync(_coordinator, row, warmUp, duration, _stopped)),
             (_etcd.Name, () => WorkloadRunner.RunAsync(_etcd, row, warmUp, duration, _stopped)),
-            .. _rivals.Where(rival => rival.Supports(row)).Select(rival => (rival.Name, (Func<Task<BenchmarkResults>>)(() => MeasureRivalAsync(rival)))),
+            .. _rivals.Where(rival => rival.Supports(row)).Select(rival => (rival.Name, (Func<Task<BenchmarkTargetResult>>)(() => MeasureRivalAsync(rival)))),
         ];
-        List<BenchmarkResults>[] figures = [.. systems.Select(_ => new List<BenchmarkResults>())];
+        List<BenchmarkTargetResult>[] figures = [.. systems.Select(_ => new List<BenchmarkTargetResult>())];
         for (int round = 0; round < rounds; round++)
         {
             _progress.Begin($"{row.Name}, {row.Workers} workers, round {round + 1} of {rounds}");
@@ -103,7 +103,7 @@ internal sealed class ComparedSystems : IAsyncDisposable
                 : Enumerable.Range(2, systems.Length - 2).ToDictionary(i => systems[i].Name, i => ComparedSystemResult.Of([.. figures[0].Zip(figures[i])])),
         };
 
-        async Task<BenchmarkResults> MeasureRivalAsync(ComparedSystem rival)
+        async Task<BenchmarkTargetResult> MeasureRivalAsync(ComparedSystem rival)
         {
             if (warmUp > TimeSpan.Zero)
                 await rival.MeasureAsync(row, warmUp, _stopped);

@@ -18,9 +18,9 @@ internal sealed class CoordinatorBenchmarkTarget(SiloCluster cluster, string hos
     /// </summary>
     public CoordinatorClient[]? SharedClients { get; init; }
 
-    public IReadOnlyList<ProcessGroup> FindProcesses() =>
+    public IReadOnlyList<MeasuredProcessSet> FindProcesses() =>
     [
-        ProcessGroup.Of("silos", cluster.SiloPids),
+        MeasuredProcessSet.Of("silos", cluster.SiloPids),
         new("PostgreSQL", [.. cluster.Servers.Select(server => ProcessUsageReader.Tree(server.Pid))]),
     ];
 
@@ -66,7 +66,7 @@ internal sealed class CoordinatorBenchmarkTarget(SiloCluster cluster, string hos
                 await Task.WhenAll(keys.Select((key, loop) => ClientOf(loop).Configuration.PutAsync(key, value, null, cancellationToken)));
                 return new Workload(loop => ClientOf(loop).Configuration.GetAsync(keys[loop], options), owned);
             case "cas":
-                VersionedKey[] versions = [.. keys.Select((key, loop) => new VersionedKey(
+                CompareAndSetKeyWriter[] versions = [.. keys.Select((key, loop) => new CompareAndSetKeyWriter(
                     async () => (await ClientOf(loop).Configuration.GetAsync(key))?.Version ?? 0,
                     async version => (await ClientOf(loop).Configuration.PutAsync(
                         key, value, new PutOptions { ExpectedVersion = version })).Version))];

@@ -9,7 +9,7 @@ internal sealed class EtcdBenchmarkTarget(EtcdCluster cluster) : IBenchmarkTarge
 {
     public string Name => "etcd";
 
-    public IReadOnlyList<ProcessGroup> FindProcesses() => [ProcessGroup.Of("etcd", cluster.Pids)];
+    public IReadOnlyList<MeasuredProcessSet> FindProcesses() => [MeasuredProcessSet.Of("etcd", cluster.Pids)];
 
     public async Task<Workload> PrepareAsync(BenchmarkCase row, CancellationToken cancellationToken)
     {
@@ -57,7 +57,7 @@ internal sealed class EtcdBenchmarkTarget(EtcdCluster cluster) : IBenchmarkTarge
                 RangeRequest[] gets = [.. keys.Select(key => new RangeRequest { Key = key, Serializable = row.Name == "get-serializable" })];
                 return new Workload(async loop => await ClientOf(loop).Keys.RangeAsync(gets[loop]), clients);
             case "cas":
-                VersionedKey[] versions = [.. keys.Select((key, loop) => new VersionedKey(
+                CompareAndSetKeyWriter[] versions = [.. keys.Select((key, loop) => new CompareAndSetKeyWriter(
                     () => ClientOf(loop).VersionAsync(key), version => ClientOf(loop).CompareAndSetAsync(key, value, version)))];
                 return new Workload(loop => versions[loop].ChangeAsync(), clients);
             case "lease-renew" or "keepalive":

@@ -6,7 +6,7 @@ internal interface IBenchmarkTarget
     string Name { get; }
 
     /// <summary>Returns the system's current processes, grouped by their name in the report.</summary>
-    IReadOnlyList<ProcessGroup> FindProcesses();
+    IReadOnlyList<MeasuredProcessSet> FindProcesses();
 
     Task<Workload> PrepareAsync(BenchmarkCase row, CancellationToken cancellationToken);
 }

@@ -23,7 +23,7 @@ internal sealed class PostgresBenchmarkTarget(PostgresServer[] servers) : IBench
 
     public string Name => "PostgreSQL";
 
-    public IReadOnlyList<ProcessGroup> FindProcesses() =>
+    public IReadOnlyList<MeasuredProcessSet> FindProcesses() =>
         [new("PostgreSQL", [.. servers.Select(server => ProcessUsageReader.Tree(server.Pid))])];
 
     public async Task<Workload> PrepareAsync(BenchmarkCase row, CancellationToken cancellationToken)

@@ -25,7 +25,7 @@ internal static class WorkloadRunner
 
     /// <summary>Prepares, warms up and measures one benchmark.</summary>
     /// <exception cref="InvalidOperationException">No operation succeeded.</exception>
-    public static async Task<BenchmarkResults> RunAsync(
+    public static async Task<BenchmarkTargetResult> RunAsync(
         IBenchmarkTarget contender, BenchmarkCase row, TimeSpan warmUp, TimeSpan duration, CancellationToken cancellationToken)
     {
         await using Workload workload = await contender.PrepareAsync(row, cancellationToken);
@@ -37,16 +37,16 @@ internal static class WorkloadRunner
     /// Measures a workload that is already prepared, so that several workloads can alternate in short time slices.
     /// </summary>
     /// <inheritdoc cref="RunAsync(IBenchmarkTarget,BenchmarkCase,TimeSpan,TimeSpan,CancellationToken)"/>
-    public static Task<BenchmarkResults> RunAsync(
+    public static Task<BenchmarkTargetResult> RunAsync(
         IBenchmarkTarget contender, Workload workload, BenchmarkCase row, TimeSpan duration, CancellationToken cancellationToken) =>
         ObserveAsync(() => Processes(contender), () => SampleAsync(workload, row, duration, cancellationToken), cancellationToken);
 
     /// <summary>Runs a measurement, and adds the CPU time and memory that the processes used meanwhile.</summary>
     /// <param name="processes">Returns the server processes, followed by the client's process.</param>
-    public static async Task<BenchmarkResults> ObserveAsync(
-        Func<ProcessGroup[]> processes, Func<Task<MeasurementSample>> measure, CancellationToken cancellationToken)
+    public static async Task<BenchmarkTargetResult> ObserveAsync(
+        Func<MeasuredProcessSet[]> processes, Func<Task<MeasurementSample>> measure, CancellationToken cancellationToken)
     {
-        ProcessGroup[] before = processes();
+        MeasuredProcessSet[] before = processes();
         TimeSpan[] timesBefore = [.. before.Select(group => group.ProcessorTime)];
         using var measured = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task<long> peak = PeakBytesAsync(before[..^1], measured.Token);
@@ -59,7 +59,7 @@ internal static class WorkloadRunner
         {
             await measured.CancelAsync();
         }
-        return new BenchmarkResults
+        return new BenchmarkTargetResult
         {
             OpsPerSecond = sample.Completed / sample.Seconds,
             P50Ms = sample.P50Ms,
@@ -88,10 +88,10 @@ internal static class WorkloadRunner
     }
 
     /// <summary>Returns the processes of the measured system, followed by the benchmark's own process.</summary>
-    private static ProcessGroup[] Processes(IBenchmarkTarget contender) =>
-        [.. contender.FindProcesses(), new ProcessGroup("client", [[Environment.ProcessId]])];
+    private static MeasuredProcessSet[] Processes(IBenchmarkTarget contender) =>
+        [.. contender.FindProcesses(), new MeasuredProcessSet("client", [[Environment.ProcessId]])];
 
-    private static async Task<long> PeakBytesAsync(ProcessGroup[] servers, CancellationToken ended)
+    private static async Task<long> PeakBytesAsync(MeasuredProcessSet[] servers, CancellationToken ended)
     {
         long peak = 0;
         while (true)

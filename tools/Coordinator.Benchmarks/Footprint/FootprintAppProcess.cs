@@ -8,7 +8,7 @@ namespace Coordinator.Benchmarks.Footprint;
 /// <param name="Name">The application name of its database connections.</param>
 internal sealed record FootprintAppProcess(string Name, ApplicationProcess Process)
 {
-    public async Task<ResourceUsage> ReadUsageAsync(PostgresActivity server)
+    public async Task<ResourceUsage> ReadUsageAsync(PostgresActivityMonitor server)
     {
         long spans = long.Parse(await Process.RequestAsync("spans"), CultureInfo.InvariantCulture);
         return new ResourceUsage(

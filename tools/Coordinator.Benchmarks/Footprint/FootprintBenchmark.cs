@@ -42,8 +42,8 @@ internal static class FootprintBenchmark
         Environment.SetEnvironmentVariable(SpinLimit, Environment.GetEnvironmentVariable(SpinLimit) ?? "46");
         // Keep the thread of the tiered compiler for an hour, so that its CPU time can be read.
         Environment.SetEnvironmentVariable("DOTNET_TC_BackgroundWorkerTimeoutMs", "36EE80");
-        await using ApplicationDatabase database = await ApplicationDatabase.StartAsync(stopped);
-        await using PostgresActivity server = new(database);
+        await using PostgresPrimaryStandbyPair database = await PostgresPrimaryStandbyPair.StartAsync(stopped);
+        await using PostgresActivityMonitor server = new(database);
         FootprintDeployment[] deployments =
         [
             .. Kinds.Select(kind => new FootprintDeployment(kind, program: null, database, server)),

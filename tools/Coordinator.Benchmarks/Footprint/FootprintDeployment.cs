@@ -9,7 +9,7 @@ namespace Coordinator.Benchmarks.Footprint;
 
 /// <summary>The instances of one application, which has its own database on the shared PostgreSQL server.</summary>
 /// <param name="program">Another build of this program, or <see langword="null"/> for this build.</param>
-internal sealed class FootprintDeployment(string kind, string? program, ApplicationDatabase database, PostgresActivity server) : IAsyncDisposable
+internal sealed class FootprintDeployment(string kind, string? program, PostgresPrimaryStandbyPair database, PostgresActivityMonitor server) : IAsyncDisposable
 {
     private readonly List<FootprintAppProcess> _instances = [];
     private int _started;

@@ -32,16 +32,17 @@ internal sealed class ApplicationProcess : IAsyncDisposable
     /// <summary>Completes with the timestamp at which the application learned that its lock was lost.</summary>
     public Task<long> LostAt => _lost.Task;
 
-    public static Task<ApplicationProcess> StartAsync(string kind, string locks, ApplicationDatabase database) =>
+    public static Task<ApplicationProcess> StartAsync(string kind, string locks, PostgresPrimaryStandbyPair database) =>
         StartAsync([LockBenchmarkApp.Command, kind, locks, database.ConnectionString], database);
 
     /// <summary>Starts this program with the given arguments and waits for its first line of output.</summary>
     /// <param name="launcher">The command line of a program that runs this program as its only child, if any.</param>
-    public static Task<ApplicationProcess> StartAsync(string[] arguments, ApplicationDatabase database, params string[] launcher) =>
+    public static Task<ApplicationProcess> StartAsync(string[] arguments, PostgresPrimaryStandbyPair database, params string[] launcher) =>
         StartBuildAsync(program: null, arguments, database, launcher);
 
     /// <summary>Starts another build of this program, or this build if <paramref name="program"/> is null.</summary>
-    public static async Task<ApplicationProcess> StartBuildAsync(string? program, string[] arguments, ApplicationDatabase database, params string[] launcher)
+    public static async Task<ApplicationProcess> StartBuildAsync(
+        string? program, string[] arguments, PostgresPrimaryStandbyPair database, params string[] launcher)
     {
         string host = Environment.ProcessPath!;
         string[] own = Path.GetFileNameWithoutExtension(host) == "dotnet" ? [host, typeof(LockBenchmarkApp).Assembly.Location] : [host];

@@ -93,6 +93,6 @@ internal static class LockBenchmarkApp
             return own;
         })));
         double[] all = [.. times.SelectMany(own => own)];
-        return string.Create(CultureInfo.InvariantCulture, $"measured {(double)all.Length / seconds} {BenchmarkResults.Median(all)}");
+        return string.Create(CultureInfo.InvariantCulture, $"measured {(double)all.Length / seconds} {BenchmarkTargetResult.Median(all)}");
     }
 }

@@ -15,7 +15,7 @@ internal static class LockThroughputBenchmark
 
     private static readonly int[] Workers = [1, ManyWorkers];
 
-    public static async Task MeasureAsync(int rounds, ApplicationDatabase database, SiloCluster cluster, CancellationToken stopped)
+    public static async Task MeasureAsync(int rounds, PostgresPrimaryStandbyPair database, SiloCluster cluster, CancellationToken stopped)
     {
         // The client starts on a follower.
         string silos = string.Join(',', Enumerable.Reverse(await cluster.AddressesAsync(stopped)));
@@ -27,7 +27,7 @@ internal static class LockThroughputBenchmark
     }
 
     /// <summary>Compares the in-application locks of this build with those of another build.</summary>
-    public static Task CompareAsync(int rounds, ApplicationDatabase database, string baseline, CancellationToken stopped) => MeasureAsync(
+    public static Task CompareAsync(int rounds, PostgresPrimaryStandbyPair database, string baseline, CancellationToken stopped) => MeasureAsync(
         rounds, database,
         [
             new(LockImplementation.DistributedLock, LockImplementation.DistributedLock, database.ConnectionString),
@@ -36,7 +36,7 @@ internal static class LockThroughputBenchmark
         ],
         stopped);
 
-    private static async Task MeasureAsync(int rounds, ApplicationDatabase database, List<Subject> subjects, CancellationToken stopped)
+    private static async Task MeasureAsync(int rounds, PostgresPrimaryStandbyPair database, List<Subject> subjects, CancellationToken stopped)
     {
         try
         {
@@ -109,9 +109,9 @@ internal static class LockThroughputBenchmark
         {
             Console.WriteLine(string.Create(
                 CultureInfo.InvariantCulture,
-                $"{subject.Name,-26}{workers,8}{BenchmarkResults.Median(own.Select(one => one.Rate)),9:F0}"
-                + $"{BenchmarkResults.Median(own.Select(one => one.P50)),9:F2}"
-                + $"{BenchmarkResults.Median(own.Zip(results[0], (a, b) => a.Rate / b.Rate)),8:F2}"));
+                $"{subject.Name,-26}{workers,8}{BenchmarkTargetResult.Median(own.Select(one => one.Rate)),9:F0}"
+                + $"{BenchmarkTargetResult.Median(own.Select(one => one.P50)),9:F2}"
+                + $"{BenchmarkTargetResult.Median(own.Zip(results[0], (a, b) => a.Rate / b.Rate)),8:F2}"));
         }
     }
 
@@ -139,7 +139,7 @@ internal static class LockThroughputBenchmark
 
         public int Connections { get; set; }
 
-        public async Task StartAsync(ApplicationDatabase database)
+        public async Task StartAsync(PostgresPrimaryStandbyPair database)
         {
             string[] arguments = [LockBenchmarkApp.Command, kind, address, database.ConnectionString];
             while (_instances.Count < 2)

@@ -118,7 +118,7 @@ internal static class FailureInjector
     public static async Task OverloadAsync(InjectedFailure failure)
     {
         CoordinatorClientOptions client = failure.Coordinator.ClientOptions(failure.Victim);
-        failure.Note = await Shell.RunAsync(
+        failure.Note = await ShellCommandRunner.RunAsync(
             ["dotnet", typeof(OverloadGenerator).Assembly.Location, OverloadGenerator.Command, client.CertificateAuthority ?? "", client.Token ?? "",
             .. client.Endpoints]);
         failure.MeasureFromNow();

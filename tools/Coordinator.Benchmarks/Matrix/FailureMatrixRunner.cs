@@ -20,7 +20,7 @@ internal static class FailureMatrixRunner
         return await StopSignals.RunAsync(async stopped =>
         {
             Task inputClosed = Task.Factory.StartNew(Console.In.ReadToEnd, stopped, TaskCreationOptions.LongRunning, TaskScheduler.Default);
-            List<CpuLimit> limits = [];
+            List<CgroupCpuLimiter> limits = [];
             try
             {
                 Task<int> run = RunAllAsync(FailureMatrixOptions.Parse(args), limits);
@@ -39,7 +39,7 @@ internal static class FailureMatrixRunner
         });
     }
 
-    private static async Task<int> RunAllAsync(FailureMatrixOptions options, List<CpuLimit> limits)
+    private static async Task<int> RunAllAsync(FailureMatrixOptions options, List<CgroupCpuLimiter> limits)
     {
         await TestMachine.CreateNetworkAsync();
         Directory.CreateDirectory(options.Logs);
@@ -66,8 +66,9 @@ internal static class FailureMatrixRunner
                 {
                     (FailureScenario scenario, string victim) = trials.Dequeue();
                     if (options.Cores is { } cores)
-                        limits.AddRange(cluster.Servers.Select(server => server.Server!.Pid).Where(pid => pid > 0).Select(pid => CpuLimit.Apply(pid, cores)));
-                    Report(await new FailureTrial(cluster, scenario, victim).RunAsync());
+                        limits.AddRange(
+                            cluster.Servers.Select(server => server.Server!.Pid).Where(pid => pid > 0).Select(pid => CgroupCpuLimiter.Apply(pid, cores)));
+                    Report(await new FailureTrialRunner(cluster, scenario, victim).RunAsync());
                 }
                 while (trials.Count > 0 && results[^1].IsComplete);
             }

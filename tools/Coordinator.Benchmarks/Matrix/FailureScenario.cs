@@ -41,10 +41,11 @@ internal sealed record FailureScenario(
         new("database-killed", "The database is killed", WithOwnDatabase, Storage, failure => failure.Victim.Database!.KillAsync()),
         new("database-hang", "The database is paused", WithOwnDatabase, Storage, failure => PauseAsync(failure.Victim.Database!)),
         new("disk-full", "The database's disk is full", WithOwnDatabase, "disk.*full|full.*disk|no space", failure => failure.Victim.FillDiskAsync()),
-        new("replace", "An empty machine replaces the machine, and its peers are replaced", WithOwnDatabase, null, OperatorProcedures.ReplaceAsync),
+        new("replace", "An empty machine replaces the machine, and its peers are replaced", WithOwnDatabase, null, OperatorProcedureRunner.ReplaceAsync),
         new("replace-address", "The same, but the new machine has another address",
-            deployment => deployment is { Host: HostKind.Orleans, HasDatabasePerPeer: true }, null, OperatorProcedures.ReplaceAtNewAddressAsync),
-        new("rolling-restart", "The servers restart one at a time", Any, null, failure => OperatorProcedures.RestartAsync(failure, failure.Cluster.Servers)),
+            deployment => deployment is { Host: HostKind.Orleans, HasDatabasePerPeer: true }, null, OperatorProcedureRunner.ReplaceAtNewAddressAsync),
+        new("rolling-restart", "The servers restart one at a time", Any, null,
+            failure => OperatorProcedureRunner.RestartAsync(failure, failure.Cluster.Servers)),
         new("overload", "Clients offer ten times the capacity for 12 s (measured from the end)", WithDatabase, null, OverloadAsync),
         new("random", "A seeded sequence of short failures, some of which overlap", Any, null, RandomFailureInjector.InjectAsync),
     ];
@@ -56,8 +57,8 @@ internal sealed record FailureScenario(
         new("upgrade-one", "The server restarts with --upgrade-to", WithDatabase, null, failure => UpgradeAsync(failure, [failure.Failing(failure.Victim)])),
         new("upgrade", "The servers restart with --upgrade-to", WithDatabase, null, failure => UpgradeAsync(failure, failure.Cluster.Servers)),
         new("downgrade", "The servers restart with --binaries", WithDatabase, null,
-            failure => OperatorProcedures.RestartAsync(failure, failure.Cluster.Servers, failure.Cluster.Options.Binaries)),
-        new("confirm-upgrade", "The upgrade is confirmed", WithDatabase, null, OperatorProcedures.ConfirmUpgradeAsync),
+            failure => OperatorProcedureRunner.RestartAsync(failure, failure.Cluster.Servers, failure.Cluster.Options.Binaries)),
+        new("confirm-upgrade", "The upgrade is confirmed", WithDatabase, null, OperatorProcedureRunner.ConfirmUpgradeAsync),
     ];
 
     /// <summary>Whether the scenario stops a majority for a time that can exceed the session TTL.</summary>
@@ -67,7 +68,7 @@ internal sealed record FailureScenario(
         Failures.Concat(Changes).FirstOrDefault(scenario => scenario.Name == name) ?? throw new FormatException($"Unknown scenario '{name}'.");
 
     private static Task UpgradeAsync(InjectedFailure failure, TestMachine[] servers) =>
-        OperatorProcedures.RestartAsync(failure, servers, failure.Cluster.Options.UpgradeTo);
+        OperatorProcedureRunner.RestartAsync(failure, servers, failure.Cluster.Options.UpgradeTo);
 
     private static bool Any(FailureMatrixTopology deployment) => true;
 

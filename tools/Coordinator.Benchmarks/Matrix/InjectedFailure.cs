@@ -5,13 +5,13 @@ using Coordinator.Benchmarks.Matrix.Machines;
 namespace Coordinator.Benchmarks.Matrix;
 
 /// <summary>The machines that one run of a scenario affects, and the terms on which the run is measured.</summary>
-internal sealed class InjectedFailure(TestMachineCluster cluster, TestMachine victim, TestMachine leader, ChaosLoad? load)
+internal sealed class InjectedFailure(TestMachineCluster cluster, TestMachine victim, TestMachine leader, ChaosWorkloadRunner? load)
 {
     public TestMachineCluster Cluster => cluster;
 
     public CoordinatorTestClusterBase Coordinator => (CoordinatorTestClusterBase)cluster;
 
-    public ChaosLoad? Load => load;
+    public ChaosWorkloadRunner? Load => load;
 
     public TestMachine Victim => victim;
 

@@ -28,7 +28,7 @@ internal static class DelayedLoopback
         Encoding.ASCII.GetBytes(Device, request);
         MemoryMarshal.Write(request.AsSpan(16), TunWithoutHeader);
         Check(Control(tun.SafeFileHandle, AttachTunDevice, request));
-        Shell.RunAsync($"""
+        ShellCommandRunner.RunAsync($"""
             PATH=$PATH:/usr/sbin:/sbin
             ip link set lo up
             ip link set {Device} mtu {MaxPacketBytes} txqueuelen 10000 up

@@ -56,6 +56,6 @@ internal static class NetworkDelayCommand
             client.Receive(message);
             samples[i] = Stopwatch.GetElapsedTime(startedAt).TotalMilliseconds;
         }
-        return BenchmarkResults.Median(samples);
+        return BenchmarkTargetResult.Median(samples);
     }
 }

@@ -30,16 +30,17 @@ internal static class PartitionsBenchmark
     private static async Task RunAsync(string[] systems, int[] counts, CancellationToken stopped)
     {
         Console.WriteLine(MachineDescription.Description);
-        Console.WriteLine(PartitionScenarios.Head);
+        Console.WriteLine(PartitionScenarioRunner.Head);
         foreach (string system in systems)
         {
             foreach (int count in counts)
             {
-                await using ApplicationDatabase database = await ApplicationDatabase.StartAsync(stopped);
+                await using PostgresPrimaryStandbyPair database = await PostgresPrimaryStandbyPair.StartAsync(stopped);
                 string[] program = system == Wolverine
                     ? [await BuildWolverineAsync(database.Folder, stopped)]
                     : [typeof(PartitionsBenchmarkApp).Assembly.Location, PartitionsBenchmarkApp.Command];
-                await using PartitionScenarios scenarios = new(system, ["dotnet", .. program, database.ConnectionString, $"{count}"], count, database, stopped);
+                await using PartitionScenarioRunner scenarios = new(
+                    system, ["dotnet", .. program, database.ConnectionString, $"{count}"], count, database, stopped);
                 await scenarios.RunAsync();
             }
         }

@@ -44,7 +44,7 @@ internal abstract class ComparedSystem : IAsyncDisposable
     public abstract bool Supports(BenchmarkCase row);
 
     /// <inheritdoc cref="ExternalClientDriver.MeasureAsync"/>
-    public Task<BenchmarkResults> MeasureAsync(BenchmarkCase row, TimeSpan duration, CancellationToken cancellationToken) =>
+    public Task<BenchmarkTargetResult> MeasureAsync(BenchmarkCase row, TimeSpan duration, CancellationToken cancellationToken) =>
         Driver!.MeasureAsync(row, duration, cancellationToken);
 
     public async ValueTask DisposeAsync()

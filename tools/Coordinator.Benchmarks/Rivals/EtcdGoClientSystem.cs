@@ -30,6 +30,6 @@ internal sealed class EtcdGoClientSystem(EtcdCluster etcd) : ComparedSystem
         if (build.ExitCode != 0)
             throw new InvalidOperationException($"go build failed with exit code {build.ExitCode}.");
         return await ExternalClientDriver.StartAsync(
-            [program], await etcd.AddressesAsync(cancellationToken), ProcessGroup.Of("etcd", etcd.Pids), cancellationToken);
+            [program], await etcd.AddressesAsync(cancellationToken), MeasuredProcessSet.Of("etcd", etcd.Pids), cancellationToken);
     }
 }

@@ -15,12 +15,12 @@ namespace Coordinator.Benchmarks.Rivals;
 internal sealed class ExternalClientDriver : IDisposable
 {
     private readonly Process _process;
-    private readonly ProcessGroup _servers;
+    private readonly MeasuredProcessSet _servers;
 
-    private ExternalClientDriver(Process process, ProcessGroup servers) => (_process, _servers) = (process, servers);
+    private ExternalClientDriver(Process process, MeasuredProcessSet servers) => (_process, _servers) = (process, servers);
 
     public static async Task<ExternalClientDriver> StartAsync(
-        string[] command, IEnumerable<string> addresses, ProcessGroup servers, CancellationToken cancellationToken)
+        string[] command, IEnumerable<string> addresses, MeasuredProcessSet servers, CancellationToken cancellationToken)
     {
         ProcessStartInfo start = new(command[0], [.. command[1..], string.Join(',', addresses), $"{BenchmarkCase.MaxConnections}"])
         {
@@ -44,8 +44,8 @@ internal sealed class ExternalClientDriver : IDisposable
     public static string SourceOf(string file) => Path.Combine(AppContext.BaseDirectory, "Rivals", file);
 
     /// <summary>Measures one row, without a warm-up.</summary>
-    public Task<BenchmarkResults> MeasureAsync(BenchmarkCase row, TimeSpan duration, CancellationToken cancellationToken) => WorkloadRunner.ObserveAsync(
-        () => [_servers, new ProcessGroup("client", [[_process.Id]])],
+    public Task<BenchmarkTargetResult> MeasureAsync(BenchmarkCase row, TimeSpan duration, CancellationToken cancellationToken) => WorkloadRunner.ObserveAsync(
+        () => [_servers, new MeasuredProcessSet("client", [[_process.Id]])],
         async () =>
         {
             await _process.StandardInput.WriteLineAsync($"{row.Name} {row.Workers} {row.Connections} {row.ValueBytes} {(int)duration.TotalMilliseconds}");

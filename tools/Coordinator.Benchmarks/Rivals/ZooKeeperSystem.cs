@@ -42,6 +42,6 @@ internal sealed class ZooKeeperSystem : ComparedSystem
         }
         return await ExternalClientDriver.StartAsync(
             ["java", "-cp", classPath, ExternalClientDriver.SourceOf("CuratorDriver.java")], addresses,
-            ProcessGroup.Of("ZooKeeper", Servers.Select(server => server.Pid)), cancellationToken);
+            MeasuredProcessSet.Of("ZooKeeper", Servers.Select(server => server.Pid)), cancellationToken);
     }
 }

@@ -76,7 +76,7 @@ internal static class FairnessBenchmark
 
     private static string Line(string name, List<(Slices Calm, Slices Greedy)> rounds)
     {
-        double Median(Func<(Slices Calm, Slices Greedy), double> figure) => BenchmarkResults.Median(rounds.Select(figure));
+        double Median(Func<(Slices Calm, Slices Greedy), double> figure) => BenchmarkTargetResult.Median(rounds.Select(figure));
         return $"{name,-18}{Median(one => one.Calm.P50Ms),14:F1}{Median(one => one.Calm.P99Ms),8:F1} "
             + $"{Median(one => one.Greedy.P50Ms),16:F1}{Median(one => one.Greedy.P99Ms),8:F1} "
             + $"{Median(one => one.Greedy.P50Ms / one.Calm.P50Ms),11:F2}{Median(one => one.Greedy.P99Ms / one.Calm.P99Ms),6:F2} "

@@ -56,7 +56,7 @@ internal static class SecurityBenchmark
             Console.WriteLine(Line(row, await CompareAsync(row, contenders, stopped)));
     }
 
-    private static async Task<List<(BenchmarkResults Open, BenchmarkResults Closed)>> CompareAsync(
+    private static async Task<List<(BenchmarkTargetResult Open, BenchmarkTargetResult Closed)>> CompareAsync(
         BenchmarkCase row, CoordinatorBenchmarkTarget[] contenders, CancellationToken stopped)
     {
         await using Workload open = await contenders[0].PrepareAsync(row, stopped);
@@ -64,10 +64,10 @@ internal static class SecurityBenchmark
         Workload[] workloads = [open, closed];
         for (int i = 0; i < workloads.Length; i++)
             await WorkloadRunner.RunAsync(contenders[i], workloads[i], row, RowWarmUp, stopped);
-        List<(BenchmarkResults, BenchmarkResults)> rounds = [];
+        List<(BenchmarkTargetResult, BenchmarkTargetResult)> rounds = [];
         for (int round = 0; round < RoundsOfRow; round++)
         {
-            BenchmarkResults[] figures = new BenchmarkResults[workloads.Length];
+            BenchmarkTargetResult[] figures = new BenchmarkTargetResult[workloads.Length];
             for (int turn = 0; turn < workloads.Length; turn++)
             {
                 int i = (round + turn) % workloads.Length;
@@ -78,11 +78,12 @@ internal static class SecurityBenchmark
         return rounds;
     }
 
-    private static string Line(BenchmarkCase row, List<(BenchmarkResults Open, BenchmarkResults Closed)> rounds)
+    private static string Line(BenchmarkCase row, List<(BenchmarkTargetResult Open, BenchmarkTargetResult Closed)> rounds)
     {
-        BenchmarkResults open = BenchmarkResults.MedianOf([.. rounds.Select(round => round.Open)]), closed =
-            BenchmarkResults.MedianOf([.. rounds.Select(round => round.Closed)]);
-        double RatioOf(Func<BenchmarkResults, double> figure) => BenchmarkResults.Median(rounds.Select(round => figure(round.Closed) / figure(round.Open)));
+        BenchmarkTargetResult open = BenchmarkTargetResult.MedianOf([.. rounds.Select(round => round.Open)]), closed =
+            BenchmarkTargetResult.MedianOf([.. rounds.Select(round => round.Closed)]);
+        double RatioOf(Func<BenchmarkTargetResult, double> figure) =>
+            BenchmarkTargetResult.Median(rounds.Select(round => figure(round.Closed) / figure(round.Open)));
         return $"{row.Name,-10}{row.Workers,8} {open.OpsPerSecond,12:F0}{open.P50Ms,8:F2}{open.P99Ms,8:F1} "
             + $"{closed.OpsPerSecond,14:F0}{closed.P50Ms,8:F2}{closed.P99Ms,8:F1} "
             + $"{RatioOf(figures => figures.OpsPerSecond),7:F2} {RatioOf(figures => figures.ProcessorSeconds.Values.Sum()),22:F2}"

@@ -28,7 +28,7 @@ internal static class SoakBenchmark
     {
         Console.WriteLine(MachineDescription.Description);
         await using SoakDeployment deployment = await SoakDeployment.StartAsync(kind, stopped);
-        await DatabaseWriteEstimate.PrintIdleAsync(deployment, stopped);
+        await DatabaseWriteEstimator.PrintIdleAsync(deployment, stopped);
 
         // The mixed load would need two hours to fill the watch buffer and the settings history. Their growth would
         // hide a leak.
@@ -44,9 +44,9 @@ internal static class SoakBenchmark
         await SampleUntilAsync(minutes);
 
         string chart = Path.GetFullPath($"soak-{kind}.svg");
-        await File.WriteAllTextAsync(chart, SoakChart.Draw(samples, opensAfter, endsAfter), stopped);
+        await File.WriteAllTextAsync(chart, SoakChartRenderer.Draw(samples, opensAfter, endsAfter), stopped);
         Console.WriteLine($"The chart is in {chart}.");
-        await DatabaseWriteEstimate.PrintLocksAsync(deployment, stopped);
+        await DatabaseWriteEstimator.PrintLocksAsync(deployment, stopped);
 
         async Task SampleUntilAsync(int lastMinute)
         {

@@ -14,14 +14,14 @@ internal sealed class SoakDeployment : IAsyncDisposable
     private const int RestartedServer = 2;
     private const int InstanceRestartsPerServerRestart = 5;
 
-    private readonly ApplicationDatabase _database;
+    private readonly PostgresPrimaryStandbyPair _database;
     private readonly List<ApplicationProcess> _instances = [];
     private SiloCluster? _cluster;
     private ApplicationProcess? _restarted;
     private string[] _arguments = [];
     private int _restarts;
 
-    private SoakDeployment(ApplicationDatabase database) => _database = database;
+    private SoakDeployment(PostgresPrimaryStandbyPair database) => _database = database;
 
     /// <summary>The instances that are never restarted.</summary>
     public IReadOnlyList<ApplicationProcess> Instances => _instances;
@@ -36,7 +36,7 @@ internal sealed class SoakDeployment : IAsyncDisposable
 
     public static async Task<SoakDeployment> StartAsync(string kind, CancellationToken cancellationToken)
     {
-        SoakDeployment deployment = new(await ApplicationDatabase.StartAsync(cancellationToken));
+        SoakDeployment deployment = new(await PostgresPrimaryStandbyPair.StartAsync(cancellationToken));
         try
         {
             string address = deployment._database.ConnectionString;

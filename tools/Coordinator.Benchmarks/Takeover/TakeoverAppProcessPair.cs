@@ -20,7 +20,7 @@ internal sealed class TakeoverAppProcessPair : IAsyncDisposable
     private readonly Task<ApplicationProcess>[] _instances;
     private int _primary;
 
-    private TakeoverAppProcessPair(ApplicationDatabase database, int? ttl, bool isIsolated)
+    private TakeoverAppProcessPair(PostgresPrimaryStandbyPair database, int? ttl, bool isIsolated)
     {
         _connectionString = new NpgsqlConnectionStringBuilder(database.ConnectionString) { Database = $"takeover_{Guid.NewGuid():N}" }.ConnectionString;
         _instances = [.. _ports.Select(port => ApplicationProcess.StartAsync(
@@ -33,7 +33,7 @@ internal sealed class TakeoverAppProcessPair : IAsyncDisposable
     public ApplicationProcess Standby => _instances[1 - _primary].Result;
 
     /// <exception cref="NotSupportedException">The instances cannot be isolated on this machine.</exception>
-    public static async Task<TakeoverAppProcessPair> StartAsync(ApplicationDatabase database, int? ttl, bool isIsolated, CancellationToken stopped)
+    public static async Task<TakeoverAppProcessPair> StartAsync(PostgresPrimaryStandbyPair database, int? ttl, bool isIsolated, CancellationToken stopped)
     {
         if (isIsolated)
             await CheckIsolationAsync(stopped);

@@ -35,7 +35,7 @@ internal static class TakeoverBenchmark
     {
         Console.WriteLine(MachineDescription.Description);
         Console.WriteLine($"Two instances. Each time is the median of {rounds} rounds, followed by the time of each round.");
-        await using ApplicationDatabase database = await ApplicationDatabase.StartAsync(stopped);
+        await using PostgresPrimaryStandbyPair database = await PostgresPrimaryStandbyPair.StartAsync(stopped);
         foreach (TakeoverScenario row in rows)
         {
             Console.Write($"{row.Name,-14}{row.Description,-62}");
@@ -56,7 +56,7 @@ internal static class TakeoverBenchmark
     private static string Describe(List<TakeoverResult> results)
     {
         double[] seconds = [.. results.Select(result => result.Time.TotalSeconds)];
-        string times = $"{Format(BenchmarkResults.Median(seconds))} s ({string.Join(' ', seconds.Select(Format))})";
+        string times = $"{Format(BenchmarkTargetResult.Median(seconds))} s ({string.Join(' ', seconds.Select(Format))})";
         return results[0].IsKept is null
             ? $"lock free after {times}"
             : $"longest stall {times}, own lock kept in {results.Count(result => result.IsKept == true)} of {results.Count}";

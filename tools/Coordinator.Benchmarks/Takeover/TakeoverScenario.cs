@@ -42,7 +42,7 @@ internal sealed record TakeoverScenario(string Name, string Description, Func<Ta
     /// before a keep-alive leaves the least time for the takeover.
     /// </param>
     /// <exception cref="NotSupportedException">This machine cannot run the row.</exception>
-    public async Task<TakeoverResult> RunAsync(ApplicationDatabase database, double phase, CancellationToken stopped)
+    public async Task<TakeoverResult> RunAsync(PostgresPrimaryStandbyPair database, double phase, CancellationToken stopped)
     {
         await using TakeoverAppProcessPair pair = await TakeoverAppProcessPair.StartAsync(database, Ttl, IsIsolated, stopped);
         await Task.Delay(SettleTime + TimeSpan.FromSeconds(phase * (Ttl ?? 0) / 3), stopped);
@@ -71,7 +71,7 @@ internal sealed record TakeoverScenario(string Name, string Description, Func<Ta
 
     private static async Task<TakeoverResult> TakeOverWithHalfCoreAsync(TakeoverAppProcessPair pair)
     {
-        using CpuLimit limit = CpuLimit.Apply(pair.Standby.Pid, cores: 0.5);
+        using CgroupCpuLimiter limit = CgroupCpuLimiter.Apply(pair.Standby.Pid, cores: 0.5);
         // Fill the log, because the standby must replay it.
         await pair.Primary.RequestAsync("load 2");
         return await ProbeAsync(pair, pair.Primary.KillAsync);

@@ -40,5 +40,5 @@ internal sealed record PlantedBug
     /// </summary>
     public bool IsJudgedByHistoriesAlone { get; init; }
 
-    public bool IsNoticedBy(InvariantViolation violation) => NoticedBy.Contains(violation.Invariant);
+    public bool IsNoticedBy(InvariantViolationException violation) => NoticedBy.Contains(violation.Invariant);
 }

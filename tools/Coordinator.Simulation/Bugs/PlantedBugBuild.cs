@@ -30,7 +30,7 @@ internal sealed class PlantedBugBuild
 
     public int Run(string[] arguments, TextWriter output, TextWriter errors) => Its(CommandLine.Run)(arguments, output, errors);
 
-    /// <inheritdoc cref="PlantedBugSearch.Hunt"/>
+    /// <inheritdoc cref="PlantedBugDetectionChecker.Hunt"/>
     public (ulong? Seed, string Invariant) Hunt(long limit) =>
         Its(HuntHere)(_bug.Name, _bug.Seed, [.. _bug.NoticedBy], _bug.IsJudgedByHistoriesAlone, limit);
 
@@ -49,7 +49,7 @@ internal sealed class PlantedBugBuild
     private static (ulong? Seed, string Invariant) HuntHere(
         string name, ulong seed, string[] noticedBy, bool byHistoriesAlone, long limit)
     {
-        PlantedBug bug = PlantedBugs.Named(name) with { Seed = seed, NoticedBy = noticedBy, IsJudgedByHistoriesAlone = byHistoriesAlone };
-        return PlantedBugSearch.Hunt(bug, limit);
+        PlantedBug bug = PlantedBugCatalog.Named(name) with { Seed = seed, NoticedBy = noticedBy, IsJudgedByHistoriesAlone = byHistoriesAlone };
+        return PlantedBugDetectionChecker.Hunt(bug, limit);
     }
 }

@@ -15,7 +15,7 @@ internal sealed class ClientRequest
 
     public Query? Query { get; }
 
-    public ClientSession? Session { get; init; }
+    public SimulatedClientSession? Session { get; init; }
 
     /// <summary>
     /// Whether the request can be retried. A command without a session is proposed at most once (safety rule 15).

@@ -9,7 +9,7 @@ internal sealed partial class DirectReplicaClient
 
     private string AnyName() => $"lock/{random.Below(world.Scenario.Names)}";
 
-    private void Act(ClientSession session)
+    private void Act(SimulatedClientSession session)
     {
         int dice = random.Below(100);
         if (dice < 25)
@@ -34,7 +34,7 @@ internal sealed partial class DirectReplicaClient
             AbandonSession(session);
     }
 
-    private void Acquire(ClientSession session)
+    private void Acquire(SimulatedClientSession session)
     {
         string name = AnyName();
         if (session.Held.Exists(held => held.Name == name))
@@ -45,7 +45,7 @@ internal sealed partial class DirectReplicaClient
         AskToAcquire(session, acquire, response => Acquired(session, name, response));
     }
 
-    private void AskToAcquire(ClientSession session, AcquireLock acquire, Action<CommandAnswer?> acquired)
+    private void AskToAcquire(SimulatedClientSession session, AcquireLock acquire, Action<CommandAnswer?> acquired)
     {
         long waitUs = acquire.WaitUs;
         AskInSession(session, new Command { AcquireLock = acquire }, acquired);
@@ -60,7 +60,7 @@ internal sealed partial class DirectReplicaClient
         }
     }
 
-    private void GiveUp(ClientSession session, ClientRequest acquire)
+    private void GiveUp(SimulatedClientSession session, ClientRequest acquire)
     {
         if (acquire.IsDone || session.IsOver)
             return;
@@ -75,7 +75,7 @@ internal sealed partial class DirectReplicaClient
     /// or granted (safety rule 16).
     /// </summary>
     /// <param name="wasGranted">Whether the grant was received before the cancellation was sent.</param>
-    private void Cancelled(ClientSession session, ClientRequest acquire, bool wasGranted, CommandAnswer? response)
+    private void Cancelled(SimulatedClientSession session, ClientRequest acquire, bool wasGranted, CommandAnswer? response)
     {
         if (response is null || acquire.IsDone)
             return;
@@ -98,7 +98,7 @@ internal sealed partial class DirectReplicaClient
         world.Events.After(random.Between(200, 2_000) * 1_000, () => GiveUp(session, acquire));
     }
 
-    private void Acquired(ClientSession session, string name, CommandAnswer? response)
+    private void Acquired(SimulatedClientSession session, string name, CommandAnswer? response)
     {
         if (response is not { Result.Outcome: Outcome.Granted })
             return;
@@ -112,7 +112,7 @@ internal sealed partial class DirectReplicaClient
         world.Events.After(holdUs, () => Release(session, held));
     }
 
-    private void Release(ClientSession session, HeldLock held)
+    private void Release(SimulatedClientSession session, HeldLock held)
     {
         if (!session.Held.Remove(held))
             return;
@@ -123,7 +123,7 @@ internal sealed partial class DirectReplicaClient
             Count(CoverageEvent.LockReleased));
     }
 
-    private void Put(ClientSession session) => AskInSession(session, CreatePut(), Count(CoverageEvent.Written));
+    private void Put(SimulatedClientSession session) => AskInSession(session, CreatePut(), Count(CoverageEvent.Written));
 
     private void PutOutsideSession() => Ask(new ClientRequest(CreatePut())
     {
@@ -134,7 +134,7 @@ internal sealed partial class DirectReplicaClient
 
     private Command CreatePut() => new() { PutConfig = _config.CreatePut(_config.AnyKey()) };
 
-    private void ActOnConfig(ClientSession session)
+    private void ActOnConfig(SimulatedClientSession session)
     {
         int dice = random.Below(100);
         if (dice < 70)
@@ -184,7 +184,7 @@ internal sealed partial class DirectReplicaClient
         },
     });
 
-    private void AbandonSession(ClientSession session)
+    private void AbandonSession(SimulatedClientSession session)
     {
         if (random.Chance(0.5))
             Close(session);

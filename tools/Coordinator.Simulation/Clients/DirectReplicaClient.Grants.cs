@@ -20,7 +20,7 @@ internal sealed partial class DirectReplicaClient
 
     private string Numbered(string prefix) => _holdings.Numbered(prefix);
 
-    private void ActOnHoldings(ClientSession session)
+    private void ActOnHoldings(SimulatedClientSession session)
     {
         _others.RemoveAll(held => held.Session.IsOver);
         int dice = random.Below(100);
@@ -89,10 +89,10 @@ internal sealed partial class DirectReplicaClient
         return acquire;
     }
 
-    private void AcquireOther(ClientSession session, AcquireLock acquire) =>
+    private void AcquireOther(SimulatedClientSession session, AcquireLock acquire) =>
         AskToAcquire(session, acquire, response => AcquiredOther(session, acquire, response));
 
-    private void AcquiredOther(ClientSession session, AcquireLock acquire, CommandAnswer? response)
+    private void AcquiredOther(SimulatedClientSession session, AcquireLock acquire, CommandAnswer? response)
     {
         if (response is not { Result: { Outcome: Outcome.Granted } result } || !session.IsAlive(Clock))
             return;
@@ -122,7 +122,7 @@ internal sealed partial class DirectReplicaClient
             Count(CoverageEvent.LockReleased));
     }
 
-    private void VaryLock(ClientSession session, OtherHolding held)
+    private void VaryLock(SimulatedClientSession session, OtherHolding held)
     {
         int dice = random.Below(5);
         if (dice == 0)
@@ -146,7 +146,7 @@ internal sealed partial class DirectReplicaClient
         }
     }
 
-    private void Lead(ClientSession session, OtherHolding election)
+    private void Lead(SimulatedClientSession session, OtherHolding election)
     {
         Command command = random.Chance(0.5)
             ? new Command { Proclaim = new Proclaim { Name = election.Name, Token = election.Token, Value = $"v{random.Below(100)}" } }
@@ -154,7 +154,7 @@ internal sealed partial class DirectReplicaClient
         AskInSession(session, command, Count(command.Proclaim is null ? CoverageEvent.HandedOver : CoverageEvent.Proclaimed));
     }
 
-    private void Intervene(ClientSession session)
+    private void Intervene(SimulatedClientSession session)
     {
         Command command = _holdings.CreateIntervention();
         AskInSession(session, command, Count(command.ForceRelease is null ? CoverageEvent.ReleaseRequested : CoverageEvent.ReleaseForced));
@@ -200,5 +200,5 @@ internal sealed partial class DirectReplicaClient
                 KeepLease(acquire, leaseId, renewals - 1);
         });
 
-    private sealed record OtherHolding(ClientSession Session, HoldingKind Kind, string Name, long Token, int Permits);
+    private sealed record OtherHolding(SimulatedClientSession Session, HoldingKind Kind, string Name, long Token, int Permits);
 }

@@ -80,7 +80,7 @@ internal sealed partial class DirectReplicaClient
         or ErrorCode.Stopping or ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown or ErrorCode.Overloaded
         or ErrorCode.TooManyOpenRequests;
 
-    private void AskInSession(ClientSession session, Command command, Action<CommandAnswer?> done)
+    private void AskInSession(SimulatedClientSession session, Command command, Action<CommandAnswer?> done)
     {
         command.SessionId = session.Id;
         command.RequestId = session.NextRequestId();
@@ -93,7 +93,7 @@ internal sealed partial class DirectReplicaClient
     /// the session's request table is full of later requests. An acquire request is not resent and completes without
     /// the lock.
     /// </summary>
-    private void AskUnderNewId(ClientSession session, ClientRequest request)
+    private void AskUnderNewId(SimulatedClientSession session, ClientRequest request)
     {
         Command command = request.Command!;
         Invariants.CommandNeverExecuted(command);

@@ -17,7 +17,7 @@ internal sealed partial class DirectReplicaClient(SimulatedWorld world, int numb
 
     private readonly List<ClientRequest> _open = [];
     private SimulatedWatcher? _watcher;
-    private ClientSession? _session;
+    private SimulatedClientSession? _session;
     private bool _isOpening;
     private bool _isResting;
     private bool _isDraining;
@@ -119,7 +119,7 @@ internal sealed partial class DirectReplicaClient(SimulatedWorld world, int numb
         _isOpening = false;
         if (response is not { Result.Error: ErrorCode.Ok })
             return;
-        var session = new ClientSession(response.Result.SessionId, ttlUs);
+        var session = new SimulatedClientSession(response.Result.SessionId, ttlUs);
         // Measure the session's TTL from the first attempt to create the session, because the first attempt may be the
         // one that succeeded.
         session.Responded(first.LocalUs);
@@ -132,10 +132,10 @@ internal sealed partial class DirectReplicaClient(SimulatedWorld world, int numb
         KeepAlive(session);
     }
 
-    private ClientSessionView BeliefIn(ClientSession session) =>
+    private ClientSessionView BeliefIn(SimulatedClientSession session) =>
         new(session.Id, session.TtlUs, this, () => session.IsAlive(Clock));
 
-    private void KeepAlive(ClientSession session)
+    private void KeepAlive(SimulatedClientSession session)
     {
         if (session.IsOver || session.IsClosing)
             return;
@@ -167,7 +167,7 @@ internal sealed partial class DirectReplicaClient(SimulatedWorld world, int numb
         }
     }
 
-    private void WatchDeadline(ClientSession session)
+    private void WatchDeadline(SimulatedClientSession session)
     {
         long leftUs = session.DeadlineUs - Clock.NowUs;
         if (session.IsOver)
@@ -184,7 +184,7 @@ internal sealed partial class DirectReplicaClient(SimulatedWorld world, int numb
     /// <summary>
     /// Marks a session as lost. The client stops relying on its locks, and its open requests end without a response.
     /// </summary>
-    private void Lose(ClientSession session)
+    private void Lose(SimulatedClientSession session)
     {
         if (session.IsOver)
             return;
@@ -197,7 +197,7 @@ internal sealed partial class DirectReplicaClient(SimulatedWorld world, int numb
             Finish(request, (CommandAnswer?)null);
     }
 
-    private void Close(ClientSession session)
+    private void Close(SimulatedClientSession session)
     {
         if (session.IsClosing || session.OpenRequests > 0 || session.Held.Count > 0)
             return;

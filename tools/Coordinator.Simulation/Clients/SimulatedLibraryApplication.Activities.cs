@@ -72,7 +72,7 @@ internal sealed partial class SimulatedLibraryApplication
     {
         if (!_held.TryGetValue(holding.Session, out List<HeldGrant>? held))
         {
-            throw new InvariantViolation("mutual exclusion for clients",
+            throw new InvariantViolationException("mutual exclusion for clients",
                 $"client {Number} was granted {holding.Name} in session {holding.Session.Id}, which it has already lost");
         }
         held.Add(holding);

@@ -116,7 +116,7 @@ internal sealed partial class SimulatedLibraryApplication
         ClientStateMachine? machine = _machine;
         if (!_sentAtUs.TryGetValue(lifetime.Start.Monotonic, out long sentUs))
         {
-            throw new Engine.InvariantViolation("the client's deadline comes first",
+            throw new Engine.InvariantViolationException("the client's deadline comes first",
                 $"client {Number}: the lifetime of session {session.Id} starts at {lifetime.Start}, when no request was sent");
         }
         Invariants.SessionCompleted(

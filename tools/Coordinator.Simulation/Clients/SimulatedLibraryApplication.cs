@@ -15,7 +15,7 @@ internal sealed partial class SimulatedLibraryApplication(SimulatedWorld world, 
 {
     private ClientStateMachine? _machine;
     private SimulatedStream? _stream;
-    private SiloConnection? _connection;
+    private SimulatedSiloConnection? _connection;
     private bool _isDraining;
     private bool _isStopped;
     private long _tick;
@@ -151,7 +151,7 @@ internal sealed partial class SimulatedLibraryApplication(SimulatedWorld world, 
     {
         ClientStateMachine machine = _machine!;
         _connection = null;
-        _stream = SiloConnector.Connect(
+        _stream = SimulatedSiloConnector.Connect(
             world, random, Number, to,
             connected: (stream, connection) => WhenAwake(() =>
             {

@@ -57,7 +57,7 @@ internal sealed record Scenario
     /// <summary>The limits of the archive, or <see langword="null"/> if the group has only its watch buffer.</summary>
     public ArchiveLimits? Archive { get; init; }
 
-    public required NetworkFaults Network { get; init; }
+    public required NetworkFaultProfile Network { get; init; }
 
     /// <summary>The maximum deviation of a clock's rate from 1.</summary>
     public required double MaxDrift { get; init; }
@@ -243,12 +243,12 @@ internal sealed record Scenario
 
     private static readonly long[] TickChoices = [20_000, 50_000, 100_000];
 
-    private static NetworkFaults DrawNetwork(Prng random, bool isQuiet)
+    private static NetworkFaultProfile DrawNetwork(Prng random, bool isQuiet)
     {
         if (isQuiet)
-            return new NetworkFaults();
+            return new NetworkFaultProfile();
         long delayMinUs = random.Between(50, 2_000);
-        return new NetworkFaults
+        return new NetworkFaultProfile
         {
             LossChance = random.Chance(0.5) ? random.Fraction() * 0.03 : 0,
             DuplicationChance = random.Chance(0.5) ? random.Fraction() * 0.05 : 0,
@@ -262,6 +262,6 @@ internal sealed record Scenario
     private static FaultKind[] DrawFaults(Prng random)
     {
         double share = 0.2 + (0.7 * random.Fraction());
-        return [.. Enum.GetValues<FaultKind>().Except(FaultPlan.LateBytes).Where(_ => random.Chance(share))];
+        return [.. Enum.GetValues<FaultKind>().Except(FaultPlanGenerator.LateBytes).Where(_ => random.Chance(share))];
     }
 }

@@ -16,7 +16,7 @@ internal sealed partial class SimulatedPeerProcess
 {
     private static readonly Identity Operator = new() { Name = AccessPolicyAdministrator.OperatorName, Operator = true };
 
-    private readonly List<SiloConnection> _connections = [];
+    private readonly List<SimulatedSiloConnection> _connections = [];
 
     /// <summary>Whether the scenario lets a silo forward requests instead of redirecting its clients.</summary>
     public bool CanForward => _world.Scenario.OrdersReleases;
@@ -100,14 +100,14 @@ internal sealed partial class SimulatedPeerProcess
 
     public void Forget(CommandTicket ticket) => Post(machine => machine.Forget(ticket));
 
-    public void Accept(SiloConnection connection) => _connections.Add(connection);
+    public void Accept(SimulatedSiloConnection connection) => _connections.Add(connection);
 
-    public void Closed(SiloConnection connection) => _connections.Remove(connection);
+    public void Closed(SimulatedSiloConnection connection) => _connections.Remove(connection);
 
     /// <summary>Closes all connections, including those of clients that no longer exist.</summary>
     public void CloseConnections()
     {
-        foreach (SiloConnection connection in _connections.ToArray())
+        foreach (SimulatedSiloConnection connection in _connections.ToArray())
             connection.Break();
     }
 
@@ -136,7 +136,7 @@ internal sealed partial class SimulatedPeerProcess
             _effects.Add(() => ((KeepAliveWithCallback)ticket).Respond(this, response));
         foreach (EndedSession ended in effects.SessionsEnded)
         {
-            foreach (SiloConnection connection in _connections)
+            foreach (SimulatedSiloConnection connection in _connections)
                 _effects.Add(() => connection.Report(ended));
         }
     }

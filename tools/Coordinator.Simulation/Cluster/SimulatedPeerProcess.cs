@@ -215,9 +215,9 @@ internal sealed partial class SimulatedPeerProcess
                 input(machine);
             return machine.EndTurn();
         }
-        catch (Exception broken) when (broken is not InvariantViolation)
+        catch (Exception broken) when (broken is not InvariantViolationException)
         {
-            throw new InvariantViolation("no unhandled exception", $"peer {Peer}.{Epoch}: {broken.Message}", broken);
+            throw new InvariantViolationException("no unhandled exception", $"peer {Peer}.{Epoch}: {broken.Message}", broken);
         }
     }
 

@@ -39,7 +39,7 @@ internal sealed class SimulatedWorld
 
     public List<SimulatedClient> Clients { get; } = [];
 
-    public MembershipOperator Operator { get; set; } = null!;
+    public SimulatedMembershipOperator Operator { get; set; } = null!;
 
     public UpgradeConfirmer Upgrade { get; set; } = null!;
 

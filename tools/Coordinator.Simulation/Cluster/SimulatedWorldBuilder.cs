@@ -41,7 +41,7 @@ internal static class SimulatedWorldBuilder
             Invariants = new InvariantSet(
                 scenario, membership, events, trace, happenings, () => world!, bug.IsJudgedByHistoriesAlone),
         };
-        world.Operator = new MembershipOperator(world, random.Fork());
+        world.Operator = new SimulatedMembershipOperator(world, random.Fork());
         world.Upgrade = new UpgradeConfirmer(world, scenario.StreamOf(nameof(UpgradeConfirmer)));
         if (scenario.Guests > 0)
             world.Access = new AccessPolicyAdministrator(world, scenario.StreamOf(nameof(AccessPolicyAdministrator)));

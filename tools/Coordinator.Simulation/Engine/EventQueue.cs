@@ -50,6 +50,6 @@ internal sealed class EventQueue
         if (second != _second)
             (_second, _executedBefore) = (second, Executed);
         if (Executed - _executedBefore > MaxEventsPerSecond)
-            throw new InvariantViolation("traffic is bounded", $"more than {MaxEventsPerSecond} events in second {second}");
+            throw new InvariantViolationException("traffic is bounded", $"more than {MaxEventsPerSecond} events in second {second}");
     }
 }

@@ -75,7 +75,7 @@ internal sealed class FailoverSimulation
             : 9 * Second / 2;
         Pass(boundUs);
         if (_areServers ? _failed.Any(member => !member.IsDead) : Primary is null || _failed.Contains(Primary))
-            throw new InvariantViolation("service resumes while a failure lasts", $"{failure} still stops the service after {boundUs / 1_000} ms");
+            throw new InvariantViolationException("service resumes while a failure lasts", $"{failure} still stops the service after {boundUs / 1_000} ms");
         Pass(60 * Second);
     }
 
@@ -96,7 +96,7 @@ internal sealed class FailoverSimulation
         FailoverSimulationNode member = verdict.Evidence.Member;
         _trace.Add($"{observer} marks {member} as dead: {verdict.Cause}");
         if (!_failed.Contains(member))
-            throw new InvariantViolation("healthy members are not replaced", $"{observer} marked {member} as dead: {verdict.Cause}");
+            throw new InvariantViolationException("healthy members are not replaced", $"{observer} marked {member} as dead: {verdict.Cause}");
         member.IsDead = true;
         if (member != Primary && member != _successor)
             return;

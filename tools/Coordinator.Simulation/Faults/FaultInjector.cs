@@ -39,12 +39,12 @@ internal sealed class FaultInjector(SimulatedWorld world, IReadOnlyList<PlannedF
         world.Network.Heal();
         world.IsSplitByAge = false;
         world.SnapshotSent = null;
-        world.Network.Faults = new NetworkFaults();
+        world.Network.Faults = new NetworkFaultProfile();
         foreach (Storage.SimulatedDatabase database in world.Databases)
         {
             database.Start();
             database.Resume();
-            database.Faults = Storage.StorageFaults.None;
+            database.Faults = Storage.StorageFaultProfile.None;
         }
         foreach (SimulatedPeer peer in world.Peers)
         {
@@ -92,7 +92,7 @@ internal sealed class FaultInjector(SimulatedWorld world, IReadOnlyList<PlannedF
     private void Inject(PlannedFault fault)
     {
         world.Trace.Add($"fault {fault.Number}: {fault.Kind}");
-        if (new InjectedFault(world, new Prng(fault.Seed)).TryInject(fault.Kind))
+        if (new SingleFaultInjector(world, new Prng(fault.Seed)).TryInject(fault.Kind))
             world.Coverage.Count(fault.Kind);
         else
             world.Trace.Add($"fault {fault.Number}: no target");

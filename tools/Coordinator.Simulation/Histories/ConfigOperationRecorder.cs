@@ -12,7 +12,7 @@ namespace Coordinator.Simulation.Histories;
 /// </summary>
 internal sealed class ConfigOperationRecorder(EventQueue events)
 {
-    private readonly RequestRecorder<ConfigOperationInput, ConfigOperationOutput> _requests = new(events);
+    private readonly RequestHistoryBuilder<ConfigOperationInput, ConfigOperationOutput> _requests = new(events);
 
     public IReadOnlyList<HistoryEvent<ConfigOperationInput, ConfigOperationOutput>> Events => _requests.History;
 

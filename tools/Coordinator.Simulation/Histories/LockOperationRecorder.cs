@@ -11,7 +11,7 @@ namespace Coordinator.Simulation.Histories;
 /// </summary>
 internal sealed class LockOperationRecorder(EventQueue events)
 {
-    private readonly RequestRecorder<LockOperationInput, LockOperationOutput> _requests = new(events);
+    private readonly RequestHistoryBuilder<LockOperationInput, LockOperationOutput> _requests = new(events);
     private readonly Dictionary<(long Session, long Request), AskedLock> _asked = [];
     private readonly Dictionary<long, SessionEndRecorder> _sessions = [];
 

@@ -12,7 +12,7 @@ internal sealed class SessionEndRecorder(long id)
     private bool _mayEnd;
     private bool _hasEnded;
 
-    public void Touch(int client, string name, RequestRecorder<LockOperationInput, LockOperationOutput> requests)
+    public void Touch(int client, string name, RequestHistoryBuilder<LockOperationInput, LockOperationOutput> requests)
     {
         if (_locks.Exists(touched => touched.Name == name))
             return;
@@ -23,14 +23,14 @@ internal sealed class SessionEndRecorder(long id)
             HasEnded(requests);
     }
 
-    public void MayEnd(RequestRecorder<LockOperationInput, LockOperationOutput> requests)
+    public void MayEnd(RequestHistoryBuilder<LockOperationInput, LockOperationOutput> requests)
     {
         _mayEnd = true;
         foreach (LockEnd end in _locks)
             requests.Sent(end.Client, end, new LockOperationInput.EndSession(id, end.Name));
     }
 
-    public void HasEnded(RequestRecorder<LockOperationInput, LockOperationOutput> requests)
+    public void HasEnded(RequestHistoryBuilder<LockOperationInput, LockOperationOutput> requests)
     {
         // Start the operation now if it has not started yet. If the session ended earlier than it was allowed to, this
         // late start makes the linearizability check fail.

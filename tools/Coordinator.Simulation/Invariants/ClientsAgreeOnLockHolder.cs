@@ -43,6 +43,6 @@ internal sealed class ClientsAgreeOnLockHolder
     private static void Require(bool condition, Func<string> message)
     {
         if (!condition)
-            throw new InvariantViolation("mutual exclusion for clients", message());
+            throw new InvariantViolationException("mutual exclusion for clients", message());
     }
 }

@@ -18,7 +18,7 @@ internal sealed class ConfigCoverageCounter(ConfigReferenceModel ledger, Coverag
     /// </summary>
     public void Committed(CommittedEntry entry, bool isNew)
     {
-        foreach ((string key, ConfigVersion version) in ledger.LastChanges)
+        foreach ((string key, ConfigKeyVersion version) in ledger.LastChanges)
         {
             if (version.Entry is { SessionId: not 0 })
                 happenings.Count(CoverageEvent.KeyBound);

@@ -10,7 +10,7 @@ namespace Coordinator.Simulation.Invariants;
 internal sealed partial class ConfigReferenceModel(StateSettings settings, long baseIndex)
 {
     private readonly long _baseIndex = baseIndex;
-    private readonly SortedDictionary<string, List<ConfigVersion>> _keys = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<string, List<ConfigKeyVersion>> _keys = new(StringComparer.Ordinal);
 
     // The revision and compacted revision after each entry, starting with the bootstrap state.
     private readonly List<(long Revision, long Compacted)> _after = [(baseIndex, baseIndex)];
@@ -23,7 +23,7 @@ internal sealed partial class ConfigReferenceModel(StateSettings settings, long 
     public long UnixMs { get; private set; }
 
     /// <summary>The changes that the last entry made.</summary>
-    public List<(string Key, ConfigVersion Version)> LastChanges { get; } = [];
+    public List<(string Key, ConfigKeyVersion Version)> LastChanges { get; } = [];
 
     /// <summary>The revision that the last entry's command created, or 0 if it created none.</summary>
     public long LastRevisionOfCommand { get; private set; }
@@ -34,7 +34,7 @@ internal sealed partial class ConfigReferenceModel(StateSettings settings, long 
     public Action? Executing { get; set; }
 
     /// <summary>Returns a key's current entry, or <see langword="null"/> if the key does not exist.</summary>
-    public ConfigEntry? Find(string key) => _keys.TryGetValue(key, out List<ConfigVersion>? versions) ? versions[^1].Entry : null;
+    public ConfigEntry? Find(string key) => _keys.TryGetValue(key, out List<ConfigKeyVersion>? versions) ? versions[^1].Entry : null;
 
     /// <summary>Returns the existing keys with a prefix.</summary>
     public IEnumerable<string> Keys(string prefix) => AllKeys(prefix).Where(key => Find(key) is not null);
@@ -43,11 +43,11 @@ internal sealed partial class ConfigReferenceModel(StateSettings settings, long 
     public IEnumerable<string> AllKeys(string prefix) => _keys.Keys.Where(key => key.StartsWith(prefix, StringComparison.Ordinal));
 
     /// <summary>Returns all versions of a key, oldest first.</summary>
-    public IEnumerable<ConfigVersion> Versions(string key) => _keys.TryGetValue(key, out List<ConfigVersion>? versions) ? versions : [];
+    public IEnumerable<ConfigKeyVersion> Versions(string key) => _keys.TryGetValue(key, out List<ConfigKeyVersion>? versions) ? versions : [];
 
-    public ConfigVersion? AtIndex(string key, long index) => Last(key, version => version.Index <= index);
+    public ConfigKeyVersion? AtIndex(string key, long index) => Last(key, version => version.Index <= index);
 
-    public ConfigVersion? AtRevision(string key, long revision) => Last(key, version => version.Revision <= revision);
+    public ConfigKeyVersion? AtRevision(string key, long revision) => Last(key, version => version.Revision <= revision);
 
     /// <summary>Returns the configuration revision after a log entry was applied.</summary>
     /// <param name="index">The entry's index, or 0 for the initial state.</param>
@@ -91,7 +91,7 @@ internal sealed partial class ConfigReferenceModel(StateSettings settings, long 
     {
         foreach (EndedSession ended in entry.SessionsEnded.Where(ended => ended.Reason == SessionEndReason.Expired == isDue))
         {
-            var trial = new ConfigChangePreview(this, ended.SessionId);
+            var trial = new ConfigChangeCalculator(this, ended.SessionId);
             foreach (string key in _keys.Keys.Where(key => Find(key)?.SessionId == ended.SessionId))
                 trial.Delete(key);
             Take(trial);
@@ -100,7 +100,7 @@ internal sealed partial class ConfigReferenceModel(StateSettings settings, long 
 
     private void Execute(Command command)
     {
-        var trial = new ConfigChangePreview(this, command.SessionId);
+        var trial = new ConfigChangeCalculator(this, command.SessionId);
         switch (command.OperationCase)
         {
             case Command.OperationOneofCase.PutConfig:
@@ -111,7 +111,7 @@ internal sealed partial class ConfigReferenceModel(StateSettings settings, long 
                 break;
             case Command.OperationOneofCase.Transaction:
                 Transaction transaction = command.Transaction;
-                foreach (ConfigOperation operation in ConfigChangePreview.Holds(transaction, this) ? transaction.Then : transaction.Else)
+                foreach (ConfigOperation operation in ConfigChangeCalculator.Holds(transaction, this) ? transaction.Then : transaction.Else)
                     trial.Do(operation);
                 break;
             case Command.OperationOneofCase.CompactConfig:
@@ -126,7 +126,7 @@ internal sealed partial class ConfigReferenceModel(StateSettings settings, long 
             LastRevisionOfCommand = Revision;
     }
 
-    private bool Take(ConfigChangePreview trial)
+    private bool Take(ConfigChangeCalculator trial)
     {
         if (trial.Changes.Count == 0)
             return false;
@@ -134,15 +134,15 @@ internal sealed partial class ConfigReferenceModel(StateSettings settings, long 
         foreach ((string key, ConfigEntry? entry) in trial.Changes)
         {
             Keep(key, Find(key));
-            if (!_keys.TryGetValue(key, out List<ConfigVersion>? versions))
+            if (!_keys.TryGetValue(key, out List<ConfigKeyVersion>? versions))
                 _keys.Add(key, versions = []);
-            var version = new ConfigVersion(_index, Revision, UnixMs, entry);
+            var version = new ConfigKeyVersion(_index, Revision, UnixMs, entry);
             versions.Add(version);
             LastChanges.Add((key, version));
         }
         return true;
     }
 
-    private ConfigVersion? Last(string key, Predicate<ConfigVersion> fits) =>
-        _keys.TryGetValue(key, out List<ConfigVersion>? versions) ? versions.FindLast(fits) : null;
+    private ConfigKeyVersion? Last(string key, Predicate<ConfigKeyVersion> fits) =>
+        _keys.TryGetValue(key, out List<ConfigKeyVersion>? versions) ? versions.FindLast(fits) : null;
 }

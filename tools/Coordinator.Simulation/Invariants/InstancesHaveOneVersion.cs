@@ -21,7 +21,7 @@ internal sealed class InstancesHaveOneVersion(RolloutModel rollouts, ConfigRefer
 
     public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
-        foreach ((string key, ConfigVersion version) in config.LastChanges)
+        foreach ((string key, ConfigKeyVersion version) in config.LastChanges)
         {
             if (rollouts.Follow(key, version) is not var (rollout, state))
                 continue;
@@ -35,7 +35,7 @@ internal sealed class InstancesHaveOneVersion(RolloutModel rollouts, ConfigRefer
                 state != "published" || rollout.Changes.All(change => ValueAt(change.Key, version.Revision) == change.Value),
                 () => $"revision {version.Revision} publishes {rollout.Id} without all of its changes");
         }
-        foreach ((string key, ConfigVersion version) in config.LastChanges.Where(
+        foreach ((string key, ConfigKeyVersion version) in config.LastChanges.Where(
             change => change.Key.StartsWith(KeyPrefixes.Settings, StringComparison.Ordinal)))
         {
             IntendedRollout? rollout = version.Entry is { } put ? rollouts.RolloutOf(put.Value.ToStringUtf8()) : null;

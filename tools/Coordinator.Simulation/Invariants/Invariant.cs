@@ -237,6 +237,6 @@ internal abstract class Invariant
     protected void Require(bool condition, Func<string> message)
     {
         if (!condition)
-            throw new InvariantViolation(Name, message());
+            throw new InvariantViolationException(Name, message());
     }
 }

@@ -108,7 +108,7 @@ internal sealed partial class InvariantSet
         bool isOutdated = machine.Detail == FeatureLevels.Unsupported(FeatureLevels.Known, process.ProgramLevel);
         if (isQuarantine ? !process.Owner.IsLost : stored <= process.Epoch && !process.Owner.IsLost && !isOutdated)
         {
-            throw new InvariantViolation("no false alarm",
+            throw new InvariantViolationException("no false alarm",
                 $"peer {process.Peer}.{process.Epoch} (stored epoch {stored}) went out of service without a cause: {machine.Detail}");
         }
         if (isQuarantine && process.Owner.IsOld)
@@ -137,7 +137,7 @@ internal sealed partial class InvariantSet
         // An activation is allowed to fail if another activation took over at the same time. Any other failure, such as
         // a missing row, is allowed only if the peer has lost its storage.
         if (response is not StorageActivationResult.Superseded && !process.Owner.IsLost)
-            throw new InvariantViolation("no false alarm", $"peer {process.Peer} cannot be activated: {response}");
+            throw new InvariantViolationException("no false alarm", $"peer {process.Peer} cannot be activated: {response}");
         process.Owner.Crash(process);
     }
 }

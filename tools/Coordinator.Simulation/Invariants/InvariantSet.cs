@@ -132,7 +132,7 @@ internal sealed partial class InvariantSet
     /// Fails the simulation because the database rejected a write as malformed. The current activation knows the
     /// contents of its row, so such a write is a bug in the replica.
     /// </summary>
-    public static void Rejecting(SimulatedPeerRow row, PeerWrite write) => throw new InvariantViolation(
+    public static void Rejecting(SimulatedPeerRow row, PeerWrite write) => throw new InvariantViolationException(
         "well-formed writes",
         $"write {write.WriteSeq} of peer {write.Key} was rejected because of its contents: {write.HardState}, {write.Entries.Count} entries, "
         + $"compaction through {write.CompactThrough}; the row has {row.HardState} and entries up to {row.LastIndex}");
@@ -150,7 +150,8 @@ internal sealed partial class InvariantSet
         if (entry.Index > Log.LastIndex)
             Commit(process, entry, result, effects);
         if (Log.Find(entry.Index) is not { } known)
-            throw new InvariantViolation("contiguous history", $"peer {process.Peer} applied entry {entry.Index}, but the history ends at {Log.LastIndex}");
+            throw new InvariantViolationException(
+                "contiguous history", $"peer {process.Peer} applied entry {entry.Index}, but the history ends at {Log.LastIndex}");
         foreach (Invariant invariant in _all)
             invariant.Applied(process, known, entry, result, hash);
     }

@@ -72,7 +72,7 @@ internal sealed class LinearizableHistories(Scenario scenario, EventQueue events
     public override void AtEnd(SimulatedWorld world)
     {
         Check(new ConfigKeySequentialModel(), _config.Events);
-        Check(new LockModel(), _locks.Events);
+        Check(new LockSequentialModel(), _locks.Events);
     }
 
     private void AwaitEnd(long session) => events.At(_earliestEndUs[session], () =>
@@ -92,7 +92,7 @@ internal sealed class LinearizableHistories(Scenario scenario, EventQueue events
         happenings.Count(CoverageEvent.HistoryChecked, result.Partitions.Count);
         happenings.Count(CoverageEvent.HistoryOperationChecked, result.Partitions.Sum(partition => partition.Operations));
         if (result.Verdict == LinearizabilityVerdict.Undecided)
-            throw new InvariantViolation("histories are decided", result.ToString());
+            throw new InvariantViolationException("histories are decided", result.ToString());
         Require(result.Verdict == LinearizabilityVerdict.Linearizable, result.ToString);
     }
 }

@@ -113,7 +113,7 @@ internal sealed partial class LockReferenceModel
         bool isOver = held.EndHold(request, LogTimeUs);
         if (isOver != (result.Holds == 0))
         {
-            throw new Engine.InvariantViolation("holds are counted",
+            throw new Engine.InvariantViolationException("holds are counted",
                 $"entry {_index} reports {result.Holds} remaining holds of {held}, which does not match the ledger");
         }
         if (!isOver)

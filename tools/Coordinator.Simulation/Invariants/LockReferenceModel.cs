@@ -129,7 +129,7 @@ internal sealed partial class LockReferenceModel
         AcquireRequestModel? held = View(ended.Kind, ended.Name).Holders.Find(
             holder => holder.WaitIndex == what.EntryIndex && holder.Token == what.Token);
         if (held is null)
-            throw new Engine.InvariantViolation("grants end once", $"entry {_index} ends {ended}, which is not held");
+            throw new Engine.InvariantViolationException("grants end once", $"entry {_index} ends {ended}, which is not held");
         if (ended.Reason != HoldingEndReason.Forced)
             RanOut?.Invoke(held);
         if (ended.Reason == HoldingEndReason.LeaseExpired)

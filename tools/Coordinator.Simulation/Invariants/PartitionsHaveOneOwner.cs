@@ -20,7 +20,7 @@ internal sealed class PartitionsHaveOneOwner : Invariant
         string[] owners =
             [.. world.Clients.OfType<SimulatedPartitionHost>().Where(one => one.Process.Working.Contains(partition)).Select(one => one.Process.Id)];
         if (owners.Length > 1)
-            throw new InvariantViolation(Title, $"partition {partition} runs on {string.Join(" and ", owners)}");
+            throw new InvariantViolationException(Title, $"partition {partition} runs on {string.Join(" and ", owners)}");
     }
 
     public override string? FindMissingNotification(SimulatedWorld world)

@@ -28,7 +28,7 @@ internal sealed class QuotasAreEnforced(AccessPolicyHistory rights, LockReferenc
     public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
         Identity? who = entry.Command?.Identity;
-        foreach ((string key, ConfigVersion version) in config.LastChanges.Where(change => change.Version.Entry is not null))
+        foreach ((string key, ConfigKeyVersion version) in config.LastChanges.Where(change => change.Version.Entry is not null))
             _writers[key] = who is { Operator: false } ? who.Name : null;
         bool isRepeated = entry.Command is { RequestId: not 0 } command && LockReferenceModel.IsExecuted(entry.Result.Error)
             && !_asked.Add((command.SessionId, command.RequestId));

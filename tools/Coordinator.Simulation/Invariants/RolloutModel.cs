@@ -29,7 +29,7 @@ internal sealed class RolloutModel
     /// The affected rollout and its new state, or <see langword="null"/> if the change affects no rollout or only a
     /// draft.
     /// </returns>
-    public (IntendedRollout Rollout, string State)? Follow(string key, ConfigVersion version)
+    public (IntendedRollout Rollout, string State)? Follow(string key, ConfigKeyVersion version)
     {
         if (!key.StartsWith(RolloutWorkload.Folder, StringComparison.Ordinal) || !key.EndsWith("~release", StringComparison.Ordinal))
             return null;

@@ -14,11 +14,11 @@ internal sealed class TransactionsAreAtomic(ConfigReferenceModel ledger) : Invar
     {
         if (entry.Command!.Transaction is not { } transaction || entry.Result.Error != ErrorCode.Ok)
             return;
-        bool holds = ConfigChangePreview.Holds(transaction, ledger);
+        bool holds = ConfigChangeCalculator.Holds(transaction, ledger);
         Outcome expected = holds ? Outcome.Done : Outcome.DoneElse;
         Require(entry.Result.Outcome == expected,
             () => $"entry {entry.Index} has the outcome {entry.Result.Outcome}, but its comparisons imply {expected}: {transaction}");
-        var trial = new ConfigChangePreview(ledger, entry.Command.SessionId);
+        var trial = new ConfigChangeCalculator(ledger, entry.Command.SessionId);
         ConfigOperationResult[] operations = [.. (holds ? transaction.Then : transaction.Else).Select(trial.Do)];
         Require(
             entry.Result.Operations.SequenceEqual(operations),

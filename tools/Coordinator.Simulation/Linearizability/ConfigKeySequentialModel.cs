@@ -4,15 +4,15 @@ namespace Coordinator.Simulation.Linearizability;
 /// Models a configuration key as a register. An absent key has version 0, and each change increases the version by one.
 /// A change can increase the revision by more than one, because all keys share the group's revision counter.
 /// </summary>
-internal sealed class ConfigKeySequentialModel : SequentialModel<ConfigOperationInput, ConfigOperationOutput, ConfigState>
+internal sealed class ConfigKeySequentialModel : SequentialModel<ConfigOperationInput, ConfigOperationOutput, ConfigKeyState>
 {
     public override string Name => "config";
 
-    public override ConfigState Initial => new(null, 0, 0, true);
+    public override ConfigKeyState Initial => new(null, 0, 0, true);
 
     public override string? KeyOf(ConfigOperationInput input) => input.Key;
 
-    public override bool TryStep(ConfigState state, ConfigOperationInput input, ConfigOperationOutput? output, out ConfigState next)
+    public override bool TryStep(ConfigKeyState state, ConfigOperationInput input, ConfigOperationOutput? output, out ConfigKeyState next)
     {
         next = state;
         return input switch
@@ -27,7 +27,7 @@ internal sealed class ConfigKeySequentialModel : SequentialModel<ConfigOperation
         };
     }
 
-    private static bool Get(ConfigState state, ConfigOperationInput input, ConfigOperationOutput? output, out ConfigState next)
+    private static bool Get(ConfigKeyState state, ConfigOperationInput input, ConfigOperationOutput? output, out ConfigKeyState next)
     {
         next = state;
         switch (output)
@@ -47,7 +47,7 @@ internal sealed class ConfigKeySequentialModel : SequentialModel<ConfigOperation
     }
 
     private static bool Put(
-        ConfigState state, ConfigOperationInput input, string value, ConfigOperationOutput? output, out ConfigState next)
+        ConfigKeyState state, ConfigOperationInput input, string value, ConfigOperationOutput? output, out ConfigKeyState next)
     {
         next = state.Put(value, (output as ConfigOperationOutput.Stored)?.Revision);
         return output switch
@@ -58,7 +58,7 @@ internal sealed class ConfigKeySequentialModel : SequentialModel<ConfigOperation
         };
     }
 
-    private static bool Delete(ConfigState state, ConfigOperationInput input, ConfigOperationOutput? output, out ConfigState next)
+    private static bool Delete(ConfigKeyState state, ConfigOperationInput input, ConfigOperationOutput? output, out ConfigKeyState next)
     {
         next = state.Value is null ? state : state.Delete((output as ConfigOperationOutput.Deleted)?.Revision);
         return output switch
@@ -71,7 +71,7 @@ internal sealed class ConfigKeySequentialModel : SequentialModel<ConfigOperation
     }
 
     private static bool IfExpected(
-        ConfigState state, ConfigOperationInput input, ConfigKeyCondition expected, ConfigOperationOutput? output, out ConfigState next)
+        ConfigKeyState state, ConfigOperationInput input, ConfigKeyCondition expected, ConfigOperationOutput? output, out ConfigKeyState next)
     {
         next = state;
         bool mayEqual = MayEqual(state, expected);
@@ -86,7 +86,7 @@ internal sealed class ConfigKeySequentialModel : SequentialModel<ConfigOperation
         if (!mayEqual)
             return false;
         // A successful revision comparison reveals the key's revision, and later revisions must be higher.
-        ConfigState before = expected is ConfigKeyCondition.RevisionIs { Revision: > 0 } reported
+        ConfigKeyState before = expected is ConfigKeyCondition.RevisionIs { Revision: > 0 } reported
             ? state with { Revision = reported.Revision, RevisionIsKnown = true }
             : state;
         return input is ConfigOperationInput.CompareAndSet cas
@@ -94,7 +94,7 @@ internal sealed class ConfigKeySequentialModel : SequentialModel<ConfigOperation
             : Delete(before, input, output, out next);
     }
 
-    private static bool MayEqual(ConfigState state, ConfigKeyCondition expected) => expected switch
+    private static bool MayEqual(ConfigKeyState state, ConfigKeyCondition expected) => expected switch
     {
         ConfigKeyCondition.ValueIs { Value: var value } => value == state.Value,
         ConfigKeyCondition.VersionIs { Version: var version } => version == state.Version,
@@ -104,7 +104,7 @@ internal sealed class ConfigKeySequentialModel : SequentialModel<ConfigOperation
     };
 
     private static bool Transact(
-        ConfigState state, ConfigOperationInput.Transact transaction, ConfigOperationOutput? output, out ConfigState next)
+        ConfigKeyState state, ConfigOperationInput.Transact transaction, ConfigOperationOutput? output, out ConfigKeyState next)
     {
         next = state;
         // A revision condition is not supported, because either branch could have run if the revision is unknown.
@@ -121,7 +121,7 @@ internal sealed class ConfigKeySequentialModel : SequentialModel<ConfigOperation
     }
 
     private static bool Act(
-        ConfigState state, ConfigOperationInput input, ConfigTransactionAction? action, ConfigOperationOutput? output, out ConfigState next)
+        ConfigKeyState state, ConfigOperationInput input, ConfigTransactionAction? action, ConfigOperationOutput? output, out ConfigKeyState next)
     {
         next = state;
         return action switch
@@ -135,7 +135,7 @@ internal sealed class ConfigKeySequentialModel : SequentialModel<ConfigOperation
     }
 
     /// <summary>Infers the result of a branch's operation, which the response to a retry omits.</summary>
-    private static ConfigOperationOutput? ImpliedBy(ConfigState state, ConfigTransactionAction? action, long revision) => action switch
+    private static ConfigOperationOutput? ImpliedBy(ConfigKeyState state, ConfigTransactionAction? action, long revision) => action switch
     {
         ConfigTransactionAction.Put => new ConfigOperationOutput.Stored(state.Version + 1, revision),
         ConfigTransactionAction.Delete when state.Value is null => new ConfigOperationOutput.NotFound(),
@@ -159,7 +159,7 @@ internal sealed class ConfigKeySequentialModel : SequentialModel<ConfigOperation
         _ => null,
     };
 
-    public override Int128 RankOf(ConfigState state) => state.Revision;
+    public override Int128 RankOf(ConfigKeyState state) => state.Revision;
 
     public override IReadOnlyList<HistoryOperation<ConfigOperationInput, ConfigOperationOutput>> Resolve(
         IReadOnlyList<HistoryOperation<ConfigOperationInput, ConfigOperationOutput>> operations) => PutOutcomeResolver.Resolve(operations);

@@ -44,7 +44,7 @@ internal static class HistoryFile
         if (model is not null && header.History != model)
             throw new FormatException($"Line 1: the history uses the model \"{header.History}\", not \"{model}\".");
         ConfigKeySequentialModel config = new();
-        LockModel locks = new();
+        LockSequentialModel locks = new();
         if (header.History == config.Name)
             return LinearizabilityChecker.Check(config, ReadEvents<ConfigOperationInput, ConfigOperationOutput>(reader), maxSteps);
         if (header.History == locks.Name)

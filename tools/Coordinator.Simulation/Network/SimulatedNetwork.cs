@@ -16,7 +16,7 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
 
     public int Places { get; } = places;
 
-    public NetworkFaults Faults { get; set; } = new();
+    public NetworkFaultProfile Faults { get; set; } = new();
 
     /// <summary>Drops all messages in one direction for a duration. Cuts of the same link can overlap.</summary>
     public void Cut(int from, int to, long durationUs)

@@ -31,7 +31,7 @@ internal sealed class SimulatedPartitionMember
     {
         (_world, Id, _random, _stopped) = (world, id, random, stopped);
         _client = new AsyncClientStateMachineAdapter(world, number, random.Fork()) { Lost = OnLost };
-        _machine = new PartitionMemberStateMachine(PartitionWorkload.Service, id, id, new PartitionSettings
+        _machine = new PartitionMemberStateMachine(PartitionWorkload.Service, id, id, new PartitionMemberSettings
         {
             SettlingPeriod = TimeSpan.FromMilliseconds(random.Between(0, 2_000)),
             MaxConcurrentMoves = 1 + random.Below(3),

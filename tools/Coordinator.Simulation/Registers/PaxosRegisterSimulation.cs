@@ -34,7 +34,7 @@ internal sealed class PaxosRegisterSimulation
     }
 
     /// <returns>The number of writes that took effect.</returns>
-    /// <exception cref="InvariantViolation">
+    /// <exception cref="InvariantViolationException">
     /// The register returned a wrong result or stopped making progress.
     /// </exception>
     public int Run()
@@ -62,7 +62,7 @@ internal sealed class PaxosRegisterSimulation
             if (attempt.Phase == PaxosRegisterPhase.Succeeded)
                 return;
         }
-        throw new InvariantViolation("the register makes progress", "No write succeeded, although a majority of the copies is available.");
+        throw new InvariantViolationException("the register makes progress", "No write succeeded, although a majority of the copies is available.");
     }
 
     private PaxosRegisterProposer<string> Begin(bool writes, Dictionary<string, Guid>? voters)
@@ -103,7 +103,7 @@ internal sealed class PaxosRegisterSimulation
     {
         (string shorter, string longer) = result.Length > _longest.Length ? (_longest, result) : (result, _longest);
         if (result.Length < returnedBefore.Length || !longer.StartsWith(shorter, StringComparison.Ordinal))
-            throw new InvariantViolation("the register is linearizable", $"The register returned '{result}' after '{_longest}'.");
+            throw new InvariantViolationException("the register is linearizable", $"The register returned '{result}' after '{_longest}'.");
         _longest = longer;
     }
 

@@ -21,7 +21,7 @@ internal sealed class AsyncClientStateMachineAdapter
     private readonly Prng _random;
     private readonly ClientStateMachine _machine;
     private SimulatedStream? _stream;
-    private SiloConnection? _connection;
+    private SimulatedSiloConnection? _connection;
     private long _tick;
 
     public AsyncClientStateMachineAdapter(SimulatedWorld world, int number, Prng random)
@@ -63,13 +63,13 @@ internal sealed class AsyncClientStateMachineAdapter
         QueryAnswer response = ((CallResult.Read)await SubmitAsync(new QueryOperation(list))).Response;
         return response.Error == ErrorCode.Ok
             ? new ConfigSnapshot(response.Position.Revision, [.. response.Entries.Select(entry => ConfigEntry.Of(entry, response.Position))])
-            : throw ErrorMapper.Of(response.Error, response.Message);
+            : throw CoordinatorExceptionFactory.Of(response.Error, response.Message);
     }
 
     public async Task<CommandResult> WriteAsync(Command command)
     {
         CommandAnswer response = ((CallResult.Responded)await SubmitAsync(new WriteOperation(command))).Response;
-        return response.Result.Error == ErrorCode.Ok ? response.Result : throw ErrorMapper.Of(response.Result.Error, response.Message);
+        return response.Result.Error == ErrorCode.Ok ? response.Result : throw CoordinatorExceptionFactory.Of(response.Result.Error, response.Message);
     }
 
     /// <summary>
@@ -94,8 +94,8 @@ internal sealed class AsyncClientStateMachineAdapter
         return (CallResult)await inbox.TakeAsync() switch
         {
             CallResult.TimedOut late => throw new TimeoutException(late.Message),
-            CallResult.OutcomeUnknown unknown => throw ErrorMapper.Of(ErrorCode.OutcomeUnknown, unknown.Message),
-            CallResult.Rejected rejected => throw ErrorMapper.Of(rejected.Code, rejected.Message),
+            CallResult.OutcomeUnknown unknown => throw CoordinatorExceptionFactory.Of(ErrorCode.OutcomeUnknown, unknown.Message),
+            CallResult.Rejected rejected => throw CoordinatorExceptionFactory.Of(rejected.Code, rejected.Message),
             var responded => responded,
         };
     }
@@ -150,7 +150,7 @@ internal sealed class AsyncClientStateMachineAdapter
     private void Connect(int link, PeerId to)
     {
         _connection = null;
-        _stream = SiloConnector.Connect(
+        _stream = SimulatedSiloConnector.Connect(
             _world, _random, _number, to,
             connected: (stream, connection) =>
             {

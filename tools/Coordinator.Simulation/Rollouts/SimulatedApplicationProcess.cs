@@ -120,11 +120,11 @@ internal sealed class SimulatedApplicationProcess
     {
         while (_machine.NextStep(Revision) is { } step)
         {
-            if (step is InstanceRolloutStep.Renew)
+            if (step is InstanceRolloutAction.Renew)
             {
                 await RenewAsync(() => { });
             }
-            else if (step is InstanceRolloutStep.Validate validation)
+            else if (step is InstanceRolloutAction.Validate validation)
             {
                 await WorkAsync();
                 _machine.Complete(validation, Validate(validation), Now);
@@ -134,7 +134,7 @@ internal sealed class SimulatedApplicationProcess
     }
 
     /// <summary>Occasionally rejects changes, or accepts changes that then make the application unhealthy.</summary>
-    private ValidationResult Validate(InstanceRolloutStep.Validate step)
+    private ValidationResult Validate(InstanceRolloutAction.Validate step)
     {
         if (_random.Chance(step.Live is null ? 0.01 : 0.05))
             return new ValidationResult("The instance cannot run with these settings.");

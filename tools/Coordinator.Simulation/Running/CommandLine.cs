@@ -46,14 +46,14 @@ internal static class CommandLine
         }
         if (asked.Check is { } history)
             return HistoryFileCheckCommand.Run(history, asked.Model, output, errors);
-        PlantedBug[] planted = [.. PlantedBugs.All.Where(bug => bug.Name.Contains(asked.Only ?? "", StringComparison.OrdinalIgnoreCase))];
+        PlantedBug[] planted = [.. PlantedBugCatalog.All.Where(bug => bug.Name.Contains(asked.Only ?? "", StringComparison.OrdinalIgnoreCase))];
         if (planted.Length == 0)
         {
             errors.WriteLine($"--only {asked.Only}: no planted bug has a name that contains this text.");
             return 2;
         }
         if (asked.Bugs)
-            return PlantedBugSearch.Run(planted, asked.Limit ?? MaxSeedsPerBug, output);
+            return PlantedBugDetectionChecker.Run(planted, asked.Limit ?? MaxSeedsPerBug, output);
         PlantedBug bug = asked.Only is null ? PlantedBug.None : planted[0];
         if (!PlantedBugBuild.Is(bug))
             return PlantedBugBuild.With(bug).Run(args, output, errors);

@@ -16,7 +16,7 @@ internal sealed class FailingRunShrinker(ulong seed, PlantedBug bug, long maxRun
     private const long UntilStepMs = 100;
 
     private RetainedFaultsAndClients _best = RetainedFaultsAndClients.None;
-    private InvariantViolation? _violation;
+    private InvariantViolationException? _violation;
 
     public long Runs { get; private set; }
 
@@ -43,7 +43,7 @@ internal sealed class FailingRunShrinker(ulong seed, PlantedBug bug, long maxRun
         return new MinimalFailingRun(scenario, plan, whole, _best, _violation, Runs);
     }
 
-    private InvariantViolation? Violation(RetainedFaultsAndClients reduction)
+    private InvariantViolationException? Violation(RetainedFaultsAndClients reduction)
     {
         Runs++;
         try
@@ -51,7 +51,7 @@ internal sealed class FailingRunShrinker(ulong seed, PlantedBug bug, long maxRun
             SimulationRun.Run(seed, bug, reduction: reduction);
             return null;
         }
-        catch (InvariantViolation violation)
+        catch (InvariantViolationException violation)
         {
             return violation;
         }
@@ -90,19 +90,19 @@ internal sealed class FailingRunShrinker(ulong seed, PlantedBug bug, long maxRun
     {
         PlannedFault[] kept = [.. RetainedFaultsAndClients.None.Of(plan).Where(fault => _best.Faults!.Contains(fault.Number))];
         FaultKind[] kinds = [.. kept.Select(fault => fault.Kind).Distinct()];
-        DeltaDebugging.Minimize(kinds, some => Try(_best with
+        DeltaDebuggingShrinker.Minimize(kinds, some => Try(_best with
         {
             Faults = [.. kept.Where(fault => some.Contains(fault.Kind)).Select(fault => fault.Number)],
         }));
     }
 
-    private void DropFaults() => DeltaDebugging.Minimize(_best.Faults!, some => Try(_best with { Faults = some }));
+    private void DropFaults() => DeltaDebuggingShrinker.Minimize(_best.Faults!, some => Try(_best with { Faults = some }));
 
     /// <summary>
     /// Removes as many clients as possible while the run still fails. At least one client remains, because otherwise
     /// there are no requests to serve.
     /// </summary>
-    private void DropClients(Scenario scenario) => DeltaDebugging.Minimize(
+    private void DropClients(Scenario scenario) => DeltaDebuggingShrinker.Minimize(
         _best.Clients ?? [.. Enumerable.Range(0, scenario.Clients)],
         some => some.Count > 0 && Try(_best with { Clients = some }));
 

@@ -69,7 +69,8 @@ internal sealed class IdleLeaderChangeRounds(SimulatedWorld world, Prng random)
             // and a crash loses the duration of an election.
             endUs += crashes ? 3 * ElectionTimeoutUs : ElectionTimeoutUs / 10;
             if (Events.NowUs > endUs)
-                throw new InvariantViolation("overdue sessions expire", $"a session with a TTL of {TtlUs} µs did not expire: {SimulationRun.Describe(world)}");
+                throw new InvariantViolationException(
+                    "overdue sessions expire", $"a session with a TTL of {TtlUs} µs did not expire: {SimulationRun.Describe(world)}");
             if (crashes)
                 world.Leader()?.CrashAll();
             else
@@ -136,7 +137,7 @@ internal sealed class IdleLeaderChangeRounds(SimulatedWorld world, Prng random)
         for (int entry = 0; entry < EntriesForgotten; entry++)
             Serve(TtlUs);
         Events.RunUntil(Events.NowUs + (2 * world.Scenario.Options.WitnessIntervalUs));
-        if (!new InjectedFault(world, random.Fork()).TryInject(FaultKind.DatabaseBackInTime))
+        if (!new SingleFaultInjector(world, random.Fork()).TryInject(FaultKind.DatabaseBackInTime))
             return;
         Events.RunUntil(Events.NowUs + random.Below(10 * ElectionTimeoutUs));
         world.Network.Heal();
@@ -174,7 +175,7 @@ internal sealed class IdleLeaderChangeRounds(SimulatedWorld world, Prng random)
                 Events.RunUntil(Events.NowUs + (2 * world.Scenario.Options.WitnessIntervalUs));
             }
         }
-        if (!new InjectedFault(world, random.Fork()).TryRollBackDatabase(follower.Database))
+        if (!new SingleFaultInjector(world, random.Fork()).TryRollBackDatabase(follower.Database))
             return;
         Events.RunUntil(Events.NowUs + (10 * ElectionTimeoutUs));
         world.Network.Heal();
@@ -216,7 +217,7 @@ internal sealed class IdleLeaderChangeRounds(SimulatedWorld world, Prng random)
     private void Await(Func<bool> condition, string message)
     {
         if (!Events.RunUntil(Events.NowUs + (60 * ElectionTimeoutUs) + 20_000_000, condition))
-            throw new InvariantViolation("liveness", $"{message}: {SimulationRun.Describe(world)}");
+            throw new InvariantViolationException("liveness", $"{message}: {SimulationRun.Describe(world)}");
     }
 
     private List<SimulatedPeer> Voters() => [.. world.Invariants.Membership.ConfState.Voters.Select(id => world.PeerOf(id)!)];

@@ -12,9 +12,9 @@ namespace Coordinator.Simulation.Running;
 internal sealed record MinimalFailingRun(
     Scenario Scenario,
     IReadOnlyList<PlannedFault> Plan,
-    InvariantViolation Whole,
+    InvariantViolationException Whole,
     RetainedFaultsAndClients Smallest,
-    InvariantViolation Violation,
+    InvariantViolationException Violation,
     long Runs)
 {
     public IReadOnlyList<PlannedFault> Faults => Smallest.Of(Plan);
@@ -34,6 +34,6 @@ internal sealed record MinimalFailingRun(
         foreach (PlannedFault fault in Faults)
             output.WriteLine($"  {fault}");
         output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"at {Violation.AtUs / 1e6:0.000} s: {Violation.Message}"));
-        output.WriteLine($"replay: {FailureReport.ReplayCommand(Scenario.Seed, bug, Smallest)}");
+        output.WriteLine($"replay: {FailingRunReporter.ReplayCommand(Scenario.Seed, bug, Smallest)}");
     }
 }

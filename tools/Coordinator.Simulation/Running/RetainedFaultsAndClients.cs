@@ -35,7 +35,7 @@ internal sealed record RetainedFaultsAndClients
     public Scenario Of(Scenario scenario) => scenario with
     {
         SafetyUs = Math.Min(scenario.SafetyUs, UntilUs),
-        Network = IsNetworkReliable ? new NetworkFaults() : scenario.Network,
+        Network = IsNetworkReliable ? new NetworkFaultProfile() : scenario.Network,
     };
 
     public IReadOnlyList<PlannedFault> Of(IReadOnlyList<PlannedFault> plan) =>

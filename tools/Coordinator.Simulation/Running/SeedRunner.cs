@@ -26,9 +26,9 @@ internal static class SeedRunner
                 $"seed {seed}: passed; {result.Events} events, {result.TraceLines} lines, trace {result.TraceHash:x16}"));
             return 0;
         }
-        catch (InvariantViolation violation)
+        catch (InvariantViolationException violation)
         {
-            FailureReport.Print(seed, bug, reduction, violation, output);
+            FailingRunReporter.Print(seed, bug, reduction, violation, output);
             return 1;
         }
     }
@@ -61,9 +61,9 @@ internal static class SeedRunner
                 if (twice && !IsRepeated(seed, result, output))
                     return 1;
             }
-            catch (InvariantViolation violation)
+            catch (InvariantViolationException violation)
             {
-                FailureReport.Print(seed, PlantedBug.None, RetainedFaultsAndClients.None, violation, output);
+                FailingRunReporter.Print(seed, PlantedBug.None, RetainedFaultsAndClients.None, violation, output);
                 return 1;
             }
         }

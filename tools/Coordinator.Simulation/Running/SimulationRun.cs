@@ -24,7 +24,7 @@ internal static class SimulationRun
     private const long TicksToRest = 4_000;
 
     /// <summary>Runs the simulation for one seed.</summary>
-    /// <exception cref="InvariantViolation">The run detected a bug.</exception>
+    /// <exception cref="InvariantViolationException">The run detected a bug.</exception>
     public static RunResult Run(
         ulong seed, PlantedBug bug, TextWriter? traceOutput = null, bool hashesTrace = false, RetainedFaultsAndClients? reduction = null)
     {
@@ -45,14 +45,14 @@ internal static class SimulationRun
             SimulatedWorld world = Run(seed, bug, reduction ?? RetainedFaultsAndClients.None, events, trace);
             return new RunResult(world.Coverage, events.NowUs, world.Scenario.Peers, events.Executed, trace.Hash, trace.Lines);
         }
-        catch (InvariantViolation violation)
+        catch (InvariantViolationException violation)
         {
             violation.AtUs = events.NowUs;
             throw;
         }
         catch (Exception broken)
         {
-            throw new InvariantViolation("no unhandled exception", broken.Message, broken) { AtUs = events.NowUs };
+            throw new InvariantViolationException("no unhandled exception", broken.Message, broken) { AtUs = events.NowUs };
         }
     }
 
@@ -62,7 +62,7 @@ internal static class SimulationRun
     private static (Scenario Scenario, IReadOnlyList<PlannedFault> Faults) Plan(ulong seed, Prng random)
     {
         var scenario = Scenario.Draw(seed, random);
-        return (scenario, FaultPlan.Draw(scenario, random.Fork()));
+        return (scenario, FaultPlanGenerator.Draw(scenario, random.Fork()));
     }
 
     private static SimulatedWorld Run(ulong seed, PlantedBug bug, RetainedFaultsAndClients reduction, EventQueue events, Trace trace)
@@ -102,7 +102,7 @@ internal static class SimulationRun
         {
             // Do not rename the "RestingRounds" random stream. The name seeds the stream, so renaming it would change
             // the behavior of existing seeds.
-            new QuiescenceRounds(world, world.Scenario.StreamOf("RestingRounds")).Run();
+            new QuiescenceChecker(world, world.Scenario.StreamOf("RestingRounds")).Run();
             RequireRest(world);
         }
         world.Invariants.AtEnd(world);
@@ -175,7 +175,7 @@ internal static class SimulationRun
     private static void Require(bool condition, SimulatedWorld world, string message)
     {
         if (!condition)
-            throw new InvariantViolation("liveness", $"{message}: {Describe(world)}");
+            throw new InvariantViolationException("liveness", $"{message}: {Describe(world)}");
     }
 
     public static string Describe(SimulatedWorld world) => string.Join(

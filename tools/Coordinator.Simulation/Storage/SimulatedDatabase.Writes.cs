@@ -17,7 +17,7 @@ internal sealed partial class SimulatedDatabase
     public void Write(PeerWrite write, Action<WriteOutcome> response)
     {
         if (SimulatedWriteValidator.Problem(write) is { } problem)
-            throw new InvariantViolation("well-formed writes", $"write {write.WriteSeq} of peer {write.Key}: {problem}");
+            throw new InvariantViolationException("well-formed writes", $"write {write.WriteSeq} of peer {write.Key}: {problem}");
         if (Plants.AcknowledgesEarly)
             Respond(response, WriteOutcome.Committed, 0);
         bool losesTailReplacement = ReplacesTail(write) && random.Chance(Faults.TailReplacementLostChance);
@@ -123,7 +123,7 @@ internal sealed partial class SimulatedDatabase
             return;
         }
         OnWriteCommitted?.Invoke(row, write);
-        FencedWriteModel.Apply(row, write, Plants);
+        SimulatedFencedWrite.Apply(row, write, Plants);
         Moment = Moment with { Lsn = Moment.Lsn + 1 };
         happenings.Count(CoverageEvent.WriteLanded);
         trace.Add($"db {Name}: write {write.Epoch}.{write.WriteSeq} of {write.Key} landed: "
@@ -135,7 +135,7 @@ internal sealed partial class SimulatedDatabase
 
     private bool Admits(SimulatedPeerRow row, PeerWrite write) => Plants.FenceWithoutWriteSeq
         ? row.Epoch == write.Epoch
-        : FencedWriteModel.Admits(row, write);
+        : SimulatedFencedWrite.Admits(row, write);
 
     private void Respond(Action<WriteOutcome> response, WriteOutcome outcome, long delayUs)
     {

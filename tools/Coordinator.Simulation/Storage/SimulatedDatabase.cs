@@ -32,7 +32,7 @@ internal sealed partial class SimulatedDatabase(
 
     public bool IsUp { get; private set; } = true;
 
-    public StorageFaults Faults { get; set; } = StorageFaults.None;
+    public StorageFaultProfile Faults { get; set; } = StorageFaultProfile.None;
 
     public PlantedStorageBugs Plants { get; init; } = PlantedStorageBugs.None;
 

@@ -66,7 +66,7 @@ public sealed class TypedValuesTests : IDisposable
         foreach (string key in new[] { "Logging:LogLevel:Default", "Logging:LogLevel", "Logging:Console:LogLevel:Default" })
         {
             string read = key.EndsWith("Default", StringComparison.Ordinal) ? key : $"{key}:Default";
-            Assert.Equal(level, LoggingSettings.Read(Configuration((key, typed)))[read["Logging:".Length..]]);
+            Assert.Equal(level, LoggingSettingsReader.Read(Configuration((key, typed)))[read["Logging:".Length..]]);
         }
     }
 

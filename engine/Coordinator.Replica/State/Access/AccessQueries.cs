@@ -46,7 +46,7 @@ internal static class AccessQueries
     private static void ListTokens(CoordinationState state, ListAccessTokens list, QueryAnswer response)
     {
         var page = new StateQueries.Page(list.Limit);
-        foreach (AccessToken token in state.AccessTokens.ById.After(list.AfterTokenId))
+        foreach (StoredAccessToken token in state.AccessTokens.ById.After(list.AfterTokenId))
         {
             AccessTokenInfo info = AccessTokenTable.Describe(token);
             if (!page.Takes(info.CalculateSize()))

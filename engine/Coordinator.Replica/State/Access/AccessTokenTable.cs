@@ -7,7 +7,7 @@ namespace Coordinator.Replica.State;
 /// A stored access token. Only the token's hash is stored, so reading the log or a snapshot does not reveal a usable
 /// token.
 /// </summary>
-internal sealed record AccessToken(
+internal sealed record StoredAccessToken(
     long Id, ByteString Hash, string Identity, IReadOnlyList<string> Groups, long CreatedUnixMs, long ExpiresUnixMs, string CreatedBy,
     string Note);
 
@@ -23,15 +23,15 @@ internal sealed class AccessTokenTable
     /// <summary>How long a token is retained after it has expired.</summary>
     private const long RetentionMs = 30L * 24 * 3600 * 1000;
 
-    private readonly BlockSortedMap<long, AccessToken, Int64Comparer> _byId = new();
+    private readonly BlockSortedMap<long, StoredAccessToken, Int64Comparer> _byId = new();
 
     // An index of the tokens by hash. It is used only for lookups and never enumerated, so its nondeterministic order
     // cannot affect the replicated state.
-    private readonly Dictionary<ByteString, AccessToken> _byHash = [];
+    private readonly Dictionary<ByteString, StoredAccessToken> _byHash = [];
 
-    public BlockSortedMap<long, AccessToken, Int64Comparer> ById => _byId;
+    public BlockSortedMap<long, StoredAccessToken, Int64Comparer> ById => _byId;
 
-    public AccessToken? Find(ByteString hash) => _byHash.GetValueOrDefault(hash);
+    public StoredAccessToken? Find(ByteString hash) => _byHash.GetValueOrDefault(hash);
 
     public StoredCommandResult Create(CreateAccessToken create, string createdBy, in EntryApplyContext context)
     {
@@ -47,13 +47,13 @@ internal sealed class AccessTokenTable
             Remove(ended);
         if (_byId.Count >= MaxTokens)
             return StoredCommandResult.Rejected(ErrorCode.TooManyTokens);
-        Add(new AccessToken(
+        Add(new StoredAccessToken(
             context.Index, create.Hash, create.Identity, [.. create.Groups], create.CreatedUnixMs, create.ExpiresUnixMs, createdBy,
             create.Note));
         return StoredCommandResult.Done(context.Index);
     }
 
-    public StoredCommandResult End(long id, out AccessToken? ended)
+    public StoredCommandResult End(long id, out StoredAccessToken? ended)
     {
         if (!_byId.TryGet(id, out ended))
             return StoredCommandResult.Rejected(ErrorCode.TokenNotFound);
@@ -61,13 +61,13 @@ internal sealed class AccessTokenTable
         return StoredCommandResult.Done(id);
     }
 
-    public void Add(AccessToken token)
+    public void Add(StoredAccessToken token)
     {
         _byId.Add(token.Id, token);
         _byHash.Add(token.Hash, token);
     }
 
-    public static AccessTokenInfo Describe(AccessToken token) => new()
+    public static AccessTokenInfo Describe(StoredAccessToken token) => new()
     {
         TokenId = token.Id,
         Identity = token.Identity,
@@ -78,10 +78,10 @@ internal sealed class AccessTokenTable
         Note = token.Note,
     };
 
-    private AccessToken? FindFirstEnded(long endedBeforeMs)
+    private StoredAccessToken? FindFirstEnded(long endedBeforeMs)
     {
-        AccessToken? first = null;
-        foreach (AccessToken token in _byId.All())
+        StoredAccessToken? first = null;
+        foreach (StoredAccessToken token in _byId.All())
         {
             if (token.ExpiresUnixMs != 0 && token.ExpiresUnixMs < (first?.ExpiresUnixMs ?? endedBeforeMs))
                 first = token;
@@ -91,8 +91,8 @@ internal sealed class AccessTokenTable
 
     private void Forget(long endedBeforeMs)
     {
-        var ended = new List<AccessToken>();
-        foreach (AccessToken token in _byId.All())
+        var ended = new List<StoredAccessToken>();
+        foreach (StoredAccessToken token in _byId.All())
         {
             if (token.ExpiresUnixMs != 0 && token.ExpiresUnixMs < endedBeforeMs)
                 ended.Add(token);
@@ -100,7 +100,7 @@ internal sealed class AccessTokenTable
         ended.ForEach(Remove);
     }
 
-    private void Remove(AccessToken token)
+    private void Remove(StoredAccessToken token)
     {
         _byId.Remove(token.Id);
         _byHash.Remove(token.Hash);

@@ -10,15 +10,15 @@ namespace Coordinator.Replica.State;
 internal sealed class ArchivedConfigVersionIndex
 {
     private readonly LinkedList<ArchivedConfigVersion> _versions = new();
-    private readonly ConfigArchiveUsageHeap<ArchivedConfigNamespace> _bySize = new();
+    private readonly ConfigArchiveUsageHeap<ConfigNamespaceArchiveUsage> _bySize = new();
 
     // The oldest version that DiscardSecrets has not examined. It is not replicated, because examining a version again
     // changes nothing.
     private Node? _unexamined;
 
-    public BlockSortedMap<string, ArchivedConfigKey, OrdinalKeyComparer> Keys { get; } = new();
+    public BlockSortedMap<string, ConfigKeyArchiveUsage, OrdinalKeyComparer> Keys { get; } = new();
 
-    public BlockSortedMap<string, ArchivedConfigNamespace, OrdinalKeyComparer> Namespaces { get; } = new();
+    public BlockSortedMap<string, ConfigNamespaceArchiveUsage, OrdinalKeyComparer> Namespaces { get; } = new();
 
     public long Bytes { get; private set; }
 
@@ -37,7 +37,7 @@ internal sealed class ArchivedConfigVersionIndex
         if (version.Record is null)
             owner.Lost = node;
         else
-            ((ArchivedConfigKey)owner).Versions.Enqueue(node);
+            ((ConfigKeyArchiveUsage)owner).Versions.Enqueue(node);
         Hash += version.Hash;
         Charge(owner, version.Bytes);
     }
@@ -50,7 +50,7 @@ internal sealed class ArchivedConfigVersionIndex
         if (owner.Lost == node)
             owner.Lost = null;
         else
-            ((ArchivedConfigKey)owner).Versions.Dequeue();
+            ((ConfigKeyArchiveUsage)owner).Versions.Dequeue();
         Unlink(node);
         Hash -= node.Value.Hash;
         Charge(owner, -node.Value.Bytes);
@@ -67,7 +67,7 @@ internal sealed class ArchivedConfigVersionIndex
             DiscardOldestValue(key);
             return true;
         }
-        ArchivedConfigNamespace space = key.Namespace;
+        ConfigNamespaceArchiveUsage space = key.Namespace;
         string prefix = space.Lost is { } known ? CommonPrefix(known.Value.Key, key.Name) : key.Name;
         Charge(space, MarkLost(space, key.Lost!, ArchivedConfigVersionKind.LostPrefix, prefix));
         Charge(key, -key.Bytes);
@@ -81,7 +81,7 @@ internal sealed class ArchivedConfigVersionIndex
         {
             _unexamined = node.Next;
             while (node.Value.Record is { } record && secrets.IsSecret(node.Value.Key, record))
-                DiscardOldestValue((ArchivedConfigKey)OwnerOf(node.Value));
+                DiscardOldestValue((ConfigKeyArchiveUsage)OwnerOf(node.Value));
         }
     }
 
@@ -92,7 +92,7 @@ internal sealed class ArchivedConfigVersionIndex
     private static string CommonPrefix(string one, string other) =>
         one.AsSpan().CommonPrefixLength(other) is var length && length > 0 && char.IsHighSurrogate(one[length - 1]) ? one[..(length - 1)] : one[..length];
 
-    private void DiscardOldestValue(ArchivedConfigKey key)
+    private void DiscardOldestValue(ConfigKeyArchiveUsage key)
     {
         Node node = key.Versions.Dequeue();
         if (key.Versions.Count < key.Versions.Capacity / 8)
@@ -132,28 +132,28 @@ internal sealed class ArchivedConfigVersionIndex
 
     private ConfigArchiveUsage OwnerOf(ArchivedConfigVersion version)
     {
-        if (version.Kind != ArchivedConfigVersionKind.LostPrefix && Keys.TryGet(version.Key, out ArchivedConfigKey? known))
+        if (version.Kind != ArchivedConfigVersionKind.LostPrefix && Keys.TryGet(version.Key, out ConfigKeyArchiveUsage? known))
             return known;
-        string name = ArchivedConfigNamespace.NameOf(version.Key);
-        if (!Namespaces.TryGet(name, out ArchivedConfigNamespace? space))
-            Namespaces.Add(name, space = new ArchivedConfigNamespace(name));
+        string name = ConfigNamespaceArchiveUsage.NameOf(version.Key);
+        if (!Namespaces.TryGet(name, out ConfigNamespaceArchiveUsage? space))
+            Namespaces.Add(name, space = new ConfigNamespaceArchiveUsage(name));
         if (version.Kind == ArchivedConfigVersionKind.LostPrefix)
             return space;
-        var key = new ArchivedConfigKey(version.Key, space);
+        var key = new ConfigKeyArchiveUsage(version.Key, space);
         Keys.Add(key.Name, key);
         return key;
     }
 
     private void Charge(ConfigArchiveUsage owner, long bytes)
     {
-        if (owner is ArchivedConfigKey key)
+        if (owner is ConfigKeyArchiveUsage key)
         {
             key.Namespace.Keys.Charge(key, bytes);
             if (key.Bytes == 0)
                 Keys.Remove(key.Name);
             owner = key.Namespace;
         }
-        _bySize.Charge((ArchivedConfigNamespace)owner, bytes);
+        _bySize.Charge((ConfigNamespaceArchiveUsage)owner, bytes);
         if (owner.Bytes == 0)
             Namespaces.Remove(owner.Name);
         Bytes += bytes;

@@ -3,7 +3,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Keeps the previous values of settings after their changes have left <see cref="ConfigHistory"/>, the watch buffer.
+/// Keeps the previous values of settings after their changes have left the <see cref="ConfigWatchBuffer"/>.
 /// </summary>
 /// <remarks>
 /// At every readable revision, each setting that existed has either its record or a marker of its loss. Creating a key

@@ -14,8 +14,8 @@ internal static class ConfigArchiveQueries
     /// <summary>Returns the markers that might hide a value of one key at a revision.</summary>
     public static List<ArchivedConfigVersion> FindLostOfKey(ConfigStore store, string key, long revision)
     {
-        store.Archive.Versions.Keys.TryGet(key, out ArchivedConfigKey? own);
-        store.Archive.Versions.Namespaces.TryGet(ArchivedConfigNamespace.NameOf(key), out ArchivedConfigNamespace? space);
+        store.Archive.Versions.Keys.TryGet(key, out ConfigKeyArchiveUsage? own);
+        store.Archive.Versions.Namespaces.TryGet(ConfigNamespaceArchiveUsage.NameOf(key), out ConfigNamespaceArchiveUsage? space);
         return [.. new[] { own?.Lost?.Value, space?.Lost?.Value }.OfType<ArchivedConfigVersion>()
             .Where(marker => marker.Covers(revision) && key.StartsWith(marker.Key, StringComparison.Ordinal))];
     }
@@ -30,7 +30,7 @@ internal static class ConfigArchiveQueries
     /// <summary>Lists a key's archived puts and deletions after a revision, oldest first.</summary>
     public static void ListChanges(ConfigStore store, string key, long afterRevision, QueryAnswer response)
     {
-        if (!store.Archive.Versions.Keys.TryGet(key, out ArchivedConfigKey? archived))
+        if (!store.Archive.Versions.Keys.TryGet(key, out ConfigKeyArchiveUsage? archived))
             return;
         var page = new StateQueries.Page(Limits.PageItemsMax);
         foreach (ArchivedConfigVersion version in archived.Versions.Select(node => node.Value).Where(version => version.Start.Revision > afterRevision))
@@ -84,7 +84,7 @@ internal static class ConfigArchiveQueries
 
     private static IEnumerable<ArchivedConfigVersion> MarkersUnder(ArchivedConfigVersionIndex versions, string prefix)
     {
-        versions.Namespaces.TryGet(ArchivedConfigNamespace.NameOf(prefix), out ArchivedConfigNamespace? own);
+        versions.Namespaces.TryGet(ConfigNamespaceArchiveUsage.NameOf(prefix), out ConfigNamespaceArchiveUsage? own);
         return Under(versions.Keys, prefix).Concat<ConfigArchiveUsage?>(Under(versions.Namespaces, prefix).Where(space => space != own)).Append(own)
             .Select(usage => usage?.Lost?.Value).OfType<ArchivedConfigVersion>()
             .Where(marker => marker.Key.StartsWith(prefix, StringComparison.Ordinal) || prefix.StartsWith(marker.Key, StringComparison.Ordinal));

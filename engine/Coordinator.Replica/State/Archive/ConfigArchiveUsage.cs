@@ -13,9 +13,9 @@ internal abstract class ConfigArchiveUsage(string name)
     public LinkedListNode<ArchivedConfigVersion>? Lost { get; set; }
 }
 
-internal sealed class ArchivedConfigKey(string name, ArchivedConfigNamespace space) : ConfigArchiveUsage(name)
+internal sealed class ConfigKeyArchiveUsage(string name, ConfigNamespaceArchiveUsage space) : ConfigArchiveUsage(name)
 {
-    public ArchivedConfigNamespace Namespace { get; } = space;
+    public ConfigNamespaceArchiveUsage Namespace { get; } = space;
 
     /// <summary>The versions that have a value, oldest first. All are newer than the discarded versions.</summary>
     public Queue<LinkedListNode<ArchivedConfigVersion>> Versions { get; } = new(1);
@@ -23,9 +23,9 @@ internal sealed class ArchivedConfigKey(string name, ArchivedConfigNamespace spa
     public ConfigRecord? FindAt(long revision) => Versions.FirstOrDefault(node => node.Value.Covers(revision))?.Value.Record;
 }
 
-internal sealed class ArchivedConfigNamespace(string name) : ConfigArchiveUsage(name)
+internal sealed class ConfigNamespaceArchiveUsage(string name) : ConfigArchiveUsage(name)
 {
-    public ConfigArchiveUsageHeap<ArchivedConfigKey> Keys { get; } = new();
+    public ConfigArchiveUsageHeap<ConfigKeyArchiveUsage> Keys { get; } = new();
 
     /// <summary>Returns a key's first segment with its slash. Keys without a slash share the empty namespace.</summary>
     public static string NameOf(string key) => key[..(key.IndexOf('/') + 1)];

@@ -110,7 +110,7 @@ internal sealed class ConfigCommands(ConfigStore store)
         {
             if (context.Level >= FeatureLevels.SettingsArchive && ConfigArchive.IsPartitionRecord(keys.Key))
                 continue;
-            if (!ConfigHistory.ChangedSince(keys.Current, rollBack.Revision, out ConfigRecord? then))
+            if (!ConfigWatchBuffer.ChangedSince(keys.Current, rollBack.Revision, out ConfigRecord? then))
                 continue;
             ErrorCode error = RollBack(draft, keys.Key, then);
             if (error != ErrorCode.Ok)

@@ -11,7 +11,7 @@ internal ref struct ConfigKeyEnumerator
     private readonly long _bufferedRevision;
     private BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer>.Cursor _present;
     private BlockSortedMap<string, ConfigChangeQueue, OrdinalKeyComparer>.Cursor _changed;
-    private BlockSortedMap<string, ArchivedConfigKey, OrdinalKeyComparer>.Cursor _archived;
+    private BlockSortedMap<string, ConfigKeyArchiveUsage, OrdinalKeyComparer>.Cursor _archived;
     private bool _hasArchived;
     private bool _hasPresent;
     private bool _hasChanged;
@@ -55,7 +55,7 @@ internal ref struct ConfigKeyEnumerator
             }
             if (_hasChanged && _changed.Key == key)
             {
-                if (ConfigHistory.ChangedSince(_changed.Current, _bufferedRevision, out ConfigRecord? then))
+                if (ConfigWatchBuffer.ChangedSince(_changed.Current, _bufferedRevision, out ConfigRecord? then))
                     record = then;
                 MoveChanged();
             }

@@ -29,7 +29,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
 
     public BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer> Records => _records;
 
-    public ConfigHistory History { get; } = new(compactedRevision);
+    public ConfigWatchBuffer History { get; } = new(compactedRevision);
 
     public ConfigArchive Archive { get; } = new();
 
@@ -71,7 +71,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
     {
         ConfigRecord? record = History.ChangedSince(key, Math.Max(asked, History.CompactedRevision), out ConfigRecord? then) ? then : Find(key);
         return !IsBeforeBuffer(asked) || record?.ModifyRevision <= asked ? record
-            : Archive.Versions.Keys.TryGet(key, out ArchivedConfigKey? archived) ? archived.FindAt(asked)
+            : Archive.Versions.Keys.TryGet(key, out ConfigKeyArchiveUsage? archived) ? archived.FindAt(asked)
             : null;
     }
 

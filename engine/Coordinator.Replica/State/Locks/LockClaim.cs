@@ -25,7 +25,7 @@ internal sealed class LockClaim : ExpiringItem
     /// <summary>
     /// The TTL and owner if this claim is a lease, or <see langword="null"/> if it belongs to a session.
     /// </summary>
-    public LeaseTerms? Lease { get; set; }
+    public LeaseParameters? Lease { get; set; }
 
     /// <summary>The ID of the acquire request, or 0 if it had none.</summary>
     public long RequestId { get; init; }
@@ -122,4 +122,4 @@ internal sealed class LockClaim : ExpiringItem
 /// The nonce that identifies retries of the acquire request, or <see langword="null"/> if it had none.
 /// </param>
 /// <param name="Owner">The owner as of the last renewal.</param>
-internal sealed record LeaseTerms(long TtlUs, UInt128? Nonce, Principal Owner);
+internal sealed record LeaseParameters(long TtlUs, UInt128? Nonce, Principal Owner);

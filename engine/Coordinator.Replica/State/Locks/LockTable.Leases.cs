@@ -39,7 +39,7 @@ internal sealed partial class LockTable
             Label = acquire.Owner,
             TraceId = acquire.TraceId,
             LockDelayUs = acquire.LockDelayUs,
-            Lease = new LeaseTerms(acquire.TtlUs, NonceOf(acquire), owner),
+            Lease = new LeaseParameters(acquire.TtlUs, NonceOf(acquire), owner),
         };
         PerResourceLockClaim part = CreatePart(claim, HoldingKind.Lease, acquire.Name, isShared: false, permits: 0);
         claim.Parts.Add(part);
@@ -97,7 +97,7 @@ internal sealed partial class LockTable
 
     private ApplyResult Renewed(LockClaim lease, Outcome outcome, Principal owner, in EntryApplyContext context)
     {
-        LeaseTerms terms = lease.Lease!;
+        LeaseParameters terms = lease.Lease!;
         quotas.Count(lease, -1);
         lease.Lease = terms with { Owner = terms.Owner.AfterUseBy(owner) };
         quotas.Count(lease, 1);
@@ -124,7 +124,7 @@ internal sealed partial class LockTable
             _leasesByNonce.Add(nonce, lease);
     }
 
-    private void Forget(LeaseTerms? terms)
+    private void Forget(LeaseParameters? terms)
     {
         if (terms is null)
             return;

@@ -17,7 +17,7 @@ internal static class AccessSnapshotSection
         if (state.FeatureLevel >= FeatureLevels.Quotas)
             QuotaSnapshotSection.Write(state.Access.Policy, writer);
         writer.Int32(state.AccessTokens.ById.Count);
-        foreach (AccessToken token in state.AccessTokens.ById.All())
+        foreach (StoredAccessToken token in state.AccessTokens.ById.All())
             Write(token, writer);
         writer.Int64(state.Audit.NextNumber - state.Audit.Count);
         writer.Bytes(state.Audit.LastHash.Span);
@@ -150,7 +150,7 @@ internal static class AccessSnapshotSection
         return role;
     }
 
-    private static void Write(AccessToken token, SnapshotWriter writer)
+    private static void Write(StoredAccessToken token, SnapshotWriter writer)
     {
         writer.Int64(token.Id);
         writer.Bytes(token.Hash.Span);
@@ -168,7 +168,7 @@ internal static class AccessSnapshotSection
         long previousId = 0;
         for (int i = 0; i < count; i++)
         {
-            var token = new AccessToken(
+            var token = new StoredAccessToken(
                 reader.Int64("a token's ID", previousId + 1, state.AppliedIndex),
                 ReadHash(reader),
                 StateSnapshotSerializer.ReadLabel(reader, "a token's identity"),

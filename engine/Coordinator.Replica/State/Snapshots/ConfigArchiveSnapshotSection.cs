@@ -68,7 +68,8 @@ internal static class ConfigArchiveSnapshotSection
         {
             version = ReadVersion(state, version, reader);
             bool follows = version.Kind == ArchivedConfigVersionKind.LostPrefix
-                ? !archive.Versions.Namespaces.TryGet(ArchivedConfigNamespace.NameOf(version.Key), out ArchivedConfigNamespace? space) || space.Lost is null
+                ? !archive.Versions.Namespaces.TryGet(ConfigNamespaceArchiveUsage.NameOf(version.Key), out ConfigNamespaceArchiveUsage? space)
+                    || space.Lost is null
                 : !ends.TryGetValue(version.Key, out long end) || (version.Record is not null && end <= version.Start.Revision);
             if (!follows)
                 reader.Fail($"the archived versions of '{version.Key}' overlap.");

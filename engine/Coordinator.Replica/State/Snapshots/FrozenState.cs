@@ -133,7 +133,7 @@ public sealed class FrozenState
         writer.Int32(_changes.Length);
         for (int i = _changes.Length - 1; i >= 0; i--)
         {
-            ConfigHistorySnapshotSection.Write(_changes[i], _level, writer);
+            ConfigWatchBufferSnapshotSection.Write(_changes[i], _level, writer);
             yield return false;
         }
         if (_level >= FeatureLevels.SettingsArchive)

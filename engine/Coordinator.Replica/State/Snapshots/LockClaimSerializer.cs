@@ -90,7 +90,7 @@ internal static class LockClaimSerializer
         return claim;
     }
 
-    private static void WriteLease(LeaseTerms lease, int level, SnapshotWriter writer)
+    private static void WriteLease(LeaseParameters lease, int level, SnapshotWriter writer)
     {
         writer.Int64(lease.TtlUs);
         writer.Flag(lease.Nonce is not null);
@@ -100,13 +100,13 @@ internal static class LockClaimSerializer
             AccessSnapshotSection.Write(lease.Owner, level, writer);
     }
 
-    private static LeaseTerms ReadLease(CoordinationState state, SnapshotReader reader)
+    private static LeaseParameters ReadLease(CoordinationState state, SnapshotReader reader)
     {
         long ttlUs = reader.Int64("a lease's TTL", CommandRules.TtlMinUs, CommandRules.TtlMaxUs);
         UInt128? nonce = reader.Flag("whether a lease has a nonce") ? reader.UInt128("a nonce") : null;
         if (nonce is { } known && state.Holdings.KnowsLeaseNonce(known))
             reader.Fail("two leases have the same nonce.");
-        return new LeaseTerms(
+        return new LeaseParameters(
             ttlUs, nonce,
             state.FeatureLevel >= FeatureLevels.AccessRights
                 ? AccessSnapshotSection.ReadPrincipal(state, reader)

@@ -74,7 +74,7 @@ public static class RestoredState
             state.ForcedReleases.Add(record);
         // The access policy and tokens belong to the data, so they are restored with it.
         state.Access.Replace(saved.Access.Policy);
-        foreach (AccessToken token in saved.AccessTokens.ById.All())
+        foreach (StoredAccessToken token in saved.AccessTokens.ById.All())
             state.AccessTokens.Add(token);
         state.Audit.StartAt(saved.Audit.NextNumber, saved.Audit.LastHash);
         foreach (AuditEntry entry in saved.Audit.Entries)

@@ -57,7 +57,7 @@ internal static class StateSnapshotSerializer
         PastGrantSnapshotSection.Read(state, reader);
         ConfigArchiveSnapshotSection.ReadLimits(state, reader);
         ConfigSnapshotSection.Read(state, reader, pool);
-        ConfigHistorySnapshotSection.Read(state, reader);
+        ConfigWatchBufferSnapshotSection.Read(state, reader);
         ConfigArchiveSnapshotSection.ReadVersions(state, reader);
         reader.End();
         state.Quotas.Restart(state);

@@ -8,7 +8,7 @@ namespace Coordinator.Server.Http;
 internal static class CustomResponseSchemas
 {
     /// <summary>Returns the schema of a property, or null if the schema follows from the property's type.</summary>
-    public static JsonObject? SchemaFor(JsonPropertyInfo property, ResponseSchemas schemas) => (property.DeclaringType.Name, property.Name) switch
+    public static JsonObject? SchemaFor(JsonPropertyInfo property, ResponseSchemaGenerator schemas) => (property.DeclaringType.Name, property.Name) switch
     {
         (nameof(WaiterJson) or nameof(SessionWaitJson), "remainingSeconds") => new()
         {

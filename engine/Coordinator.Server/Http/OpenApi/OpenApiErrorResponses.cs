@@ -17,12 +17,12 @@ internal static class OpenApiErrorResponses
     ];
 
     /// <summary>Creates the response for every status that an operation does not list.</summary>
-    public static JsonObject DefaultResponse(ResponseSchemas schemas) => ResponseOf(
+    public static JsonObject DefaultResponse(ResponseSchemaGenerator schemas) => ResponseOf(
         schemas, "An error that any request can return. After status 500 or 504, the request may have taken effect.",
         General.Select(code => code.ToString()).Append("Starting"));
 
     /// <summary>Creates a response for each status that has an error specific to the operation.</summary>
-    public static IEnumerable<(string Status, JsonObject Response)> ResponsesOf(OpenApiRouteDescription operation, ResponseSchemas schemas) =>
+    public static IEnumerable<(string Status, JsonObject Response)> ResponsesOf(OpenApiRouteDescription operation, ResponseSchemaGenerator schemas) =>
         operation.Errors.Concat(operation.Fields.SelectMany(field => field.Errors)).Except(General).GroupBy(ProblemDetailsWriter.StatusOf)
             .OrderBy(same => same.Key)
             .Select(same => (
@@ -30,7 +30,7 @@ internal static class OpenApiErrorResponses
                 ResponseOf(schemas, string.Join(", ", same),
                     same.Concat(General.Where(code => ProblemDetailsWriter.StatusOf(code) == same.Key)).Select(code => code.ToString()))));
 
-    private static JsonObject ResponseOf(ResponseSchemas schemas, string description, IEnumerable<string> codes) => new()
+    private static JsonObject ResponseOf(ResponseSchemaGenerator schemas, string description, IEnumerable<string> codes) => new()
     {
         ["description"] = description,
         ["x-codes"] = OpenApiRequestField.ArrayOf(codes),

@@ -46,7 +46,7 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, HttpInterfaceOp
         {
             Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
         };
-        if (await RevisionParameter.ReadAsync(context, gateway, fields, command.RollBackConfig.Prefix) is not { } revision)
+        if (await RevisionParameterResolver.ReadAsync(context, gateway, fields, command.RollBackConfig.Prefix) is not { } revision)
             return;
         command.RollBackConfig.Revision = revision;
         await ChangeAsync(context, target, fields, command);
@@ -118,7 +118,7 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, HttpInterfaceOp
     private async Task GetAsync(HttpContext context, RequestTarget target, string key)
     {
         RequestFields fields = QueryStringParser.Read(target.Query);
-        if (await RevisionParameter.ReadAsync(context, gateway, fields, key, isKey: true) is not { } revision)
+        if (await RevisionParameterResolver.ReadAsync(context, gateway, fields, key, isKey: true) is not { } revision)
             return;
         Query query = new() { GetConfig = new GetConfig { Key = key, Revision = revision } };
         if (await HttpQueryExecutor.ExecuteAsync(context, gateway, query, fields) is not { } response)
@@ -128,12 +128,12 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, HttpInterfaceOp
         HttpResponseWriter.SetHeader(context, "X-Coordinator-Create-Revision", entry.CreateRevision);
         HttpResponseWriter.SetHeader(context, "X-Coordinator-Modify-Revision", entry.ModifyRevision);
         if (entry.ModifyUnixMs != 0)
-            context.Response.Headers["X-Coordinator-Modified-At"] = RevisionParameter.TextOf(entry.ModifyUnixMs);
+            context.Response.Headers["X-Coordinator-Modified-At"] = RevisionParameterResolver.TextOf(entry.ModifyUnixMs);
         if (gateway.IsSecret(key))
             context.Response.Headers["X-Coordinator-Secret"] = "true";
         if (entry.SessionId != 0)
             context.Response.Headers["X-Coordinator-Session"] = gateway.SessionsOf(response.Position).Format(entry.SessionId);
-        if (EntityTag.TryRespondNotModified(context, EntityTag.OfKey(entry.ModifyRevision)))
+        if (ETagHelper.TryRespondNotModified(context, ETagHelper.OfKey(entry.ModifyRevision)))
             return;
         // The .NET client can store any text as the content type, including text that is not a valid header value. Use
         // the default content type in that case.
@@ -158,12 +158,12 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, HttpInterfaceOp
             CountOnly = fields.Choice("count", "false", "true") == "true",
             History = fields.Choice("history", "false", "true") == "true" || fields.Has("at"),
         };
-        if (await RevisionParameter.ReadAsync(context, gateway, fields, list.Prefix) is not { } revision)
+        if (await RevisionParameterResolver.ReadAsync(context, gateway, fields, list.Prefix) is not { } revision)
             return;
         list.Revision = revision;
         bool showsSecrets = fields.Choice("secrets", "false", "true") == "true";
         if (await HttpQueryExecutor.ExecuteAsync(context, gateway, new Query { ListConfig = list }, fields, showsSecrets) is { } response
-            && !EntityTag.TryRespondNotModified(context, EntityTag.OfListing(response.Position.Revision)))
+            && !ETagHelper.TryRespondNotModified(context, ETagHelper.OfListing(response.Position.Revision)))
         {
             IEnumerable<ConfigEntryJson> entries = response.Entries.Select(entry =>
                 new ConfigEntryJson(gateway.SessionsOf(response.Position),

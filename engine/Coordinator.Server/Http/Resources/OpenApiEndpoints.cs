@@ -6,7 +6,7 @@ namespace Coordinator.Server.Http;
 /// <summary>Serves /v1/openapi.json. The description is built on the first request.</summary>
 internal sealed class OpenApiEndpoints(IEnumerable<HttpRoute> allRoutes)
 {
-    private readonly Lazy<JsonElement> _document = new(() => JsonElement.Parse(OpenApiDocument.Of(allRoutes).ToJsonString()));
+    private readonly Lazy<JsonElement> _document = new(() => JsonElement.Parse(OpenApiDocumentBuilder.Of(allRoutes).ToJsonString()));
 
     public IReadOnlyList<HttpRoute> Routes => [new("GET", "/v1/openapi.json", ClusterOpenApiOperations.OpenApi, (context, _, _) => GetAsync(context))];
 

@@ -94,7 +94,7 @@ internal sealed class RolloutEndpoints(ValidatingGateway gateway, HttpInterfaceO
         {
             if (id is null)
             {
-                await EmptyRolloutMarker.ThrowIfLatestAsync(
+                await EmptyRolloutRecorder.ThrowIfLatestAsync(
                     new GatewayRolloutStore(gateway, ClientApiServiceResolver.CallerOf(context)), prefix, context.RequestAborted);
             }
             ReleaseCheck? check = await FlowFor(context).CheckDropAsync(prefix, id, context.RequestAborted);

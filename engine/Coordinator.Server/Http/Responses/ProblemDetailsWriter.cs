@@ -67,8 +67,8 @@ internal static class ProblemDetailsWriter
     public static Task WriteAsync(HttpContext context, string code, string detail, int status, string? leaderHint = null, ExceededQuota? quota = null)
     {
         ProblemJson problem = ProblemJson.Of(code, detail, status, leaderHint, quota);
-        if (EventSourceRetryResponse.AppliesTo(context.Request, status))
-            return EventSourceRetryResponse.WriteAsync(context, problem);
+        if (EventSourceRetryResponseWriter.AppliesTo(context.Request, status))
+            return EventSourceRetryResponseWriter.WriteAsync(context, problem);
         if (status == StatusCodes.Status401Unauthorized)
             context.Response.Headers.WWWAuthenticate = "Bearer";
         if (status == StatusCodes.Status503ServiceUnavailable || QuotaRules.IsWorthWaiting(quota))

@@ -22,8 +22,8 @@ namespace Coordinator.Server.Instances.Streams;
 /// </summary>
 [SuppressMessage("Reliability", "CA2213", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class InstanceStreamServer(
-    SiloTlsKeys keys, HttpInterfaceOptions options, OrleansRaftGroupList groups, ClusterIdentity cluster, LocalSiloCapabilities limits, PeerDatabases databases,
-    ILogger log)
+    SiloTlsCertificateManager keys, HttpInterfaceOptions options, OrleansRaftGroupList groups, ClusterIdentity cluster, LocalSiloCapabilityReporter limits,
+    PeerDatabases databases, ILogger log)
     : IConnectionListenerFactory, ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
     private const int MaxHandshakes = 16;
@@ -43,7 +43,7 @@ internal sealed class InstanceStreamServer(
     private SiloPortMultiplexer? _port;
 
     /// <summary>Makes a silo serve streams, and registers its <see cref="PrimaryStreamConnector"/>.</summary>
-    public static void AddTo(ISiloBuilder silo, SiloTlsKeys keys, HttpInterfaceOptions options, ILogger log)
+    public static void AddTo(ISiloBuilder silo, SiloTlsCertificateManager keys, HttpInterfaceOptions options, ILogger log)
     {
         silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<InstanceStreamServer>(services, keys, options, log));
         silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<PrimaryStreamConnector>(services, keys));
@@ -132,9 +132,9 @@ internal sealed class InstanceStreamServer(
         SslStream? tls = null;
         try
         {
-            using CancellationTokenSource timeout = new(InstanceStreamProtocol.HandshakeTimeout, DedicatedTimerThread.For(TimeProvider.System));
+            using CancellationTokenSource timeout = new(InstanceStreamProtocol.HandshakeTimeout, DedicatedThreadTimeProvider.For(TimeProvider.System));
             using CancellationTokenRegistration registration = timeout.Token.Register(socket.Dispose);
-            SocketStream plain = new(socket, MaxStall, stalled: () => { });
+            BlockingSocketStream plain = new(socket, MaxStall, stalled: () => { });
             tls = new SslStream(plain);
             plain.LimitStalls();
             plain.ReadByte();

@@ -13,8 +13,8 @@ namespace Coordinator.Server.Instances.Streams;
 /// </summary>
 /// <remarks>Invariant: it runs no statement while the silo is ready and its heartbeats are on time.</remarks>
 internal sealed class PrimaryLookup(
-    PrimaryStreamConnector route, InstanceHeartbeat heartbeat, OrleansRaftGroupList groups, RemotePeerReports reports, LocalSiloCapabilities limits,
-    PeerDatabases databases, ILocalSiloDetails silo, ILoggerFactory loggers)
+    PrimaryStreamConnector route, InstanceHeartbeatExchanger heartbeat, OrleansRaftGroupList groups, RemotePeerReports reports,
+    LocalSiloCapabilityReporter limits, PeerDatabases databases, ILocalSiloDetails silo, ILoggerFactory loggers)
     : ILifecycleParticipant<ISiloLifecycle>
 {
     /// <summary>How long a silo waits for the first report of the primary instance.</summary>
@@ -73,7 +73,7 @@ internal sealed class PrimaryLookup(
         if (heartbeat.IsLate && primary.Equals(route.Primary))
             return primary;
         // Without a report, only a handshake shows that the instance is reachable and has the same options.
-        using CancellationTokenSource timeout = new(ReportTimeout, DedicatedTimerThread.For(TimeProvider.System));
+        using CancellationTokenSource timeout = new(ReportTimeout, DedicatedThreadTimeProvider.For(TimeProvider.System));
         using StreamToPrimaryInstance probe = route.Open(primary, ReportTimeout, stalled: () => { }, timeout.Token);
         return primary;
     }

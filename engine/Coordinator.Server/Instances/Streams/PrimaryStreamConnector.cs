@@ -16,10 +16,10 @@ internal sealed class PrimaryStreamConnector : ISiloStatusListener, IDisposable
     /// <summary>The host in the endpoint of a stream. It is a placeholder, and the path is the silo address.</summary>
     public const string Host = "primary-instance";
 
-    private readonly SiloTlsKeys _keys;
+    private readonly SiloTlsCertificateManager _keys;
     private readonly OrleansRaftGroup _group;
     private readonly RemotePeerReports _reports;
-    private readonly LocalSiloCapabilities _limits;
+    private readonly LocalSiloCapabilityReporter _limits;
     private readonly PeerDatabases _databases;
     private readonly ISiloStatusOracle _silos;
     private volatile ConcurrentDictionary<StreamToPrimaryInstance, SiloAddress> _open = [];
@@ -28,7 +28,7 @@ internal sealed class PrimaryStreamConnector : ISiloStatusListener, IDisposable
     private volatile bool _isDisposed;
 
     public PrimaryStreamConnector(
-        SiloTlsKeys keys, OrleansRaftGroupList groups, RemotePeerReports reports, LocalSiloCapabilities limits, PeerDatabases databases,
+        SiloTlsCertificateManager keys, OrleansRaftGroupList groups, RemotePeerReports reports, LocalSiloCapabilityReporter limits, PeerDatabases databases,
         ISiloStatusOracle silos)
     {
         _keys = keys;

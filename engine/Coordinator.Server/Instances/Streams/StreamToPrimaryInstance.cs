@@ -15,7 +15,7 @@ namespace Coordinator.Server.Instances.Streams;
 internal sealed class StreamToPrimaryInstance : IMessageSocket
 {
     private readonly Socket _socket;
-    private readonly SocketStream _plain;
+    private readonly BlockingSocketStream _plain;
     private readonly SslStream _tls;
     private readonly Action<StreamToPrimaryInstance> _closed;
     private readonly Action _heard;
@@ -27,7 +27,7 @@ internal sealed class StreamToPrimaryInstance : IMessageSocket
     public StreamToPrimaryInstance(TimeSpan maxStall, Action stalled, Action<StreamToPrimaryInstance> closed)
     {
         _socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        _plain = new SocketStream(_socket, maxStall, stalled);
+        _plain = new BlockingSocketStream(_socket, maxStall, stalled);
         _tls = new SslStream(_plain);
         _closed = closed;
         _heard = () => Volatile.Write(ref _lastReceivedAt, Stopwatch.GetTimestamp());
@@ -36,7 +36,8 @@ internal sealed class StreamToPrimaryInstance : IMessageSocket
     public TimeSpan IdleTime => Stopwatch.GetElapsedTime(Volatile.Read(ref _lastReceivedAt));
 
     /// <summary>Connects and performs the handshake.</summary>
-    public void Connect(IPEndPoint endpoint, SiloTlsKeys keys, ReadOnlySpan<byte> greeting, CancellationToken aborted, DatabaseConnectionPool? database = null)
+    public void Connect(
+        IPEndPoint endpoint, SiloTlsCertificateManager keys, ReadOnlySpan<byte> greeting, CancellationToken aborted, DatabaseConnectionPool? database = null)
     {
         using CancellationTokenRegistration registration = aborted.Register(Abort);
         _socket.Connect(endpoint);

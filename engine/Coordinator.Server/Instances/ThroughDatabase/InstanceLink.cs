@@ -40,7 +40,7 @@ internal sealed class InstanceLink
     {
         _socket = socket;
         Other = other;
-        LinkAuthentication seals = new(socket.Conversation.ToByteArray(), [], []);
+        HandshakeAuthenticator seals = new(socket.Conversation.ToByteArray(), [], []);
         _connection = new LinkConnection(
             new HandshakeResult(socket, other, ByteString.Empty, LinkPurpose.OpenLink, seals, begins), context, new LinkTrafficCounters());
     }
@@ -63,7 +63,7 @@ internal sealed class InstanceLink
             PingInterval = PingInterval,
             DeadAfter = DeadAfter,
         },
-        handlers, DedicatedTimerThread.For(TimeProvider.System), log);
+        handlers, DedicatedThreadTimeProvider.For(TimeProvider.System), log);
 
     /// <summary>Runs the link until it closes. Pending requests then fail with an unknown outcome.</summary>
     public async Task RunAsync()

@@ -39,7 +39,7 @@ internal static class CoordctlConnectionAcceptor
         socket.ReceiveAsync(new byte[1], cancellationToken).AsTask();
 
     /// <summary>Accepts invitations until the host stops.</summary>
-    public static async Task AcceptAsync(InstanceDatabase database, RunningHost running, HttpInterfaceOptions interfaces, ILogger log)
+    public static async Task AcceptAsync(InstanceDatabase database, RunningSiloHost running, HttpInterfaceOptions interfaces, ILogger log)
     {
         List<Task> conversations = [];
         while (!running.Ending.IsCancellationRequested)
@@ -73,7 +73,7 @@ internal static class CoordctlConnectionAcceptor
         return tools;
     }
 
-    private static async Task ServeAsync(InstanceDatabase database, Guid tool, RunningHost running, HttpInterfaceOptions interfaces, ILogger log)
+    private static async Task ServeAsync(InstanceDatabase database, Guid tool, RunningSiloHost running, HttpInterfaceOptions interfaces, ILogger log)
     {
         using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(running.Ending);
         ending.CancelAfter(MaxConversation);

@@ -8,7 +8,7 @@ namespace Coordinator.Server.Links;
 /// The result of a successful handshake, in which the other side proved that it knows the cluster secret.
 /// </summary>
 internal sealed record HandshakeResult(
-    IMessageChannel Socket, string Silo, ByteString Process, LinkPurpose Purpose, LinkAuthentication Proofs, bool IsDialer)
+    IMessageChannel Socket, string Silo, ByteString Process, LinkPurpose Purpose, HandshakeAuthenticator Proofs, bool IsDialer)
 {
     public AuthenticatedLinkSocket OpenSocket() => IsDialer
         ? new AuthenticatedLinkSocket(Socket, Proofs.SealToListener(), Proofs.SealToDialer())

@@ -28,7 +28,7 @@ internal sealed class HostConfigurationValidator(OptionsValidationRunner options
 
     /// <summary>Validates a draft or rollout.</summary>
     /// <param name="clusterId">The cluster that stores the change. Sources of other clusters are unaffected.</param>
-    public Task<ValidationResult> ValidateAsync(InstanceRolloutStep.Validate step, string clusterId, CancellationToken stopping)
+    public Task<ValidationResult> ValidateAsync(InstanceRolloutAction.Validate step, string clusterId, CancellationToken stopping)
     {
         lock (_gate)
         {
@@ -41,7 +41,7 @@ internal sealed class HostConfigurationValidator(OptionsValidationRunner options
         }
     }
 
-    private async Task<ValidationResult> RunAsync(InstanceRolloutStep.Validate step, IRolloutTarget[] affected, CancellationToken stopping)
+    private async Task<ValidationResult> RunAsync(InstanceRolloutAction.Validate step, IRolloutTarget[] affected, CancellationToken stopping)
     {
         IReadOnlyList<RolloutSettingChange> changes = step.Rollout.WholeChanges ?? (affected.Length == 1
             ? step.Rollout.Changes

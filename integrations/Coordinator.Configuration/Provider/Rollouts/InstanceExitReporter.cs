@@ -14,7 +14,7 @@ namespace Coordinator.Configuration.Provider;
 /// </remarks>
 /// <param name="own">The cluster that is hosted inside the application, or null if the servers are external.</param>
 /// <param name="connect">Creates a new client for the external servers.</param>
-internal sealed class InstanceExitReporter(InstanceRolloutDriver follower, InApplicationCluster? own, Func<CoordinatorClient> connect)
+internal sealed class InstanceExitReporter(InstanceRolloutDriver follower, InApplicationClusterAccessor? own, Func<CoordinatorClient> connect)
 {
     private static readonly TimeSpan ReportTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(3);
@@ -39,7 +39,7 @@ internal sealed class InstanceExitReporter(InstanceRolloutDriver follower, InApp
     }
 
     /// <summary>Starts to watch for the end of a host.</summary>
-    public void Watch(ApplicationHost host) => host.OnStopping(() =>
+    public void Watch(ApplicationHostMonitor host) => host.OnStopping(() =>
     {
         bool hasFailed = follower.HasAccepted && follower.HostStopping(host.FindFailedServices());
         lock (_gate)

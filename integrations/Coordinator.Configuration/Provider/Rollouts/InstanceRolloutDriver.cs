@@ -50,7 +50,7 @@ internal sealed class InstanceRolloutDriver
 
     public bool HasLabels { get; }
 
-    public ApplicationHosts Hosts { get; } = new();
+    public ConfigurationProviderHosts Hosts { get; } = new();
 
     public SettingsUsageReporter Reporter { get; }
 
@@ -62,10 +62,10 @@ internal sealed class InstanceRolloutDriver
 
     private TimeSpan Now => Stopwatch.GetElapsedTime(_createdAt);
 
-    /// <inheritdoc cref="KnownRollouts.EntriesAt"/>
+    /// <inheritdoc cref="ActiveRolloutTracker.EntriesAt"/>
     public IReadOnlyList<ConfigEntry> EntriesAt(long revision) => Invoke(machine => machine.EntriesAt(revision));
 
-    /// <inheritdoc cref="KnownRollouts.IsAhead"/>
+    /// <inheritdoc cref="ActiveRolloutTracker.IsAhead"/>
     public bool IsAhead(long revision, bool isForOthersToo) => Invoke(machine => machine.IsAhead(revision, isForOthersToo));
 
     /// <inheritdoc cref="InstanceRolloutStateMachine.ChangesAt"/>
@@ -96,7 +96,7 @@ internal sealed class InstanceRolloutDriver
         }
         catch (Exception e) when (e is CoordinatorException or TimeoutException || (e is OperationCanceledException && !stopping.IsCancellationRequested))
         {
-            SettingsLog.ReleasesNotRead(_log, _prefix, e.Message);
+            ConfigurationProviderLogMessages.ReleasesNotRead(_log, _prefix, e.Message);
             Start(former);
         }
     }
@@ -118,7 +118,7 @@ internal sealed class InstanceRolloutDriver
     /// Validates the initial rollouts after the application's services are built and before they start, so that the
     /// application does not start with a rollout that its options reject.
     /// </summary>
-    public void HostBuilt(ApplicationHost host, CancellationToken stopping)
+    public void HostBuilt(ApplicationHostMonitor host, CancellationToken stopping)
     {
         Hosts.Add(host);
         // Run on the thread pool, because blocking this thread's synchronization context could deadlock.
@@ -136,7 +136,7 @@ internal sealed class InstanceRolloutDriver
             catch (Exception e)
             {
                 if (!stopping.IsCancellationRequested)
-                    SettingsLog.ReleasesNotRead(_log, _prefix, e.Message);
+                    ConfigurationProviderLogMessages.ReleasesNotRead(_log, _prefix, e.Message);
             }
         }
     }
@@ -186,7 +186,7 @@ internal sealed class InstanceRolloutDriver
         catch (Exception e)
         {
             if (!stopping.IsCancellationRequested)
-                SettingsLog.ReleasesNotRead(_log, _prefix, e.Message);
+                ConfigurationProviderLogMessages.ReleasesNotRead(_log, _prefix, e.Message);
         }
     }
 
@@ -222,11 +222,11 @@ internal sealed class InstanceRolloutDriver
         foreach (InstanceRolloutEvent happened in events)
         {
             if (happened is InstanceRolloutEvent.Applied applied)
-                SettingsLog.ReleaseTaken(_log, applied.Id, _prefix);
+                ConfigurationProviderLogMessages.ReleaseTaken(_log, applied.Id, _prefix);
             else if (happened is InstanceRolloutEvent.Rejected rejected)
-                SettingsLog.ReleaseRefused(_log, rejected.Id, _prefix, rejected.Problem);
+                ConfigurationProviderLogMessages.ReleaseRefused(_log, rejected.Id, _prefix, rejected.Problem);
             else if (happened is InstanceRolloutEvent.Ended ended)
-                SettingsLog.ReleaseEnded(_log, ended.Id, _prefix);
+                ConfigurationProviderLogMessages.ReleaseEnded(_log, ended.Id, _prefix);
             else
                 Reporter.Changed(isWaitedFor: true);
         }
@@ -246,12 +246,12 @@ internal sealed class InstanceRolloutDriver
             Notify(input);
             while (Invoke(machine => machine.NextStep(_settings.Revision)) is { } step)
             {
-                if (step is InstanceRolloutStep.Validate validation)
+                if (step is InstanceRolloutAction.Validate validation)
                 {
                     ValidationResult result = await _validator.ValidateAsync(validation, stopping).ConfigureAwait(false);
                     Notify(machine => machine.Complete(validation, result, Now));
                 }
-                else if (step is InstanceRolloutStep.Report)
+                else if (step is InstanceRolloutAction.Report)
                 {
                     await Reporter.ReportNowAsync(ReportTimeout).ConfigureAwait(false);
                 }
@@ -285,7 +285,7 @@ internal sealed class InstanceRolloutDriver
             catch (Exception e)
             {
                 if (!stopping.IsCancellationRequested)
-                    SettingsLog.ReleasesNotRead(_log, _prefix, e.Message);
+                    ConfigurationProviderLogMessages.ReleasesNotRead(_log, _prefix, e.Message);
             }
         }
     }
@@ -325,7 +325,7 @@ internal sealed class InstanceRolloutDriver
             // Catch every exception and retry, because a long-running application must never stop receiving rollouts.
             catch (Exception e)
             {
-                SettingsLog.ReleasesNotRead(_log, _prefix, e.Message);
+                ConfigurationProviderLogMessages.ReleasesNotRead(_log, _prefix, e.Message);
             }
             await Task.Delay(backoff.NextDelay(), stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
@@ -335,7 +335,7 @@ internal sealed class InstanceRolloutDriver
         CoordinatorConfiguration configuration, ReadConsistency consistency, CancellationToken stopping)
     {
         int groups = await configuration.CountGroupsAsync(stopping).ConfigureAwait(false);
-        string folder = ReleaseNames.FolderOf(_prefix, groups) ?? throw ErrorMapper.Of(ErrorCode.SpansGroups, "");
+        string folder = ReleaseNames.FolderOf(_prefix, groups) ?? throw CoordinatorExceptionFactory.Of(ErrorCode.SpansGroups, "");
         ReadOptions options = new() { Consistency = consistency };
         // Include the rollouts of parent prefixes, unless the application is not allowed to read them.
         string wide = folder + _prefix[..(_prefix.IndexOf('/') + 1)], own = folder + _prefix;

@@ -3,7 +3,7 @@ using Coordinator.Client.Rollouts;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>Validates a draft or rollout against the application's options, without affecting them.</summary>
-internal sealed class RolloutValidator(IRolloutTarget settings, ApplicationHosts hosts)
+internal sealed class RolloutValidator(IRolloutTarget settings, ConfigurationProviderHosts hosts)
 {
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
@@ -11,7 +11,7 @@ internal sealed class RolloutValidator(IRolloutTarget settings, ApplicationHosts
     private const string NoRegistrations = "HostBuilder and Host.CreateDefaultBuilder do not expose their options. Use Host.CreateApplicationBuilder.";
     private const string Disposed = "The host has been disposed.";
 
-    public async Task<ValidationResult> ValidateAsync(InstanceRolloutStep.Validate step, CancellationToken stopping)
+    public async Task<ValidationResult> ValidateAsync(InstanceRolloutAction.Validate step, CancellationToken stopping)
     {
         ValidationResult result = await ValidateOptionsAsync(step, stopping).ConfigureAwait(false);
         return step.NeedsHealth && result.Problem is null
@@ -20,9 +20,9 @@ internal sealed class RolloutValidator(IRolloutTarget settings, ApplicationHosts
             : result;
     }
 
-    private async Task<ValidationResult> ValidateOptionsAsync(InstanceRolloutStep.Validate step, CancellationToken stopping)
+    private async Task<ValidationResult> ValidateOptionsAsync(InstanceRolloutAction.Validate step, CancellationToken stopping)
     {
-        ApplicationHost? host = hosts.Current;
+        ApplicationHostMonitor? host = hosts.Current;
         if (host?.Validator is not { } validator)
         {
             return await settings.PreviewAsync(step.Rollout.Changes, reload: false, stopping).ConfigureAwait(false) is { Unreadable: { } unreadable }

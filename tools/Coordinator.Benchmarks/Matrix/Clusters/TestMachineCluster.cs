@@ -35,7 +35,7 @@ internal abstract class TestMachineCluster(FailureMatrixTopology deployment, Fai
         string? programs = null;
         foreach (TestMachine machine in deployment.Databases.Select(MachineOf))
         {
-            string folder = programs ??= (await PostgresBinarySearch.OfThisMachine(null).FindAsync(null, CancellationToken.None)).Folder;
+            string folder = programs ??= (await InstalledPostgresFinder.OfThisMachine(null).FindAsync(null, CancellationToken.None)).Folder;
             machine.Database =
                 new SupervisedProcess(machine, () => TestMachinePostgresServer.Command(machine, folder), line => Log($"{machine.Letter}-postgres", line));
         }

@@ -13,7 +13,7 @@ internal static class ProcessTree
 
     public static IEnumerable<int> ChildrenOf(int parent) => Directory.GetDirectories("/proc")
         .Select(folder => int.TryParse(Path.GetFileName(folder), out int pid) ? pid : 0)
-        .Where(pid => pid > 0 && LinuxProcess.Stat(pid)?[1] == $"{parent}");
+        .Where(pid => pid > 0 && LinuxProcessInfoReader.Stat(pid)?[1] == $"{parent}");
 
     /// <summary>Signals a process, unless it has exited.</summary>
     public static void Signal(int pid, int signal)

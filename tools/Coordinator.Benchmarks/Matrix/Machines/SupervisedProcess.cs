@@ -80,7 +80,7 @@ internal sealed class SupervisedProcess(TestMachine machine, Func<string[]> comm
         while (_isWanted)
         {
             output("matrix: starting the process");
-            using Process process = Shell.Start(machine.Enter(command()));
+            using Process process = ShellCommandRunner.Start(machine.Enter(command()));
             _launcher = process.Id;
             await Task.WhenAll(CopyAsync(process.StandardOutput), CopyAsync(process.StandardError), process.WaitForExitAsync());
             _launcher = 0;

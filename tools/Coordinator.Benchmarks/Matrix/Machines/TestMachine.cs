@@ -38,7 +38,7 @@ internal sealed class TestMachine(char letter)
     public bool IsOn => _namespaces is not null;
 
     /// <summary>Creates the bridge that connects the machines and this process. It has no default route.</summary>
-    public static Task CreateNetworkAsync() => Shell.RunAsync($"""
+    public static Task CreateNetworkAsync() => ShellCommandRunner.RunAsync($"""
         mount -n -t tmpfs -o mode=755 tmpfs /run
         mount -n -t tmpfs tmpfs /dev/shm
         ip link add bridge0 type bridge
@@ -72,7 +72,7 @@ internal sealed class TestMachine(char letter)
         if (_namespaces is not { } namespaces)
             return;
         _namespaces = null;
-        await Shell.RunAsync($"ip link delete {Name}");
+        await ShellCommandRunner.RunAsync($"ip link delete {Name}");
         await Task.WhenAll(Services.Select(service => service.KillAsync()));
         ProcessTree.Signal(_init, ProcessTree.Kill);
         await namespaces.WaitForExitAsync();
@@ -85,7 +85,7 @@ internal sealed class TestMachine(char letter)
         await PowerOffAsync();
         if (!Directory.Exists(Disk))
             return;
-        await Shell.RunAsync($"umount -n -l {Disk}");
+        await ShellCommandRunner.RunAsync($"umount -n -l {Disk}");
         Directory.Delete(Folder, recursive: true);
     }
 
@@ -95,11 +95,11 @@ internal sealed class TestMachine(char letter)
     /// <summary>
     /// Applies an nftables rule to incoming packets. Unlike an outgoing drop, the sender cannot see it.
     /// </summary>
-    public Task FilterAsync(string rule) => Shell.RunAsync(Enter("nft", $"add rule ip failures incoming {rule}"));
+    public Task FilterAsync(string rule) => ShellCommandRunner.RunAsync(Enter("nft", $"add rule ip failures incoming {rule}"));
 
-    public Task ReconnectAsync() => Shell.RunAsync(Enter("nft", "flush chain ip failures incoming"));
+    public Task ReconnectAsync() => ShellCommandRunner.RunAsync(Enter("nft", "flush chain ip failures incoming"));
 
-    public Task FillDiskAsync() => Shell.RunAsync($"LC_ALL=C cat /dev/zero 2>&1 >{Disk}/filler | grep 'No space left'");
+    public Task FillDiskAsync() => ShellCommandRunner.RunAsync($"LC_ALL=C cat /dev/zero 2>&1 >{Disk}/filler | grep 'No space left'");
 
     // Without static neighbors, a failed ARP request would report a lost machine as unreachable.
     private static string Configure(string device, int own) => $"""
@@ -114,8 +114,8 @@ internal sealed class TestMachine(char letter)
     private async Task BootAsync()
     {
         if (!Directory.Exists(Disk))
-            await Shell.RunAsync($"umask 022; mkdir -p {Disk} {Folder}/tmp; mount -n -t tmpfs -o size=512m tmpfs {Disk}");
-        Process namespaces = Shell.Start(["unshare", "--net", "--pid", "--mount", "--ipc", "--uts", "--fork", "bash", "-ec", $$"""
+            await ShellCommandRunner.RunAsync($"umask 022; mkdir -p {Disk} {Folder}/tmp; mount -n -t tmpfs -o size=512m tmpfs {Disk}");
+        Process namespaces = ShellCommandRunner.Start(["unshare", "--net", "--pid", "--mount", "--ipc", "--uts", "--fork", "bash", "-ec", $$"""
             read -r pid _ </proc/self/stat
             mount -n -t proc proc /proc
             mount -n -t sysfs sysfs /sys
@@ -132,8 +132,8 @@ internal sealed class TestMachine(char letter)
         string pid = await namespaces.StandardOutput.ReadLineAsync()
             ?? throw new InvalidOperationException($"{Name} did not boot: {await namespaces.StandardError.ReadToEndAsync()}");
         _init = int.Parse(pid, CultureInfo.InvariantCulture);
-        await Shell.RunAsync($"ip link add {Name} master bridge0 up type veth peer name eth0 netns {_init}");
+        await ShellCommandRunner.RunAsync($"ip link add {Name} master bridge0 up type veth peer name eth0 netns {_init}");
         _namespaces = namespaces;
-        await Shell.RunAsync(Enter("sh", "-ec", Configure("eth0", _host)));
+        await ShellCommandRunner.RunAsync(Enter("sh", "-ec", Configure("eth0", _host)));
     }
 }

@@ -43,7 +43,7 @@ internal static class ConfigOpenApiOperations
     ];
 
     private static readonly OpenApiRequestField[] ReadHeaders =
-        [Text("ETag", "The value for If-Match and If-None-Match."), Number(RevisionParameter.Header, "The revision at the time in \"at\".", min: 0)];
+        [Text("ETag", "The value for If-Match and If-None-Match."), Number(RevisionParameterResolver.Header, "The revision at the time in \"at\".", min: 0)];
 
     public static readonly OpenApiRouteDescription List = new(
         "listConfig", "Lists, counts or watches keys.", Json<ConfigPageJson>(),

@@ -1,0 +1,22 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Client;
+
+/// <summary>Maps error codes to exceptions. Only a few codes have their own exception type.</summary>
+internal static class CoordinatorExceptionFactory
+{
+    /// <summary>Creates the exception for an error code.</summary>
+    /// <param name="message">The server's message, or an empty string to use the standard text of the code.</param>
+    public static CoordinatorException Of(ErrorCode code, string message, long compactedRevision = 0, ExceededQuota? quota = null)
+    {
+        string text = $"{code}. {(message.Length == 0 ? ErrorText.Of(code) : message)}";
+        return code switch
+        {
+            ErrorCode.Compacted => new RevisionCompactedException(compactedRevision, text),
+            ErrorCode.ConditionFailed => new ConditionFailedException(text),
+            ErrorCode.QuotaExceeded when quota is not null => new QuotaExceededException(
+                quota.Kind.ToString().ToLowerInvariant(), quota.Limit, quota.HasPrefix ? quota.Prefix : null, text),
+            _ => new CoordinatorException(code, text),
+        };
+    }
+}

@@ -1,0 +1,39 @@
+using Coordinator.Contracts;
+using Coordinator.Grains.Orleans;
+using Google.Protobuf;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// This silo's feature level, encryption key ID, unreachable databases and temporarily blocked peers. Other silos need
+/// this information before they place a peer on this silo or trust the data that this silo writes.
+/// </summary>
+internal sealed class LocalSiloCapabilityReporter(
+    OrleansGroupOptions options, ClusterIdentity cluster, PeerDatabases databases, PeerActivationBackoff tombstones)
+{
+    /// <summary>The ID of the key with which this silo encrypts secret values, or 0 if there is none.</summary>
+    public uint SecretKey { get; set; }
+
+    /// <inheritdoc cref="SiloFacts.StreamGreeting"/>
+    public ByteString StreamGreeting { get; set; } = ByteString.Empty;
+
+    public void AddTo(SiloFacts facts)
+    {
+        facts.SupportedLevel = options.Replica.SupportedLevel;
+        facts.SecretKey = SecretKey;
+        facts.StreamGreeting = StreamGreeting;
+        facts.Unreached.Add(databases.FindUnreached());
+        facts.LocalDatabases.Add(databases.FindLocal());
+        facts.Avoid.Add(tombstones.GetBlocked().Select(key => PeerStorageLocations.KeyOf(key.Group, key.Peer)));
+    }
+
+    /// <summary>Returns the limits, or null until this silo has found its cluster.</summary>
+    public SiloFacts? Read()
+    {
+        if (!cluster.IsKnown)
+            return null;
+        var own = new SiloFacts();
+        AddTo(own);
+        return own;
+    }
+}

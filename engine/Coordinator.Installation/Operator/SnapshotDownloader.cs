@@ -1,0 +1,110 @@
+using System.Net;
+using System.Text.Json;
+using Coordinator.Client;
+using Coordinator.Client.Connection;
+using Coordinator.Peers.Startup;
+
+namespace Coordinator.Installation.Operator;
+
+/// <summary>
+/// Downloads snapshots from a silo over HTTP. A download fails if the silo sends no data for too long.
+/// </summary>
+internal sealed class SnapshotDownloader : IDisposable
+{
+    private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
+
+    private readonly HttpClient _http;
+    private readonly Uri _silo;
+
+    /// <param name="options">The certificate trust settings and the access token.</param>
+    /// <exception cref="StartupException">The URL is invalid, or the CA file cannot be read.</exception>
+    public SnapshotDownloader(string url, CoordinatorClientOptions options)
+    {
+        _silo = ServerUrlParser.Parse(url);
+        try
+        {
+            _http = ServerHttpClientFactory.Open(options);
+        }
+        catch (Exception e) when (e is IOException or ArgumentException)
+        {
+            throw new StartupException(ExitCode.BadOptions, e.Message, e);
+        }
+    }
+
+    public void Dispose() => _http.Dispose();
+
+    /// <summary>Returns the number of groups in the cluster.</summary>
+    /// <exception cref="StartupException">The silo did not respond.</exception>
+    public Task<int> CountGroupsAsync(CancellationToken stopping) => RequestAsync("/v1/status", waits: false, async (response, silence) =>
+    {
+        using JsonDocument status = await JsonDocument.ParseAsync(
+            await response.Content.ReadAsStreamAsync(silence.Token), cancellationToken: silence.Token);
+        return status.RootElement.GetProperty("groups").GetArrayLength();
+    }, stopping);
+
+    /// <summary>Downloads a group's snapshot.</summary>
+    /// <param name="waits">Whether to wait, instead of failing, while the silo sends another snapshot.</param>
+    /// <exception cref="StartupException">The download failed.</exception>
+    public Task FetchAsync(int group, Stream to, bool waits, CancellationToken stopping) => RequestAsync(
+        $"/v1/groups/{group}/snapshot", waits, async (response, silence) =>
+        {
+            await using Stream body = await response.Content.ReadAsStreamAsync(silence.Token);
+            byte[] piece = new byte[64 * 1024];
+            while (await body.ReadAsync(piece, silence.Token) is int count and > 0)
+            {
+                silence.CancelAfter(ReadTimeout);
+                await to.WriteAsync(piece.AsMemory(0, count), stopping);
+            }
+            return true;
+        }, stopping);
+
+    private async Task<T> RequestAsync<T>(
+        string path, bool waits, Func<HttpResponseMessage, CancellationTokenSource, Task<T>> read, CancellationToken stopping)
+    {
+        var from = new Uri(_silo, path);
+        using var silence = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        silence.CancelAfter(ReadTimeout);
+        try
+        {
+            while (true)
+            {
+                using HttpResponseMessage response = await _http.GetAsync(from, HttpCompletionOption.ResponseHeadersRead, silence.Token);
+                if (response.IsSuccessStatusCode)
+                    return await read(response, silence);
+                if (!waits || response.StatusCode != HttpStatusCode.TooManyRequests)
+                {
+                    string problem = await response.Content.ReadAsStringAsync(silence.Token);
+                    throw new StartupException(ExitCode.Failed, $"{from} rejected the request: {ReasonOf(problem) ?? response.StatusCode.ToString()}");
+                }
+                await Task.Delay(RetryDelay, silence.Token);
+            }
+        }
+        catch (OperationCanceledException e) when (!stopping.IsCancellationRequested)
+        {
+            throw new StartupException(ExitCode.Failed, $"{from} sent no data for {ReadTimeout.TotalSeconds:0} s.", e);
+        }
+        catch (Exception e) when (e is HttpRequestException or IOException or JsonException or KeyNotFoundException
+            or InvalidOperationException)
+        {
+            throw new StartupException(ExitCode.Failed, $"Failed to download the snapshot from {from}: {e.Message}", e);
+        }
+    }
+
+    /// <summary>
+    /// Returns the code and detail of a problem details response, or <see langword="null"/> if the response has another
+    /// format.
+    /// </summary>
+    private static string? ReasonOf(string problem)
+    {
+        try
+        {
+            using JsonDocument json = JsonDocument.Parse(problem);
+            return $"{json.RootElement.GetProperty("code").GetString()}: {json.RootElement.GetProperty("detail").GetString()}";
+        }
+        catch (Exception e) when (e is JsonException or KeyNotFoundException or InvalidOperationException)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,59 @@
+using Coordinator.Replica.State;
+
+namespace Coordinator.Peers;
+
+/// <summary>The feature level that a silo supports.</summary>
+/// <param name="Level">The highest supported feature level, or 0 for an older version that does not report it.</param>
+internal readonly record struct SiloFeatureLevel(string Silo, int Level);
+
+/// <summary>Checks whether the whole cluster is ready for a feature level upgrade (safety rule 25).</summary>
+/// <remarks>
+/// A group's leader checks only the members of that group, which is not enough for two reasons. First, a silo that
+/// hosts no peer can be assigned a peer at any time. Second, the upgrade of one group cannot be undone if the upgrade
+/// of the next group fails.
+/// </remarks>
+internal static class UpgradeReadinessCheck
+{
+    // The feature level assumed for a server that does not report its level. All servers that support level 10 or
+    // higher report their level, so this value must not change in later versions.
+    private const int UnreportedLevel = FeatureLevels.HoldsApart;
+
+    /// <summary>Returns the highest feature level to which an operator can currently upgrade this group.</summary>
+    public static int PossibleLevel(GroupStatusView group, IReadOnlyList<SiloFeatureLevel> silos) => Math.Max(
+        group.FeatureLevel, Math.Min(group.PossibleLevel, silos.Select(silo => silo.Level).DefaultIfEmpty(int.MaxValue).Min()));
+
+    /// <summary>Returns whether a silo can run a peer of a group at the given level.</summary>
+    /// <param name="reported">The level that the silo reported, as in <see cref="SiloFeatureLevel.Level"/>.</param>
+    public static bool Applies(int reported, int level) => level <= (reported == 0 ? UnreportedLevel : reported);
+
+    /// <summary>Returns the reason why the cluster cannot be upgraded to the feature level.</summary>
+    /// <param name="silos">The other reachable silos.</param>
+    /// <param name="groups">All groups except the one being upgraded, which its own leader checks.</param>
+    /// <returns><see langword="null"/> if this silo knows of no obstacle.</returns>
+    public static string? GetRejectionReason(int level, IReadOnlyList<SiloFeatureLevel> silos, IEnumerable<GroupStatusView> groups)
+    {
+        foreach (SiloFeatureLevel silo in silos)
+        {
+            if (silo.Level < level)
+            {
+                return silo.Level == 0
+                    ? $"Server {silo.Silo} runs an older version. Upgrade it first."
+                    : $"Server {silo.Silo} supports feature level {silo.Level}, but {level} is required. Upgrade it first.";
+            }
+        }
+        return groups.Select(group => GetRejectionReason(level, group)).FirstOrDefault(why => why is not null);
+    }
+
+    private static string? GetRejectionReason(int level, GroupStatusView group)
+    {
+        if (group.FeatureLevel >= level)
+            return null;
+        if (group.Leader.IsNone)
+            return $"Group {group.Group} currently has no leader, and all groups must be upgraded together.";
+        if (group.Members.FirstOrDefault(member => group.FactOf(member) is not { } fact || !PeerStatusMapper.Runs(fact)) is { } unresponsive)
+            return $"Peer {unresponsive.PeerId} of group {group.Group} ({unresponsive.Silo}) is not responding, so its supported feature level is unknown.";
+        return group.PossibleLevel >= level
+            ? null
+            : $"Not all members of group {group.Group} support feature level {level}, and all groups must be upgraded together.";
+    }
+}

@@ -1,0 +1,77 @@
+using System.Net.Security;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using System.Security.Cryptography.X509Certificates;
+using Coordinator.Grains.Storage;
+using Npgsql;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>
+/// Reuses the credentials of an application's data source, including rotating passwords and certificates that are not
+/// in its connection string.
+/// </summary>
+/// <remarks>
+/// The application's own connections cannot be used, because Coordinator must control the number of its connections and
+/// their durability settings (safety rule 7). Npgsql does not expose the credentials, so this class accesses private
+/// members. If one is missing, the data source is rejected, because its certificate validation must not be skipped. An
+/// application that passes a connection string needs no private member.
+/// </remarks>
+internal static class DataSourceCredentialRegistry
+{
+    private const BindingFlags Members = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
+
+    private static readonly TimeSpan PasswordTimeout = TimeSpan.FromMinutes(1);
+    private static readonly ConditionalWeakTable<NpgsqlDataSource, Func<string?>> OwnPasswords = [];
+
+    /// <summary>Records the password of a data source that was created from a connection string.</summary>
+    public static NpgsqlDataSource Register(NpgsqlDataSource source, Func<string?> password)
+    {
+        OwnPasswords.Add(source, password);
+        return source;
+    }
+
+    /// <summary>
+    /// Configures <paramref name="builder"/> so that each new connection authenticates with the current credentials of
+    /// <paramref name="source"/>.
+    /// </summary>
+    /// <exception cref="DatabaseRefusedException">This version of Npgsql has no accessible credentials.</exception>
+    public static void Share(NpgsqlDataSource source, NpgsqlDataSourceBuilder builder)
+    {
+        if (OwnPasswords.TryGetValue(source, out Func<string?>? password))
+        {
+            UsePassword(builder, _ => new(password()));
+            return;
+        }
+        MethodInfo? getPassword = typeof(NpgsqlDataSource).GetMethod("GetPassword", Members, [typeof(bool), typeof(CancellationToken)]);
+        if (getPassword is null || getPassword.ReturnType != typeof(ValueTask<string>))
+            throw Missing("GetPassword");
+        Func<bool, CancellationToken, ValueTask<string?>> read = getPassword.CreateDelegate<Func<bool, CancellationToken, ValueTask<string?>>>(source);
+        // Many applications implement only the asynchronous callback. It needs the thread pool only if it really waits.
+        UsePassword(builder, cancellationToken => read(true, cancellationToken));
+        builder.UseSslClientAuthenticationOptionsCallback(Read<Action<SslClientAuthenticationOptions>>(source, "SslClientAuthenticationOptionsCallback"));
+        if (Read<object>(source, "TransportSecurityHandler") is { } handler && Read<bool>(handler, "SupportEncryption"))
+            builder.UseRootCertificatesCallback(Read<Func<X509Certificate2Collection>>(handler, "RootCertificatesCallback")!);
+    }
+
+    /// <param name="password">Returns the password, or null if it comes from elsewhere, such as PGPASSWORD.</param>
+    private static void UsePassword(NpgsqlDataSourceBuilder builder, Func<CancellationToken, ValueTask<string?>> password)
+    {
+        // If the connection string names a password file, Npgsql reads the password from there.
+        if (builder.ConnectionStringBuilder.Passfile is not null)
+            return;
+        builder.ConnectionStringBuilder.Password = null;
+        builder.UsePasswordProvider(
+            _ => NpgsqlBlockingIoExtensions.Open(() => password(CancellationToken.None).AsTask().WaitAsync(PasswordTimeout))!,
+            async (_, cancellationToken) => (await password(cancellationToken))!);
+    }
+
+    private static T? Read<T>(object owner, string name) =>
+        owner.GetType().GetProperty(name, Members) is { } property && property.PropertyType.IsAssignableTo(typeof(T))
+            ? (T?)property.GetValue(owner)
+            : throw Missing(name);
+
+    private static DatabaseRefusedException Missing(string member) => new(
+        $"Coordinator cannot read the credentials of an NpgsqlDataSource, because Npgsql {typeof(NpgsqlDataSource).Assembly.GetName().Version} "
+        + $"has no member {member}. Pass a connection string instead, or update the Coordinator packages.");
+}

@@ -1,0 +1,76 @@
+using Coordinator.Replica.State;
+using Coordinator.Replica.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>
+/// Applies the schema migrations that require a certain feature level. Each migration runs after a peer at that level
+/// has been loaded (safety rule 25).
+/// </summary>
+/// <remarks>
+/// Invariant: a failed migration never prevents a peer from starting. The previous schema still works, and a later
+/// activation retries the migration.
+/// </remarks>
+internal sealed class PostUpgradeSchemaMigrator(DatabaseConnectionPool connections, int version, ILogger log)
+{
+    /// <summary>
+    /// The minimum time between migration attempts. Each attempt reads the feature level of every peer. Without this
+    /// delay, thousands of activations would each repeat that expensive read while one peer blocks the migration.
+    /// </summary>
+    private static readonly TimeSpan Pause = TimeSpan.FromMinutes(1);
+
+    private readonly Lock _gate = new();
+    private volatile int _version = version;
+    private Task? _try;
+    private long _triedAt;
+
+    public Task TakeAsync(LoadedPeer peer)
+    {
+        int known = _version;
+        int level = known < SchemaMigrations.Version ? LevelOf(peer) : 0;
+        if (level == 0 || level < SchemaMigrations.Steps[known].Level)
+            return Task.CompletedTask;
+        lock (_gate)
+        {
+            if (_try is null || (_try.IsCompleted && connections.Time.GetElapsedTime(_triedAt) > Pause))
+            {
+                _triedAt = connections.Time.GetTimestamp();
+                _try = connections.RunInBackground(() => TryAsync(level));
+            }
+            return _try;
+        }
+    }
+
+    /// <summary>
+    /// Returns the feature level in the peer's snapshot, or 0 if the snapshot cannot be read. The read error is
+    /// reported later, when the full snapshot is parsed.
+    /// </summary>
+    private static int LevelOf(LoadedPeer peer)
+    {
+        try
+        {
+            return CoordinationState.PeekFeatureLevel(peer.Snapshot.Data);
+        }
+        catch (InvalidDataException)
+        {
+            return 0;
+        }
+    }
+
+    private async Task TryAsync(int level)
+    {
+        try
+        {
+            (int found, int now) = await connections.UseAsync(
+                connection => SchemaMigrator.MigrateAsync(connection, SchemaMigrations.Steps, level), CancellationToken.None);
+            _version = now;
+            if (now != found)
+                StorageLogMessages.SchemaRaised(log, found, now);
+        }
+        catch (Exception e) when (e is InvalidDataException || DatabaseConnectionPool.IsFault(e))
+        {
+            StorageLogMessages.SchemaNotRaised(log, _version, e.Message);
+        }
+    }
+}

@@ -1,0 +1,64 @@
+using Coordinator.Contracts;
+using Coordinator.Replica.State;
+
+namespace Coordinator.Replica;
+
+/// <summary>
+/// Checks commands before the leader proposes them. It rejects commands above the group's feature level, commands that
+/// exceed the group's size limit, and job runs that are not due.
+/// </summary>
+internal sealed class CommandPreconditionChecker(ReplicaContext replica, CommandResponder responses)
+{
+    /// <summary>Checks a command.</summary>
+    /// <returns>The error, or <see langword="null"/> if the command can be proposed.</returns>
+    public (ErrorCode Code, string Message)? RejectionOf(Command command)
+    {
+        // Reject a command that requires a higher feature level than the group has. Every replica would treat it as an
+        // unknown operation (safety rule 25).
+        if (FeatureLevels.Required(command) > replica.State.FeatureLevel)
+            return (ErrorCode.MemberNotUpgraded, UnknownText(command));
+        ErrorCode code = ExceedsSizeLimit(command) ? ErrorCode.ConfigurationFull
+            : replica.State.IsEarly(command, replica.UnixMs) ? ErrorCode.RunNotDue
+            : ErrorCode.Ok;
+        return code != ErrorCode.Ok && !responses.MayHaveExecuted(command) ? (code, ErrorText.Of(code)) : null;
+    }
+
+    private string UnknownText(Command command)
+    {
+        int needed = FeatureLevels.Required(command);
+        string what = command.OperationCase switch
+        {
+            Command.OperationOneofCase.AcquireLock when command.AcquireLock.Run is not null => "A lock for a job run",
+            Command.OperationOneofCase.AcquireLock => needed == FeatureLevels.LeastHolds ? "A lock with a minimum hold time" : "An upgradeable lock",
+            Command.OperationOneofCase.ChangeJob when command.ChangeJob.Change == JobChange.Rerun => "A rerun of a job",
+            Command.OperationOneofCase.Transaction => $"A rollout of more than {(Limits.TransactionOperationsMax / 2) - 1} settings",
+            Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.GuardedReleases => "An access policy with the permission \"report\"",
+            Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.Jobs => "An access policy with a job quota",
+            Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.Quotas => "An access policy with quotas",
+            Command.OperationOneofCase.CompactConfig => "Setting the history retention",
+            var operation => $"{operation}",
+        };
+        return $"{what} requires feature level {needed}, but the group is at level {replica.State.FeatureLevel}. "
+            + $"Upgrade all servers, then confirm the upgrade (POST /v1/confirm-upgrade with level {needed}).";
+    }
+
+    /// <summary>Returns whether a command would grow a group that has reached its size limit.</summary>
+    private bool ExceedsSizeLimit(Command command)
+    {
+        long bytes = replica.State.Bytes;
+        long maxBytes = replica.Options.StateBytesMax;
+        return (replica.State.ConfigurationBytes >= replica.Options.ConfigurationBytesMax && Grows(command))
+            || (bytes >= maxBytes
+                && (Grows(command) || command.OperationCase is Command.OperationOneofCase.AcquireLock or Command.OperationOneofCase.PutJob
+                    or Command.OperationOneofCase.AcquireLease or Command.OperationOneofCase.Proclaim))
+            // Allow new sessions until the state is 1/16 above its size limit, because a client needs a session to
+            // delete keys and release locks.
+            || (bytes - maxBytes >= maxBytes / 16 && command.CreateSession is not null);
+    }
+
+    private bool Grows(Command command) => Grows(command.PutConfig)
+        || (command.Transaction is { } all && all.Then.Concat(all.Else).Any(operation => Grows(operation.Put)));
+
+    private bool Grows(PutConfig? put) =>
+        put is not null && !(replica.State.Config.Find(put.Key) is { } before && put.Value.Length <= before.ValueSpan.Length);
+}

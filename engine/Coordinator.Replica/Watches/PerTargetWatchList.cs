@@ -1,0 +1,20 @@
+using Coordinator.Replica.State;
+
+namespace Coordinator.Replica;
+
+/// <summary>
+/// Groups the waiting watches on one target, such as a key, prefix, election or session. Also records whether the
+/// target has changed since those watches were last served.
+/// </summary>
+internal sealed class PerTargetWatchList
+{
+    public LinkedList<WatchTicket> Tickets { get; } = new();
+
+    public bool IsChanged { get; set; }
+
+    /// <summary>
+    /// For a configuration watch, the changes since the watches were last served, oldest first, or
+    /// <see langword="null"/> if there are none.
+    /// </summary>
+    public List<ConfigChange>? Changes { get; set; }
+}

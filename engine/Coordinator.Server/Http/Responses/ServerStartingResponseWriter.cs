@@ -1,0 +1,14 @@
+namespace Coordinator.Server.Http;
+
+/// <summary>
+/// Writes the responses of a silo whose Raft peers have not started yet. The liveness check succeeds, and all other
+/// requests get status 503.
+/// </summary>
+internal static class ServerStartingResponseWriter
+{
+    public static Task WriteAsync(HttpContext context) => context.Request.Path == "/health/live"
+        ? StatusEndpoints.LiveAsync(context)
+        : ProblemDetailsWriter.WriteAsync(
+            context, "Starting", "The server is starting. Try again shortly. If it is waiting for a database, its log names the database.",
+            StatusCodes.Status503ServiceUnavailable);
+}

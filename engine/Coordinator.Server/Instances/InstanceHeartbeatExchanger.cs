@@ -1,0 +1,170 @@
+using System.Diagnostics;
+using System.Net;
+using Coordinator.Grains;
+using Coordinator.Grains.Orleans;
+using Coordinator.Replica.Failover;
+using Coordinator.Server.Instances.WarmUp;
+using Coordinator.Server.Orleans;
+using Npgsql;
+using Orleans;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Runtime;
+using SiloStatus = Orleans.Runtime.SiloStatus;
+
+namespace Coordinator.Server.Instances;
+
+/// <summary>
+/// Performs all periodic membership work of an application instance with one statement. The statement writes the silo's
+/// heartbeat and reads the other heartbeats, the connection mode and whether <c>coordctl</c> is waiting.
+/// </summary>
+/// <param name="modeChanged">Called when the instances have switched to communication through the database.</param>
+internal sealed class InstanceHeartbeatExchanger(
+    TimeSpan interval, NpgsqlDataSource tables, Action modeChanged, CoordctlConnectRequestSignal invitations, WriterHeartbeat writer, ILocalSiloDetails own,
+    IClusterMembershipService membership, OrleansRaftGroupList groups, PeerDatabases databases, ILogger log)
+    : IHeartbeatStore
+{
+    /// <summary>Changes with either heartbeat of the <c>member</c> row <c>m</c>, even if a clock is set back.</summary>
+    private const string HeartbeatSql =
+        $"((extract(epoch FROM m.alive_at) + coalesce(extract(epoch FROM {InstanceKeyTable.WriterHeartbeatSql}), 0)) * 1000)::bigint";
+
+    private const string ExchangeSql =
+        $"""
+        WITH alive AS (
+            UPDATE coordinator_orleans.member SET alive_at = CASE WHEN $6 THEN alive_at ELSE now() END
+            WHERE deployment = $1 AND (address, port, generation) = ($2, $3, $4) RETURNING status),
+        deadline AS ({InstanceKeyTable.WriteDeadlineSql})
+        SELECT (SELECT version FROM coordinator_orleans.membership WHERE deployment = $1), (SELECT status FROM alive),
+            EXISTS (SELECT FROM coordinator_orleans.instance_keeper), {CoordctlConnectionAcceptor.IsWaitingSql}, {InstanceKeyTable.IsOtherServerSql},
+            (SELECT string_agg(silo, ' ') FROM coordinator_orleans.activation WHERE cluster = $1 AND grain LIKE '{PeerStorageLocations.GrainTypeName}/%'),
+            m.address, m.port, m.generation, m.status, m.host, {HeartbeatSql}, now() - greatest(m.alive_at, {InstanceKeyTable.WriterHeartbeatSql})
+        FROM (SELECT) AS one
+        LEFT JOIN coordinator_orleans.member m ON m.deployment = $1 AND m.status <> 6 AND (m.address, m.port, m.generation) <> ($2, $3, $4)
+        """;
+
+    private const string MarkDeadSql =
+        $"""
+        WITH next AS (
+            UPDATE coordinator_orleans.membership SET version = version + 1
+            WHERE deployment = $1 AND version = $5 AND EXISTS (
+                SELECT FROM coordinator_orleans.member m
+                WHERE m.deployment = $1 AND (m.address, m.port, m.generation) = ($2, $3, $4) AND {HeartbeatSql} = $6)
+            RETURNING 1)
+        UPDATE coordinator_orleans.member SET status = 6 FROM next WHERE deployment = $1 AND (address, port, generation) = ($2, $3, $4)
+        """;
+
+    /// <summary>The interval of a primary that is alone, and is therefore the only one to notice a tool.</summary>
+    private static readonly TimeSpan AloneInterval = TimeSpan.FromSeconds(3);
+
+    /// <summary>
+    /// The interval at which an unchanged membership table is read while other instances run. Their heartbeats would
+    /// look stale to Orleans after <see cref="MembershipSettings.MaxSilence"/>.
+    /// </summary>
+    private static readonly TimeSpan RefreshInterval = TimeSpan.FromSeconds(20);
+
+    /// <summary>The interval of Orleans' own reads of the membership table, which are only a fallback.</summary>
+    private static readonly TimeSpan FallbackRefreshInterval = TimeSpan.FromMinutes(5);
+
+    private readonly byte[] _deadlineKey = InstanceKeyTable.DeadlineKey(own.SiloAddress);
+    private long _refreshedAt = Stopwatch.GetTimestamp();
+    private long _exchangedAt;
+    private long _completedAt;
+    private bool _isAlone;
+    private Task? _warmUp;
+
+    public TimeSpan Interval => interval;
+
+    public TimeSpan? ConnectedAt { get; private set; }
+
+    /// <summary>Whether no exchange has completed recently, as with a starved thread pool. Thread-safe.</summary>
+    public bool IsLate => Stopwatch.GetElapsedTime(Volatile.Read(ref _completedAt)) > 1.75 * interval;
+
+    public bool CanSkip =>
+        writer.IsOnTime && Stopwatch.GetElapsedTime(_exchangedAt) + (interval / 2) < (_isAlone ? AloneInterval : MembershipSettings.AliveInterval);
+
+    /// <summary>Replaces the silo's own heartbeats and periodic reads of the membership table.</summary>
+    public static void AddTo(
+        ISiloBuilder silo, TimeSpan timeout, TimeSpan connectedAt, NpgsqlDataSource tables, Action modeChanged, CoordctlConnectRequestSignal invitations,
+        ILogger log)
+    {
+        TimeSpan interval = FailoverTimeouts.IntervalOf(timeout);
+        silo.Configure<ClusterMembershipOptions>(options => options.TableRefreshTimeout = FallbackRefreshInterval);
+        silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<WriterHeartbeat>(services, interval));
+        silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<WriterHeartbeat>());
+        silo.Services.AddSingleton(services =>
+        {
+            InstanceHeartbeatExchanger heartbeat = ActivatorUtilities.CreateInstance<InstanceHeartbeatExchanger>(
+                services, interval, tables, modeChanged, invitations, log);
+            heartbeat.ConnectedAt = connectedAt;
+            return heartbeat;
+        });
+        silo.Services.AddSingleton<IHeartbeatStore>(services => services.GetRequiredService<InstanceHeartbeatExchanger>());
+    }
+
+    public async Task<HeartbeatReadResult> ExchangeAsync(CancellationToken cancellationToken)
+    {
+        ClusterMembershipSnapshot known = membership.CurrentSnapshot;
+        _exchangedAt = Stopwatch.GetTimestamp();
+        await using NpgsqlCommand exchange = CreateCommand(ExchangeSql, own.SiloAddress, _deadlineKey, writer.IsSuspended);
+        await using NpgsqlDataReader row = await exchange.ExecuteReaderAsync(cancellationToken);
+        await row.ReadAsync(cancellationToken);
+        int version = row[0] as int? ?? 0;
+        var status = (SiloStatus?)(row[1] as int?);
+        if (row.GetBoolean(2))
+            modeChanged();
+        if (row.GetBoolean(3))
+            invitations.Raise();
+        string[] hosts = (row[5] as string ?? "").Split(' ');
+        List<MemberLivenessEvidence<SiloAddress>> others = [];
+        do
+        {
+            if (row[6] is string)
+                others.Add(EvidenceOf(row, hosts));
+        }
+        while (await row.ReadAsync(cancellationToken));
+
+        Volatile.Write(ref _completedAt, Stopwatch.GetTimestamp());
+        _isAlone = others.Count == 0;
+        if (groups.IsReady && others.Exists(other => other.Role == FailoverRole.Primary))
+            _warmUp ??= FailoverJitWarmUp.TrySendParametersAsync(databases.SharedConnections!, log);
+        // Also compare the members, because a restored table can reach the known version again.
+        bool isRemoved = status == SiloStatus.Dead || (status is null && known.GetSiloStatus(own.SiloAddress) >= SiloStatus.Joining);
+        bool needsRefresh = isRemoved || version != known.Version.Value
+            || others.Count != known.Members.Values.Count(member => member.Status != SiloStatus.Dead && !member.SiloAddress.Equals(own.SiloAddress))
+            || (!_isAlone && Stopwatch.GetElapsedTime(_refreshedAt) >= RefreshInterval);
+        if (needsRefresh)
+            _refreshedAt = Stopwatch.GetTimestamp();
+        return new HeartbeatReadResult(isRemoved ? [] : others, needsRefresh, (verdict, stopping) => TryMarkDeadAsync(verdict.Evidence, version, stopping))
+        {
+            IsPrimary = hosts.Contains(own.SiloAddress.ToParsableString()),
+        };
+    }
+
+    /// <param name="hosts">The silos on which the grain directory lists a peer.</param>
+    private static MemberLivenessEvidence<SiloAddress> EvidenceOf(NpgsqlDataReader row, string[] hosts)
+    {
+        SiloAddress silo = SiloAddress.New(IPAddress.Parse(row.GetString(6)), row.GetInt32(7), row.GetInt32(8));
+        return new MemberLivenessEvidence<SiloAddress>(silo, row.GetInt64(11), MembershipHeartbeats.ParseHost(row.GetString(10)).Timeout)
+        {
+            Age = row.GetTimeSpan(12),
+            Role = hosts.Contains(silo.ToParsableString()) ? FailoverRole.Primary
+                : (SiloStatus)row.GetInt32(9) < SiloStatus.Active ? FailoverRole.Joining
+                : FailoverRole.Standby,
+            Database = row.GetBoolean(4) ? DatabaseServerChange.Restart : DatabaseServerChange.None,
+        };
+    }
+
+    private async Task<bool> TryMarkDeadAsync(MemberLivenessEvidence<SiloAddress> seen, int version, CancellationToken cancellationToken)
+    {
+        await using NpgsqlCommand mark = CreateCommand(MarkDeadSql, seen.Member, version, seen.Heartbeat);
+        return await mark.ExecuteNonQueryAsync(cancellationToken) > 0;
+    }
+
+    private NpgsqlCommand CreateCommand(string sql, SiloAddress silo, params object[] values)
+    {
+        NpgsqlCommand command = tables.CreateCommand(sql);
+        foreach (object value in (object[])[own.ClusterId, silo.Endpoint.Address.ToString(), silo.Endpoint.Port, silo.Generation, .. values])
+            command.Parameters.Add(new NpgsqlParameter { Value = value });
+        return command;
+    }
+}

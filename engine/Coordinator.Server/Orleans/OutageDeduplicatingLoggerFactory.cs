@@ -1,0 +1,139 @@
+using System.Collections.Frozen;
+using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
+using Npgsql;
+
+namespace Coordinator.Server.Orleans;
+
+/// <summary>
+/// Logs each database outage of a dedicated Orleans host once, however many components detect it, and omits the routing
+/// errors of a silo that is stopping. An application's own silo does not use this factory.
+/// </summary>
+/// <remarks>
+/// Invariant: no message is dropped. A repeated or expected message is logged at debug level instead.
+/// </remarks>
+internal sealed class OutageDeduplicatingLoggerFactory : ILoggerFactory
+{
+    private const int OutageStarted = 2011, OutageEnded = 2025;
+
+    // The event IDs of Orleans.
+    private const int MessageNotAddressed = 100071, RejectionDiscarded = 101002;
+
+    /// <summary>The Orleans events for a grain that could not be registered or could not read its state.</summary>
+    private static readonly FrozenSet<int> ActivationFailures = FrozenSet.Create(100064, 100450, 100513, 850300803);
+
+    /// <summary>The events that an outage repeats: unresponsive followers and failed table updates.</summary>
+    private static readonly FrozenSet<int> Consequences = FrozenSet.Create(3010, 3112, 3113);
+
+    private readonly ILoggerFactory _inner;
+    private readonly ILogger _log;
+    private readonly Lazy<DatabaseOutageTracker> _outage;
+    private readonly HashSet<string> _unavailable = [];
+    private volatile bool _isStopping;
+
+    /// <param name="connectionString">The database that contains Orleans' tables.</param>
+    public OutageDeduplicatingLoggerFactory(ILoggerFactory inner, string connectionString)
+    {
+        _inner = inner;
+        _log = CreateLogger("Coordinator.Server.Orleans.OutageLoggers");
+        _outage = new(() => new DatabaseOutageTracker(ConnectionStringReader.Read(connectionString).ConnectionString, TimeProvider.System));
+    }
+
+    /// <summary>
+    /// Returns whether Orleans' tables are in the peer databases. Those databases log their own outages, and an error
+    /// of Orleans does not identify the database.
+    /// </summary>
+    public Func<bool> HasSeveralDatabases { get; init; } = () => false;
+
+    public ILogger CreateLogger(string categoryName) => new Logger(_inner.CreateLogger(categoryName), categoryName, this);
+
+    public void AddProvider(ILoggerProvider provider) => _inner.AddProvider(provider);
+
+    /// <summary>Ends the outage that Orleans reported, because Orleans itself reports no recovery.</summary>
+    public void OnDatabaseResponded()
+    {
+        if (_outage.IsValueCreated)
+            _outage.Value.End(_log);
+    }
+
+    public void OnStopping() => _isStopping = true;
+
+    /// <summary>Does nothing, because the caller owns the wrapped factory.</summary>
+    public void Dispose()
+    {
+    }
+
+    private static NpgsqlException? FindOutage(Exception? exception) => exception switch
+    {
+        null => null,
+        NpgsqlException failure => DatabaseOutageTracker.IsOutage(failure) ? failure : null,
+        _ => FindOutage(exception.InnerException),
+    };
+
+    /// <summary>
+    /// Returns whether the event comes from a component that uses only Orleans' tables. A database error in any other
+    /// event could concern a different database.
+    /// </summary>
+    private static bool UsesTables(string category, int eventId) => eventId is MessageNotAddressed or RejectionDiscarded || ActivationFailures.Contains(eventId)
+        || category.StartsWith("Orleans.Storage.", StringComparison.Ordinal)
+        || category.StartsWith("Orleans.Runtime.MembershipService.", StringComparison.Ordinal)
+        || category.StartsWith("Orleans.Runtime.ReminderService.", StringComparison.Ordinal);
+
+    private bool IsExpected<TState>(string category, int eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+    {
+        // Orleans' probes decide nothing in this host, and fail every second for as long as a link is cut.
+        if (category == "Orleans.Runtime.MembershipService.SiloHealthMonitor")
+            return true;
+        // A silo that probes this silo's port closes the connection before the TLS handshake.
+        if (category == "Orleans.Connections.Security.TlsServerConnectionMiddleware" && exception is IOException { InnerException: null })
+            return true;
+        // A stopping silo cannot route messages any more. Raft and the gateways retry them.
+        if (_isStopping && eventId is MessageNotAddressed or RejectionDiscarded)
+            return true;
+        if (UsesTables(category, eventId) && FindOutage(exception) is { } failure)
+        {
+            if (!HasSeveralDatabases())
+                _outage.Value.Begin(_log, failure);
+            return true;
+        }
+        // Orleans cannot serialize an Npgsql exception, so it also fails to send the rejection that contains one.
+        return category == "Orleans.Runtime.Messaging.Connection" && (HasSeveralDatabases() || _outage is { IsValueCreated: true, Value.Description: not null })
+            && formatter(state, exception).Contains("Npgsql.", StringComparison.Ordinal);
+    }
+
+    /// <summary>Returns whether the event repeats the start or end of an outage, or only follows from one.</summary>
+    private bool IsRepeated<TState>(int eventId, TState state)
+    {
+        if (Consequences.Contains(eventId))
+        {
+            lock (_unavailable)
+                return _unavailable.Count > 0;
+        }
+        if (eventId is not (OutageStarted or OutageEnded))
+            return false;
+        if (state is not IReadOnlyList<KeyValuePair<string, object?>> values || values.FirstOrDefault(pair => pair.Key == "Database").Value is not string name)
+            return false;
+        lock (_unavailable)
+            return !(eventId == OutageStarted ? _unavailable.Add(name) : _unavailable.Remove(name));
+    }
+
+    private sealed class Logger(ILogger log, string category, OutageDeduplicatingLoggerFactory owner) : ILogger
+    {
+        private readonly bool _isOfOrleans = category.StartsWith("Orleans.", StringComparison.Ordinal);
+
+        public IDisposable? BeginScope<TState>(TState state) where TState : notnull => log.BeginScope(state);
+
+        // The end of an outage is an informational message. It must be seen here even if that level is disabled.
+        public bool IsEnabled(LogLevel logLevel) => (logLevel == LogLevel.Information && !_isOfOrleans) || log.IsEnabled(logLevel);
+
+        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        {
+            bool isLowered = _isOfOrleans
+                ? logLevel is LogLevel.Warning or LogLevel.Error && owner.IsExpected(category, eventId.Id, state, exception, formatter)
+                : owner.IsRepeated(eventId.Id, state);
+            LogLevel level = isLowered ? LogLevel.Debug : logLevel;
+            if (log.IsEnabled(level))
+                log.Log(level, eventId, state, exception, formatter);
+        }
+    }
+}

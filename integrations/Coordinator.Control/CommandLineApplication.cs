@@ -1,0 +1,99 @@
+using System.CommandLine;
+using System.CommandLine.Invocation;
+using System.CommandLine.Parsing;
+using Coordinator.Client;
+using Coordinator.Client.Connection;
+using Coordinator.Peers.Startup;
+using ErrorCode = Coordinator.Contracts.ErrorCode;
+
+namespace Coordinator.Control;
+
+/// <summary>Builds the command tree and maps failures to messages and exit codes.</summary>
+internal static class CommandLineApplication
+{
+    public static async Task<int> RunAsync(string[] args)
+    {
+        using StopSignalHandler signals = new();
+        RootCommand root = Build(signals);
+        // Disable System.CommandLine's response files, so that an argument can begin with @.
+        ParseResult parsed = root.Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null });
+        bool runs = parsed.CommandResult.Command.Name is LockAndElectCommands.Lock or LockAndElectCommands.Elect or JobRunCommand.Run;
+        // A missing subcommand prints the full help. Other usage errors print one line.
+        if (parsed.Action is ParseErrorAction && (parsed.UnmatchedTokens.Count > 0 || parsed.CommandResult.Command.Subcommands.Count == 0))
+        {
+            await Console.Error.WriteLineAsync($"coordctl: {DescribeUsageError(parsed)}");
+            return runs ? ExitCode.NotRun : ExitCode.Usage;
+        }
+        try
+        {
+            await using IAsyncDisposable? database = await GlobalOptions.OpenDatabaseAsync(parsed, signals.Stopping);
+            int code = await parsed.InvokeAsync(
+                new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null }, signals.Stopping);
+            return parsed.Action is ParseErrorAction ? runs ? ExitCode.NotRun : ExitCode.Usage : code;
+        }
+        catch (IOException e) when (CommandOutputWriter.IsBrokenPipe(e))
+        {
+            return ExitCode.BrokenPipe;
+        }
+        catch (Exception e) when (Explain(e, signals) is var (code, message))
+        {
+            await Console.Error.WriteLineAsync($"coordctl: {message}");
+            return runs && code != ExitCode.NotAcquired ? ExitCode.NotRun : code;
+        }
+    }
+
+    internal static RootCommand Build(StopSignalHandler signals)
+    {
+        RootCommand root =
+            new("The Coordinator command-line tool. Exit codes: 0 success, 1 rejected or not found, 2 usage error, 3 no server responded, 4 outcome unknown.");
+        GlobalOptions.AddOptions(root);
+        CommandOutputWriter.AddOptions(root);
+        Command[] commands =
+        [
+            LockAndElectCommands.BuildLock(signals), LockAndElectCommands.BuildElect(signals), LeaseCommands.Build(),
+            JobCommands.List(), JobCommands.Build(signals), PartitionCommands.List(), PartitionCommands.Build(),
+            LockInspectionCommands.Why(), LockInspectionCommands.Holders(), LockHistoryCommand.Build(),
+            LockInspectionCommands.RequestRelease(), LockInspectionCommands.ForceRelease(), ConfigCommands.Build(), ClusterCommands.Status(),
+            ClusterCommands.Sessions(),
+            PeerCommands.Build(), ClusterCommands.TransferLeader(), ClusterCommands.ConfirmUpgrade(),
+            EndGracePeriodCommand.Build(), OperatorCommands.Snapshot(), OperatorCommands.Recover(),
+            OperatorCommands.Certificates(), AccessCommands.Build(),
+            TokenCommands.Build(), AuditCommand.Build(), BenchCommand.Build(), CompletionCommand.Build(),
+            CompletionCommand.BuildResponse(root),
+        ];
+        foreach (Command command in commands)
+            root.Add(command);
+        return root;
+    }
+
+    private static string DescribeUsageError(ParseResult parsed)
+    {
+        string command = "";
+        for (SymbolResult? at = parsed.CommandResult; at is CommandResult one; at = one.Parent)
+            command = $"{(one.Parent is null ? "coordctl" : one.Command.Name)} {command}";
+        string mistake = parsed.UnmatchedTokens is [var word, ..]
+            ? $"Unrecognized command or argument \"{word}\"."
+            : string.Join(' ', parsed.Errors.Select(error => error.Message));
+        return $"{mistake} Run \"{command}--help\" for usage.";
+    }
+
+    internal static (int Code, string Message)? Explain(Exception exception, StopSignalHandler signals) => exception switch
+    {
+        OperationCanceledException when signals.Stopping.IsCancellationRequested => (128 + 2, "stopped."),
+        LockNotAcquiredException e => (ExitCode.NotAcquired, e.Message),
+        // A server responded, so do not suggest checking the cluster's address.
+        CoordinatorTimeoutException e when e is { Refusal: ErrorCode.NoQuorum } or { Refusal: null, WasConnected: true } =>
+            (ExitCode.Unreachable, $"{e.Message} Run \"coordctl status\" to see which peers are unavailable."),
+        CoordinatorTimeoutException { Refusal: not null } e => (ExitCode.Unreachable, e.Message),
+        CoordinatorTimeoutException e => (ExitCode.Unreachable,
+            $"{e.Message.TrimEnd('.')}. If the cluster has a different address, set it with --endpoint or {EnvironmentOptionsReader.EndpointsVariable}."),
+        CoordinatorOutcomeUnknownException or CoordinatorException { Code: ErrorCode.OutcomeUnknown } => (ExitCode.Unknown, exception.Message),
+        RevisionCompactedException { CompactedRevision: > 0 } e => (ExitCode.No, $"{e.Message} The oldest available revision is {e.CompactedRevision}."),
+        CoordinatorException { Code: ErrorCode.Unauthenticated } e =>
+            (ExitCode.No, $"{e.Message} Provide an access token with --token-file or {EnvironmentOptionsReader.TokenVariable}."),
+        CoordinatorException e => (ExitCode.No, e.Message),
+        StartupException e => (e.ExitCode == Coordinator.Peers.Startup.ExitCode.BadOptions ? ExitCode.Usage : ExitCode.No, e.Message),
+        ArgumentException or FormatException or IOException or UnauthorizedAccessException => (ExitCode.Usage, exception.Message),
+        _ => null,
+    };
+}

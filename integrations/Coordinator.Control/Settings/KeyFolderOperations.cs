@@ -1,0 +1,114 @@
+using Coordinator.Client;
+using Coordinator.Client.Partitions;
+using Coordinator.Configuration;
+using Coordinator.Contracts;
+using ConfigEntry = Coordinator.Client.ConfigEntry;
+
+namespace Coordinator.Control;
+
+/// <summary>
+/// Interprets a name as a folder of keys. "shop" selects that key and all keys under "shop/", "shop:" and "shop__", but
+/// not "shop-admin/". An empty name, or one that ends with a separator, is a plain prefix.
+/// </summary>
+internal static class KeyFolderOperations
+{
+    private static readonly string[] Separators = ["/", ":", "__"];
+
+    /// <summary>Reads the keys, except for the records of partitions and rollouts.</summary>
+    /// <param name="revision">The revision to read, or null for the current state.</param>
+    public static async Task<ConfigSnapshot> ReadAsync(CoordinatorConfiguration configuration, string name, long? revision, CancellationToken cancelled)
+    {
+        ReadOptions options = new() { Revision = revision };
+        ConfigSnapshot found;
+        try
+        {
+            found = await configuration.SnapshotAsync(name, options, cancelled);
+        }
+        // The missing history might belong to a neighbor such as "shop-admin/".
+        catch (RevisionCompactedException) when (revision is not null && !IsPrefix(name))
+        {
+            found = await ReadSeparatelyAsync(Separators);
+        }
+        // In a cluster with several Raft groups, keys such as "shop:a" and "shop/a" can be in different groups, whose
+        // revisions are unrelated. Fall back to reading only the key itself and the keys under "shop/".
+        catch (CoordinatorException e) when (e.Code == ErrorCode.SpansGroups && !IsPrefix(name))
+        {
+            found = await ReadSeparatelyAsync(["/"]);
+        }
+        return found with { Entries = [.. found.Entries.Where(entry => Holds(name, entry.Key) && !IsRecord(entry.Key))] };
+
+        bool IsRecord(string key) => PartitionedServiceKeyNames.IsRecord(key) || (name.Length == 0 && ReleaseNames.IsRelease(key));
+
+        async Task<ConfigSnapshot> ReadSeparatelyAsync(string[] separators)
+        {
+            ConfigSnapshot[] parts = await Task.WhenAll(separators.Select(separator => configuration.SnapshotAsync(name + separator, options, cancelled)));
+            ConfigSnapshot below = parts[0] with { Entries = [.. parts.SelectMany(part => part.Entries)] };
+            return await configuration.GetAsync(name, options, cancelled) is { } entry ? below with { Entries = [entry, .. below.Entries] } : below;
+        }
+    }
+
+    /// <summary>Restores the keys that the name selects to their values at the given revision.</summary>
+    /// <returns>The resulting revision, or null if no matching key exists now or existed at that revision.</returns>
+    public static async Task<long?> RollBackAsync(CoordinatorConfiguration configuration, string name, long revision, CancellationToken cancelled)
+    {
+        if (IsPrefix(name))
+            return await configuration.RollBackSettingsAsync(name, revision, cancelled);
+        ConfigSnapshot then = await ReadAsync(configuration, name, revision, cancelled), now = await ReadAsync(configuration, name, null, cancelled);
+        string[] keys = [.. now.Entries.Concat(then.Entries).Select(entry => entry.Key).Distinct()];
+        if (keys.Length == 0)
+            return null;
+        long made = await RollBackAtOnceAsync(configuration, name, then, now, cancelled);
+        // Also roll back each prefix, such as "shop/". This covers changes that did not fit in the transaction above.
+        // It also restores which keys take effect as settings.
+        foreach (string below in Separators.Select(separator => name + separator)
+            .Where(below => keys.Any(key => key.StartsWith(below, StringComparison.Ordinal))))
+        {
+            made = await configuration.RollBackSettingsAsync(below, revision, cancelled);
+        }
+        return made;
+    }
+
+    private static bool Holds(string name, string key) =>
+        IsPrefix(name) || key == name || Separators.Any(separator => key.StartsWith(name + separator, StringComparison.Ordinal));
+
+    public static bool IsPrefix(string name) => name.Length == 0 || Separators.Any(separator => name.EndsWith(separator, StringComparison.Ordinal));
+
+    /// <summary>
+    /// Rolls back all changed keys in one transaction. If they do not fit in one transaction, only the key that equals
+    /// <paramref name="name"/> is rolled back.
+    /// </summary>
+    private static async Task<long> RollBackAtOnceAsync(
+        CoordinatorConfiguration configuration, string name, ConfigSnapshot then, ConfigSnapshot now, CancellationToken cancelled)
+    {
+        (string Key, ConfigEntry? Now, ConfigEntry? Then)[] changed = FindChanges(then, now);
+        // Each key counts twice toward the transaction's operation limit, once for its condition and once for its
+        // write.
+        if (changed.Length * 2 > Limits.TransactionOperationsMax || changed.Sum(pair => pair.Then?.Value.Length ?? 0) > Limits.ValueBytesMax)
+            changed = [.. changed.Where(pair => pair.Key == name)];
+        if (changed.Length == 0)
+            return now.Revision;
+        TransactionResult result = await configuration.Transaction()
+            .If([.. changed.Select(pair => pair.Now is null ? Check.Missing(pair.Key) : Check.ModifyRevision(pair.Key).Is(pair.Now.ModifyRevision))])
+            .Then([.. changed.Select(pair => pair.Then is null ? Step.Delete(pair.Key) : Step.Put(pair.Key, pair.Then.Value.Span, pair.Then.ContentType))])
+            .ExecuteAsync(cancelled);
+        return result.Succeeded ? result.Revision : throw new ConditionFailedException($"{name} was changed concurrently. Nothing was rolled back.");
+    }
+
+    /// <summary>Returns the keys that a rollback writes or deletes.</summary>
+    public static (string Key, ConfigEntry? Now, ConfigEntry? Then)[] FindChanges(ConfigSnapshot then, ConfigSnapshot now)
+    {
+        // Keys that are bound to a session are neither changed nor restored. The server's rollback of a prefix skips
+        // them too.
+        Dictionary<string, ConfigEntry> present = now.Entries.ToDictionary(entry => entry.Key, StringComparer.Ordinal);
+        Dictionary<string, ConfigEntry> former = then.Entries.Where(entry => entry.SessionId is null).ToDictionary(entry => entry.Key, StringComparer.Ordinal);
+        return
+        [
+            .. present.Keys.Union(former.Keys).Select(key => (Key: key, Now: present.GetValueOrDefault(key), Then: former.GetValueOrDefault(key)))
+                .Where(pair => pair.Now?.SessionId is null && !IsSame(pair.Now, pair.Then)),
+        ];
+    }
+
+    private static bool IsSame(ConfigEntry? one, ConfigEntry? other) => one is null || other is null
+        ? one == other
+        : one.ContentType == other.ContentType && one.Value.Span.SequenceEqual(other.Value.Span);
+}

@@ -1,0 +1,42 @@
+using Coordinator.Contracts;
+using Coordinator.Grains.Orleans;
+using Coordinator.InApplication;
+using Coordinator.Server.Instances;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Hosting.Orleans;
+
+/// <summary>Builds the options of the groups from the configuration and then from the application's code.</summary>
+/// <param name="connect">Sets the database.</param>
+internal sealed class OrleansGroupOptionsReader(
+    Action<InstanceOptions, IConfiguration> connect, Func<OrleansGroupOptions, OrleansGroupOptions>? configure, IHostEnvironment? environment)
+{
+    public static InstanceOptions DatabaseOf(OrleansGroupOptions options) =>
+        new() { ConnectionString = options.ConnectionString, DataSource = options.DataSource };
+
+    public OrleansGroupOptions Read(IConfiguration configuration, ILogger log)
+    {
+        InstanceOptions storage = new();
+        connect(storage, configuration);
+        CoordinatorSectionBinder section = new(configuration);
+        section.BindStorage(storage, environment);
+        InstanceDatabase database = InstanceDatabase.Of(storage);
+        OrleansGroupOptions options = new()
+        {
+            ConnectionString = database.ConnectionString,
+            Groups = section.Reader.Number(nameof(options.Groups), 1, 1, Limits.GroupsMax),
+            Peers = section.Reader.Number(nameof(options.Peers), 3, 1, 7),
+            AllowFsyncOff = storage.AllowFsyncOff,
+            TrustStorage = storage.TrustStorage,
+            AcceptsReset = environment.IsDevelopmentOrTest(),
+            DurabilityMarkerFolder = InstanceFolderResolver.MarkersIn(InstanceFolderResolver.Choose(storage, database.ConnectionString, log)),
+        };
+        section.LogProblems(log);
+        options = configure?.Invoke(options) ?? options;
+        options.Validate();
+        // The data source supplies the credentials only for its own database.
+        return options.ConnectionString == database.ConnectionString ? options with { DataSource = database.DataSource } : options;
+    }
+}

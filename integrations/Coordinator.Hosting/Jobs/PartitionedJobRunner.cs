@@ -1,0 +1,177 @@
+using Coordinator.Client;
+using Coordinator.Client.Partitions;
+using Coordinator.Contracts;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Hosting;
+
+/// <summary>
+/// Maintains one ordinary job for each name of a partition source. The cluster therefore decides for each name and due
+/// time which instance starts the run, even if the instances disagree about the names. Invariant: a name has at most
+/// one <see cref="LocalJobState"/>, which is discarded only after its run has ended and its registration was removed.
+/// </summary>
+internal sealed class PartitionedJobRunner
+{
+    /// <summary>The maximum number of names. Every instance keeps a timer and a registration for each.</summary>
+    public const int MaxPartitions = 1000;
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<string, (LocalJobState State, Task Loop)> _jobs = new(StringComparer.Ordinal);
+    private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly LocalJobState _template;
+    private readonly LocalJobRegistry _states;
+    private readonly PartitionSourcePoller _source;
+    private readonly ThrottledPartitionLogger _log;
+    private readonly CoordinatorJobs _cluster;
+    private readonly TimeProvider _time;
+    private volatile bool _runsInBothForms;
+    private IReadOnlySet<string> _names = new HashSet<string>();
+
+    /// <param name="template">The options of all partitions. This job is never registered with the cluster.</param>
+    public PartitionedJobRunner(
+        LocalJobState template, PartitionSourceType source, CoordinatorClient client, LocalJobRegistry states, IServiceScopeFactory scopes,
+        TimeProvider time, ILogger log)
+    {
+        (_template, _states, _log) = (template, states, new ThrottledPartitionLogger(template.Name, time, log));
+        (_cluster, _time) = (client.Jobs, time);
+        PartitionNameStore store = new(client.Configuration, Name, PartitionedServiceKeyNames.JobSourceOf(Name), log);
+        _source = new PartitionSourcePoller(
+            Name, source, store, MaxPartitions, name => ResourceName.Problem(name) ?? ResourceName.Problem(JobNameOf(name)), scopes, time, log);
+    }
+
+    public string Name => _template.Name;
+
+    public string? Problem => _source.Problem
+        ?? (_runsInBothForms ? "Other instances register the job without a partition source, so both forms run." : null);
+
+    /// <summary>Follows the source and the options until <paramref name="stopping"/> is canceled.</summary>
+    /// <param name="runLoop">Runs a <see cref="JobLoop"/> with the given <see cref="JobLoop.TryRetire"/>.</param>
+    public async Task RunAsync(Func<LocalJobState, Func<bool>, Task> runLoop, CancellationToken stopping)
+    {
+        try
+        {
+            while (true)
+                await FollowSourceAsync(names => Update(names, runLoop, stopping), stopping);
+        }
+        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+        {
+            // A loop can still add a run, which the host has to wait for.
+            Task[] loops;
+            lock (_gate)
+                loops = [.. _jobs.Values.Select(job => job.Loop)];
+            await Task.WhenAll(loops);
+            throw;
+        }
+    }
+
+    /// <summary>Applies the names and options until the job is enabled, disabled or gets another interval.</summary>
+    private async Task FollowSourceAsync(Action<IReadOnlySet<string>> update, CancellationToken stopping)
+    {
+        (bool IsEnabled, TimeSpan Interval) polled = CurrentPolling();
+        using CancellationTokenSource polling = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        // A disabled job does not call its source, and does not reuse the old names when it is enabled again.
+        if (!polled.IsEnabled)
+            update(new HashSet<string>());
+        Task poll = polled.IsEnabled ? ObserveAsync(_source.PollAsync(polled.Interval, update, polling.Token), stopping) : Task.CompletedTask;
+        Task compare = polled.IsEnabled ? ObserveAsync(CompareFormsAsync(polled.Interval, polling.Token), stopping) : Task.CompletedTask;
+        try
+        {
+            for (Task changed = _template.Changed; CurrentPolling() == polled; changed = _template.Changed)
+            {
+                Reconfigure();
+                await await Task.WhenAny(changed, _failed.Task).WaitAsync(stopping);
+            }
+        }
+        finally
+        {
+            await polling.CancelAsync();
+            await Task.WhenAll(poll, compare);
+        }
+    }
+
+    /// <summary>Reports instances that register the job without a source, until the token is canceled.</summary>
+    private async Task CompareFormsAsync(TimeSpan interval, CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            try
+            {
+                bool runsInBothForms = await _cluster.GetAsync(Name, cancellationToken) is { InstanceCount: > 0, IsPaused: false };
+                if (runsInBothForms && !_runsInBothForms)
+                    JobLog.RunsInBothForms(_log, Name);
+                _runsInBothForms = runsInBothForms;
+            }
+            catch (Exception e) when (e is CoordinatorException or TimeoutException or OperationCanceledException or ObjectDisposedException)
+            {
+                JobLog.FormsNotCompared(_log, Name, e.Message);
+            }
+            await Task.Delay(interval, _time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+        _runsInBothForms = false;
+    }
+
+    private (bool IsEnabled, TimeSpan Interval) CurrentPolling() => (_template.IsEnabled, _template.Options.PartitionRefreshInterval);
+
+    private void Update(IReadOnlySet<string> names, Func<LocalJobState, Func<bool>, Task> runLoop, CancellationToken stopping)
+    {
+        lock (_gate)
+        {
+            IReadOnlySet<string> previous = _names;
+            _names = names;
+            foreach (string removed in previous.Where(name => !names.Contains(name)))
+                _jobs[removed].State.AllowBackgroundWork(false);
+            ScheduledJobOptions options = _template.Options;
+            foreach (string added in names.Where(name => !previous.Contains(name)))
+            {
+                if (_jobs.TryGetValue(added, out (LocalJobState State, Task Loop) retiring))
+                {
+                    retiring.State.AllowBackgroundWork(true);
+                    continue;
+                }
+                LocalJobState state = new(JobNameOf(added), options, options.ParseSchedule(JobNameOf(added))) { Partition = new JobPartition(added, _log) };
+                _states.Add(state);
+                _jobs[added] = (state, ObserveAsync(runLoop(state, () => TryRetire(added)), stopping));
+            }
+        }
+    }
+
+    private void Reconfigure()
+    {
+        lock (_gate)
+        {
+            ScheduledJobOptions options = _template.Options;
+            // Each partition parses the schedule with its own name, which seeds the H fields.
+            foreach ((LocalJobState state, _) in _jobs.Values.Where(job => job.State.Options != options))
+                state.Configure(options, options.ParseSchedule(state.Name));
+        }
+    }
+
+    private bool TryRetire(string name)
+    {
+        lock (_gate)
+        {
+            if (_names.Contains(name))
+                return false;
+            _jobs.Remove(name);
+            _states.Remove(JobNameOf(name));
+            return true;
+        }
+    }
+
+    /// <summary>Passes the failure of a task on to <see cref="RunAsync"/>, because such a failure is a bug.</summary>
+    private async Task ObserveAsync(Task task, CancellationToken stopping)
+    {
+        try
+        {
+            await task;
+        }
+        catch (Exception e)
+        {
+            if (!stopping.IsCancellationRequested)
+                _failed.TrySetException(e);
+        }
+    }
+
+    private string JobNameOf(string partition) => $"{Name}/{partition}";
+}
