@@ -143,7 +143,7 @@ public sealed partial class CoordinationState
     /// <inheritdoc cref="ConfigStore.Bytes"/>
     public long ConfigurationBytes => Config.Bytes;
 
-    /// <summary>The approximate size of the state, including its history. It is not part of the replicated state.</summary>
+    /// <summary>The approximate size of the state and its history. The value is not replicated.</summary>
     public long Bytes => Config.Bytes + Config.History.Bytes + Config.Archive.Versions.Bytes + _size.Bytes;
 
     /// <summary>
