@@ -110,8 +110,8 @@ internal sealed class ServerConnectionStateMachine(
 
     public bool IsReady => _phase == Phase.Ready;
 
-    /// <summary>Whether all endpoints have failed since the last successful response.</summary>
-    public bool IsClusterUnreachable => !IsReady && _failures > options.Endpoints.Count;
+    /// <summary>Whether all endpoints have failed since the last response, and no local server is starting.</summary>
+    public bool IsClusterUnreachable => !IsReady && _failures > options.Endpoints.Count && options.LocalServer is not { IsStarting: true };
 
     /// <summary>
     /// The arrival time of a partial frame that followed the last complete frame, or <see langword="null"/> if there is

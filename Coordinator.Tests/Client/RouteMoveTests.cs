@@ -58,6 +58,25 @@ public sealed class RouteMoveTests
         Assert.Equal(2, _host.ConnectsBeside.Count);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Concurrent_tries_fail_immediately_only_if_the_unreachable_server_is_not_starting(bool isStarting)
+    {
+        _server.IsStarting = isStarting;
+        for (int i = 0; i < 3; i++)
+        {
+            _host.Disconnect();
+            _host.Pass(TimeSpan.FromSeconds(0.5));
+        }
+        _host.Disconnect();
+        _host.Submit(new AcquireOperation("orders/43", TimeSpan.Zero));
+
+        object second = _host.Submit(new AcquireOperation("orders/43", TimeSpan.Zero));
+
+        Assert.Equal(!isStarting, _host.Completed.ContainsKey(second));
+    }
+
     [Fact]
     public void A_new_primary_instance_replaces_a_connection_attempt_that_hangs()
     {
@@ -98,7 +117,7 @@ public sealed class RouteMoveTests
 
     private sealed class RoutingServer : ILocalServer
     {
-        public bool IsStarting => false;
+        public bool IsStarting { get; set; }
 
         public bool IsResettable => false;
 

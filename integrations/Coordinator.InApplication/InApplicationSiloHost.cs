@@ -39,6 +39,7 @@ internal sealed class InApplicationSiloHost(
     /// The time that is allowed for shutdown steps that need no database, such as notifying the other instances.
     /// </summary>
     private static readonly TimeSpan LastTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan EndingPollInterval = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(10);
 
@@ -76,6 +77,9 @@ internal sealed class InApplicationSiloHost(
     public async Task<IMessageChannel> OpenSocketAsync(CancellationToken cancellationToken)
     {
         Start();
+        // A host that is ending would close the connection, which the client counts as a failure.
+        while ((await _running.Task.WaitAsync(cancellationToken)).Ending.IsCancellationRequested)
+            await Task.Delay(EndingPollInterval, cancellationToken);
         (SiloHost host, Task<Guid> bootstrapped, _, CancellationToken ending) = await _running.Task.WaitAsync(cancellationToken);
         return InProcessConnection.Open(host.Groups, interfaces.Value, await bootstrapped.WaitAsync(cancellationToken), _log, ending);
     }
