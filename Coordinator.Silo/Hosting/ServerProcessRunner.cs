@@ -198,10 +198,14 @@ internal sealed class ServerProcessRunner : IDisposable
         _host = new HostSupervisor(connectionString, options, _restore, _web, _monitor!, _logger, _time);
         await _host.StartAsync(stopping);
         if (_web.IsLogHumanReadable)
+        {
             await Console.Out.WriteLineAsync(
                 ServerReadyBannerBuilder.For(_web.Address, _options, ContainerImageDefaults.IsImage ? Environment.MachineName : null));
+        }
         else
+        {
             _logger.Ready(ListenAddressParser.ReachableFromHere(_web.Address).GetLeftPart(UriPartial.Authority));
+        }
     }
 
     /// <summary>

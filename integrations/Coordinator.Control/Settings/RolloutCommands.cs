@@ -125,8 +125,10 @@ internal static class RolloutCommands
             IReadOnlyList<string> kept = await rollout.DropAsync(cancelled);
             await ValidationResultPrinter.WarnAsync(rollout.Check);
             foreach (string key in kept)
+            {
                 await Console.Error.WriteLineAsync(
                     $"coordctl: {CommandOutputWriter.Printable(key)} was not reverted because it has changed since the rollout.");
+            }
             if (CommandOutputWriter.IsJson(parsed))
             {
                 CommandOutputWriter.WriteJson(Shown(rollout));

@@ -66,8 +66,10 @@ internal static class FailureMatrixRunner
                 {
                     (FailureScenario scenario, string victim) = trials.Dequeue();
                     if (options.Cores is { } cores)
+                    {
                         limits.AddRange(
                             cluster.Servers.Select(server => server.Server!.Pid).Where(pid => pid > 0).Select(pid => CgroupCpuLimiter.Apply(pid, cores)));
+                    }
                     Report(await new FailureTrialRunner(cluster, scenario, victim).RunAsync());
                 }
                 while (trials.Count > 0 && results[^1].IsComplete);

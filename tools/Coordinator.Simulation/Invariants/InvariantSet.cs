@@ -150,8 +150,10 @@ internal sealed partial class InvariantSet
         if (entry.Index > Log.LastIndex)
             Commit(process, entry, result, effects);
         if (Log.Find(entry.Index) is not { } known)
+        {
             throw new InvariantViolationException(
                 "contiguous history", $"peer {process.Peer} applied entry {entry.Index}, but the history ends at {Log.LastIndex}");
+        }
         foreach (Invariant invariant in _all)
             invariant.Applied(process, known, entry, result, hash);
     }

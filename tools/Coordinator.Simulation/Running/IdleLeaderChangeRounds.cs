@@ -69,8 +69,10 @@ internal sealed class IdleLeaderChangeRounds(SimulatedWorld world, Prng random)
             // and a crash loses the duration of an election.
             endUs += crashes ? 3 * ElectionTimeoutUs : ElectionTimeoutUs / 10;
             if (Events.NowUs > endUs)
+            {
                 throw new InvariantViolationException(
                     "overdue sessions expire", $"a session with a TTL of {TtlUs} µs did not expire: {SimulationRun.Describe(world)}");
+            }
             if (crashes)
                 world.Leader()?.CrashAll();
             else
