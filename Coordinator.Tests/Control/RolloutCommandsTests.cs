@@ -14,6 +14,7 @@ public sealed class RolloutCommandsTests(InProcessGroupFixture group) : IClassFi
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task A_settings_rollout_can_be_started_published_and_dropped()
     {
         await group.Client.Configuration.PutAsync("shell/Shop/Items", "5");

@@ -16,6 +16,7 @@ public sealed class FailureMatrixTests(ITestOutputHelper output)
     private const int SafetyViolation = 3, LostLock = 4;
 
     [FactWithMachines]
+    [Trait("Category", "Extended")]
     public Task The_Orleans_host_serves_with_a_cut_link_and_restarts_without_its_first_machine() =>
         RunAsync("orleans", "link-cut", "power-loss:a", "--tls", "true");
 

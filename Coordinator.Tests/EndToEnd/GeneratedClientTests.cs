@@ -14,6 +14,7 @@ public sealed class GeneratedClientTests(RunningSilo running) : IDisposable
 
     [InterpreterFact("npm")]
     [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
     public async Task A_TypeScript_client_is_type_checked_and_holds_a_lock()
     {
         await CreateProjectAsync("TypeScriptClient");

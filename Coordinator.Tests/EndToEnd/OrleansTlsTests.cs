@@ -45,6 +45,7 @@ public sealed class OrleansTlsTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Silos_with_certificates_from_an_intermediate_authority_join_each_other()
     {
         using SignedCertificate root = SignedCertificate.Root(), issuer = root.Authority("Issuer"), certificate = issuer.Silo("127.0.0.1");

@@ -80,6 +80,7 @@ public sealed class ServiceTests
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Automatic_backups_are_created_and_can_be_restored_directly()
     {
         using TestSiloFolder home = new();

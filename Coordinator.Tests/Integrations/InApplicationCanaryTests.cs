@@ -27,6 +27,7 @@ public sealed class InApplicationCanaryTests(PostgresServer server) : InApplicat
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task A_rollout_is_dropped_when_a_canary_is_killed_while_its_services_start()
     {
         IHost other = await StartAsync();

@@ -30,6 +30,7 @@ public sealed class ClientHistoryTests
     [InlineData("a fencing token is reused", 1UL)]
     [InlineData("a lock is granted to an ended session", 21UL)]
     [InlineData("sessions expire early", 5UL)]
+    [Trait("Category", "Extended")]
     public void Client_histories_alone_detect_a_planted_bug(string name, ulong seed)
     {
         PlantedBug bug = PlantedBugCatalog.Named(name) with

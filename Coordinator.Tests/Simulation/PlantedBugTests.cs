@@ -35,6 +35,7 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
     [InlineData("a fencing token is reused")]
     [InlineData("a snapshot loses the configuration history")]
     [InlineData("an unknown write outcome is treated as success")]
+    [Trait("Category", "Extended")]
     public void Planted_bugs_of_every_component_are_detected(string name) => AssertNoticed(name);
 
     [Fact]

@@ -45,6 +45,7 @@ public sealed class SeedTests
 
     [Fact]
     [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
     public void Simulated_clusters_keep_all_invariants_in_a_longer_run_that_covers_every_common_fault()
     {
         CoverageCounter total = RunAll(First, Count);
@@ -68,6 +69,7 @@ public sealed class SeedTests
 
     [Fact]
     [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
     public void Rollout_invariants_hold_over_more_seeds()
     {
         Assert.Empty(RunAll(RolloutWorkload.FirstSeed, ReleasesCount).Missing(ofReleases: true));
@@ -84,6 +86,7 @@ public sealed class SeedTests
 
     [Fact]
     [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
     public void Ordered_releases_take_effect_over_more_seeds()
     {
         CoverageCounter total = RunAll(Scenario.OrderedReleasesFrom, OrderedCount);

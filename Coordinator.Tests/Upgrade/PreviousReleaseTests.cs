@@ -73,6 +73,7 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     }
 
     [UpgradeFact]
+    [Trait("Category", "Extended")]
     public async Task Orleans_servers_with_a_database_per_peer_move_their_membership_only_after_the_confirmation()
     {
         RunningCluster cluster = new() { IsOrleans = true, ProgramFolder = await EarlierVersionBuild.PreviousRelease.FolderAsync() };

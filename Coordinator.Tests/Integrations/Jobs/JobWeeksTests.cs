@@ -59,6 +59,7 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
     /// framework's synchronization context.
     /// </summary>
     [Fact]
+    [Trait("Category", "Extended")]
     public Task Jobs_run_as_scheduled_during_several_days_of_simulated_failures() => Task.Run(RunAsync);
 
     private async Task RunAsync()
