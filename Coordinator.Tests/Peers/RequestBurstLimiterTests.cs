@@ -69,6 +69,34 @@ public sealed class RequestBurstLimiterTests
         Assert.True(await request.WaitAsync(WaitTimeout));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_request_that_is_queued_early_waits_once_and_keeps_its_order(bool hasLeader)
+    {
+        Assert.Null(_queue.QueueEarly(session: 1, CancellationToken.None));
+        Send(session: 1, count: 1);
+        using CancellationTokenSource abandoned = new();
+        Task skipped = _queue.QueueEarly(session: 1, abandoned.Token)!;
+        Task<bool> early = SendEarlyAsync();
+        Send(session: 1, count: 1, first: 2);
+        await abandoned.CancelAsync();
+        Assert.True(skipped.IsCanceled);
+        Assert.Empty(_started);
+
+        (await NextRoundTripAsync()).SetResult(hasLeader);
+        await _draining.WaitAsync(WaitTimeout);
+
+        Assert.Equal([0, 1, 2], _started);
+        Assert.Equal(hasLeader, await early);
+
+        async Task<bool> SendEarlyAsync()
+        {
+            await _queue.QueueEarly(session: 1, CancellationToken.None)!.ConfigureAwait(false);
+            return await Send(session: 1, count: 1, first: 1)[0];
+        }
+    }
+
     private Task<bool>[] Send(long session, int count, int first = 0, CancellationToken abandoned = default) =>
     [
         .. Enumerable.Range(first, count).Select(number => _queue.RunAsync(

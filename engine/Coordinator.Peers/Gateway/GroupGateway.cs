@@ -196,6 +196,15 @@ public partial class GroupGateway : IAsyncDisposable
         GC.SuppressFinalize(this);
     }
 
+    /// <inheritdoc cref="RequestBurstLimiter.QueueEarly"/>
+    internal Task? QueueEarly(ClientFrame frame, CancellationToken abandoned) => frame switch
+    {
+        _ when !QueuesBursts => null,
+        { Command: { } command } when RequestBurstLimiter.AppliesTo(command) => _bursts.QueueEarly(command.SessionId, abandoned),
+        { Query: { } query } when RequestBurstLimiter.AppliesTo(query) => _bursts.QueueEarly(RequestBurstLimiter.Queries, abandoned),
+        _ => null,
+    };
+
     internal void Attach(IReadOnlyList<PeerLoop> peers)
     {
         _peers = peers;

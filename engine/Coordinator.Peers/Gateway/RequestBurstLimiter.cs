@@ -24,11 +24,15 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
     /// <summary>Stands for the session of all queries.</summary>
     public const long Queries = -1;
 
+    // The turn that this thread is giving to a request, until that request has used it.
+    [ThreadStatic]
+    private static (RequestBurstLimiter? Limiter, bool HasLeader) t_turn;
+
     private readonly Lock _gate = new();
     private readonly Dictionary<long, Queue<TaskCompletionSource<bool>>> _waiting = [];
     private readonly Queue<long> _turns = new();
     private int _open;
-    private bool _isBurst;
+    private volatile bool _isBurst;
 
     /// <summary>Exempts the commands that keep or end a grant.</summary>
     public static bool AppliesTo(Command command) => command.OperationCase is not (Operation.RenewLease or Operation.ReleaseLease
@@ -42,11 +46,16 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
     public async Task<T> RunAsync<T>(long session, Func<bool, Task<T>> execute, CancellationToken abandoned)
     {
         bool hasLeader = true;
-        if (Enqueue(session) is { } turn)
+        if (t_turn.Limiter == this)
         {
-            using (abandoned.Register(() => turn.TrySetCanceled(abandoned)))
+            hasLeader = t_turn.HasLeader;
+        }
+        else if (Enqueue(session) is { } turn)
+        {
+            using (CancelWith(turn, abandoned))
                 hasLeader = await turn.Task.ConfigureAwait(false);
         }
+        t_turn = default;
         try
         {
             return await execute(hasLeader);
@@ -58,6 +67,44 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
         }
     }
 
+    /// <summary>
+    /// Queues a request before the caller begins to process it. The request does not wait again if the continuation of
+    /// the returned task reaches <see cref="RunAsync"/> synchronously.
+    /// </summary>
+    /// <remarks>
+    /// A request that waits in <see cref="RunAsync"/> keeps all asynchronous methods of its caller in memory, and its
+    /// cancellation throws through each of them. With thousands of requests, the garbage collections and exceptions
+    /// stall the server, and clients then reconnect and resend their requests.
+    /// </remarks>
+    /// <param name="abandoned">Cancels the returned task. The token must not outlive the request.</param>
+    /// <returns><see langword="null"/> if there is no burst.</returns>
+    public Task? QueueEarly(long session, CancellationToken abandoned)
+    {
+        if (!_isBurst)
+            return null;
+        TaskCompletionSource<bool> turn;
+        lock (_gate)
+        {
+            if (!_isBurst)
+                return null;
+            turn = AddTurn(session);
+        }
+        CancelWith(turn, abandoned);
+        return turn.Task;
+    }
+
+    private static CancellationTokenRegistration CancelWith(TaskCompletionSource<bool> turn, CancellationToken abandoned) =>
+        abandoned.UnsafeRegister(static (state, token) => ((TaskCompletionSource<bool>)state!).TrySetCanceled(token), turn);
+
+    /// <returns>Whether the request was still waiting.</returns>
+    private bool Start(TaskCompletionSource<bool> turn, bool hasLeader)
+    {
+        t_turn = (this, hasLeader);
+        bool isStarted = turn.TrySetResult(hasLeader);
+        t_turn = default;
+        return isStarted;
+    }
+
     /// <returns><see langword="null"/> if the request can start now.</returns>
     private TaskCompletionSource<bool>? Enqueue(long session)
     {
@@ -65,19 +112,24 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
         {
             if (!_isBurst && ++_open <= Threshold)
                 return null;
-            if (!_waiting.TryGetValue(session, out Queue<TaskCompletionSource<bool>>? requests))
-            {
-                _waiting[session] = requests = new();
-                _turns.Enqueue(session);
-            }
-            // The continuations run synchronously, which keeps their order.
-            TaskCompletionSource<bool> turn = new();
-            requests.Enqueue(turn);
             if (!_isBurst)
                 runInBackground(Task.Run(DrainAsync));
             _isBurst = true;
-            return turn;
+            return AddTurn(session);
         }
+    }
+
+    private TaskCompletionSource<bool> AddTurn(long session)
+    {
+        if (!_waiting.TryGetValue(session, out Queue<TaskCompletionSource<bool>>? requests))
+        {
+            _waiting[session] = requests = new();
+            _turns.Enqueue(session);
+        }
+        // The continuations run synchronously, which keeps their order.
+        TaskCompletionSource<bool> turn = new();
+        requests.Enqueue(turn);
+        return turn;
     }
 
     private async Task DrainAsync()
@@ -92,7 +144,7 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
             {
                 if (Dequeue() is not { } turn)
                     return;
-                if (turn.TrySetResult(hasLeader))
+                if (Start(turn, hasLeader))
                     started++;
             }
         }

@@ -59,8 +59,9 @@ internal sealed class ValidatingGateway(
     /// <param name="isCounted">
     /// False if this call is part of a request that was already charged to the caller's quota.
     /// </param>
+    /// <param name="begunAt">The start of the measured duration, if the request has already waited in a queue.</param>
     public Task<CommandAnswer> ExecuteAsync(
-        int? requestedGroup, Command command, Caller caller, CancellationToken abandoned, bool isCounted = true)
+        int? requestedGroup, Command command, Caller caller, CancellationToken abandoned, bool isCounted = true, long? begunAt = null)
     {
         // Overwrite the caller name and identity that the client sent, because a client must not choose its own
         // identity.
@@ -71,18 +72,19 @@ internal sealed class ValidatingGateway(
         command.AuditAction = command.RollBackConfig is null ? RolloutRecordSanitizer.StepOf(command) : AuditAction.Rollback;
         command.SecretPrefixes = _secrets.PrefixesFor(command);
         return RequestMetrics.MeasureAsync(
-            RequestMetrics.Begin(), command.OperationCase,
+            begunAt ?? RequestMetrics.Begin(), command.OperationCase,
             ExecuteCheckedAsync(requestedGroup, command, caller, isCounted, abandoned), response => response.Result.Error);
     }
 
     /// <inheritdoc cref="ExecuteAsync"/>
     /// <param name="showsSecrets">False if the values of secret keys will not be shown to any caller.</param>
     public Task<QueryAnswer> QueryAsync(
-        int? requestedGroup, Query query, Caller caller, CancellationToken abandoned, bool showsSecrets = true, bool isCounted = true)
+        int? requestedGroup, Query query, Caller caller, CancellationToken abandoned, bool showsSecrets = true, bool isCounted = true,
+        long? begunAt = null)
     {
         query.Identity = caller.Identity;
         return RequestMetrics.MeasureAsync(
-            RequestMetrics.Begin(), query.QueryCase,
+            begunAt ?? RequestMetrics.Begin(), query.QueryCase,
             QueryCheckedAsync(requestedGroup, query, caller, showsSecrets, isCounted, abandoned), response => response.Error);
     }
 

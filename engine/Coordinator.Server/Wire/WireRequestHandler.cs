@@ -107,13 +107,24 @@ internal sealed class WireRequestHandler(
     {
         using Activity? span = RequestTracer.Begin(frame);
         using ResponseMemoryBudget.Share room = (frame.Command is null ? _readRoom : _transactionRoom).Open();
+        long begunAt = RequestMetrics.Begin();
         try
         {
+            if (gateway.Gateways.ElementAtOrDefault(frame.Group)?.QueueEarly(frame, request.Token) is { } turn)
+            {
+                // A client that disconnects abandons up to thousands of queued requests, so avoid the exceptions.
+                await turn.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                if (turn.IsCanceled)
+                {
+                    Discard(request);
+                    return;
+                }
+            }
             // Reserve memory for the response before executing a transaction that reads keys. Unlike a query, the
             // transaction cannot be repeated later to get its results again.
             if (frame.Command?.Transaction is { } transaction && Reads(transaction))
                 await room.ReserveAsync(Limits.TransactionAnswerBytesMax, request.Token);
-            ServerFrame? response = await RequestAsync(frame, isFirst: true, request.Token);
+            ServerFrame? response = await RequestAsync(frame, isFirst: true, begunAt, request.Token);
             int bytes = response.CalculateSize();
             // If the memory budget has no room for a query's response, discard the response and repeat the query when
             // there is room.
@@ -121,7 +132,7 @@ internal sealed class WireRequestHandler(
             {
                 response = null;
                 await room.ReserveAsync(bytes, request.Token);
-                response = await RequestAsync(frame, isFirst: false, request.Token);
+                response = await RequestAsync(frame, isFirst: false, RequestMetrics.Begin(), request.Token);
                 bytes = response.CalculateSize();
             }
             if (frame.Query is not null && bytes > ReassemblyLimits.Answers.FrameBytesMax)
@@ -134,14 +145,19 @@ internal sealed class WireRequestHandler(
         }
         catch (OperationCanceledException) when (request.IsCancellationRequested)
         {
-            _open.Free(request);
-            _open.Done();
+            Discard(request);
         }
         finally
         {
             if (frame.Command?.Transaction is not null)
                 EndTransaction();
         }
+    }
+
+    private void Discard(PendingRequest request)
+    {
+        _open.Free(request);
+        _open.Done();
     }
 
     private static bool Reads(Transaction transaction) =>
@@ -152,13 +168,13 @@ internal sealed class WireRequestHandler(
     /// False if the server is repeating a query whose response it discarded. A repeat is not charged to the caller's
     /// quota.
     /// </param>
-    private async Task<ServerFrame> RequestAsync(ClientFrame frame, bool isFirst, CancellationToken abandoned)
+    private async Task<ServerFrame> RequestAsync(ClientFrame frame, bool isFirst, long begunAt, CancellationToken abandoned)
     {
         ServerFrame response = new() { CorrelationId = frame.CorrelationId };
         if (frame.BodyCase == ClientFrame.BodyOneofCase.Command)
-            response.Command = await ExecuteAsync(frame.Group, frame.Command, abandoned);
+            response.Command = await ExecuteAsync(frame.Group, frame.Command, begunAt, abandoned);
         else if (frame.BodyCase == ClientFrame.BodyOneofCase.Query)
-            response.Query = await gateway.QueryAsync(frame.Group, frame.Query, caller, abandoned, isCounted: isFirst);
+            response.Query = await gateway.QueryAsync(frame.Group, frame.Query, caller, abandoned, isCounted: isFirst, begunAt: begunAt);
         else if (frame.BodyCase == ClientFrame.BodyOneofCase.Cluster)
             response.Cluster = await gateway.AdministerAsync(frame.Cluster, caller, abandoned);
         else
@@ -264,9 +280,9 @@ internal sealed class WireRequestHandler(
         _open.Done();
     }
 
-    private async Task<CommandAnswer> ExecuteAsync(int group, Command command, CancellationToken abandoned)
+    private async Task<CommandAnswer> ExecuteAsync(int group, Command command, long begunAt, CancellationToken abandoned)
     {
-        CommandAnswer response = await gateway.ExecuteAsync(group, command, caller, abandoned);
+        CommandAnswer response = await gateway.ExecuteAsync(group, command, caller, abandoned, begunAt: begunAt);
         // When the client closes a session, unsubscribe from the session's end notification here. If this silo has no
         // replica of the session's group, the notification never fires and the subscription would remain.
         if (command.OperationCase == Command.OperationOneofCase.EndSession && response.Result.Error is ErrorCode.Ok or ErrorCode.SessionNotFound)
