@@ -301,9 +301,12 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     [Fact]
     public async Task Options_out_of_range_are_rejected()
     {
-        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(
+        ArgumentOutOfRangeException zero = await Assert.ThrowsAsync<ArgumentOutOfRangeException>(
             () => OpenAsync(Options() with { WriteTimeout = TimeSpan.Zero }));
-        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(
+        ArgumentOutOfRangeException conflict = await Assert.ThrowsAsync<ArgumentOutOfRangeException>(
             () => OpenAsync(Options() with { ReconnectDelayMin = TimeSpan.FromMinutes(1) }));
+
+        Assert.Contains("0 s", zero.Message, StringComparison.Ordinal);
+        Assert.Contains("at least ReconnectDelayMin (60 s)", conflict.Message, StringComparison.Ordinal);
     }
 }

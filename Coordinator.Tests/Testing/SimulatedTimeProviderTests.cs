@@ -11,6 +11,21 @@ namespace Coordinator.Tests.Testing;
 /// </summary>
 public sealed class SimulatedTimeProviderTests
 {
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_negative_duration_is_rejected_and_printed_with_its_unit(bool skips)
+    {
+        await using TestCluster cluster = new();
+        TimeSpan by = TimeSpan.FromSeconds(-10);
+
+        ArgumentOutOfRangeException rejected =
+            await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => skips ? cluster.SkipAsync(by) : cluster.AdvanceAsync(by));
+
+        Assert.Equal("by", rejected.ParamName);
+        Assert.Contains("-10 s", rejected.Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task Advancing_time_runs_all_due_work_in_order_and_at_its_due_time()
     {

@@ -89,7 +89,7 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     /// <exception cref="ArgumentOutOfRangeException"><paramref name="by"/> is negative.</exception>
     public Task AdvanceAsync(TimeSpan by)
     {
-        ArgumentOutOfRangeException.ThrowIfLessThan(by, TimeSpan.Zero);
+        ThrowIfNegative(by);
         ObjectDisposedException.ThrowIf(_isDisposed, this);
         _activity.Enter();
         return _driver.AdvanceAsync(by);
@@ -108,7 +108,7 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     /// <exception cref="ArgumentOutOfRangeException"><paramref name="by"/> is negative.</exception>
     public Task SkipAsync(TimeSpan by)
     {
-        ArgumentOutOfRangeException.ThrowIfLessThan(by, TimeSpan.Zero);
+        ThrowIfNegative(by);
         ObjectDisposedException.ThrowIf(_isDisposed, this);
         _activity.Enter();
         return _driver.SkipAsync(by);
@@ -209,6 +209,12 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
 
     /// <summary>Calls <see cref="DisposeAsync"/> and blocks for at most 5 seconds until it completes.</summary>
     public void Dispose() => SynchronousDisposer.Dispose(this);
+
+    private static void ThrowIfNegative(TimeSpan by)
+    {
+        if (by < TimeSpan.Zero)
+            throw new ArgumentOutOfRangeException(nameof(by), DurationFormat.Of(by), "The duration must not be negative, because time cannot move backward.");
+    }
 
     private void ReportStall(TimeSpan after)
     {

@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using Coordinator.Contracts;
 using Coordinator.Peers.Storage;
 using Npgsql;
 
@@ -101,11 +102,17 @@ public sealed record PeerDatabaseOptions
         Positive(CheckInterval, nameof(CheckInterval));
         Positive(SnapshotAgeAlarm, nameof(SnapshotAgeAlarm));
         Positive(ReconnectDelayMin, nameof(ReconnectDelayMin));
-        ArgumentOutOfRangeException.ThrowIfLessThan(ReconnectDelayMax, ReconnectDelayMin);
+        Require(ReconnectDelayMax >= ReconnectDelayMin, nameof(ReconnectDelayMax), ReconnectDelayMax,
+            $"at least {nameof(ReconnectDelayMin)} ({DurationFormat.Of(ReconnectDelayMin)})");
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(StatementBytesMax);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(StatementRowsMax);
     }
 
-    private static void Positive(TimeSpan value, string name) =>
-        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(value, TimeSpan.Zero, name);
+    private static void Positive(TimeSpan value, string name) => Require(value > TimeSpan.Zero, name, value, "greater than 0");
+
+    private static void Require(bool holds, string option, TimeSpan value, string range)
+    {
+        if (!holds)
+            throw new ArgumentOutOfRangeException(option, DurationFormat.Of(value), $"{option} must be {range}.");
+    }
 }
