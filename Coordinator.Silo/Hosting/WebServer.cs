@@ -24,7 +24,8 @@ namespace Coordinator.Silo.Hosting;
 /// </summary>
 internal sealed class WebServer : IAsyncDisposable
 {
-    private static readonly TimeSpan CollectorTimeout = TimeSpan.FromSeconds(2);
+    /// <summary>The longest time that disposal waits for the remaining telemetry to be sent.</summary>
+    internal static readonly TimeSpan CollectorTimeout = TimeSpan.FromSeconds(2);
 
     private readonly WebApplication _app;
     private readonly IPEndPoint _endpoint;
@@ -33,8 +34,11 @@ internal sealed class WebServer : IAsyncDisposable
     private volatile RequestDelegate _pipeline;
     private CancellationTokenSource _suspended = new();
 
-    public WebServer(IConfiguration configuration, CoordinatorOptions options)
+    /// <summary>Builds the server without starting it.</summary>
+    /// <param name="otlp">The export settings, or null to read them from the environment variables.</param>
+    public WebServer(IConfiguration configuration, CoordinatorOptions options, OtlpSettings? otlp = null)
     {
+        Otlp = otlp ?? OtlpSettings.OfProcess();
         _endpoint = options.Listen;
         _certificateOptions = options.Certificate;
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(
@@ -77,7 +81,7 @@ internal sealed class WebServer : IAsyncDisposable
     }
 
     /// <summary>The export settings for metrics, traces and logs.</summary>
-    public OtlpSettings Otlp { get; } = OtlpSettings.OfProcess();
+    public OtlpSettings Otlp { get; }
 
     /// <summary>The warnings that /v1/status returns.</summary>
     public SiloWarnings Warnings { get; } = new();

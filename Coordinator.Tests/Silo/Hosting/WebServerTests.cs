@@ -1,9 +1,14 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using Coordinator.Silo.Hosting;
+using Coordinator.Silo.Telemetry;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Silo;
 
@@ -76,6 +81,44 @@ public sealed class WebServerTests
         Assert.InRange(idleSeconds, 1, 30);
         if (OperatingSystem.IsLinux())
             Assert.InRange(unacknowledgedSeconds, 1, 30);
+    }
+
+    [Fact]
+    public async Task A_stopping_server_waits_for_the_collector_to_receive_the_remaining_telemetry()
+    {
+        ConcurrentQueue<string> received = new();
+        WebApplicationBuilder collecting = WebApplication.CreateSlimBuilder();
+        collecting.Logging.ClearProviders();
+        collecting.WebHost.UseUrls("http://127.0.0.1:0");
+        await using WebApplication collector = collecting.Build();
+        collector.Run(async context =>
+        {
+            using StreamReader body = new(context.Request.Body);
+            received.Enqueue(await body.ReadToEndAsync(context.RequestAborted));
+        });
+        await collector.StartAsync();
+        // With a delay of one hour between exports, only the flush can send the log entry.
+        OtlpSettings otlp = OtlpSettings.Read(
+        [
+            new("OTEL_EXPORTER_OTLP_ENDPOINT", collector.Urls.Single()), new("OTEL_EXPORTER_OTLP_PROTOCOL", "http/protobuf"),
+            new("OTEL_METRICS_EXPORTER", "none"), new("OTEL_TRACES_EXPORTER", "none"), new("OTEL_BLRP_SCHEDULE_DELAY", "3600000"),
+        ]);
+        IConfiguration configuration = new ConfigurationBuilder().AddInMemoryCollection([new("Coordinator:Listen", "http://127.0.0.1:0")]).Build();
+
+        long stoppedAt;
+        await using (WebServer server = new(configuration, OptionsReader.Read(configuration), otlp))
+        {
+            await server.StartAsync(CancellationToken.None);
+            server.Loggers.CreateLogger("Coordinator").Stopping("the test has ended");
+            await server.StopAsync(TimeSpan.FromMinutes(1));
+            stoppedAt = Stopwatch.GetTimestamp();
+        }
+
+        // The server may give up on a stalled machine, but not before its timeout. A timer can fire slightly early.
+        TimeSpan waited = Stopwatch.GetElapsedTime(stoppedAt);
+        Assert.True(
+            received.Any(export => export.Contains("the test has ended", StringComparison.Ordinal)) || waited > WebServer.CollectorTimeout * 0.9,
+            $"The server stopped after {waited.TotalMilliseconds:F0} ms without sending its last log entry.");
     }
 
     private static async Task<WebServer> StartAsync(string listen = "http://127.0.0.1:0")
