@@ -44,6 +44,8 @@ internal sealed class ClusterHost : SiloHost
     protected override Welcome? Welcome =>
         _clusterId == Guid.Empty ? null : new Welcome { ClusterId = _clusterId.ToString(), SiloId = _options.SiloId };
 
+    public SiloGroups LocalGroups => _groups;
+
     public override bool IsReady => _clusterId != Guid.Empty && _groups.IsReady;
 
     public override Task Failed => _failed.Task;

@@ -148,7 +148,8 @@ public sealed partial class SiloGroups
     /// </summary>
     public async Task HandOverAsync()
     {
-        _publisher!.PublishStopping();
+        IsHandingOver = true;
+        _publisher!.PublishNow();
         await Task.WhenAll(Groups.Select(group => group.Hosted.TransferLeaderAsync(Options.HandOverTimeout)));
     }
 

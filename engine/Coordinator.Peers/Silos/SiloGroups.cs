@@ -88,6 +88,11 @@ public sealed partial class SiloGroups : IAsyncDisposable
     /// </summary>
     internal bool AllRun { get; private set; }
 
+    /// <summary>
+    /// Whether <see cref="HandOverAsync"/> has been called. Other silos then stop transferring leadership here.
+    /// </summary>
+    internal bool IsHandingOver { get; private set; }
+
     public SiloGroup this[int group] => Groups[group];
 
     /// <summary>

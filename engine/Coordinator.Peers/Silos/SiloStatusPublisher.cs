@@ -19,21 +19,11 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
     private readonly GroupChangeDetector[] _detectors = [.. silo.Groups.Select(group => new GroupChangeDetector(group.Hosted))];
     private readonly GroupFact[][] _facts = [.. silo.Groups.Select(_ => Array.Empty<GroupFact>())];
     private SiloFacts? _published;
-    private bool _isStopping;
     private Task _running = Task.CompletedTask;
 
     public void Start() => _running = RunAsync();
 
     public void GroupChanged(int group) => _changed.Add(group);
-
-    /// <summary>
-    /// Immediately announces that this silo is stopping, so that other silos no longer transfer leadership to it.
-    /// </summary>
-    public void PublishStopping()
-    {
-        _isStopping = true;
-        Publish();
-    }
 
     /// <summary>
     /// Publishes the status immediately. Use this method when another silo is waiting for the status, or when the
@@ -77,7 +67,7 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
             // the list as lost.
             SiloFacts facts = new()
             {
-                Stopping = _isStopping,
+                Stopping = silo.IsHandingOver,
                 AllRun = silo.AllRun,
                 Server = silo.Storage.Health.System,
                 Machine = ProcessIdentity.MachineId,
