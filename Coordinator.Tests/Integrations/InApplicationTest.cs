@@ -55,7 +55,10 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
 
     protected static CoordinatorClient Of(IHost instance) => instance.Services.GetRequiredService<CoordinatorClient>();
 
-    /// <summary>Writes a value, retrying for as long as the instance's silo is being replaced.</summary>
+    /// <summary>
+    /// Writes a value. Like an application, the method repeats this idempotent write if its outcome is unknown, as
+    /// after an outage that outlasts the session. A rejection fails the test.
+    /// </summary>
     protected static async Task PutAsync(IHost instance, string value)
     {
         using CancellationTokenSource timeout = new(WaitTimeout);
@@ -66,7 +69,7 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
                 await Of(instance).Configuration.PutAsync("a", value, cancellationToken: timeout.Token);
                 return;
             }
-            catch (CoordinatorException) when (!timeout.IsCancellationRequested)
+            catch (CoordinatorOutcomeUnknownException) when (!timeout.IsCancellationRequested)
             {
             }
         }
