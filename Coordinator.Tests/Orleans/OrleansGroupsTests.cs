@@ -6,6 +6,7 @@ using Coordinator.Grains.Orleans;
 using Coordinator.Raft;
 using Coordinator.Tests.Postgres;
 using Google.Protobuf;
+using Orleans.Hosting;
 using Orleans.Runtime;
 
 namespace Coordinator.Tests.Orleans;
@@ -26,6 +27,8 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
         Groups = Count,
         SpreadInterval = TimeSpan.FromMilliseconds(200),
     };
+
+    protected override void Configure(ISiloBuilder silo) => UseLongClientTimeouts(silo);
 
     [Fact]
     public async Task Peers_and_leaders_of_all_groups_spread_to_joining_silos_and_move_off_leaving_silos()
@@ -135,8 +138,8 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
         await Assert.ThrowsAsync<GroupStartException>(() => wrong.Groups.Founded.WaitAsync(WaitTimeout));
     }
 
-    private async Task PutAllAsync(TestSilo silo, string value) => await Task.WhenAll(Keys.Select(key =>
-        RespondAsync(() => silo.Grains.GetCoordinator().Configuration.PutAsync(key, value))));
+    private static async Task PutAllAsync(TestSilo silo, string value) =>
+        await Task.WhenAll(Keys.Select(key => silo.Grains.GetCoordinator().Configuration.PutAsync(key, value)));
 
     /// <summary>
     /// Writes a key without opening a session, because a session would keep the group from becoming idle.
@@ -150,10 +153,10 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
             () => $"the put succeeds (last error: {last})");
     }
 
-    private async Task CheckAllAsync(TestSilo silo, string value)
+    private static async Task CheckAllAsync(TestSilo silo, string value)
     {
         foreach (string key in Keys)
-            Assert.Equal(value, (await RespondAsync(() => silo.Grains.GetCoordinator().Configuration.GetAsync(key)))?.GetString());
+            Assert.Equal(value, (await silo.Grains.GetCoordinator().Configuration.GetAsync(key))?.GetString());
     }
 
     /// <summary>

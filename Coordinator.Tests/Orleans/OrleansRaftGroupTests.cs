@@ -9,6 +9,7 @@ using Coordinator.Replica.Storage;
 using Coordinator.Tests.Postgres;
 using Google.Protobuf;
 using Npgsql;
+using Orleans.Hosting;
 using Orleans.Runtime;
 
 namespace Coordinator.Tests.Orleans;
@@ -17,23 +18,25 @@ namespace Coordinator.Tests.Orleans;
 [Trait("Category", "Slow")]
 public sealed class OrleansRaftGroupTests(PostgresServer server) : SiloScenario(server)
 {
+    protected override void Configure(ISiloBuilder silo) => UseLongClientTimeouts(silo);
+
     [Fact]
     public async Task Peers_spread_to_joining_silos_and_move_off_leaving_silos()
     {
         CoordinatorConfiguration configuration = Running[0].Grains.GetCoordinator().Configuration;
-        await RespondAsync(() => configuration.PutAsync("first", "1"));
+        await configuration.PutAsync("first", "1");
         TestSilo second = await StartAsync(Options());
         TestSilo third = await StartAsync(Options());
         await UntilAsync(async () => (await PlacedAsync()).Values.Distinct().Count() == 3, "each silo has a peer");
         await AllRunAsync(third);
-        Assert.Equal("1", (await RespondAsync(() => third.Grains.GetCoordinator().Configuration.GetAsync("first")))?.GetString());
+        Assert.Equal("1", (await third.Grains.GetCoordinator().Configuration.GetAsync("first"))?.GetString());
 
         await StopAsync(third);
         await UntilAsync(
             async () => (await PlacedAsync()) is { Count: 3 } placed && placed.Values.Distinct().Count() == 2,
             "the two remaining silos have all peers");
         await AllRunAsync(second);
-        await RespondAsync(() => configuration.PutAsync("second", "2"));
+        await configuration.PutAsync("second", "2");
     }
 
     [Fact]
@@ -44,15 +47,15 @@ public sealed class OrleansRaftGroupTests(PostgresServer server) : SiloScenario(
         TestSilo[] silos = await Task.WhenAll(StartAsync(options), StartAsync(options));
         Guid[] clusters = await Task.WhenAll(silos.Select(silo => silo.Groups.Founded)).WaitAsync(WaitTimeout);
         Assert.Single(clusters.Distinct());
-        await RespondAsync(() => silos[1].Grains.GetCoordinator().Configuration.PutAsync("kept", "yes"));
+        await silos[1].Grains.GetCoordinator().Configuration.PutAsync("kept", "yes");
         foreach (TestSilo silo in silos)
             await StopAsync(silo);
 
         await EmptyDatabaseAsync(options.Databases["east"]);
         TestSilo again = await StartAsync(options);
         Assert.Equal(clusters[0], await again.Groups.Founded.WaitAsync(WaitTimeout));
-        Assert.Equal("yes", (await RespondAsync(() => again.Grains.GetCoordinator().Configuration.GetAsync("kept")))?.GetString());
-        GroupInfo group = await RespondAsync(() => again.Grains.GetCoordinator().Cluster.DescribeAsync());
+        Assert.Equal("yes", (await again.Grains.GetCoordinator().Configuration.GetAsync("kept"))?.GetString());
+        GroupInfo group = await again.Grains.GetCoordinator().Cluster.DescribeAsync();
         Assert.Equal(0, group.FailuresTolerated);
         Assert.DoesNotContain(group.Peers, peer => peer is { Silo: "east", State: "leader" or "follower" });
     }
@@ -62,7 +65,7 @@ public sealed class OrleansRaftGroupTests(PostgresServer server) : SiloScenario(
     {
         CoordinatorCluster cluster = Running[0].Grains.GetCoordinator().Cluster;
         await AllRunAsync(Running[0]);
-        GroupInfo before = await RespondAsync(() => cluster.DescribeAsync());
+        GroupInfo before = await cluster.DescribeAsync();
         long wanted = before.Peers.First(peer => peer.PeerId != before.LeaderPeerId).PeerId;
         GroupInfo after = await RespondAsync(() => cluster.TransferLeadershipAsync(toPeerId: wanted));
         Assert.Equal(wanted, after.LeaderPeerId);
@@ -84,7 +87,7 @@ public sealed class OrleansRaftGroupTests(PostgresServer server) : SiloScenario(
             taken = (long)(await take.ExecuteScalarAsync())!;
             await UntilAsync(() => Task.FromResult(tombstones.LeftOf(fenced) > TimeSpan.Zero), "the peer has a tombstone");
             // The other two peers keep serving.
-            await RespondAsync(() => Running[0].Grains.GetCoordinator().Configuration.PutAsync("still", "served"));
+            await Running[0].Grains.GetCoordinator().Configuration.PutAsync("still", "served");
             found = (long)(await look.ExecuteScalarAsync())!;
         }
         // The tombstone blocks the peer's reactivation only for a limited time. On a busy machine, the tombstone may

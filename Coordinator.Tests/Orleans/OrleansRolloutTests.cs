@@ -80,7 +80,7 @@ public sealed class OrleansRolloutTests(PostgresServer server) : SiloScenario(se
             ends.Push(client);
             _releasers.Add(client.Configuration);
             if (silo == 0)
-                await RespondAsync(() => client.Configuration.PutAsync($"{Prefix}Shop/Items", "5"));
+                await client.Configuration.PutAsync($"{Prefix}Shop/Items", "5");
             _applications.Add(await ShopApplication.StartAsync("shop", address, silo < 2 ? "canary" : null, max: 20 + silo));
             ends.Push(_applications[silo]);
         }

@@ -13,6 +13,7 @@ using Coordinator.Tests.Postgres;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
+using Orleans.Hosting;
 
 namespace Coordinator.Tests.Orleans;
 
@@ -32,6 +33,8 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
     protected override int Silos => 0;
 
     protected override OrleansGroupOptions Options() => base.Options() with { Groups = Count };
+
+    protected override void Configure(ISiloBuilder silo) => UseLongClientTimeouts(silo);
 
     [Theory]
     [InlineData(false)]
@@ -293,12 +296,12 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
 
     private static string? NoticeOf(TestSilo silo) => silo.Groups.Gateways[^1].GetStatus().Notice;
 
-    private Task<ConfigRevision[]> PutAsync(TestSilo silo, string value) => Task.WhenAll(
-        Keys.Select(key => RespondAsync(() => silo.Grains.GetCoordinator().Configuration.PutAsync(key, value))));
+    private static Task<ConfigRevision[]> PutAsync(TestSilo silo, string value) => Task.WhenAll(
+        Keys.Select(key => silo.Grains.GetCoordinator().Configuration.PutAsync(key, value)));
 
-    private async Task CheckAsync(TestSilo silo, string value)
+    private static async Task CheckAsync(TestSilo silo, string value)
     {
         foreach (string key in Keys)
-            Assert.Equal(value, (await RespondAsync(() => silo.Grains.GetCoordinator().Configuration.GetAsync(key)))?.GetString());
+            Assert.Equal(value, (await silo.Grains.GetCoordinator().Configuration.GetAsync(key))?.GetString());
     }
 }

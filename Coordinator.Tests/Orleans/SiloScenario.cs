@@ -1,6 +1,7 @@
 using Coordinator.Client;
 using Coordinator.Grains.Orleans;
 using Coordinator.Tests.Postgres;
+using Microsoft.Extensions.DependencyInjection;
 using Npgsql;
 using Orleans.Hosting;
 
@@ -51,6 +52,10 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
     protected virtual void Configure(ISiloBuilder silo)
     {
     }
+
+    /// <summary>Lets a single request of the silo's shared client outlast a stalled machine or a moving peer.</summary>
+    protected static void UseLongClientTimeouts(ISiloBuilder silo) =>
+        silo.Services.Configure<CoordinatorClientOptions>(options => (options.RequestTimeout, options.SessionTtl) = (WaitTimeout, WaitTimeout));
 
     protected async Task<string> CreateDatabaseAsync()
     {
@@ -118,7 +123,8 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
     protected Task ReadyAsync() => UntilAsync(() => Task.FromResult(_silos.TrueForAll(silo => silo.Groups.IsReady)), "all silos are ready");
 
     /// <summary>
-    /// Retries an idempotent request until it receives a response. A request can time out on a busy machine.
+    /// Repeats an idempotent request as an operator does, after a timeout, an unknown outcome or a temporary rejection
+    /// of a membership change. For ordinary reads and writes, use <see cref="UseLongClientTimeouts"/> instead.
     /// </summary>
     protected async Task<T> RespondAsync<T>(Func<Task<T>> ask)
     {
