@@ -1,6 +1,8 @@
 using Coordinator.Client;
 using Coordinator.Client.Orleans;
+using Coordinator.Tests.Client;
 using Coordinator.Tests.Postgres;
+using Microsoft.Extensions.Time.Testing;
 using Orleans.Hosting;
 
 namespace Coordinator.Tests.Orleans;
@@ -12,18 +14,27 @@ public sealed class CallFilterTests(PostgresServer server) : SiloScenario(server
     [Fact]
     public async Task A_request_that_a_filter_blocks_names_the_filter_and_the_remedy()
     {
-        await using CoordinatorClient client = Running[0].Grains.CreateCoordinator(new() { RequestTimeout = TimeSpan.FromSeconds(1) });
-        string message = "";
+        FakeTimeProvider time = new();
+        using RecordedLog log = new();
+        await using CoordinatorClient client = Running[0].Grains.CreateCoordinator(new() { TimeProvider = time, LoggerFactory = log });
+        Task read = client.Configuration.GetAsync("a");
 
-        // On a busy machine, a request can time out before the first rejection.
-        await UntilAsync(
-            async () => (message = await FailAsync()).Contains("No tenant.", StringComparison.Ordinal),
-            "a request reports the rejection");
+        // Small steps let the client reconnect, but do not reach the request timeout.
+        await AdvanceUntilAsync(TimeSpan.FromMilliseconds(1), () => log.Lines.Any(line => line.Text.Contains("No tenant.", StringComparison.Ordinal)));
+        await AdvanceUntilAsync(TimeSpan.FromMinutes(1), () => read.IsCompleted);
 
+        string message = (await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => read)).Message;
+        Assert.Contains("No tenant.", message, StringComparison.Ordinal);
         Assert.DoesNotContain("7400", message, StringComparison.Ordinal);
         Assert.Contains("UseCoordinator(\"connection name\")", message, StringComparison.Ordinal);
 
-        async Task<string> FailAsync() => (await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => client.Locks.TryAcquireAsync("orders/42"))).Message;
+        Task AdvanceUntilAsync(TimeSpan step, Func<bool> holds) => TestWaits.UntilAsync(
+            () =>
+            {
+                time.Advance(step);
+                return holds();
+            },
+            () => $"the client reports the rejection: {string.Join('\n', log.Lines)}");
     }
 
     protected override void Configure(ISiloBuilder silo) => silo.AddIncomingGrainCallFilter(
