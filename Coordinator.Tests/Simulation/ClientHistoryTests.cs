@@ -1,6 +1,4 @@
 using Coordinator.Simulation.Bugs;
-using Coordinator.Simulation.Engine;
-using Coordinator.Simulation.Running;
 
 namespace Coordinator.Tests.Simulation;
 
@@ -40,14 +38,5 @@ public sealed class ClientHistoryTests
             Seed = seed,
         };
         Assert.NotNull(PlantedBugBuild.With(bug).Hunt(MaxSeeds).Seed);
-    }
-
-    [Fact]
-    [Trait("Category", "Slow")]
-    public void A_simulation_run_checks_the_operation_histories_of_its_clients()
-    {
-        CoverageCounter happenings = SimulationRun.Run(1, PlantedBug.None).Happenings;
-        Assert.InRange(happenings[CoverageEvent.HistoryChecked], 2, long.MaxValue);
-        Assert.InRange(happenings[CoverageEvent.HistoryOperationChecked], 100, long.MaxValue);
     }
 }

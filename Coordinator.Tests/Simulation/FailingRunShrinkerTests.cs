@@ -70,7 +70,6 @@ public sealed class FailingRunShrinkerTests
     [Trait("Category", "Slow")]
     public void Shrinking_a_passing_seed_reports_that_there_is_nothing_to_shrink()
     {
-        Assert.Null(new FailingRunShrinker(2, PlantedBug.None, MaxRuns).Shrink());
         using var output = new StringWriter();
         Assert.Equal(0, CommandLine.Run(["--shrink", "2"], output, TextWriter.Null));
         Assert.Contains("nothing to shrink", output.ToString(), StringComparison.Ordinal);

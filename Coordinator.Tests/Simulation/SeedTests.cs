@@ -41,7 +41,14 @@ public sealed class SeedTests
             CoverageEvent.InstanceUsedRollout];
 
     [Fact]
-    public void Simulated_clusters_keep_all_invariants_under_faults_and_recover_afterward() => RunAll(First, EverydayCount);
+    public void Simulated_clusters_keep_all_invariants_under_faults_and_recover_afterward()
+    {
+        CoverageCounter first = RunAll(First, 1);
+        // A run also checks that the operation histories of its clients are linearizable.
+        Assert.InRange(first[CoverageEvent.HistoryChecked], 2, long.MaxValue);
+        Assert.InRange(first[CoverageEvent.HistoryOperationChecked], 100, long.MaxValue);
+        RunAll(First + 1, EverydayCount - 1);
+    }
 
     [Fact]
     [Trait("Category", "Long")]
