@@ -63,6 +63,20 @@ public sealed class LimitsPageTests
         [nameof(ReplicaOptions.ConfigurationLimit)] = ("Configuration size", Bytes(ReplicaOptions.ConfigurationLimit)),
         [nameof(ReplicaOptions.StateBytesMax)] = ("Total state", Bytes(new ReplicaOptions().StateBytesMax)),
 
+        [nameof(JobTable.MaxJobs)] = ("Scheduled jobs", Number(JobTable.MaxJobs)),
+        [nameof(JobTable.MaxFollowed)] = ("Jobs followed per session", Number(JobTable.MaxFollowed)),
+        [nameof(JobTable.RetainedRuns)] = ("Past runs per job", Number(JobTable.RetainedRuns)),
+        [nameof(JobTable.RetainedSchedules)] = ("Replaced schedules per job", Number(JobTable.RetainedSchedules)),
+        [nameof(ManualRunQueue.MaxReruns)] = ("Waiting reruns per job", Number(ManualRunQueue.MaxReruns)),
+        [nameof(Limits.HoldMax) + " of a retry"] = ("Job retry delay", Time(Limits.HoldMax)),
+
+        // This limit has no constant. UndoCommandsTests checks the same value in the error message.
+        ["History retention"] = ("History age", "3,650 days"),
+        [nameof(PastGrantHistory.RetainedLongGrants)] = ("Past grants of one second", Number(PastGrantHistory.RetainedLongGrants)),
+        [nameof(PastGrantHistory.RetainedShortGrants)] = ("Shorter past grants", Number(PastGrantHistory.RetainedShortGrants)),
+        [nameof(PastGrantBuffer.MaxLength)] = ("Characters of names and labels", $"{Number(PastGrantBuffer.MaxLength / 1_000_000)} million"),
+
+        [nameof(HttpInterfaceOptions.JsonBytesMax)] = ("HTTP JSON body", Bytes(new HttpInterfaceOptions().JsonBytesMax)),
         [nameof(HttpInterfaceOptions.ConnectionsMax)] = ("Connections per server", Number(new HttpInterfaceOptions().ConnectionsMax)),
         [nameof(HttpInterfaceOptions.StreamsMax)] = ("HTTP streams per server", Number(new HttpInterfaceOptions().StreamsMax)),
         [nameof(HttpInterfaceOptions.OpenRequestsPerConnectionMax)] =
@@ -91,6 +105,12 @@ public sealed class LimitsPageTests
             .Where(property => property.PropertyType != typeof(bool)).Select(property => property.Name);
         Assert.Empty(ofContracts.Concat(ofState).Except(Rows.Keys).Except(Inner));
     }
+
+    [Fact]
+    public void Every_documented_limit_is_compared_with_the_code() => Assert.All(
+        Page.SkipWhile(line => line != "## Limits")
+            .Where(line => line.StartsWith("| ", StringComparison.Ordinal) && !line.StartsWith("| Limit |", StringComparison.Ordinal)),
+        line => Assert.True(Rows.Values.Any(limit => line.StartsWith($"| {limit.Row}", StringComparison.Ordinal)), line));
 
     private static string Number(long number) => number.ToString("#,0", CultureInfo.InvariantCulture);
 
