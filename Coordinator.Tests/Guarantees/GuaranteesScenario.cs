@@ -19,6 +19,13 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
     /// <summary>Lets a client's requests and session outlast the failure.</summary>
     public static void Configure(CoordinatorClientOptions options) => (options.SessionTtl, options.RequestTimeout) = (WaitTimeout, WaitTimeout);
 
+    public static CoordinatorClient Connect(string url)
+    {
+        CoordinatorClientOptions options = new() { Endpoints = [url] };
+        Configure(options);
+        return new CoordinatorClient(options);
+    }
+
     /// <param name="failAsync">Interrupts the service. The service must recover afterward.</param>
     public async Task RunAsync(Func<Task> failAsync)
     {

@@ -3,7 +3,7 @@ using Coordinator.Tests.EndToEnd;
 
 namespace Coordinator.Tests.Guarantees;
 
-/// <summary>Checks the guarantees in each host of the standalone server, while all servers are killed.</summary>
+/// <summary>Checks the guarantees in each host of the standalone server, while servers or clients fail.</summary>
 [Collection(ClusterProcessCollection.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -43,6 +43,25 @@ public sealed class ServerGuaranteesTests
     public Task The_guarantees_hold_when_all_Orleans_servers_are_killed(bool sharesDatabase) =>
         KillAllAsync(new RunningCluster { IsOrleans = true, SharesDatabase = sharesDatabase });
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    [Trait("Category", "Extended")]
+    public async Task A_paused_or_killed_client_loses_its_locks_to_a_client_of_another_server(bool isOrleans)
+    {
+        RunningCluster cluster = new() { IsOrleans = isOrleans };
+        try
+        {
+            await cluster.InitializeAsync();
+            await using CoordinatorClient successor = GuaranteesScenario.Connect(cluster.Urls[1]);
+            await FailedHolderScenario.RunAsync(successor, cluster.Urls[0]);
+        }
+        finally
+        {
+            await cluster.DisposeAsync();
+        }
+    }
+
     private static async Task KillAllAsync(RunningCluster cluster)
     {
         try
@@ -64,14 +83,7 @@ public sealed class ServerGuaranteesTests
 
     private static async Task RunAsync(string firstUrl, string secondUrl, Func<Task> failAsync)
     {
-        await using CoordinatorClient first = Connect(firstUrl), second = Connect(secondUrl);
+        await using CoordinatorClient first = GuaranteesScenario.Connect(firstUrl), second = GuaranteesScenario.Connect(secondUrl);
         await new GuaranteesScenario(first, second).RunAsync(failAsync);
-    }
-
-    private static CoordinatorClient Connect(string url)
-    {
-        CoordinatorClientOptions options = new() { Endpoints = [url] };
-        GuaranteesScenario.Configure(options);
-        return new CoordinatorClient(options);
     }
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Coordinator.Tests.Guarantees;
 
 namespace Coordinator.Tests.PackageRuns;
 
@@ -40,6 +41,15 @@ internal static class PackagePrograms
                 return true;
             case ("abandon", [var connectionString, var folder, var connections]):
                 AbandoningHolder.RunInApplicationAsync(connectionString, folder, connections).GetAwaiter().GetResult();
+                return true;
+            case (GuaranteesPrograms.Holder, [var silo]):
+                GuaranteesPrograms.HoldAsync(silo).GetAwaiter().GetResult();
+                return true;
+            case (GuaranteesPrograms.Holder, [var connectionString, var folder, var host]):
+                GuaranteesPrograms.HoldAsync(connectionString, folder, host).GetAwaiter().GetResult();
+                return true;
+            case (GuaranteesPrograms.WebApp, [var connectionString, var folder, var host, var url]):
+                GuaranteesPrograms.ServeAsync(connectionString, folder, host, url).GetAwaiter().GetResult();
                 return true;
             case ("starving", [var connectionString, var folder]):
                 StarvingInstance.Run(connectionString, folder);

@@ -66,7 +66,8 @@ public sealed class AlteredRowTests(PostgresServer server) : EmbeddedGroupScenar
         Silo = await StartAsync(options);
     }
 
-    private static async Task AlterEntryAsync(NpgsqlConnection connection)
+    /// <summary>Changes the value of "key-7" in the log of peer 3, and updates the checksum.</summary>
+    internal static async Task AlterEntryAsync(NpgsqlConnection connection)
     {
         await using (var unpack = new NpgsqlCommand(StoredEntries.Unpack, connection))
             await unpack.ExecuteNonQueryAsync();

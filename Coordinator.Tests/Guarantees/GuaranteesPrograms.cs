@@ -1,0 +1,89 @@
+using Coordinator.Client;
+using Coordinator.InApplication;
+using Coordinator.Tests.Integrations;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Tests.Guarantees;
+
+/// <summary>The programs that the guarantee tests pause and kill.</summary>
+internal static class GuaranteesPrograms
+{
+    public const string Holder = "failing-holder";
+    public const string WebApp = "serving-instance";
+    public const string PausedLock = "shop/paused";
+    public const string KilledLock = "shop/killed";
+
+    /// <summary>The host name that selects the application's own Orleans silo instead of a connection mode.</summary>
+    public const string OwnSilo = "OwnSilo";
+
+    private static readonly TimeSpan Ttl = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
+
+    /// <summary>Runs the holder of <see cref="FailedHolderScenario"/> as a client of a server.</summary>
+    public static async Task HoldAsync(string url)
+    {
+        await using CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = [url], SessionTtl = Ttl, RequestTimeout = WaitTimeout });
+        await HoldLocksAsync(client);
+    }
+
+    /// <summary>Runs the holder of <see cref="FailedHolderScenario"/> as an application instance.</summary>
+    public static async Task HoldAsync(string connectionString, string folder, string host)
+    {
+        using IHost instance = CreateBuilder(connectionString, folder, host).Build();
+        await instance.StartAsync();
+        await HoldLocksAsync(instance.Services.GetRequiredService<CoordinatorClient>());
+    }
+
+    /// <summary>Runs an application instance that serves remote clients under /coordinator.</summary>
+    public static async Task ServeAsync(string connectionString, string folder, string host, string url)
+    {
+        WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
+        builder.Logging.ClearProviders();
+        builder.Services.AddAuthorization();
+        Register(builder, connectionString, folder, host);
+        await using WebApplication app = builder.Build();
+        app.Urls.Add(url);
+        app.MapCoordinator().AllowAnonymous();
+        await app.StartAsync();
+        await Console.Out.WriteLineAsync("started");
+        await Console.In.ReadLineAsync();
+    }
+
+    public static HostApplicationBuilder CreateBuilder(string connectionString, string folder, string host)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+        Register(builder, connectionString, folder, host);
+        builder.Services.Configure<CoordinatorClientOptions>(options => (options.SessionTtl, options.RequestTimeout) = (Ttl, WaitTimeout));
+        return builder;
+    }
+
+    private static void Register(IHostApplicationBuilder builder, string connectionString, string folder, string host)
+    {
+        builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", connectionString)]);
+        if (host == OwnSilo)
+            InSiloTests.UseSilo(builder, folder);
+        else
+            builder.AddCoordinator("shop", options => (options.DataFolder, options.Connections) = (folder, Enum.Parse<InstanceConnections>(host)));
+    }
+
+    private static async Task HoldLocksAsync(CoordinatorClient client)
+    {
+        await using LockHandle paused = await client.Locks.AcquireAsync(PausedLock, WaitTimeout);
+        // Read the property before the pause, because its getter also checks the deadline.
+        CancellationToken lost = paused.LostToken;
+        await Console.Out.WriteLineAsync($"{paused.FencingToken}");
+        await Console.Out.WriteLineAsync($"{paused.ValidUntil.UtcTicks}");
+        await Console.In.ReadLineAsync();
+
+        await client.Configuration.GetAsync("shop/key");
+        await Console.Out.WriteLineAsync(lost.IsCancellationRequested ? "lost" : "held");
+
+        await using LockHandle killed = await client.Locks.AcquireAsync(KilledLock, WaitTimeout);
+        await Console.Out.WriteLineAsync($"{killed.FencingToken}");
+        await Console.In.ReadLineAsync();
+    }
+}
