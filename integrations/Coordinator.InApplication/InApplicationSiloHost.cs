@@ -39,7 +39,6 @@ internal sealed class InApplicationSiloHost(
     /// The time that is allowed for shutdown steps that need no database, such as notifying the other instances.
     /// </summary>
     private static readonly TimeSpan LastTimeout = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan EndingPollInterval = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(10);
 
@@ -54,8 +53,9 @@ internal sealed class InApplicationSiloHost(
 
     private readonly ILogger _log = loggers.CreateLogger(InstanceLogMessages.Category);
     private readonly CancellationTokenSource _stopping = new();
-    private volatile TaskCompletionSource<RunningSiloHost> _running = NewRunning();
     private readonly Lock _gate = new();
+    private volatile RunningSiloHost? _running;
+    private volatile TaskCompletionSource _nextStarted = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task? _runs;
     private volatile bool _isStopped;
 
@@ -64,7 +64,7 @@ internal sealed class InApplicationSiloHost(
     private InstanceDatabase? _database;
 
     /// <summary>The running host, or null if none is running.</summary>
-    public SiloHost? Running => _running.Task is { IsCompletedSuccessfully: true } running ? running.Result.Host : null;
+    public SiloHost? Running => _running?.Host;
 
     private Task Runs => Volatile.Read(ref _runs) ?? Task.CompletedTask;
 
@@ -77,11 +77,18 @@ internal sealed class InApplicationSiloHost(
     public async Task<IMessageChannel> OpenSocketAsync(CancellationToken cancellationToken)
     {
         Start();
-        // A host that is ending would close the connection, which the client counts as a failure.
-        while ((await _running.Task.WaitAsync(cancellationToken)).Ending.IsCancellationRequested)
-            await Task.Delay(EndingPollInterval, cancellationToken);
-        (SiloHost host, Task<Guid> bootstrapped, _, CancellationToken ending) = await _running.Task.WaitAsync(cancellationToken);
-        return InProcessConnection.Open(host.Groups, interfaces.Value, await bootstrapped.WaitAsync(cancellationToken), _log, ending);
+        while (true)
+        {
+            // Read the signal before the host, so that a concurrent start cannot be missed.
+            Task nextStarted = _nextStarted.Task;
+            // A host that is ending would close the connection, which the client counts as a failure.
+            if (_running is { Ending.IsCancellationRequested: false } running)
+            {
+                Guid clusterId = await running.Bootstrapped.WaitAsync(cancellationToken);
+                return InProcessConnection.Open(running.Host.Groups, interfaces.Value, clusterId, _log, running.Ending);
+            }
+            await nextStarted.WaitAsync(cancellationToken);
+        }
     }
 
     /// <summary>
@@ -203,8 +210,6 @@ internal sealed class InApplicationSiloHost(
         await Runs;
     }
 
-    private static TaskCompletionSource<RunningSiloHost> NewRunning() => new(TaskCreationOptions.RunContinuationsAsynchronously);
-
     private async Task RunAsync()
     {
         InstanceSiloRunner? run = null;
@@ -255,7 +260,10 @@ internal sealed class InApplicationSiloHost(
     /// <summary>Makes the host available until it fails or must stop.</summary>
     private async Task ServeAsync(RunningSiloHost running, CancellationTokenSource ending)
     {
-        _running.SetResult(running);
+        TaskCompletionSource started = _nextStarted;
+        _running = running;
+        _nextStarted = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        started.SetResult();
         Task following = availability.FollowAsync(running, Database);
         try
         {
@@ -264,7 +272,7 @@ internal sealed class InApplicationSiloHost(
         }
         finally
         {
-            _running = NewRunning();
+            _running = null;
             // Close the connections before the silo stops, so that clients reconnect and wait for the next silo.
             await ending.CancelAsync();
             await following;
