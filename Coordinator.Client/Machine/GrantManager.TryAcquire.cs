@@ -34,13 +34,15 @@ internal sealed partial class GrantManager
     private bool Decide(AcquireOperation acquire)
     {
         bool canGo = !acquire.HasLostReadLock && _queues.CanSend(acquire);
-        if (!canGo && !acquire.HasLostReadLock && (IsUndecided(acquire) || AwaitsWithdrawals(acquire)))
+        // Read the value once, because a local server can change it from another thread.
+        bool isUnreachable = !canGo && link.IsClusterUnreachable;
+        if (!canGo && !acquire.HasLostReadLock && ((!isUnreachable && IsUndecided(acquire)) || AwaitsWithdrawals(acquire)))
             return false;
         _queues.Leave(acquire);
         if (canGo)
             PassOn(acquire);
         else
-            callers.Complete(acquire, acquire.HasLostReadLock ? ReadLockNotHeld : FailureOfTry(acquire));
+            callers.Complete(acquire, acquire.HasLostReadLock ? ReadLockNotHeld : FailureOfTry(acquire, isUnreachable));
         foreach (LocalWaitQueue queue in acquire.Queues)
             _queues.RemoveIfIdle(queue);
         UpdateQuorumCheck();
@@ -48,14 +50,14 @@ internal sealed partial class GrantManager
     }
 
     private bool IsUndecided(AcquireOperation acquire) =>
-        !link.IsClusterUnreachable && !acquire.Queues.Any(queue => queue.IsInUse) && acquire.Queues.Any(queue => queue.Acquires.Count > 0)
+        !acquire.Queues.Any(queue => queue.IsInUse) && acquire.Queues.Any(queue => queue.Acquires.Count > 0)
         && (acquire.QuorumCheck > _passedCheck || !acquire.Queues.Any(queue => queue.HasRivalOf(acquire)));
 
     // An upgrade conflicts neither with its own read lock nor with requests whose callers have left.
     private static bool AwaitsWithdrawals(AcquireOperation acquire) =>
         acquire is { Upgrades: not null, Queues: [{ Holdings.Count: 1 } queue] } && queue.Acquires.TrueForAll(other => other.Caller is null);
 
-    private CallResult FailureOfTry(AcquireOperation acquire) => link.IsClusterUnreachable && !acquire.Queues.Any(queue => queue.IsInUse)
+    private CallResult FailureOfTry(AcquireOperation acquire, bool isUnreachable) => isUnreachable && !acquire.Queues.Any(queue => queue.IsInUse)
         ? new CallResult.TimedOut($"The cluster is unreachable. {link.Problem}", link.Rejection)
         : new CallResult.NotAcquired();
 
