@@ -27,7 +27,7 @@ internal interface ILocalServer
     /// </summary>
     string? Route { get; }
 
-    /// <summary>Whether requests that the server forwards get no response, although the route works.</summary>
+    /// <summary>Whether the server is starved or restarting, so that only the route can serve requests.</summary>
     bool IsForwardingStalled { get; }
 
     /// <summary>The end of the grace period during which no locks are granted, or null if there is none.</summary>

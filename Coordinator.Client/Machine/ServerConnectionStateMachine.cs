@@ -24,6 +24,9 @@ internal sealed class ServerConnectionStateMachine(
     // The leader address that a server reported. It is tried once, before the configured endpoints.
     private string? _hint;
 
+    // The route that was tried instead of a stalled local server since the last successful response.
+    private string? _triedRoute;
+
     // The number of consecutive connections that ended without a successful response.
     private int _failures;
 
@@ -150,6 +153,9 @@ internal sealed class ServerConnectionStateMachine(
             return;
         _number = NewNumber();
         _phase = Phase.Connecting;
+        // A stalled local server cannot renew a session, and might not even accept a connection.
+        if (options.LocalServer is { IsForwardingStalled: true, Route: { Length: > 0 } route } && route != Endpoint && route != _triedRoute)
+            _hint = _triedRoute = route;
         IsHinted = _hint is not null;
         Endpoint = _hint ?? options.Endpoints[_nextEndpoint % options.Endpoints.Count];
         _hint = null;
@@ -258,6 +264,7 @@ internal sealed class ServerConnectionStateMachine(
         _failures = 0;
         _rejections = 0;
         _outage = "";
+        _triedRoute = null;
     }
 
     /// <summary>Records a rejection that is caused by the state of the server, not by the request.</summary>

@@ -102,6 +102,20 @@ public sealed class RouteMoveTests
         Assert.Equal((_host.Link, Primary), Assert.Single(_host.ConnectsBeside));
     }
 
+    [Fact]
+    public void The_client_tries_the_route_once_before_it_waits_for_a_restarting_server()
+    {
+        (_server.IsForwardingStalled, _server.Route) = (true, Primary);
+
+        for (int i = 0; i < 3; i++)
+        {
+            _host.Disconnect();
+            _host.Pass(TimeSpan.FromSeconds(0.5));
+        }
+
+        Assert.Equal([Own, Primary, Own, Own], _host.Connects);
+    }
+
     private void Route(string? route)
     {
         _server.Route = route;

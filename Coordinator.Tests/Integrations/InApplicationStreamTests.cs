@@ -80,6 +80,40 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
     }
 
     [Fact]
+    public async Task A_primary_instance_that_was_declared_dead_uses_another_instance_until_its_silo_restarts()
+    {
+        using Connections connections = new();
+        IHost former = await StartAsync(connections);
+        LockHandle held = await Of(former).Locks.AcquireAsync("orders", WaitTimeout);
+        await PutAsync(await StartAsync(), "1");
+        InApplicationSiloHost silo = former.Services.GetRequiredService<InApplicationSiloHost>();
+        InstanceAvailabilityTracker availability = former.Services.GetRequiredService<InstanceAvailabilityTracker>();
+        IServiceProvider services = ((OrleansHost)silo.Running!).Services;
+        PrimaryStreamConnector route = services.GetRequiredService<PrimaryStreamConnector>();
+        int port = services.GetRequiredService<ILocalSiloDetails>().SiloAddress.Endpoint.Port;
+
+        // The trigger rejects the instance's id, which each restart registers first.
+        await ExecuteAsync(
+            """
+            CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'restart blocked'; END $$;
+            CREATE TRIGGER reject BEFORE INSERT ON coordinator_orleans.instance_key FOR EACH ROW WHEN (length(NEW.hash) = 16) EXECUTE FUNCTION reject()
+            """);
+        await ExecuteAsync(
+            $"UPDATE coordinator_orleans.membership SET version = version + 1; UPDATE coordinator_orleans.member SET status = 6 WHERE port = {port}");
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        while (availability.Problem?.Contains("restart blocked", StringComparison.Ordinal) != true)
+            await Task.Delay(20, timeout.Token);
+
+        await connections.WaitForAsync("the primary instance at ");
+        await PutAsync(former, "2");
+        Assert.True(held.IsHeld);
+        Assert.Null(silo.Running);
+        // A slow client can also connect after the dead silo and its keys are disposed.
+        using IMessageSocket stream = route.Open(WaitTimeout, () => { }, timeout.Token);
+        Assert.NotNull(Exchange(stream, new ClientFrame { Hello = new Hello { ProtocolVersion = Limits.ProtocolVersion, ClientName = "test" } }).Welcome);
+    }
+
+    [Fact]
     public async Task The_silo_port_rejects_invalid_streams_and_still_serves_grain_calls()
     {
         IHost primary = await StartAsync();

@@ -236,8 +236,7 @@ internal sealed class InApplicationSiloHost(
             {
                 return;
             }
-            // After a process pause, the sessions of this instance have little time left to reach the new primary. Only
-            // an instance that is declared dead repeatedly backs off.
+            // A process pause is no reason to wait. Only an instance that is declared dead repeatedly backs off.
             catch (StartupException e) when (e.ExitCode == ExitCode.DeclaredDead && (!hasSkippedDelay || Stopwatch.GetElapsedTime(startedAt) > MaxPause))
             {
                 availability.Report(InstanceFailure.Of(e));
@@ -270,10 +269,16 @@ internal sealed class InApplicationSiloHost(
             await await Task.WhenAny(running.Host.Failed, running.Bootstrapped);
             await running.Host.Failed.WaitAsync(ending.Token);
         }
+        catch (StartupException e) when (e.ExitCode == ExitCode.DeclaredDead)
+        {
+            // After a process pause, the sessions of this instance can expire before the next silo runs.
+            running.Route?.RouteToSurvivor();
+            throw;
+        }
         finally
         {
             _running = null;
-            // Close the connections before the silo stops, so that clients reconnect and wait for the next silo.
+            // Close the connections before the silo stops, so that clients use the route or wait for the next silo.
             await ending.CancelAsync();
             await following;
             if (availability.IsResettable && !_stopping.IsCancellationRequested)

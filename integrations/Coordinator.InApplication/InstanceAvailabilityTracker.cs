@@ -32,7 +32,7 @@ internal sealed class InstanceAvailabilityTracker(OutageSignal outage, bool isRe
     private readonly TaskCompletionSource _settled = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private (long Since, TimeSpan For) _start;
     private volatile RunningSiloHost? _running;
-    private PrimaryStreamConnector? _lastRoute;
+    private volatile PrimaryStreamConnector? _lastRoute;
     private volatile bool _needsOperator;
     private volatile bool _awaitsDatabase;
     private int? _level;
@@ -60,13 +60,16 @@ internal sealed class InstanceAvailabilityTracker(OutageSignal outage, bool isRe
 
     public DateTimeOffset? GracePeriodEnd => _running?.Host.HeldBackUntil;
 
-    public string? Route => _running is not { } running ? null : running.Route is { } route ? route.Endpoint : "";
+    public string? Route => _running is { Route: null } ? "" : Connector?.Endpoint;
 
-    public bool IsForwardingStalled => _running?.Route is { IsOverridden: true };
+    public bool IsForwardingStalled => Connector is { IsOverridden: true } or { HasSurvivor: true };
+
+    /// <summary>The connector of the running silo, or of the dead silo that is being replaced, or null.</summary>
+    private PrimaryStreamConnector? Connector => _running is { } running ? running.Route : _lastRoute is { HasSurvivor: true } dead ? dead : null;
 
     /// <inheritdoc cref="Client.CoordinatorClientOptions.OpenRoute"/>
     public IMessageSocket? OpenRoute(Uri uri, TimeSpan maxStall, Action stalled, CancellationToken aborted) => uri.Host != PrimaryStreamConnector.Host ? null
-        : (_running?.Route ?? throw new IOException("This instance has no direct connections to other instances.")).Open(maxStall, stalled, aborted);
+        : (Connector ?? throw new IOException("This instance has no direct connections to other instances.")).Open(maxStall, stalled, aborted);
 
     /// <summary>Makes requests wait for a silo that is about to start.</summary>
     public void BeginStart()

@@ -66,6 +66,12 @@ internal sealed class SiloTlsCertificateManager : IAsyncDisposable
 
     internal X509Certificate2 Own => _own;
 
+    /// <summary>
+    /// Whether <see cref="DisposeAsync"/> leaves the disposal of <see cref="Own"/> to the caller. Until then,
+    /// <see cref="AuthenticateAsClient"/> still works with the silos that have had a connection with this silo.
+    /// </summary>
+    internal bool KeepsCertificate { get; set; }
+
     /// <summary>Generates this silo's key pair and registers its certificate in the database.</summary>
     /// <param name="application">
     /// The application's data source, whose credentials are used, or null to use the connection string.
@@ -237,7 +243,8 @@ internal sealed class SiloTlsCertificateManager : IAsyncDisposable
         }
         if (_ownsDatabase)
             await _database.DisposeAsync();
-        _own.Dispose();
+        if (!KeepsCertificate)
+            _own.Dispose();
         _stopping.Dispose();
     }
 

@@ -34,9 +34,6 @@ internal static class FailureInjector
 
     public static async Task PauseBrieflyAsync(InjectedFailure failure)
     {
-        // A primary is replaced during the pause. Its silo must restart before its client can renew a session.
-        if (failure.Cluster.Deployment.Host == HostKind.Direct && failure.IsVictimLeader)
-            failure.Failing(failure.Victim);
         failure.Victim.Server!.Pause();
         await Task.Delay(Interruption);
         failure.Victim.Server.EnsureRunning();

@@ -9,7 +9,8 @@ namespace Coordinator.Server.Instances.Streams;
 
 /// <summary>
 /// Determines whether this instance's client can use a stream to the primary instance, and opens such streams. A stream
-/// outlives this silo, and is closed when its primary instance is declared dead. This type is thread-safe.
+/// outlives this silo, and is closed when its primary instance is declared dead. If this silo is declared dead, the
+/// connector keeps working until the next silo adopts its streams. This type is thread-safe.
 /// </summary>
 internal sealed class PrimaryStreamConnector : ISiloStatusListener, IDisposable
 {
@@ -25,6 +26,7 @@ internal sealed class PrimaryStreamConnector : ISiloStatusListener, IDisposable
     private volatile ConcurrentDictionary<StreamToPrimaryInstance, SiloAddress> _open = [];
     private volatile Route _route = new(Changes: -1, Endpoint: null, Primary: null);
     private volatile Route? _override;
+    private volatile Route? _survivor;
     private volatile bool _isDisposed;
 
     public PrimaryStreamConnector(
@@ -46,6 +48,9 @@ internal sealed class PrimaryStreamConnector : ISiloStatusListener, IDisposable
     /// <summary>Whether the route comes from the <see cref="PrimaryLookup"/>, because grain calls stall.</summary>
     public bool IsOverridden => _override is not null;
 
+    /// <summary>Whether the route comes from <see cref="RouteToSurvivor"/>.</summary>
+    public bool HasSurvivor => _survivor is not null;
+
     /// <summary>Opens a stream to the current primary instance.</summary>
     /// <inheritdoc cref="StreamToPrimaryInstance(TimeSpan, Action, Action{StreamToPrimaryInstance})"/>
     public IMessageSocket Open(TimeSpan maxStall, Action stalled, CancellationToken aborted) =>
@@ -55,7 +60,25 @@ internal sealed class PrimaryStreamConnector : ISiloStatusListener, IDisposable
     public void Adopt(PrimaryStreamConnector previous)
     {
         _open = previous._open;
+        if (previous.HasSurvivor)
+            previous._keys.Own.Dispose();
         Abort(primary => _silos.GetApproximateSiloStatus(primary) is SiloStatus.Dead or SiloStatus.None);
+    }
+
+    /// <summary>Routes to another active instance, if there is one, because this silo was declared dead.</summary>
+    /// <remarks>
+    /// The new primary instance might be unknown here, or not yet active. Any instance is sufficient, because each one
+    /// accepts streams and forwards their requests.
+    /// </remarks>
+    public void RouteToSurvivor()
+    {
+        SiloAddress? known = _route.Primary;
+        SiloAddress[] others = [.. _silos.GetActiveSilos().Where(silo => !silo.Equals(_silos.SiloAddress))];
+        if (others.Length == 0)
+            return;
+        _keys.KeepsCertificate = true;
+        // Prefer the known primary instance, so that the client keeps a working stream.
+        _survivor = RouteTo(known is not null && Array.IndexOf(others, known) >= 0 ? known : others[0], changes: -1);
     }
 
     /// <summary>Routes to the given instance and closes all other streams. Null restores the reported route.</summary>
@@ -90,9 +113,10 @@ internal sealed class PrimaryStreamConnector : ISiloStatusListener, IDisposable
         {
             // Register the stream before the check, so that a concurrent change cannot be missed.
             _open[stream] = primary;
-            if (_isDisposed || _silos.IsDeadSilo(primary))
+            if ((_isDisposed && !HasSurvivor) || _silos.IsDeadSilo(primary))
                 throw new IOException("This instance or the primary instance has left the cluster.");
-            stream.Connect(primary.Endpoint, _keys, _limits.StreamGreeting.Span, aborted, _databases.SharedConnections);
+            // A dead silo closes its database connections.
+            stream.Connect(primary.Endpoint, _keys, _limits.StreamGreeting.Span, aborted, HasSurvivor ? null : _databases.SharedConnections);
             return stream;
         }
         catch
@@ -114,6 +138,8 @@ internal sealed class PrimaryStreamConnector : ISiloStatusListener, IDisposable
     // The client asks before each batch of requests, so the route is cached until the leader may have changed.
     private Route Find()
     {
+        if (_survivor is { } survivor)
+            return survivor;
         if (_override is { } found && _group.Gateway.Leader() is null)
             return _route = found;
         long changes = _group.Gateway.Changes;
