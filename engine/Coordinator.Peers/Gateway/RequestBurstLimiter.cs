@@ -26,7 +26,7 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
 
     // The turn that this thread is giving to a request, until that request has used it.
     [ThreadStatic]
-    private static (RequestBurstLimiter? Limiter, bool HasLeader) t_turn;
+    private static (RequestBurstLimiter? Limiter, bool HasLeader) _givenTurn;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<long, Queue<TaskCompletionSource<bool>>> _waiting = [];
@@ -46,16 +46,16 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
     public async Task<T> RunAsync<T>(long session, Func<bool, Task<T>> execute, CancellationToken abandoned)
     {
         bool hasLeader = true;
-        if (t_turn.Limiter == this)
+        if (_givenTurn.Limiter == this)
         {
-            hasLeader = t_turn.HasLeader;
+            hasLeader = _givenTurn.HasLeader;
         }
         else if (Enqueue(session) is { } turn)
         {
             using (CancelWith(turn, abandoned))
                 hasLeader = await turn.Task.ConfigureAwait(false);
         }
-        t_turn = default;
+        _givenTurn = default;
         try
         {
             return await execute(hasLeader);
@@ -99,9 +99,9 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
     /// <returns>Whether the request was still waiting.</returns>
     private bool Start(TaskCompletionSource<bool> turn, bool hasLeader)
     {
-        t_turn = (this, hasLeader);
+        _givenTurn = (this, hasLeader);
         bool isStarted = turn.TrySetResult(hasLeader);
-        t_turn = default;
+        _givenTurn = default;
         return isStarted;
     }
 
