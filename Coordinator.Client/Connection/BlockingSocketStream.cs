@@ -35,7 +35,7 @@ internal sealed class BlockingSocketStream(Socket socket, TimeSpan maxStall, Act
     public void LimitStalls()
     {
         socket.SendTimeout = (int)Math.Ceiling(maxStall.TotalMilliseconds);
-        SendBufferLimiter.Limit(socket);
+        UnsentBytesSocketOption.Limit(socket);
     }
 
     public override int Read(Span<byte> buffer) => socket.Receive(buffer, SocketFlags.None);

@@ -30,7 +30,7 @@ internal static class ListeningSocketFactory
         Socket socket = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
         if (socket.ProtocolType != ProtocolType.Tcp)
             return socket;
-        SendBufferLimiter.Limit(socket);
+        UnsentBytesSocketOption.Limit(socket);
         socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
         try
         {

@@ -29,7 +29,7 @@ internal static class ValidatedSettingsWriteExecutor
         SettingsVersion[] known = [.. sources.Where(source => source.Sections.Count > 0 && GroupOf(source) is not null)];
         SettingsVersion[] own = [.. known.Where(source => GroupOf(source) == group.Group)];
         SettingsVersion[] others = [.. known.Except(own)];
-        ValidatedWriteLease lease = new(gateway);
+        SettingsValidationLease lease = new(gateway);
         bool mightStillCommit = false;
         try
         {

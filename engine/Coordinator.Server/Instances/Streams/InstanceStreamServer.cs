@@ -47,7 +47,7 @@ internal sealed class InstanceStreamServer(
     {
         silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<InstanceStreamServer>(services, keys, options, log));
         silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<PrimaryStreamConnector>(services, keys));
-        silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, PrimaryLookup>();
+        silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, FallbackPrimaryLocator>();
         silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<InstanceStreamServer>());
         // Orleans registers the listeners of the silo port and the gateway port under internal keys. An instance has
         // no gateway port.

@@ -45,7 +45,7 @@ internal sealed class PrimaryStreamConnector : ISiloStatusListener, IDisposable
     /// <summary>The primary instance, if it is another instance and accepts a stream from this one.</summary>
     public SiloAddress? Primary => Find().Primary;
 
-    /// <summary>Whether the route comes from the <see cref="PrimaryLookup"/>, because grain calls stall.</summary>
+    /// <summary>Whether <see cref="FallbackPrimaryLocator"/> supplies the route, because grain calls stall.</summary>
     public bool IsOverridden => _override is not null;
 
     /// <summary>Whether the route comes from <see cref="RouteToSurvivor"/>.</summary>

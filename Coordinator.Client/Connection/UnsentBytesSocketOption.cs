@@ -7,7 +7,7 @@ namespace Coordinator.Client.Connection;
 /// megabytes. On a slow link, that backlog would delay a keep-alive until after the session has expired. The sender
 /// also could not detect whether data is still being transmitted.
 /// </summary>
-internal static class SendBufferLimiter
+internal static class UnsentBytesSocketOption
 {
     private const int Max = 32 * 1024;
 

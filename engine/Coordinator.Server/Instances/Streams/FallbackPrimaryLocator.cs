@@ -12,7 +12,7 @@ namespace Coordinator.Server.Instances.Streams;
 /// silos' reports. It has a thread of its own, and only supplies the <see cref="PrimaryStreamConnector"/>.
 /// </summary>
 /// <remarks>Invariant: it runs no statement while the silo is ready and its heartbeats are on time.</remarks>
-internal sealed class PrimaryLookup(
+internal sealed class FallbackPrimaryLocator(
     PrimaryStreamConnector route, InstanceHeartbeatExchanger heartbeat, OrleansRaftGroupList groups, RemotePeerReports reports,
     LocalSiloCapabilityReporter limits, PeerDatabases databases, ILocalSiloDetails silo, ILoggerFactory loggers)
     : ILifecycleParticipant<ISiloLifecycle>
@@ -20,14 +20,14 @@ internal sealed class PrimaryLookup(
     /// <summary>How long a silo waits for the first report of the primary instance.</summary>
     private static readonly TimeSpan ReportTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly ILogger _log = new ExceptionSafeLogger(loggers.CreateLogger<PrimaryLookup>());
+    private readonly ILogger _log = new ExceptionSafeLogger(loggers.CreateLogger<FallbackPrimaryLocator>());
     private readonly TaskCompletionSource _stopping = new();
 
     // A reactivation needs the same connection, and must not wait for a lookup.
     private bool RunsPeer => groups[0].Peers.Any(peer => peer.Status.Service != ServiceState.Stopped);
 
     public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
-        nameof(PrimaryLookup), ServiceLifecycleStage.Active,
+        nameof(FallbackPrimaryLocator), ServiceLifecycleStage.Active,
         _ =>
         {
             new Thread(Run) { IsBackground = true, Name = "Coordinator route" }.UnsafeStart();

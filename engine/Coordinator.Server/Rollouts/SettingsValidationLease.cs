@@ -10,7 +10,7 @@ namespace Coordinator.Server.Rollouts;
 /// <remarks>
 /// Invariant: the requests for the lease outlast the writer's wait, so that a late grant is released too.
 /// </remarks>
-internal sealed class ValidatedWriteLease(ValidatingGateway gateway)
+internal sealed class SettingsValidationLease(ValidatingGateway gateway)
 {
     private const string Name = "~releases/~validated-write";
 
