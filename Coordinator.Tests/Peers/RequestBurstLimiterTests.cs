@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
 using Coordinator.Peers;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Peers;
 
@@ -10,35 +11,35 @@ public sealed class RequestBurstLimiterTests
 
     private readonly Channel<TaskCompletionSource<bool>> _roundTrips = Channel.CreateUnbounded<TaskCompletionSource<bool>>();
     private readonly ConcurrentQueue<int> _started = [];
+    private readonly FakeTimeProvider _time = new();
     private readonly RequestBurstLimiter _queue;
     private Task _draining = Task.CompletedTask;
 
     /// <summary>Begins a burst with requests that never complete, such as waits for a held lock.</summary>
     public RequestBurstLimiterTests()
     {
-        _queue = new RequestBurstLimiter(ReachLeaderAsync, draining => _draining = draining);
-        for (int i = 0; i < RequestBurstLimiter.Threshold; i++)
-            _ = _queue.RunAsync(1, _ => new TaskCompletionSource<bool>().Task, CancellationToken.None);
+        _queue = new RequestBurstLimiter(ReachLeaderAsync, draining => _draining = draining, _time);
+        SendOpen(RequestBurstLimiter.MinLimit, canWait: true);
     }
 
     [Fact]
     public async Task Each_round_trip_starts_one_batch_in_which_the_sessions_take_turns()
     {
-        Send(session: 1, count: 3 * RequestBurstLimiter.BatchSize);
+        Send(session: 1, count: 3 * RequestBurstLimiter.MinLimit);
         Send(session: 2, count: 1, first: -1);
         Assert.Empty(_started);
 
         (await NextRoundTripAsync()).SetResult(true);
         await NextRoundTripAsync();
 
-        Assert.Equal([0, -1, .. Enumerable.Range(1, RequestBurstLimiter.BatchSize - 2)], _started);
+        Assert.Equal([0, -1, .. Enumerable.Range(1, RequestBurstLimiter.MinLimit - 2)], _started);
     }
 
     [Fact]
     public async Task Abandoned_requests_are_skipped_and_long_waits_do_not_prolong_the_burst()
     {
         using CancellationTokenSource abandoned = new();
-        Task<bool>[] requests = Send(session: 1, count: 3 * RequestBurstLimiter.BatchSize, abandoned: abandoned.Token);
+        Task<bool>[] requests = Send(session: 1, count: 3 * RequestBurstLimiter.MinLimit, abandoned: abandoned.Token);
         await abandoned.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(requests));
 
@@ -46,13 +47,13 @@ public sealed class RequestBurstLimiterTests
         await _draining.WaitAsync(WaitTimeout);
 
         Assert.Empty(_started);
-        Assert.All(Send(session: 1, count: 2 * RequestBurstLimiter.Threshold), request => Assert.True(request.IsCompletedSuccessfully));
+        Assert.All(Send(session: 1, count: 2 * RequestBurstLimiter.MaxLimit), request => Assert.True(request.IsCompletedSuccessfully));
     }
 
     [Fact]
     public async Task All_queued_requests_fail_together_without_a_leader()
     {
-        Task<bool>[] requests = Send(session: 1, count: 3 * RequestBurstLimiter.BatchSize);
+        Task<bool>[] requests = Send(session: 1, count: 3 * RequestBurstLimiter.MinLimit);
 
         (await NextRoundTripAsync()).SetResult(false);
 
@@ -97,10 +98,49 @@ public sealed class RequestBurstLimiterTests
         }
     }
 
+    [Fact]
+    public async Task Open_requests_reduce_the_next_batch_but_do_not_block_the_queue()
+    {
+        SendOpen(RequestBurstLimiter.MinLimit, canWait: false);
+        Send(session: 1, count: RequestBurstLimiter.MinLimit);
+
+        (await NextRoundTripAsync()).SetResult(true);
+        (await NextRoundTripAsync()).SetResult(true);
+        await NextRoundTripAsync();
+
+        Assert.Equal(RequestBurstLimiter.MinBatch, _started.Count);
+    }
+
+    [Theory]
+    [InlineData(500, 1, 500)]
+    [InlineData(500, 2, 250)]
+    [InlineData(500, 10, RequestBurstLimiter.MinLimit)]
+    [InlineData(5_000, 1, RequestBurstLimiter.MaxLimit)]
+    public async Task The_limit_follows_the_recent_speed_of_the_server(int completed, int periods, int limit)
+    {
+        Send(session: 1, count: 1);
+        (await NextRoundTripAsync()).SetResult(true);
+        await _draining.WaitAsync(WaitTimeout);
+        Send(session: 1, count: completed - 1);
+        _time.Advance(periods * RequestBurstLimiter.Period);
+
+        SendOpen(limit - 1, canWait: false);
+        Assert.True(Send(session: 1, count: 1)[0].IsCompleted);
+        SendOpen(1, canWait: false);
+        Assert.False(Send(session: 1, count: 1)[0].IsCompleted);
+    }
+
+    private void SendOpen(int count, bool canWait)
+    {
+        for (int i = 0; i < count; i++)
+            _ = _queue.RunAsync(1, canWait, _ => new TaskCompletionSource<bool>().Task, CancellationToken.None);
+    }
+
     private Task<bool>[] Send(long session, int count, int first = 0, CancellationToken abandoned = default) =>
     [
         .. Enumerable.Range(first, count).Select(number => _queue.RunAsync(
             session,
+            canWait: false,
             hasLeader =>
             {
                 _started.Enqueue(number);

@@ -26,6 +26,7 @@ public partial class GroupGateway
 
     private Task<CommandAnswer> ExecuteInTurnAsync(Command command, CancellationToken abandoned) => _bursts.RunAsync(
         command.SessionId,
+        canWait: command.AcquireLock is { WaitUs: not 0 },
         hasLeader => hasLeader ? ExecuteAsync(command, NewOrigin(), abandoned) : Task.FromResult(Rejected(NoLeaderCode, NoLeaderText)),
         abandoned);
 

@@ -8,6 +8,7 @@ public partial class GroupGateway
 {
     private Task<QueryAnswer> QueryInTurnAsync(Query query, CancellationToken abandoned) => _bursts.RunAsync(
         RequestBurstLimiter.Queries,
+        canWait: false,
         hasLeader => hasLeader
             ? QueryAsync(query, NewOrigin(), abandoned)
             : Task.FromResult(new QueryAnswer { Position = EmptyPosition(), Error = NoLeaderCode, Message = NoLeaderText }),

@@ -78,7 +78,7 @@ public partial class GroupGateway : IAsyncDisposable
         _time = time;
         _others = others;
         _sessions = new SessionEndListeners(group);
-        _bursts = new RequestBurstLimiter(ReachLeaderAsync, RunInBackground);
+        _bursts = new RequestBurstLimiter(ReachLeaderAsync, RunInBackground, time);
         _forwarder = others is null ? null : new RequestForwarder(others, IsSuperseded, time);
         _grants = new GrantWaiter(
             group, (

@@ -8,21 +8,25 @@ namespace Coordinator.Peers;
 /// with the requests. This type is thread-safe.
 /// </summary>
 /// <remarks>
-/// During a burst, one batch starts after each round trip to the leader. A fixed limit on open requests would not work,
-/// because a request can wait a day for a lock. Invariant: sessions take turns, and the queued requests of one session
-/// start in the order of their arrival.
+/// The limit on open requests is the number that recently completed in one <see cref="Period"/>, so the shared queues
+/// hold about that much work on a fast or a slow server. During a burst, each round trip to the leader starts requests
+/// up to the limit. A request that can wait a day for a lock counts only until the next round trip. Invariant: sessions
+/// take turns, and the queued requests of one session start in the order of their arrival.
 /// </remarks>
 /// <param name="reachLeader">Makes a round trip to the leader, and returns whether there is a leader.</param>
 /// <param name="runInBackground">Tracks the task that empties the queue.</param>
-internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<Task> runInBackground)
+internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<Task> runInBackground, TimeProvider time)
 {
-    /// <summary>The number of new open requests that begins a burst.</summary>
-    public const int Threshold = 1_024;
+    public const int MinLimit = 128;
+    public const int MaxLimit = 1_024;
 
-    public const int BatchSize = 256;
+    /// <summary>The number of requests that a round trip starts even if the open requests make no progress.</summary>
+    public const int MinBatch = 8;
 
     /// <summary>Stands for the session of all queries.</summary>
     public const long Queries = -1;
+
+    public static readonly TimeSpan Period = TimeSpan.FromMilliseconds(500);
 
     // The turn that this thread is giving to a request, until that request has used it.
     [ThreadStatic]
@@ -32,6 +36,10 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
     private readonly Dictionary<long, Queue<TaskCompletionSource<bool>>> _waiting = [];
     private readonly Queue<long> _turns = new();
     private int _open;
+    private int _newWaits;
+    private long _periodStart = time.GetTimestamp();
+    private int _completed;
+    private int _completedBefore;
     private volatile bool _isBurst;
 
     /// <summary>Exempts the commands that keep or end a grant.</summary>
@@ -42,8 +50,9 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
     public static bool AppliesTo(Query query) => query is { Serializable: false, GetSession: null };
 
     /// <summary>Executes a request when it is its turn.</summary>
+    /// <param name="canWait">Whether the request can wait for a lock.</param>
     /// <param name="execute">Receives <see langword="false"/> if the request must fail for lack of a leader.</param>
-    public async Task<T> RunAsync<T>(long session, Func<bool, Task<T>> execute, CancellationToken abandoned)
+    public async Task<T> RunAsync<T>(long session, bool canWait, Func<bool, Task<T>> execute, CancellationToken abandoned)
     {
         bool hasLeader = true;
         if (_givenTurn.Limiter == this)
@@ -56,14 +65,15 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
                 hasLeader = await turn.Task.ConfigureAwait(false);
         }
         _givenTurn = default;
+        Open(canWait);
         try
         {
             return await execute(hasLeader);
         }
         finally
         {
-            lock (_gate)
-                _open = Math.Max(0, _open - 1);
+            // An abandoned request can still be in a shared queue, so it says nothing about the server's speed.
+            Close(canWait, isCompleted: hasLeader && !abandoned.IsCancellationRequested);
         }
     }
 
@@ -96,13 +106,36 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
     private static CancellationTokenRegistration CancelWith(TaskCompletionSource<bool> turn, CancellationToken abandoned) =>
         abandoned.UnsafeRegister(static (state, token) => ((TaskCompletionSource<bool>)state!).TrySetCanceled(token), turn);
 
-    /// <returns>Whether the request was still waiting.</returns>
-    private bool Start(TaskCompletionSource<bool> turn, bool hasLeader)
+    private void Open(bool canWait)
     {
-        _givenTurn = (this, hasLeader);
-        bool isStarted = turn.TrySetResult(hasLeader);
-        _givenTurn = default;
-        return isStarted;
+        lock (_gate)
+            (canWait ? ref _newWaits : ref _open)++;
+    }
+
+    private void Close(bool canWait, bool isCompleted)
+    {
+        lock (_gate)
+        {
+            ref int count = ref canWait ? ref _newWaits : ref _open;
+            count = Math.Max(0, count - 1);
+            AdvancePeriod();
+            if (isCompleted)
+                _completed++;
+        }
+    }
+
+    private void AdvancePeriod()
+    {
+        long now = time.GetTimestamp();
+        if (time.GetElapsedTime(_periodStart, now) is var elapsed && elapsed >= Period)
+            (_completedBefore, _completed, _periodStart) = ((int)(_completed * (Period / elapsed)), 0, now);
+    }
+
+    /// <summary>Returns how many more requests can be open.</summary>
+    private int GetRoom()
+    {
+        AdvancePeriod();
+        return Math.Clamp(Math.Max(_completed, _completedBefore), MinLimit, MaxLimit) - _open - _newWaits;
     }
 
     /// <returns><see langword="null"/> if the request can start now.</returns>
@@ -110,7 +143,7 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
     {
         lock (_gate)
         {
-            if (!_isBurst && ++_open <= Threshold)
+            if (!_isBurst && GetRoom() > 0)
                 return null;
             if (!_isBurst)
                 runInBackground(Task.Run(DrainAsync));
@@ -140,13 +173,26 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
             Task<bool> roundTrip = reachLeader();
             await ((Task)roundTrip).ConfigureAwait(ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.SuppressThrowing);
             bool hasLeader = !roundTrip.IsCompletedSuccessfully || await roundTrip;
-            for (int started = 0; started < BatchSize || !hasLeader;)
+            for (int left = BeginBatch(); left > 0 || !hasLeader;)
             {
                 if (Dequeue() is not { } turn)
                     return;
-                if (Start(turn, hasLeader))
-                    started++;
+                _givenTurn = (this, hasLeader);
+                if (turn.TrySetResult(hasLeader))
+                    left--;
+                _givenTurn = default;
             }
+        }
+    }
+
+    /// <summary>Returns the size of the next batch.</summary>
+    private int BeginBatch()
+    {
+        lock (_gate)
+        {
+            // The waits that are still open have passed the shared queues.
+            _newWaits = 0;
+            return Math.Max(MinBatch, GetRoom());
         }
     }
 
@@ -156,8 +202,7 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
         {
             if (!_turns.TryDequeue(out long session))
             {
-                // The requests that are still open have passed the shared queues.
-                (_isBurst, _open) = (false, 0);
+                _isBurst = false;
                 return null;
             }
             Queue<TaskCompletionSource<bool>> requests = _waiting[session];
