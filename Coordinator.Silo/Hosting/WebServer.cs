@@ -184,7 +184,11 @@ internal sealed class WebServer : IAsyncDisposable
             return;
         }
         // Dispose on another thread, because the OpenTelemetry exporters block the calling thread while they flush.
-        Task disposing = Task.Run(() => _app.DisposeAsync().AsTask());
+        Task disposing = Task.Run(async () =>
+        {
+            _app.FlushOtlpLogs();
+            await _app.DisposeAsync();
+        });
         if (await Task.WhenAny(disposing, Task.Delay(CollectorTimeout)) == disposing)
             await disposing;
     }

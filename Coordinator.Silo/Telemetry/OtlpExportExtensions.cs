@@ -49,4 +49,10 @@ internal static class OtlpExportExtensions
         // Register OtlpFailureLogger before the exporters are created, so that it also logs their configuration errors.
         builder.Services.Insert(0, ServiceDescriptor.Singleton<IHostedService, OtlpFailureLogger>());
     }
+
+    /// <summary>
+    /// Sends the remaining log entries, and blocks the calling thread until then. Disposal alone loses the entries if
+    /// the exporter has not sent any before. <see cref="OtlpFailureLogger"/> reports a failure.
+    /// </summary>
+    public static void FlushOtlpLogs(this WebApplication app) => app.Services.GetRequiredService<LoggerProvider>().ForceFlush();
 }

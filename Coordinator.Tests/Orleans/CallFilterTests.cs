@@ -19,22 +19,22 @@ public sealed class CallFilterTests(PostgresServer server) : SiloScenario(server
         await using CoordinatorClient client = Running[0].Grains.CreateCoordinator(new() { TimeProvider = time, LoggerFactory = log });
         Task read = client.Configuration.GetAsync("a");
 
-        // Small steps let the client reconnect, but do not reach the request timeout.
-        await AdvanceUntilAsync(TimeSpan.FromMilliseconds(1), () => log.Lines.Any(line => line.Text.Contains("No tenant.", StringComparison.Ordinal)));
-        await AdvanceUntilAsync(TimeSpan.FromMinutes(1), () => read.IsCompleted);
+        // The client reconnects once without a delay, and then waits for the clock.
+        await TestWaits.UntilAsync(
+            () => log.Lines.Count(line => line.Text.Contains("No tenant.", StringComparison.Ordinal)) == 2,
+            () => $"the client reports two rejections: {string.Join('\n', log.Lines)}");
+        await TestWaits.UntilAsync(
+            () =>
+            {
+                time.Advance(TimeSpan.FromMinutes(1));
+                return read.IsCompleted;
+            },
+            () => "the request times out");
 
         string message = (await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => read)).Message;
         Assert.Contains("No tenant.", message, StringComparison.Ordinal);
         Assert.DoesNotContain("7400", message, StringComparison.Ordinal);
         Assert.Contains("UseCoordinator(\"connection name\")", message, StringComparison.Ordinal);
-
-        Task AdvanceUntilAsync(TimeSpan step, Func<bool> holds) => TestWaits.UntilAsync(
-            () =>
-            {
-                time.Advance(step);
-                return holds();
-            },
-            () => $"the client reports the rejection: {string.Join('\n', log.Lines)}");
     }
 
     protected override void Configure(ISiloBuilder silo) => silo.AddIncomingGrainCallFilter(
