@@ -263,6 +263,7 @@ internal sealed class ServerConnectionStateMachine(
             _rejection = rejection with { Failures = 0 };
         _failures = 0;
         _rejections = 0;
+        _problem = "";
         _outage = "";
         _triedRoute = null;
     }

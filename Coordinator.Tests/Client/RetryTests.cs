@@ -291,6 +291,36 @@ public sealed class RetryTests
     }
 
     [Fact]
+    public void Acquire_requests_beyond_the_wait_limit_stay_within_the_request_window()
+    {
+        const int Window = 960;
+        _host.AcquireNow();
+        for (int i = 0; i < 5_000; i++)
+            _host.Submit(new AcquireOperation($"burst/{i}", TimeSpan.FromSeconds(30)));
+
+        // The server would reject further requests, and their IDs would be stale when the client retries them.
+        Command[] sent = [.. _host.Sent.Select(frame => frame.Command)];
+        Assert.Equal(_host.Options.MaxOpenRequests, sent.Count(command => command.AcquireLock.WaitUs > 0));
+        Assert.Equal(Window, sent.Count(command => command.AcquireLock.WaitUs == 0));
+    }
+
+    [Fact]
+    public void A_timeout_does_not_name_a_connection_problem_from_before_the_last_response()
+    {
+        _host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = "a" } }));
+        _host.Connect();
+        _host.Take();
+        _host.Disconnect("An earlier incident.");
+        _host.Connect();
+        _host.Receive(new ServerFrame { CorrelationId = _host.Take().CorrelationId, Query = new QueryAnswer { Position = new Position() } });
+
+        object caller = _host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = "b" } }) { Deadline = _host.Now.Monotonic });
+        _host.Pass(TimeSpan.FromMilliseconds(1));
+
+        Assert.DoesNotContain("incident", Assert.IsType<CallResult.TimedOut>(_host.Completed[caller]).ToString(), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Canceling_a_read_sends_an_Abandon_frame_to_the_server()
     {
         QueryOperation read = new(new Query { GetConfig = new GetConfig { Key = "k" } });
