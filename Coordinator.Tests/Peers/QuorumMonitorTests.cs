@@ -1,3 +1,4 @@
+using Coordinator.Peers;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -52,6 +53,19 @@ public sealed class QuorumMonitorTests(PostgresServer server) : SiloMembershipSc
 
         await UntilAsync(() => Task.FromResult(!Silos[leader].Gateway.IsReady), () => "the leader is not ready");
         await UntilAsync(() => Task.FromResult(Reported(3047).Length > 0), () => "the quorum loss is logged");
+    }
+
+    [Fact]
+    public async Task A_server_that_doubts_its_own_membership_does_not_report_a_quorum_loss()
+    {
+        await UntilAsync(() => Task.FromResult(Leader() is not null), () => "a leader is elected");
+        HostedGroup group = Silos["a"].Hosted;
+        // The application has blocked the thread pool, which delays only the membership check.
+        group.Gateway.GetUncertainty = () => "This silo was paused.";
+        QuorumMonitor monitor = new(TimeProvider.System, NullLogger.Instance);
+
+        await UntilAsync(() => Task.FromResult(!monitor.Check(group)), () => "the group has a quorum");
+        Assert.False(group.Gateway.IsReady);
     }
 
     private string[] Reported(int id) => [.. _log.Lines.Where(line => line.Id == id).Select(line => line.Text)];

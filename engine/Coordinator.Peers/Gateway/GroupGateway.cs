@@ -96,8 +96,10 @@ public partial class GroupGateway : IAsyncDisposable
     /// Whether a linearizable request can be served now. This requires a leader that has a quorum and has committed an
     /// entry in its term.
     /// </summary>
-    public virtual bool IsReady =>
-        GetUncertainty() is null && (_peers.Any(peer => peer.Status.IsReady) || IsLeaderServing());
+    public virtual bool IsReady => GetUncertainty() is null && HasQuorum;
+
+    /// <summary>Whether a leader with a quorum is known, even if this silo doubts its own membership.</summary>
+    internal bool HasQuorum => _peers.Any(peer => peer.Status.IsReady) || IsLeaderServing();
 
     /// <summary>The feature level, or null if unknown. Reading it costs less than <see cref="GetStatus"/>.</summary>
     internal virtual int? KnownFeatureLevel => GroupStatusView.Of(_group, _peers, _others).FeatureLevel is > 0 and var level ? level : null;

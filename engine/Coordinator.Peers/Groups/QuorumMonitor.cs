@@ -24,7 +24,7 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
     /// <returns><see langword="true"/> if the group must be checked again even if nothing changes.</returns>
     public bool Check(HostedGroup group)
     {
-        if (!group.Gateway.IsReady)
+        if (!group.Gateway.HasQuorum)
         {
             _since.TryAdd(group, time.GetTimestamp());
             return true;
