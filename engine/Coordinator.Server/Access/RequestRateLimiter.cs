@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Threading.RateLimiting;
 using Coordinator.Contracts;
 using Coordinator.Server.Telemetry;
@@ -29,6 +30,9 @@ internal sealed class RequestRateLimiter : IDisposable
         }
     }
 
+    [MemberNotNullWhen(true, nameof(_limiter))]
+    public bool AppliesTo(Caller caller) => _limiter is not null && !caller.Identity.Operator;
+
     /// <summary>Charges one request to the caller's quota.</summary>
     /// <returns>Null if the request is allowed, otherwise the error.</returns>
     public (ErrorCode Code, string Message)? Take(Caller caller, Command.OperationOneofCase operation) => IsReturn(operation) ? null : Take(caller);
@@ -46,7 +50,7 @@ internal sealed class RequestRateLimiter : IDisposable
 
     private (ErrorCode Code, string Message)? Take(Caller caller, bool isReport)
     {
-        if (_limiter is null || caller.Identity.Operator)
+        if (!AppliesTo(caller))
             return null;
         using RateLimitLease lease = _limiter.AttemptAcquire((caller, isReport));
         if (lease.IsAcquired)

@@ -51,6 +51,13 @@ internal sealed class ValidatingGateway(
     /// <summary>Returns the number of watches that the identity has open on this silo.</summary>
     public int WatchesOf(string identity) => watches?.OpenOf(identity) ?? 0;
 
+    /// <summary>
+    /// Queues a request during a burst, unless the caller has a rate limit, whose excess must not take any turns.
+    /// </summary>
+    /// <inheritdoc cref="GroupGateway.QueueEarly"/>
+    public Task? QueueEarly(ClientFrame frame, Caller caller, CancellationToken abandoned) =>
+        quota?.AppliesTo(caller) == true ? null : gateways.ElementAtOrDefault(frame.Group)?.QueueEarly(frame, abandoned);
+
     /// <summary>Validates, routes and executes a request.</summary>
     /// <param name="requestedGroup">
     /// The Raft group that the request specifies, or null to derive the group from the resource names or keys in the

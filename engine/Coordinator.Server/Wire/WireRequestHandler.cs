@@ -110,7 +110,7 @@ internal sealed class WireRequestHandler(
         long begunAt = RequestMetrics.Begin();
         try
         {
-            if (gateway.Gateways.ElementAtOrDefault(frame.Group)?.QueueEarly(frame, request.Token) is { } turn)
+            if (gateway.QueueEarly(frame, caller, request.Token) is { } turn)
             {
                 // A client that disconnects abandons up to thousands of queued requests, so avoid the exceptions.
                 await turn.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
