@@ -190,8 +190,8 @@ internal sealed partial class GrantManager
     }
 
     /// <summary>
-    /// Returns the time at which an unsent acquire request fails, unless <see cref="AwaitCluster"/> extends it. That is
-    /// when the request timeout expires or shortly after the wait time ends, whichever comes first.
+    /// Returns the time at which an unsent acquire request fails, unless it is extended. That is when the request
+    /// timeout expires or shortly after the wait time ends, whichever comes first.
     /// </summary>
     private TimeSpan UnsentEnd(AcquireOperation acquire)
     {
@@ -217,8 +217,14 @@ internal sealed partial class GrantManager
                 EndLocalWait(acquire);
             return true;
         }
-        if (clock.Monotonic >= acquire.Deadline && acquire.HasExplicitWait && CanWait(acquire) && !link.IsProblemPermanent)
-            AwaitCluster(acquire);
+        if (clock.Monotonic >= acquire.Deadline && CanWait(acquire))
+        {
+            // The cluster is available, and the request only waits for room in the request window.
+            if (acquire is { IsProbe: true, Unsent: not null } && link.IsReady && sessions.Current is { Phase: SessionPhase.Open })
+                ExtendDeadline(acquire);
+            else if (acquire.HasExplicitWait && !link.IsProblemPermanent)
+                AwaitCluster(acquire);
+        }
         // The server should have timed out this request by now. Send a cancel request, because the client may report
         // "not acquired" only after the replicated log has confirmed it.
         if (acquire.Session is not null && acquire.Cancel is null && clock.Monotonic >= acquire.CancelAt)
@@ -226,11 +232,16 @@ internal sealed partial class GrantManager
         return false;
     }
 
-    /// <summary>Continues an explicit wait during an outage. The cause is logged once per request timeout.</summary>
-    private void AwaitCluster(AcquireOperation acquire)
+    private void ExtendDeadline(AcquireOperation acquire)
     {
         acquire.Deadline = UnsentEnd(acquire);
         open.Arm(acquire);
+    }
+
+    /// <summary>Continues an explicit wait during an outage. The cause is logged once per request timeout.</summary>
+    private void AwaitCluster(AcquireOperation acquire)
+    {
+        ExtendDeadline(acquire);
         if (clock.Monotonic < _nextOutageLog)
             return;
         _nextOutageLog = clock.Monotonic + options.RequestTimeout;

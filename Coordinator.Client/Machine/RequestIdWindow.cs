@@ -61,8 +61,8 @@ internal sealed class RequestIdWindow
 
     // A waiting acquire request is removed from the request window when the cluster has responded to a later request.
     // The acquire request is also removed when the window is full. Otherwise, a window full of waiting requests would
-    // block all later requests. A probe does not wait, so the window limits the number of probes.
+    // block all later requests. A single attempt gets a prompt response, so it stays in the window.
     private bool CanDetach(AssignedRequestId slot) =>
-        slot.Operation is AcquireOperation { IsTry: false, IsProbe: false, IsOnWire: true, Cancel: null }
+        slot.Operation is AcquireOperation { IsOnWire: true, Cancel: null, Frame.Command.AcquireLock.WaitUs: not 0 }
         && (slot.RequestId < _highestCompletedId || _nextId - slot.RequestId >= MaxSize);
 }

@@ -305,6 +305,24 @@ public sealed class RetryTests
     }
 
     [Fact]
+    public void An_acquire_request_does_not_time_out_while_it_waits_for_room_in_the_request_window()
+    {
+        _host.AcquireNow();
+        object[] callers = [.. Enumerable.Range(0, 2_500).Select(i => _host.Submit(new AcquireOperation($"burst/{i}", Timeout.InfiniteTimeSpan)))];
+
+        for (int second = 0; second < 12; second++)
+        {
+            _host.Sent.Clear();
+            _host.Pass(TimeSpan.FromSeconds(1));
+            foreach (ClientFrame keepAlive in _host.Sent.Where(frame => frame.KeepAlive is not null).ToArray())
+                _host.RespondToKeepAlive(keepAlive);
+        }
+
+        Assert.Empty(callers.Intersect(_host.Completed.Keys));
+        Assert.DoesNotContain(_host.Logged, logged => logged is ClientDiagnosticEvent.ClusterAwaited);
+    }
+
+    [Fact]
     public void A_timeout_does_not_name_a_connection_problem_from_before_the_last_response()
     {
         _host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = "a" } }));
