@@ -25,7 +25,7 @@ public partial class GroupGateway
         ExecuteAsync(command, new RequestOrigin(_time.GetTimestamp(), IsForwarded: true), abandoned);
 
     private Task<CommandAnswer> ExecuteInTurnAsync(Command command, CancellationToken abandoned) => _bursts.RunAsync(
-        command.SessionId,
+        RequestBurstLimiter.SessionOf(command),
         canWait: command.AcquireLock is { WaitUs: not 0 },
         hasLeader => hasLeader ? ExecuteAsync(command, NewOrigin(), abandoned) : Task.FromResult(Rejected(NoLeaderCode, NoLeaderText)),
         abandoned);

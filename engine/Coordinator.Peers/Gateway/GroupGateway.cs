@@ -202,7 +202,7 @@ public partial class GroupGateway : IAsyncDisposable
     internal Task? QueueEarly(ClientFrame frame, CancellationToken abandoned) => frame switch
     {
         _ when !QueuesBursts => null,
-        { Command: { } command } when RequestBurstLimiter.AppliesTo(command) => _bursts.QueueEarly(command.SessionId, abandoned),
+        { Command: { } command } when RequestBurstLimiter.AppliesTo(command) => _bursts.QueueEarly(RequestBurstLimiter.SessionOf(command), abandoned),
         { Query: { } query } when RequestBurstLimiter.AppliesTo(query) => _bursts.QueueEarly(RequestBurstLimiter.Queries, abandoned),
         _ => null,
     };

@@ -26,6 +26,9 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
     /// <summary>Stands for the session of all queries.</summary>
     public const long Queries = -1;
 
+    /// <summary>Stands for the session of all requests that create one.</summary>
+    private const long NewSessions = -2;
+
     public static readonly TimeSpan Period = TimeSpan.FromMilliseconds(500);
 
     // The turn that this thread is giving to a request, until that request has used it.
@@ -48,6 +51,9 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
 
     /// <summary>Exempts local reads, and the query with which a client checks that its server has a quorum.</summary>
     public static bool AppliesTo(Query query) => query is { Serializable: false, GetSession: null };
+
+    /// <summary>Returns a command's queue. New clients do not wait behind other sessionless commands.</summary>
+    public static long SessionOf(Command command) => command.CreateSession is null ? command.SessionId : NewSessions;
 
     /// <summary>Executes a request when it is its turn.</summary>
     /// <param name="canWait">Whether the request can wait for a lock.</param>
