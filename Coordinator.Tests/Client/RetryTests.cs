@@ -312,13 +312,18 @@ public sealed class RetryTests
 
         for (int second = 0; second < 12; second++)
         {
-            _host.Sent.Clear();
             _host.Pass(TimeSpan.FromSeconds(1));
-            foreach (ClientFrame keepAlive in _host.Sent.Where(frame => frame.KeepAlive is not null).ToArray())
-                _host.RespondToKeepAlive(keepAlive);
+            // The server responds to everything except the acquire requests.
+            while (_host.Sent.TryDequeue(out ClientFrame? frame))
+            {
+                if (frame.KeepAlive is not null)
+                    _host.RespondToKeepAlive(frame);
+                else if (frame.Query is not null)
+                    _host.Receive(new ServerFrame { CorrelationId = frame.CorrelationId, Query = new QueryAnswer { Error = ErrorCode.PermissionDenied } });
+            }
         }
 
-        Assert.Empty(callers.Intersect(_host.Completed.Keys));
+        Assert.Empty(callers.Select(_host.Completed.GetValueOrDefault).OfType<CallResult>());
         Assert.DoesNotContain(_host.Logged, logged => logged is ClientDiagnosticEvent.ClusterAwaited);
     }
 
