@@ -30,14 +30,14 @@ internal static class MachineDescription
             string[] mount = File.ReadLines("/proc/mounts").Select(line => line.Split(' '))
                 .Where(fields => folder.StartsWith(fields[1].TrimEnd('/') + "/", StringComparison.Ordinal))
                 .MaxBy(fields => fields[1].Length) ?? ["", "", "an unknown file system"];
-            double load = double.Parse(File.ReadAllText("/proc/loadavg").Split(' ')[0], CultureInfo.InvariantCulture);
+            double busy = MeasureBusyProcessors();
             string processor = File.ReadLines("/proc/cpuinfo").FirstOrDefault(line => line.StartsWith("model name", StringComparison.Ordinal)) is { } model
                 ? $" ({model[(model.IndexOf(':', StringComparison.Ordinal) + 1)..].Trim()})"
                 : "";
-            string text = $"{Environment.ProcessorCount} processors{processor}, data in {folder} ({mount[2]}), load {load:F1}";
+            string text = $"{Environment.ProcessorCount} processors{processor}, data in {folder} ({mount[2]}), {busy:F2} processors busy";
             if (mount[2] is "tmpfs")
                 text += "\nThe data folder is in memory, where fsync costs nothing. Set TMPDIR to a folder on a disk.";
-            if (load > 0.5)
+            if (busy > 0.25)
                 text += "\nThis machine is busy with other work, so the results are unreliable.";
             return text;
         }
@@ -49,4 +49,24 @@ internal static class MachineDescription
     public static bool Has(string program) => (Environment.GetEnvironmentVariable("PATH") ?? "")
         .Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries)
         .Any(folder => File.Exists(Path.Combine(folder, program)));
+
+    /// <summary>
+    /// Returns the average number of processors that were not idle during one second. The load average is unsuitable,
+    /// because it includes the previous benchmark and blocked threads, and excludes time that a hypervisor withheld.
+    /// </summary>
+    private static double MeasureBusyProcessors()
+    {
+        (long totalBefore, long idleBefore) = ReadProcessorTicks();
+        Thread.Sleep(TimeSpan.FromSeconds(1));
+        (long total, long idle) = ReadProcessorTicks();
+        return Environment.ProcessorCount * (1 - ((double)(idle - idleBefore) / (total - totalBefore)));
+    }
+
+    private static (long Total, long Idle) ReadProcessorTicks()
+    {
+        // The columns are user, nice, system, idle, iowait, irq, softirq and steal.
+        long[] ticks = [.. File.ReadLines("/proc/stat").First().Split(' ', StringSplitOptions.RemoveEmptyEntries)[1..9]
+            .Select(text => long.Parse(text, CultureInfo.InvariantCulture))];
+        return (ticks.Sum(), ticks[3]);
+    }
 }
