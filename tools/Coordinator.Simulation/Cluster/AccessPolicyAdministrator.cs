@@ -28,7 +28,7 @@ internal sealed class AccessPolicyAdministrator
     {
         _world = world;
         _random = random;
-        _quotas = world.Scenario.StreamOf(nameof(AccessPolicy.Quotas));
+        _quotas = world.Scenario.StreamOf("Quotas");
         _guests = [.. Enumerable.Range(0, world.Scenario.Guests).Select(number =>
             new ChangingPermissionsClient(world, new Identity { Name = NameOf(number), Groups = { Group } }, random.Fork()))];
     }

@@ -14,7 +14,7 @@ internal sealed record ArchiveLimits(long RetentionUs, long MaxBytes, string? Se
     /// <summary>Adds an archive to a scenario, and shortens the watch buffer so that reads reach it.</summary>
     public static Scenario AddTo(Scenario drawn)
     {
-        Prng random = drawn.StreamOf(nameof(ArchiveLimits));
+        Prng random = drawn.StreamOf("ArchiveLimits");
         return drawn with
         {
             FirstLevel = FeatureLevels.Known,

@@ -134,16 +134,16 @@ internal sealed record Scenario
             SharesDatabase = random.Chance(0.4),
             Options = DrawOptions(random, isTiny) with
             {
-                QuiesceElections = StreamOf(seed, nameof(ReplicaOptions.QuiesceElections)) is var rest && rest.Chance(0.6)
+                QuiesceElections = StreamOf(seed, "QuiesceElections") is var rest && rest.Chance(0.6)
                     ? (int)rest.Between(1, 3)
                     : 0,
                 SharedRenewalsMin = seed >= SharedRenewalsFrom && seed < RolloutWorkload.FirstSeed && seed % 2 == 0 ? 1 : int.MaxValue,
                 // A long delay makes it likely that a leader fails with an unwritten release.
-                ReleaseDelayUs = StreamOf(seed, nameof(ReplicaOptions.ReleaseDelayUs)).Between(1, 400) * 1_000,
-                TailBytes = StreamOf(seed, nameof(ReplicaOptions.TailBytes)) is var tail && tail.Chance(0.3)
+                ReleaseDelayUs = StreamOf(seed, "ReleaseDelayUs").Between(1, 400) * 1_000,
+                TailBytes = StreamOf(seed, "TailBytes") is var tail && tail.Chance(0.3)
                     ? tail.Between(0, 2_000)
                     : 64L * 1024 * 1024,
-                CompactBytesPerWrite = StreamOf(seed, nameof(ReplicaOptions.CompactBytesPerWrite)) is var rows && rows.Chance(0.3)
+                CompactBytesPerWrite = StreamOf(seed, "CompactBytesPerWrite") is var rows && rows.Chance(0.3)
                     ? rows.Between(0, 2_000)
                     : 16 * 1024 * 1024,
             },
@@ -156,15 +156,15 @@ internal sealed record Scenario
             Names = (int)random.Between(1, 5),
             BaseIndex = random.Chance(0.3) ? random.Between(1, 10) : random.Between(1, 1L << 50),
             FirstLevel = random.Chance(0.3) ? FeatureLevels.First
-                : StreamOf(seed, nameof(FirstLevel)).Chance(0.2) ? FeatureLevels.ReleasesAlwaysPass : FeatureLevels.Known,
-            State = DrawLimits(DrawState(random), StreamOf(seed, nameof(DrawLimits))),
-            KeepsLocks = StreamOf(seed, nameof(KeepsLocks)).Chance(0.4),
-            WindowReserve = StreamOf(seed, nameof(WindowReserve)) is var window && window.Chance(0.5) ? (int)window.Between(0, 3) : 16,
-            Guests = StreamOf(seed, nameof(Guests)) is var guests && guests.Chance(0.35) ? (int)guests.Between(1, 2) : 0,
-            LetsLeasesRunOut = StreamOf(seed, nameof(LetsLeasesRunOut)).Chance(0.3),
-            ReadsBack = StreamOf(seed, nameof(ReadsBack)).Chance(0.15),
-            NestsLocks = StreamOf(seed, nameof(NestsLocks)).Chance(0.25),
-            HasJobs = StreamOf(seed, nameof(HasJobs)).Chance(0.4),
+                : StreamOf(seed, "FirstLevel").Chance(0.2) ? FeatureLevels.ReleasesAlwaysPass : FeatureLevels.Known,
+            State = DrawLimits(DrawState(random), StreamOf(seed, "DrawLimits")),
+            KeepsLocks = StreamOf(seed, "KeepsLocks").Chance(0.4),
+            WindowReserve = StreamOf(seed, "WindowReserve") is var window && window.Chance(0.5) ? (int)window.Between(0, 3) : 16,
+            Guests = StreamOf(seed, "Guests") is var guests && guests.Chance(0.35) ? (int)guests.Between(1, 2) : 0,
+            LetsLeasesRunOut = StreamOf(seed, "LetsLeasesRunOut").Chance(0.3),
+            ReadsBack = StreamOf(seed, "ReadsBack").Chance(0.15),
+            NestsLocks = StreamOf(seed, "NestsLocks").Chance(0.25),
+            HasJobs = StreamOf(seed, "HasJobs").Chance(0.4),
         };
         if (drawn.HidesRollback)
             return drawn with { Peers = 3, SharesDatabase = false, Faults = [FaultKind.MembershipChange], SafetyUs = 15_000_000 };
@@ -177,6 +177,9 @@ internal sealed record Scenario
     /// Returns an independent random stream for a named part of the simulation, so that changes to that part do not
     /// affect the random choices of the other parts.
     /// </summary>
+    /// <param name="part">
+    /// The name that seeds the stream. Pass a literal, so that renaming a type or member does not change the runs.
+    /// </param>
     public Prng StreamOf(string part) => StreamOf(Seed, part);
 
     private static Prng StreamOf(ulong seed, string part)

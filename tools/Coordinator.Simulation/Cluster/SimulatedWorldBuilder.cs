@@ -42,13 +42,13 @@ internal static class SimulatedWorldBuilder
                 scenario, membership, events, trace, happenings, () => world!, bug.IsJudgedByHistoriesAlone),
         };
         world.Operator = new SimulatedMembershipOperator(world, random.Fork());
-        world.Upgrade = new UpgradeConfirmer(world, scenario.StreamOf(nameof(UpgradeConfirmer)));
+        world.Upgrade = new UpgradeConfirmer(world, scenario.StreamOf("UpgradeConfirmer"));
         if (scenario.Guests > 0)
-            world.Access = new AccessPolicyAdministrator(world, scenario.StreamOf(nameof(AccessPolicyAdministrator)));
+            world.Access = new AccessPolicyAdministrator(world, scenario.StreamOf("AccessPolicyAdministrator"));
         if (scenario.HasJobs)
-            world.Jobs = new JobDeployments(world, scenario.StreamOf(nameof(JobDeployments)));
+            world.Jobs = new JobDeployments(world, scenario.StreamOf("JobDeployments"));
         if (scenario.Options.QuiesceElections > 0)
-            world.Links = new SiloLinks(world, scenario.StreamOf(nameof(SiloLinks)));
+            world.Links = new SiloLinks(world, scenario.StreamOf("SiloLinks"));
         AddFirstPeers(world, random, membership);
         for (int i = 0; i < scenario.Clients; i++)
         {

@@ -96,7 +96,7 @@ internal static class SimulationRun
         world.Events.RunUntil(world.Scenario.SafetyUs);
         faults.Heal();
         Converge(world);
-        new IdleLeaderChangeRounds(world, world.Scenario.StreamOf(nameof(IdleLeaderChangeRounds))).Run();
+        new IdleLeaderChangeRounds(world, world.Scenario.StreamOf("IdleLeaderChangeRounds")).Run();
         RequireRest(world);
         if (world.Scenario.Options.QuiesceElections > 0)
         {
