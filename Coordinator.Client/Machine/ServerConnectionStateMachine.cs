@@ -24,6 +24,9 @@ internal sealed class ServerConnectionStateMachine(
     // The leader address that a server reported. It is tried once, before the configured endpoints.
     private string? _hint;
 
+    // Whether the current connection replaced a working one.
+    private bool _hasMoved;
+
     // The route that was tried instead of a stalled local server since the last successful response.
     private string? _triedRoute;
 
@@ -133,6 +136,8 @@ internal sealed class ServerConnectionStateMachine(
         }
     }
 
+    private string ConfiguredEndpoint => options.Endpoints[_nextEndpoint % options.Endpoints.Count];
+
     private TimeSpan WaitTimeout =>
         IsReady ? options.QuorumTimeout(CutOffs)
         // Use a short connection timeout while a session is alive, so that the client can try another server before the
@@ -157,8 +162,9 @@ internal sealed class ServerConnectionStateMachine(
         if (options.LocalServer is { IsForwardingStalled: true, Route: { Length: > 0 } route } && route != Endpoint && route != _triedRoute)
             _hint = _triedRoute = route;
         IsHinted = _hint is not null;
-        Endpoint = _hint ?? options.Endpoints[_nextEndpoint % options.Endpoints.Count];
+        Endpoint = _hint ?? ConfiguredEndpoint;
         _hint = null;
+        _hasMoved = false;
         _unresponsiveSince = clock.Monotonic;
         effects.Add(new ClientEffect.Connect(_number, Endpoint));
     }
@@ -170,7 +176,7 @@ internal sealed class ServerConnectionStateMachine(
     public void MoveTo(int number, string endpoint)
     {
         effects.Add(new ClientEffect.Move(number));
-        (_number, Endpoint, IsHinted) = (number, endpoint, true);
+        (_number, Endpoint, IsHinted, _hasMoved) = (number, endpoint, true, true);
         _phase = Phase.Connecting;
         SendHello(number);
     }
@@ -298,7 +304,10 @@ internal sealed class ServerConnectionStateMachine(
         effects.Log(new ClientDiagnosticEvent.NotConnected(options.NameOf(Endpoint), reason, _failures > options.Endpoints.Count));
         _phase = Phase.Idle;
         _failures++;
-        _nextEndpoint++;
+        // After a move, return to the previous server. The next endpoint can be the server that has just failed, and a
+        // stalled server accepts a connection and then costs a whole timeout.
+        if (!_hasMoved || Endpoint == ConfiguredEndpoint.TrimEnd('/'))
+            _nextEndpoint++;
         _notBefore = clock.Monotonic + backoff.BeforeReconnect(_failures, options.Endpoints.Count);
     }
 

@@ -40,6 +40,29 @@ public sealed class LeaderMoveTests
         Assert.Single(_host.ConnectsBeside);
     }
 
+    [Theory]
+    [InlineData(Leader)]
+    [InlineData("http://another-name-of-the-leader")]
+    public void After_the_leader_server_fails_the_client_returns_to_its_previous_server(string configuredLeader)
+    {
+        ClientStateMachineHost host = new(0, 1, ["http://one", configuredLeader, "http://three"], followsLeader: true);
+        host.AcquireNow();
+        Move(host, Leader);
+
+        Assert.Equal(["http://one", configuredLeader, "http://three"], [Reconnect(host), Reconnect(host), Reconnect(host)]);
+    }
+
+    [Fact]
+    public void A_client_that_has_moved_back_to_its_first_server_leaves_it_when_it_fails()
+    {
+        ClientStateMachineHost host = new(0, 1, ["http://one/", Leader], followsLeader: true);
+        host.AcquireNow();
+        Move(host, Leader);
+        Move(host, "http://one");
+
+        Assert.Equal(Leader, Reconnect(host));
+    }
+
     [Fact]
     public void The_client_moves_only_after_its_transactions_in_flight_have_returned_their_results()
     {
@@ -189,6 +212,27 @@ public sealed class LeaderMoveTests
     {
         while (host.ConnectsBeside.Count == 0)
             PutThrough(host, TimeSpan.FromMilliseconds(50), Leader, TimeSpan.FromMilliseconds(50));
+    }
+
+    private static void Move(ClientStateMachineHost host, string leader)
+    {
+        host.ConnectsBeside.Clear();
+        while (host.ConnectsBeside.Count == 0)
+            PutThrough(host, TimeSpan.FromMilliseconds(50), leader, TimeSpan.FromMilliseconds(50));
+        host.Machine.Connected(host.ConnectsBeside[0].Link, host.Now);
+        host.Pass(TimeSpan.Zero);
+        host.Receive(new ServerFrame { Welcome = new Welcome { ProtocolVersion = 1, Groups = 1, SiloId = leader } });
+        Assert.Equal(host.ConnectsBeside[0].Link, host.Link);
+    }
+
+    /// <summary>Fails the current connection, and returns the endpoint of the next attempt.</summary>
+    private static string Reconnect(ClientStateMachineHost host)
+    {
+        host.Connects.Clear();
+        host.Disconnect();
+        while (host.Connects.Count == 0)
+            host.Pass(TimeSpan.FromMilliseconds(10));
+        return host.Connects[0];
     }
 
     /// <summary>Submits one write per interval for the given time, and responds to each write immediately.</summary>
