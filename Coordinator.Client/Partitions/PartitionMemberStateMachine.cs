@@ -9,6 +9,14 @@ namespace Coordinator.Client.Partitions;
 internal sealed class PartitionMemberStateMachine(string service, string id, string name, PartitionMemberSettings settings)
 {
     /// <summary>
+    /// The number of partitions that a host starts in a <see cref="RebalancingInterval"/>. A larger step would stop
+    /// partitions long before their new owner can start them.
+    /// </summary>
+    private const int MovesPerStep = 200;
+
+    private static readonly TimeSpan RebalancingInterval = TimeSpan.FromSeconds(1);
+
+    /// <summary>
     /// The delay before a write is retried. Each member also waits this long for every older member to write a needed
     /// plan, so that a paused member delays planning only briefly.
     /// </summary>
@@ -76,9 +84,12 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
     public void Apply(string key, ConfigEntry? entry, TimeSpan now)
     {
         _isChanged = true;
+        Dictionary<ulong, string> before = _plan.Owners;
         if (_plan.TryApply(key, entry))
         {
             (_proposal, _planWriteAt) = (null, now);
+            if (_settlesAt < now + RebalancingInterval && _plan.Owners.Count(one => before.GetValueOrDefault(one.Key) != one.Value) >= MovesPerStep)
+                (_settlesAt, _isSettled) = (now + RebalancingInterval, false);
             return;
         }
         if (PartitionedServiceKeyNames.IsShared(service, key))
@@ -166,7 +177,7 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         // Without a plan, each partition stays where it is, so that deleting the plan does not stop the work.
         Owner.Assign(known, [.. known.Names.Where((partition, i) =>
             plan.TryGetValue(known.Ids[i], out string? owner) ? owner == id : !_plan.Exists && Owner.Has(partition))]);
-        Dictionary<ulong, string> next = PartitionPlanner.Plan(members, plan, _isSettled, _removed.Update(members, plan, now));
+        Dictionary<ulong, string> next = PartitionPlanner.Plan(members, plan, _isSettled, _removed.Update(members, plan, now), MovesPerStep);
         if (_proposal is null)
             _proposedAt = now;
         bool isStored = next.Count == plan.Count && next.All(one => plan.GetValueOrDefault(one.Key) == one.Value) && (!_plan.HasChanges || AllReadChanges);

@@ -1,8 +1,8 @@
 namespace Coordinator.Client.Partitions;
 
 /// <summary>
-/// Assigns partitions to members. The planner is a pure function, and planning its own result changes nothing. A
-/// partition goes only to a member that knows it.
+/// Assigns partitions to members. The planner is a pure function, and planning its own result changes nothing unless
+/// the moves were limited. A partition goes only to a member that knows it.
 /// </summary>
 internal static class PartitionPlanner
 {
@@ -14,8 +14,10 @@ internal static class PartitionPlanner
     /// <param name="current">The current plan.</param>
     /// <param name="rebalances">Whether to take partitions from live members for even counts or after failures.</param>
     /// <param name="removed">The partitions that keep their current entry and count toward no member's share.</param>
+    /// <param name="maxMoves">Rebalancing stops when a member has taken this many partitions from others.</param>
     public static Dictionary<ulong, string> Plan(
-        IReadOnlyList<PartitionMemberRecord> members, IReadOnlyDictionary<ulong, string> current, bool rebalances, IReadOnlyCollection<ulong>? removed = null)
+        IReadOnlyList<PartitionMemberRecord> members, IReadOnlyDictionary<ulong, string> current, bool rebalances, IReadOnlyCollection<ulong>? removed = null,
+        int maxMoves = int.MaxValue)
     {
         HashSet<ulong> suspects = [.. members.SelectMany(member => member.Failing.Concat(member.Unhealthy))];
         bool rotates = members is [{ ServiceIndex: >= 0 } oldest, ..] && oldest.Known.Ids.Count < SmallShare * members.Count;
@@ -44,7 +46,7 @@ internal static class PartitionPlanner
                     owner.Move(id, next);
             }
         }
-        while (rebalances && MoveOne(shares))
+        while (rebalances && shares.All(share => share.Taken < maxMoves) && MoveOne(shares))
             continue;
         while (rebalances && rotates && suspects.Count == 0 && (MoveOne(shares) || MoveForward(shares)))
             continue;
@@ -53,7 +55,7 @@ internal static class PartitionPlanner
             plan[id] = current[id];
         // A move can make room on a member that was at its maximum.
         return unassigned.Exists(id => !plan.ContainsKey(id) && shares.Any(share => share.CanRun(id)))
-            ? Plan(members, plan, rebalances, removed)
+            ? Plan(members, plan, rebalances, removed, maxMoves)
             : plan;
 
         Share? LeastLoaded(Func<Share, bool> isEligible) => shares.Where(isEligible).MinBy(share => share.Ids.Count);
@@ -92,6 +94,9 @@ internal static class PartitionPlanner
         /// </summary>
         public int Load { get; private set; } = member.Failing.Count;
 
+        /// <summary>The number of partitions that this plan moves here from live members.</summary>
+        public int Taken { get; private set; }
+
         public bool IsMostlyFailing => member.Unhealthy.Count > Math.Max(Known.Ids.Count / members / 2, 1);
 
         public bool HasRoom => Ids.Count < member.MaxPartitions;
@@ -120,6 +125,7 @@ internal static class PartitionPlanner
             Load -= member.Failing.Contains(id) ? 0 : 1;
             Suspects.Remove(id);
             to.Add(id);
+            to.Taken++;
         }
 
         /// <summary>Moves a partition, and prefers a failing one because it restarts anyway.</summary>

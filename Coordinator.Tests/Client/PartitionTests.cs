@@ -101,6 +101,24 @@ public sealed class PartitionTests
     }
 
     [Fact]
+    public async Task A_new_member_takes_partitions_only_as_fast_as_its_host_starts_them()
+    {
+        await using TestCluster cluster = new();
+        using CancellationTokenSource stop = new();
+        CoordinatorClient client = cluster.CreateClient("a");
+        Task first = RunAsync(client, 600, (_, _) => Task.CompletedTask, [], stop.Token);
+        Assert.Equal("a:600", await CountsAsync(cluster, client, 1));
+
+        Task second = RunAsync(cluster.CreateClient("b"), 600, (_, _) => Task.CompletedTask, [], stop.Token);
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(0.5));
+
+        Assert.Equal("a:400 b:200", await CountsAsync(cluster, client, 3));
+        Assert.Equal("a:300 b:300", await CountsAsync(cluster, client, 1));
+        await stop.CancelAsync();
+        await Task.WhenAll(first, second);
+    }
+
+    [Fact]
     public async Task A_partition_that_fails_everywhere_moves_once_and_then_backs_off()
     {
         await using TestCluster cluster = new();
