@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Grains.Orleans;
 using Coordinator.InApplication;
 using Coordinator.Tests.Integrations;
 using Microsoft.AspNetCore.Builder;
@@ -45,6 +46,9 @@ internal static class GuaranteesPrograms
         builder.Logging.ClearProviders();
         builder.Services.AddAuthorization();
         Register(builder, connectionString, folder, host);
+        // The Orleans guide adds this call. Without it, a silo waits longer for a killed predecessor before it joins.
+        if (host == OwnSilo)
+            builder.UseOrleans(silo => silo.UseCoordinatorMembership());
         await using WebApplication app = builder.Build();
         app.Urls.Add(url);
         app.MapCoordinator().AllowAnonymous();

@@ -27,12 +27,13 @@ public sealed class InstanceProcessGuaranteesTests(PostgresServer server) : InAp
     }
 
     [Theory]
-    [InlineData(InstanceConnections.Direct)]
-    [InlineData(InstanceConnections.ThroughDatabase)]
-    public async Task The_guarantees_hold_for_remote_clients_when_the_only_instance_is_killed(InstanceConnections connections)
+    [InlineData(nameof(InstanceConnections.Direct))]
+    [InlineData(nameof(InstanceConnections.ThroughDatabase))]
+    [InlineData(GuaranteesPrograms.OwnSilo)]
+    public async Task The_guarantees_hold_for_remote_clients_when_the_only_instance_is_killed(string host)
     {
         string url = $"http://127.0.0.1:{FreePort.Find()}";
-        string arguments = $"{ConnectionString}\n{Folder}\n{connections}\n{url}";
+        string arguments = $"{ConnectionString}\n{Folder}\n{host}\n{url}";
         using UserProcess killed = UserProcess.Start(GuaranteesPrograms.WebApp, arguments);
         UserProcess? restarted = null;
         try
@@ -43,8 +44,8 @@ public sealed class InstanceProcessGuaranteesTests(PostgresServer server) : InAp
             {
                 UnixSignals.Send(killed.Pid, UnixSignal.Kill);
                 await killed.FollowAsync(_ => { }).WaitAsync(WaitTimeout);
+                // The scenario's next write waits for the start, which can take 35 s in an application's own silo.
                 restarted = UserProcess.Start(GuaranteesPrograms.WebApp, arguments);
-                await restarted.ReadAsync("started");
             });
         }
         finally
