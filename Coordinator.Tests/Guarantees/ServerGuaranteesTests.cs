@@ -62,6 +62,18 @@ public sealed class ServerGuaranteesTests
         }
     }
 
+    [Fact]
+    [Trait("Category", "Extended")]
+    public async Task A_paused_or_killed_client_of_the_embedded_host_loses_its_locks()
+    {
+        using TestSiloFolder home = new();
+        await using SiloProcess silo = SiloProcess.Start(home, "--Coordinator:Host", "Embedded");
+        await silo.ReadyAsync();
+        await using CoordinatorClient successor = GuaranteesScenario.Connect(home.Address.ToString());
+
+        await FailedHolderScenario.RunAsync(successor, home.Address.ToString());
+    }
+
     private static async Task KillAllAsync(RunningCluster cluster)
     {
         try
