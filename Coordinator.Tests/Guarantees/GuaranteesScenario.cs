@@ -10,6 +10,7 @@ namespace Coordinator.Tests.Guarantees;
 internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorClient second)
 {
     private const string LockName = "shop/lock";
+    private const string LeaseName = "shop/long-lease";
     private const string Key = "shop/counter";
     private const string Job = "shop/job";
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
@@ -35,6 +36,7 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
         await AssertNoEarlyExpiryAsync();
         await (await StartAsync(first, run))!.ReleaseAsync();
         await using CoordinatorSession earlySession = await second.Sessions.CreateAsync(), lateSession = await second.Sessions.CreateAsync();
+        await using LeaseHandle lease = await first.Leases.AcquireAsync(LeaseName, "first", TimeSpan.FromHours(1), renews: false);
         await using LockHandle held = await first.Locks.AcquireAsync(LockName, WaitTimeout);
         Task<LockHandle> early = earlySession.Locks.AcquireAsync(LockName);
         await UntilWaitingAsync(1);
@@ -50,10 +52,14 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
         await AssertEachWriteIsWatchedOnceAsync(start.Revision);
         Assert.Equal(ErrorCode.RunAlreadyStarted, (await Assert.ThrowsAnyAsync<CoordinatorException>(() => StartAsync(second, run))).Code);
         Assert.True(held.IsHeld);
+        await AssertLockIsUnchangedAsync(held);
+        Assert.False(early.IsCompleted || late.IsCompleted);
+        Assert.Null(await second.Leases.TryAcquireAsync(LeaseName, "second", WaitTimeout));
         Assert.Null(await second.Locks.TryAcquireAsync(LockName));
         await held.ReleaseAsync();
         Assert.Same(early, await Task.WhenAny(early, late).WaitAsync(WaitTimeout));
         await using LockHandle next = await early;
+        Assert.False(late.IsCompleted);
         await next.ReleaseAsync();
         await using LockHandle last = await late.WaitAsync(WaitTimeout);
         Assert.True(held.FencingToken < next.FencingToken && next.FencingToken < last.FencingToken);
@@ -63,6 +69,15 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
         client.Jobs.TryStartAsync(Job, run.Clone(), DateTimeOffset.FromUnixTimeMilliseconds(run.DueUnixMs), attempt: 1);
 
     private Task UntilWaitingAsync(int waiters) => UntilAsync(async () => (await first.Locks.DescribeAsync(LockName))?.Waiters.Count == waiters);
+
+    /// <summary>Queries the server, because a handle does not show that its lock was granted again.</summary>
+    private async Task AssertLockIsUnchangedAsync(LockHandle held)
+    {
+        HoldingDescription? description = await second.Locks.DescribeAsync(LockName);
+        Assert.NotNull(description);
+        Assert.Equal(held.FencingToken, Assert.Single(description.Holders).FencingToken);
+        Assert.Equal(2, description.Waiters.Count);
+    }
 
     /// <summary>Writes the next value, and asserts that it was applied once and is visible to both clients.</summary>
     private async Task<ConfigRevision> WriteAsync()
