@@ -12,6 +12,7 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
     private const string LockName = "shop/lock";
     private const string LeaseName = "shop/long-lease";
     private const string Key = "shop/counter";
+    private const string EndOfWatch = "end";
     private const string Job = "shop/job";
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
 
@@ -31,6 +32,7 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
     public async Task RunAsync(Func<Task> failAsync)
     {
         ConfigRevision start = await WriteAsync();
+        Task<List<string>> openWatch = WatchAsync(second, start.Revision);
         long schedule = await first.Jobs.PutOnceAsync(new PutJob { Name = Job, Schedule = "1h" }, CancellationToken.None);
         StartRun run = new() { ScheduleVersion = schedule, DueUnixMs = (await first.Jobs.ReadAsync(Job, CancellationToken.None))!.DueAfterUnixMs + 1 };
         await AssertNoEarlyExpiryAsync();
@@ -49,7 +51,7 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
         await failure;
         await WriteAsync();
 
-        await AssertEachWriteIsWatchedOnceAsync(start.Revision);
+        await AssertEachWriteIsWatchedOnceAsync(openWatch, start.Revision);
         Assert.Equal(ErrorCode.RunAlreadyStarted, (await Assert.ThrowsAnyAsync<CoordinatorException>(() => StartAsync(second, run))).Code);
         Assert.True(held.IsHeld);
         await AssertLockIsUnchangedAsync(held);
@@ -67,6 +69,20 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
 
     private static Task<JobRun?> StartAsync(CoordinatorClient client, StartRun run) =>
         client.Jobs.TryStartAsync(Job, run.Clone(), DateTimeOffset.FromUnixTimeMilliseconds(run.DueUnixMs), attempt: 1);
+
+    /// <summary>Returns the values that a watch delivers before <see cref="EndOfWatch"/>.</summary>
+    private static async Task<List<string>> WatchAsync(CoordinatorClient client, long fromRevision)
+    {
+        List<string> values = [];
+        await foreach (ConfigUpdate update in client.Configuration.WatchAsync(Key, new() { FromRevision = fromRevision }))
+        {
+            string value = Assert.Single(update.Changes).Entry!.GetString();
+            if (value == EndOfWatch)
+                break;
+            values.Add(value);
+        }
+        return values;
+    }
 
     private Task UntilWaitingAsync(int waiters) => UntilAsync(async () => (await first.Locks.DescribeAsync(LockName))?.Waiters.Count == waiters);
 
@@ -89,17 +105,13 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
         return written;
     }
 
-    private async Task AssertEachWriteIsWatchedOnceAsync(long fromRevision)
+    /// <summary>Ends the open watch, and compares it and a new watch of the other client with the writes.</summary>
+    private async Task AssertEachWriteIsWatchedOnceAsync(Task<List<string>> openWatch, long fromRevision)
     {
-        using CancellationTokenSource timeout = new(WaitTimeout);
-        int watched = 0;
-        await foreach (ConfigUpdate update in second.Configuration.WatchAsync(Key, new() { FromRevision = fromRevision }, timeout.Token))
-        {
-            Assert.Equal($"{++watched}", Assert.Single(update.Changes).Entry?.GetString());
-            if (watched == _writes)
-                break;
-        }
-        Assert.Equal(_writes, watched);
+        await first.Configuration.PutAsync(Key, EndOfWatch);
+        List<string> written = [.. Enumerable.Range(1, _writes).Select(value => $"{value}")];
+        Assert.Equal(written, await openWatch.WaitAsync(WaitTimeout));
+        Assert.Equal(written, await WatchAsync(first, fromRevision).WaitAsync(WaitTimeout));
     }
 
     private async Task AssertNoEarlyExpiryAsync()
