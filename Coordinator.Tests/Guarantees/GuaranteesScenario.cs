@@ -14,9 +14,11 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
     private const string Key = "shop/counter";
     private const string EndOfWatch = "end";
     private const string Job = "shop/job";
+    private const int ConcurrentWriters = 4;
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
 
     private int _writes;
+    private volatile bool _hasRecovered;
 
     /// <summary>Lets a client's requests and session outlast the failure.</summary>
     public static void Configure(CoordinatorClientOptions options) => (options.SessionTtl, options.RequestTimeout) = (WaitTimeout, WaitTimeout);
@@ -45,11 +47,7 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
         Task<LockHandle> late = lateSession.Locks.AcquireAsync(LockName);
         await UntilWaitingAsync(2);
 
-        Task failure = failAsync();
-        while (!failure.IsCompleted)
-            await WriteAsync();
-        await failure;
-        await WriteAsync();
+        await WriteDuringFailureAsync(failAsync);
 
         await AssertEachWriteIsWatchedOnceAsync(openWatch, start.Revision);
         Assert.Equal(ErrorCode.RunAlreadyStarted, (await Assert.ThrowsAnyAsync<CoordinatorException>(() => StartAsync(second, run))).Code);
@@ -85,6 +83,29 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
     }
 
     private Task UntilWaitingAsync(int waiters) => UntilAsync(async () => (await first.Locks.DescribeAsync(LockName))?.Waiters.Count == waiters);
+
+    /// <summary>
+    /// Starts the failure while writes are in flight. Only a write that is committed but not yet confirmed can show
+    /// that a resent request executes twice.
+    /// </summary>
+    private async Task WriteDuringFailureAsync(Func<Task> failAsync)
+    {
+        Task writers = Task.WhenAll(Enumerable.Range(0, ConcurrentWriters).Select(writer => WriteUntilRecoveredAsync($"shop/writer/{writer}")));
+        await WriteAsync();
+        Task failure = failAsync();
+        while (!failure.IsCompleted)
+            await WriteAsync();
+        await failure;
+        await WriteAsync();
+        _hasRecovered = true;
+        await writers;
+    }
+
+    private async Task WriteUntilRecoveredAsync(string key)
+    {
+        for (long version = 1; !_hasRecovered; version++)
+            Assert.Equal(version, (await first.Configuration.PutAsync(key, $"{version}")).Version);
+    }
 
     /// <summary>Queries the server, because a handle does not show that its lock was granted again.</summary>
     private async Task AssertLockIsUnchangedAsync(LockHandle held)
