@@ -140,6 +140,14 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
         TimeSpan ttl = TimeSpan.FromSeconds(2);
         long sentAt = Stopwatch.GetTimestamp();
         await using LeaseHandle expiring = await first.Leases.AcquireAsync("shop/lease", "first", ttl, renews: false);
+        // The renewal must be later than the drift margin, or an expiry that counts from the grant would also pass.
+        await Task.Delay(ttl / 10);
+        long renewedAt = Stopwatch.GetTimestamp();
+        // A stalled server can miss the renewal, in which case the grant is the last acknowledged request.
+        if (await Record.ExceptionAsync(() => expiring.RenewAsync()) is { } failure)
+            Assert.Equal(ErrorCode.LeaseNotFound, Assert.IsAssignableFrom<CoordinatorException>(failure).Code);
+        else
+            sentAt = renewedAt;
         await UntilAsync(async () =>
         {
             await using LeaseHandle? successor = await second.Leases.TryAcquireAsync("shop/lease", "second", WaitTimeout);
