@@ -79,9 +79,9 @@ public sealed partial class ClusterTests
                 _ledger.Check(
                     key, _ledger.AcknowledgedOf(key), entry is null ? null : long.Parse(entry.GetString(), CultureInfo.InvariantCulture),
                     entry?.Version ?? 0);
+                Assert.Empty(_ledger.Violations);
             }
         }
-        Assert.Empty(_ledger.Violations);
     }
 
     /// <summary>

@@ -5,6 +5,7 @@ using Coordinator.Benchmarks.Matrix.Load;
 using Coordinator.Client;
 using Coordinator.Simulation.Linearizability;
 using Xunit.Abstractions;
+using Xunit.Sdk;
 
 namespace Coordinator.Tests.EndToEnd;
 
@@ -62,6 +63,13 @@ public sealed class LockRunTests(ITestOutputHelper output)
             await AssertNothingIsHeldAsync(home.Address, clients);
             Report(length, kills, seed);
             await silo.StopAsync();
+        }
+        catch (Exception e) when (e is not (XunitException or SafetyViolationException))
+        {
+            // A timeout must not hide an earlier violation, because CI retries a test that timed out.
+            Assert.Empty(_resources.SelectMany(resource => resource.Violations));
+            _ = HistoryAssert.IsLinearizable(new LockSequentialModel(), _recorder);
+            throw;
         }
         finally
         {

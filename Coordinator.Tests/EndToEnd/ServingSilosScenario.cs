@@ -100,8 +100,8 @@ public abstract class ServingSilosScenario(ITestOutputHelper output)
         {
             await using CoordinatorClient direct = Connect(silo);
             await load.Ledger.CheckAsync(direct);
+            Assert.Empty(load.Ledger.Violations);
         }
-        Assert.Empty(load.Ledger.Violations);
     }
 
     /// <summary>Creates a client.</summary>

@@ -29,7 +29,7 @@ internal sealed class FailureTrialRunner(TestMachineCluster cluster, FailureScen
         using CancellationTokenSource ending = new();
         Task probes = Task.WhenAll(cluster.Servers.Select(server => cluster.ProbeAsync(server, ending.Token)));
         await using ChaosWorkloadRunner? load =
-            cluster.Deployment.IsCoordinator ? new(Connect, _options.Seed, $"load-{Guid.NewGuid():N}", pauseMaxMs: 600) : null;
+            cluster.Deployment.IsCoordinator ? new(Connect, _options.Seed, $"load-{Guid.NewGuid():N}", pauseMaxMs: 600, checksOnDispose: false) : null;
         await RecordErrorAsync(() => RunPhasesAsync(load));
         // A cluster that has not recovered can still have violated a guarantee.
         if (load is not null && _result.IsSafe is null)

@@ -16,8 +16,10 @@ namespace Coordinator.Benchmarks.Matrix.Load;
 /// The maximum delay between two operations of a worker. The delay leaves CPU time for restarting servers.
 /// </param>
 /// <param name="holdersLeave">Whether a client occasionally shuts down while it holds a lock.</param>
+/// <param name="checksOnDispose">Whether disposal calls <see cref="CheckSafety"/> if the caller has not.</param>
 internal sealed class ChaosWorkloadRunner(
-    Func<CoordinatorClient> connect, int seed, string space = "chaos", int pauseMaxMs = 10, bool holdersLeave = false) : IAsyncDisposable
+    Func<CoordinatorClient> connect, int seed, string space = "chaos", int pauseMaxMs = 10, bool holdersLeave = false, bool checksOnDispose = true)
+    : IAsyncDisposable
 {
     private const int Writers = 3;
     private const int Changers = 3;
@@ -42,6 +44,7 @@ internal sealed class ChaosWorkloadRunner(
     private Task _watcher = Task.CompletedTask;
     private int _round;
     private long _watched;
+    private bool _isChecked;
 
     public AcknowledgedWriteLedger Ledger { get; } = new();
 
@@ -116,6 +119,7 @@ internal sealed class ChaosWorkloadRunner(
     /// <exception cref="SafetyViolationException">A result violates a guarantee.</exception>
     public string CheckSafety()
     {
+        _isChecked = true;
         string[] violations = [.. Ledger.Violations, .. _watchProblems, .. _resources.SelectMany(resource => resource.Violations)];
         if (violations.Length > 0)
             throw new SafetyViolationException(string.Join('\n', violations));
@@ -130,10 +134,24 @@ internal sealed class ChaosWorkloadRunner(
     {
         await _stopping.CancelAsync();
         await _watching.CancelAsync();
-        foreach (CoordinatorClient client in _clients.Concat(_holders))
-            await client.DisposeAsync();
-        _stopping.Dispose();
-        _watching.Dispose();
+        try
+        {
+            // A timeout must not hide an earlier violation, because CI retries a test that timed out. Check first,
+            // because the history does not record the locks that the disposal of a client releases.
+            if (checksOnDispose && !_isChecked)
+                _ = CheckSafety();
+        }
+        catch (InvalidOperationException)
+        {
+            // An undecided history is not a violation, and must not replace the error that interrupted the workload.
+        }
+        finally
+        {
+            foreach (CoordinatorClient client in _clients.Concat(_holders))
+                await client.DisposeAsync();
+            _stopping.Dispose();
+            _watching.Dispose();
+        }
     }
 
     private async Task ThrowIfBrokenAsync()
