@@ -19,6 +19,12 @@ public sealed class RetryRuleTests
             ("throws", "Assert.Throws() Failure: Exception type was not an exact match\n---- System.TimeoutException : Late."),
             ("null", "System.NullReferenceException : Object reference not set to an instance of an object."),
             ("history", "Coordinator.SafetyViolationException : Safety violation: token 7 was granted twice"),
+            ("empty", "System.InvalidOperationException : Sequence contains no elements"),
+            ("nullable", "System.InvalidOperationException : Nullable object must have a value."),
+            ("property", "System.Collections.Generic.KeyNotFoundException : The given key was not present in the dictionary."),
+            ("index", "System.ArgumentOutOfRangeException : Index was out of range."),
+            ("crash", "System.TimeoutException : The server exited with code 134. Output:\nUnhandled exception. System.InvalidOperationException: Bug."),
+            ("cleanup", "System.AggregateException : One or more errors occurred.\n----- Inner Stack Trace #1 (Xunit.Sdk.TrueException) -----"),
         ];
         string results = Path.GetTempFileName();
         await File.WriteAllLinesAsync(results, failures.Select(failure => $"""
