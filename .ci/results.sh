@@ -27,9 +27,11 @@ failure_of() {
 
 # Prints the failed tests from standard input that a slow machine can explain: a wait timed out, or a request or a
 # server failed with an exception. Any other failure can be a safety violation. That includes every failed assertion,
-# and the null reference that a lost key causes.
+# the exceptions that missing data causes in a test, and a crashed process.
 retryable() {
-  local test failure violation='Safety violation:|Assert\.[A-Za-z]+\(\) Failure|NullReferenceException : '
+  local test failure violation='Safety violation:|Assert\.[A-Za-z]+\(\) Failure|Xunit\.Sdk\.(True|False)Exception'
+  violation+='|(NullReference|ArgumentNull|KeyNotFound|OutOfRange)Exception : '
+  violation+='|Exception : (Sequence contains|Nullable object)|Unhandled exception\.'
   while read -r test; do
     failure=$(failure_of "$test" "$@")
     if [[ $failure =~ 'Exception : '|'Timed out waiting' && ! $failure =~ $violation ]]; then
