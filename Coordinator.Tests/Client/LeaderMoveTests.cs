@@ -64,6 +64,17 @@ public sealed class LeaderMoveTests
     }
 
     [Fact]
+    public void A_client_that_has_moved_back_to_its_first_server_recognizes_it_under_another_name()
+    {
+        ClientStateMachineHost host = new(0, 1, ["http://one", Leader], followsLeader: true);
+        host.AcquireNow();
+        Move(host, Leader);
+        Move(host, "http://another-name-of-one", siloId: "a");
+
+        Assert.Equal(Leader, Reconnect(host));
+    }
+
+    [Fact]
     public void The_client_moves_only_after_its_transactions_in_flight_have_returned_their_results()
     {
         _host.AcquireNow();
@@ -214,14 +225,14 @@ public sealed class LeaderMoveTests
             PutThrough(host, TimeSpan.FromMilliseconds(50), Leader, TimeSpan.FromMilliseconds(50));
     }
 
-    private static void Move(ClientStateMachineHost host, string leader)
+    private static void Move(ClientStateMachineHost host, string leader, string? siloId = null)
     {
         host.ConnectsBeside.Clear();
         while (host.ConnectsBeside.Count == 0)
             PutThrough(host, TimeSpan.FromMilliseconds(50), leader, TimeSpan.FromMilliseconds(50));
         host.Machine.Connected(host.ConnectsBeside[0].Link, host.Now);
         host.Pass(TimeSpan.Zero);
-        host.Receive(new ServerFrame { Welcome = new Welcome { ProtocolVersion = 1, Groups = 1, SiloId = leader } });
+        host.Receive(new ServerFrame { Welcome = new Welcome { ProtocolVersion = 1, Groups = 1, SiloId = siloId ?? leader } });
         Assert.Equal(host.ConnectsBeside[0].Link, host.Link);
     }
 
