@@ -24,8 +24,11 @@ internal sealed class ServerConnectionStateMachine(
     // The leader address that a server reported. It is tried once, before the configured endpoints.
     private string? _hint;
 
-    // Whether the current connection replaced a working one.
+    // Whether the current connection replaced a working one, and is not known to lead back to the configured endpoint.
     private bool _hasMoved;
+
+    // The ID of the server at the current configured endpoint, or null if that server has not responded.
+    private string? _configuredSiloId;
 
     // The route that was tried instead of a stalled local server since the last successful response.
     private string? _triedRoute;
@@ -203,6 +206,11 @@ internal sealed class ServerConnectionStateMachine(
         // A server without a quorum may respond only after the request has timed out, so record the cause now.
         if (outage.Length > 0)
             NoteRejection(ErrorCode.NoQuorum, outage);
+        // A server can advertise an address that differs from the configured one, so only its ID identifies it.
+        if (!IsHinted)
+            _configuredSiloId = siloId;
+        else if (siloId == _configuredSiloId)
+            _hasMoved = false;
         _phase = Phase.Ready;
         _permanentFailures = 0;
         _rejections = 0;
@@ -307,7 +315,10 @@ internal sealed class ServerConnectionStateMachine(
         // After a move, return to the previous server. The next endpoint can be the server that has just failed, and a
         // stalled server accepts a connection and then costs a whole timeout.
         if (!_hasMoved || Endpoint == ConfiguredEndpoint.TrimEnd('/'))
+        {
             _nextEndpoint++;
+            _configuredSiloId = null;
+        }
         _notBefore = clock.Monotonic + backoff.BeforeReconnect(_failures, options.Endpoints.Count);
     }
 
