@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net.Http.Json;
 using Coordinator.Client;
@@ -24,6 +25,7 @@ public sealed class WatchRunTests(ITestOutputHelper output)
     private static readonly TimeSpan HangAfter = TimeSpan.FromSeconds(120);
 
     private readonly long[] _reported = new long[Clients * WatchersPerClient];
+    private readonly ConcurrentQueue<string>[] _histories = [.. Enumerable.Range(0, Clients * WatchersPerClient).Select(_ => new ConcurrentQueue<string>())];
     private long _begun;
     private long _acknowledged;
     private long _firstRevision;
@@ -68,6 +70,12 @@ public sealed class WatchRunTests(ITestOutputHelper output)
                 + $"1 kill, {took.TotalSeconds:F0} s (seed {seed}): every watcher received every revision once, in order.");
             await silo.StopAsync();
         }
+        catch
+        {
+            // A timeout must not hide an earlier violation, because CI retries a test that timed out.
+            AssertWatchersAgree();
+            throw;
+        }
         finally
         {
             foreach (CoordinatorClient client in clients)
@@ -84,7 +92,6 @@ public sealed class WatchRunTests(ITestOutputHelper output)
 
     private async Task<List<string>> WatchAsync(CoordinatorClient client, int watcher, CancellationToken stopping)
     {
-        List<string> reported = [];
         try
         {
             await foreach (ConfigUpdate update in client.Configuration.WatchPrefixAsync(
@@ -96,7 +103,7 @@ public sealed class WatchRunTests(ITestOutputHelper output)
                     Interlocked.Increment(ref _begun);
                 }
                 if (update.Changes.Count > 0)
-                    reported.Add(Describe(update));
+                    _histories[watcher].Enqueue(Describe(update));
                 Interlocked.Exchange(ref _reported[watcher], update.Revision);
             }
         }
@@ -104,7 +111,20 @@ public sealed class WatchRunTests(ITestOutputHelper output)
         {
             // The watcher has received all revisions.
         }
-        return reported;
+        return _histories[watcher].ToList();
+    }
+
+    /// <summary>
+    /// Asserts that each watcher has received a prefix of the same history, and that no revision was repeated. The
+    /// watchers can still be running, and the server can be unavailable.
+    /// </summary>
+    private void AssertWatchersAgree()
+    {
+        List<string>[] histories = [.. _histories.Select(history => history.ToList())];
+        List<string> longest = histories.MaxBy(history => history.Count)!;
+        Assert.Distinct(longest);
+        foreach (List<string> history in histories)
+            Assert.Equal(longest.GetRange(0, history.Count), history);
     }
 
     /// <summary>

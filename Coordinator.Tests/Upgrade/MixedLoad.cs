@@ -9,6 +9,7 @@ internal sealed class MixedLoad(string previousAssembly) : IDisposable
 {
     private readonly List<LoadProcess> _all = [];
     private readonly List<LoadProcess> _running = [];
+    private bool _isChecked;
 
     /// <summary>The running processes, oldest first.</summary>
     public IReadOnlyList<LoadProcess> Running => _running;
@@ -66,6 +67,7 @@ internal sealed class MixedLoad(string previousAssembly) : IDisposable
             await StopAsync(_running.First(process => process.IsLeader));
         }
 
+        _isChecked = true;
         long[] writes = [.. _all.SelectMany(process => process.Writes).Order()];
         Assert.Equal(Enumerable.Range(1, writes.Length).Select(value => (long)value), writes);
         HeldInterval[] intervals = [.. _all.SelectMany(process => process.Intervals)];
@@ -73,7 +75,23 @@ internal sealed class MixedLoad(string previousAssembly) : IDisposable
         return $"{_all.Count} processes, {writes.Length} confirmed writes, {intervals.Length} held intervals.";
     }
 
-    public void Dispose() => _all.ForEach(process => process.Dispose());
+    public void Dispose()
+    {
+        try
+        {
+            // A timeout must not hide an earlier violation, because CI retries a test that timed out. The counter
+            // values can have gaps here, because a running process might not have reported its last write.
+            if (!_isChecked)
+            {
+                Assert.Distinct(_all.SelectMany(process => process.Writes));
+                Assert.Empty(Violations(_all.SelectMany(process => process.Intervals)));
+            }
+        }
+        finally
+        {
+            _all.ForEach(process => process.Dispose());
+        }
+    }
 
     /// <summary>
     /// Returns the violations of mutual exclusion. An interval in which a lock was held exclusively must not overlap
