@@ -1,12 +1,10 @@
 using System.Collections.Concurrent;
-using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Tests.Peers;
 using Coordinator.Tests.Postgres;
-using Google.Protobuf;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -257,29 +255,9 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
     /// <summary>
     /// Writes a key without opening a session, because a session would keep the group from becoming idle.
     /// </summary>
-    private static async Task PutAsync(TestSilo silo, string value)
-    {
-        using var timeout = new CancellationTokenSource(WaitTimeout);
-        CommandAnswer response;
-        do
-        {
-            response = await silo.Groups.Gateways[0].ExecuteAsync(
-                new Command { PutConfig = new PutConfig { Key = "key", Value = ByteString.CopyFromUtf8(value) } }, timeout.Token);
-        }
-        while (response.Result.Error != ErrorCode.Ok);
-    }
+    private static Task PutAsync(TestSilo silo, string value) => silo.Groups.Gateways[0].PutValueAsync("key", value);
 
-    private static async Task<string> GetAsync(TestSilo silo)
-    {
-        using var timeout = new CancellationTokenSource(WaitTimeout);
-        QueryAnswer response;
-        do
-        {
-            response = await silo.Groups.Gateways[0].QueryAsync(new Query { GetConfig = new GetConfig { Key = "key" } }, timeout.Token);
-        }
-        while (response.Error != ErrorCode.Ok);
-        return response.Entries.Single().Value.ToStringUtf8();
-    }
+    private static Task<string?> GetAsync(TestSilo silo) => silo.Groups.Gateways[0].GetValueAsync("key");
 
     /// <summary>Runs a new cluster, stops it, and returns options for restored dumps of its databases.</summary>
     private async Task<OrleansGroupOptions> RunAndCopyAsync(OrleansGroupOptions options)

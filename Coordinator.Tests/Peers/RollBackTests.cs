@@ -1,9 +1,7 @@
 using System.Collections.Concurrent;
-using Coordinator.Contracts;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica;
 using Coordinator.Tests.Postgres;
-using Google.Protobuf;
 using Npgsql;
 
 namespace Coordinator.Tests.Peers;
@@ -244,29 +242,12 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         for (int i = 0; i < 8; i++)
         {
             key = $"key-{_puts++}";
-            using var timeout = new CancellationTokenSource(WaitTimeout);
-            CommandAnswer response;
-            do
-            {
-                response = await _silos[silo].Gateway.ExecuteAsync(
-                    new Command { PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8(key) } }, timeout.Token);
-            }
-            while (response.Result.Error != ErrorCode.Ok);
+            await _silos[silo].Gateway.PutValueAsync(key, key);
         }
         return key;
     }
 
-    private async Task<string?> GetAsync(string silo, string key)
-    {
-        using var timeout = new CancellationTokenSource(WaitTimeout);
-        while (true)
-        {
-            QueryAnswer response = await _silos[silo].Gateway.QueryAsync(
-                new Query { GetConfig = new GetConfig { Key = key } }, timeout.Token);
-            if (response.Error == ErrorCode.Ok)
-                return response.Entries.Single().Value.ToStringUtf8();
-        }
-    }
+    private Task<string?> GetAsync(string silo, string key) => _silos[silo].Gateway.GetValueAsync(key);
 
     private async Task KeepAsync(string silo, string name)
     {

@@ -2,7 +2,6 @@ using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Replica;
 using Coordinator.Tests.Postgres;
-using Google.Protobuf;
 using Npgsql;
 
 namespace Coordinator.Tests.Peers;
@@ -167,25 +166,12 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
     protected async Task<string> PutAsync()
     {
         string key = $"key-{++_puts}";
-        var put = new Command { PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8(key) } };
-        using var timeout = new CancellationTokenSource(WaitTimeout);
-        while ((await Gateway.ExecuteAsync(put, timeout.Token)).Result.Error != ErrorCode.Ok)
-            timeout.Token.ThrowIfCancellationRequested();
+        await Gateway.PutValueAsync(key, key);
         return key;
     }
 
     /// <returns>The value, or <see langword="null"/> if the key does not exist.</returns>
-    protected async Task<string?> GetAsync(string key)
-    {
-        var get = new Query { GetConfig = new GetConfig { Key = key } };
-        using var timeout = new CancellationTokenSource(WaitTimeout);
-        while (true)
-        {
-            QueryAnswer response = await Gateway.QueryAsync(get, timeout.Token);
-            if (response.Error is ErrorCode.Ok or ErrorCode.KeyNotFound)
-                return response.Entries.SingleOrDefault()?.Value.ToStringUtf8();
-        }
-    }
+    protected Task<string?> GetAsync(string key) => Gateway.GetValueAsync(key);
 
     protected Task RestAsync() => UntilAsync(() => Peers.Count == 3 && Peers.All(peer => peer.Status.IsQuiesced), "the group is quiesced");
 
