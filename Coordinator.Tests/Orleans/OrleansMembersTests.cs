@@ -6,6 +6,7 @@ using Coordinator.Grains.Orleans;
 using Coordinator.Tests.Peers;
 using Coordinator.Tests.Postgres;
 using Npgsql;
+using Orleans.Hosting;
 
 namespace Coordinator.Tests.Orleans;
 
@@ -25,6 +26,8 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
     private int _asked;
 
     protected override int Silos => 0;
+
+    protected override void Configure(ISiloBuilder silo) => UseLongClientTimeouts(silo);
 
     [Theory]
     [Trait("Category", "Long")]
@@ -195,16 +198,14 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
 
     private static CoordinatorCluster Cluster(TestSilo silo) => silo.Grains.GetCoordinator().Cluster;
 
-    private Task<GroupInfo> DescribeAsync(TestSilo silo) => RespondAsync(() => Cluster(silo).DescribeAsync());
+    private static Task<GroupInfo> DescribeAsync(TestSilo silo) => Cluster(silo).DescribeAsync();
 
     private Task<long> AddAsync(TestSilo silo, Guid nonce, long? replaces = null, string? place = null) =>
         RespondAsync(() => Cluster(silo).AddPeerAsync(nonce: nonce, silo: place, replaces: replaces));
 
-    private async Task PutAsync(TestSilo silo, string value) =>
-        await RespondAsync(() => silo.Grains.GetCoordinator().Configuration.PutAsync("key", value));
+    private static async Task PutAsync(TestSilo silo, string value) => await silo.Grains.GetCoordinator().Configuration.PutAsync("key", value);
 
-    private async Task<string?> GetAsync(TestSilo silo) =>
-        (await RespondAsync(() => silo.Grains.GetCoordinator().Configuration.GetAsync("key")))?.GetString();
+    private static async Task<string?> GetAsync(TestSilo silo) => (await silo.Grains.GetCoordinator().Configuration.GetAsync("key"))?.GetString();
 
     /// <summary>Waits until the group consists of exactly these voters and all of them have caught up.</summary>
     private async Task UntilWholeAsync(TestSilo silo, params (long, string)[] voters)

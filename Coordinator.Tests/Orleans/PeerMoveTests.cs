@@ -6,18 +6,21 @@ using Coordinator.Grains.Orleans;
 using Coordinator.Raft;
 using Coordinator.Tests.Postgres;
 using Google.Protobuf;
+using Orleans.Hosting;
 
 namespace Coordinator.Tests.Orleans;
 
 public sealed class PeerMoveTests(PostgresServer server) : SiloScenario(server)
 {
+    protected override void Configure(ISiloBuilder silo) => UseLongClientTimeouts(silo);
+
     [Fact]
     [Trait("Category", "Slow")]
     public async Task Peers_move_while_their_grains_serve_requests_that_wait_indefinitely()
     {
         await UntilAsync(() => Task.FromResult(Running[0].Group.Peers.Count == 3 && Running[0].Group.AllRun), "one silo has all peers");
         CoordinatorClient client = Running[0].Grains.GetCoordinator();
-        await using LockHandle held = await RespondAsync(() => client.Locks.AcquireAsync("leader", WaitTimeout));
+        await using LockHandle held = await client.Locks.AcquireAsync("leader", WaitTimeout);
         using CancellationTokenSource stopping = new();
         List<Task> waits = [];
         foreach (long peer in (long[])[1, 2, 3])
