@@ -80,19 +80,22 @@ public sealed class OrleansRaftGroupTests(PostgresServer server) : SiloScenario(
         await using var look = new NpgsqlCommand("SELECT epoch FROM coordinator.peer WHERE peer_id = 2", connection);
         PeerActivationBackoff tombstones = Running[0].Group.Tombstones;
         PeerKey fenced = new(0, new PeerId(2));
-        long taken, found;
-        do
-        {
-            await AllRunAsync(Running[0]);
-            taken = (long)(await take.ExecuteScalarAsync())!;
-            await UntilAsync(() => Task.FromResult(tombstones.LeftOf(fenced) > TimeSpan.Zero), "the peer has a tombstone");
-            // The other two peers keep serving.
-            await Running[0].Grains.GetCoordinator().Configuration.PutAsync("still", "served");
-            found = (long)(await look.ExecuteScalarAsync())!;
-        }
-        // The tombstone blocks the peer's reactivation only for a limited time. On a busy machine, the tombstone may
-        // already have expired, and the peer is then allowed to reactivate. Retry in that case.
-        while (tombstones.LeftOf(fenced) <= TimeSpan.Zero);
+        long taken = 0, found = 0;
+        // The base class's method would also repeat the attempt after a failed write.
+        await TestWaits.UntilAsync(
+            async () =>
+            {
+                await AllRunAsync(Running[0]);
+                taken = (long)(await take.ExecuteScalarAsync())!;
+                await UntilAsync(() => Task.FromResult(tombstones.LeftOf(fenced) > TimeSpan.Zero), "the peer has a tombstone");
+                // The other two peers keep serving.
+                await Running[0].Grains.GetCoordinator().Configuration.PutAsync("still", "served");
+                found = (long)(await look.ExecuteScalarAsync())!;
+                // The tombstone blocks the peer's reactivation only for a limited time. On a busy machine, the
+                // tombstone may already have expired, and the peer is then allowed to reactivate. Retry in that case.
+                return tombstones.LeftOf(fenced) > TimeSpan.Zero;
+            },
+            "a write completes before the tombstone expires");
         Assert.Equal(taken, found);
         await AllRunAsync(Running[0]);
         Assert.Equal(taken + 1, await look.ExecuteScalarAsync());

@@ -263,17 +263,19 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
             SELECT EXISTS (SELECT FROM pg_stat_activity
             WHERE datname = current_database() AND state = 'active' AND pid <> pg_backend_pid() AND query LIKE 'UPDATE coordinator.peer%'
             """;
-        do
-        {
-            await using (await LockRowAsync())
+        await UntilAsync(
+            async () =>
             {
-                Task<ActivationResult> waiting = ReactivateAsync(database, peer);
-                await UntilAsync(Waits + " AND wait_event_type = 'Lock')");
-                Assert.IsType<ActivationResult.Unavailable>(await GivenUpAsync(waiting, time));
-            }
-            await UntilAsync(async () => !await QueryAsync<bool>(Waits + ")"), "the statement's end");
-        }
-        while (!await QueryAsync<bool>("SELECT epoch = 2 FROM coordinator.peer WHERE peer_id = 1"));
+                await using (await LockRowAsync())
+                {
+                    Task<ActivationResult> waiting = ReactivateAsync(database, peer);
+                    await UntilAsync(Waits + " AND wait_event_type = 'Lock')");
+                    Assert.IsType<ActivationResult.Unavailable>(await GivenUpAsync(waiting, time));
+                }
+                await UntilAsync(async () => !await QueryAsync<bool>(Waits + ")"), "the statement's end");
+                return await QueryAsync<bool>("SELECT epoch = 2 FROM coordinator.peer WHERE peer_id = 1");
+            },
+            "a reactivation that commits after its timeout");
     }
 
     private async Task<IAsyncDisposable> LockRowAsync()
