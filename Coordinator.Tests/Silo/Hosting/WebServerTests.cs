@@ -105,20 +105,29 @@ public sealed class WebServerTests
         ]);
         IConfiguration configuration = new ConfigurationBuilder().AddInMemoryCollection([new("Coordinator:Listen", "http://127.0.0.1:0")]).Build();
 
-        long stoppedAt;
-        await using (WebServer server = new(configuration, OptionsReader.Read(configuration), otlp))
-        {
-            await server.StartAsync(CancellationToken.None);
-            server.Loggers.CreateLogger("Coordinator").Stopping("the test has ended");
-            await server.StopAsync(TimeSpan.FromMinutes(1));
-            stoppedAt = Stopwatch.GetTimestamp();
-        }
+        // On a stalled machine, the server can reach its timeout first. Only that case is repeated, with a new server.
+        await UntilAsync(
+            async () =>
+            {
+                string reason = $"test {Guid.NewGuid():N} has ended";
+                long stoppedAt;
+                await using (WebServer server = new(configuration, OptionsReader.Read(configuration), otlp))
+                {
+                    await server.StartAsync(CancellationToken.None);
+                    server.Loggers.CreateLogger("Coordinator").Stopping(reason);
+                    await server.StopAsync(TimeSpan.FromMinutes(1));
+                    stoppedAt = Stopwatch.GetTimestamp();
+                }
 
-        // The server may give up on a stalled machine, but not before its timeout. A timer can fire slightly early.
-        TimeSpan waited = Stopwatch.GetElapsedTime(stoppedAt);
-        Assert.True(
-            received.Any(export => export.Contains("the test has ended", StringComparison.Ordinal)) || waited > WebServer.CollectorTimeout * 0.9,
-            $"The server stopped after {waited.TotalMilliseconds:F0} ms without sending its last log entry.");
+                TimeSpan waited = Stopwatch.GetElapsedTime(stoppedAt);
+                bool isReceived = received.Any(export => export.Contains(reason, StringComparison.Ordinal));
+                // A timer can fire slightly early.
+                Assert.True(
+                    isReceived || waited > WebServer.CollectorTimeout * 0.9,
+                    $"The server stopped after {waited.TotalMilliseconds:F0} ms without sending its last log entry.");
+                return isReceived;
+            },
+            "a server sends its last log entry before its disposal completes");
     }
 
     private static async Task<WebServer> StartAsync(string listen = "http://127.0.0.1:0")
