@@ -9,7 +9,7 @@ namespace Coordinator.Client.Partitions;
 internal sealed class PartitionMemberStateMachine(string service, string id, string name, PartitionMemberSettings settings)
 {
     /// <summary>
-    /// The number of partitions that a host starts in a <see cref="RebalancingInterval"/>. A larger step would stop
+    /// The most partitions that a host can start in a <see cref="RebalancingInterval"/>. A larger step would stop
     /// partitions long before their new owner can start them.
     /// </summary>
     private const int MovesPerStep = 200;
@@ -37,7 +37,7 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
     private bool _isStopping, _isExiting, _mightBeListed, _hasTriedToLeave;
     private TimeSpan _settlesAt, _proposedAt, _memberWriteAt, _planWriteAt;
     private int _unplanned;
-    private TimeSpan? _unassignedSince;
+    private TimeSpan? _unassignedSince, _nextStepAt;
 
     public PartitionOwnershipStateMachine Owner { get; } = new(settings);
 
@@ -88,8 +88,8 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         if (_plan.TryApply(key, entry))
         {
             (_proposal, _planWriteAt) = (null, now);
-            if (_settlesAt < now + RebalancingInterval && _plan.Owners.Count(one => before.GetValueOrDefault(one.Key) != one.Value) >= MovesPerStep)
-                (_settlesAt, _isSettled) = (now + RebalancingInterval, false);
+            if (_plan.Owners.Count(one => before.GetValueOrDefault(one.Key) != one.Value) >= MovesPerStep)
+                _nextStepAt = now + RebalancingInterval;
             return;
         }
         if (PartitionedServiceKeyNames.IsShared(service, key))
@@ -129,6 +129,8 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         {
             if (!_isSettled && IsDue(_settlesAt, now))
                 _isSettled = _isChanged = true;
+            if (_nextStepAt is { } stepAt && IsDue(stepAt, now))
+                (_nextStepAt, _isChanged) = (null, true);
             if (_isChanged || _removed.NextDue <= now)
                 Replan(known, now);
             NextDue = _removed.NextDue < NextDue ? _removed.NextDue : NextDue;
@@ -177,7 +179,8 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         // Without a plan, each partition stays where it is, so that deleting the plan does not stop the work.
         Owner.Assign(known, [.. known.Names.Where((partition, i) =>
             plan.TryGetValue(known.Ids[i], out string? owner) ? owner == id : !_plan.Exists && Owner.Has(partition))]);
-        Dictionary<ulong, string> next = PartitionPlanner.Plan(members, plan, _isSettled, _removed.Update(members, plan, now), MovesPerStep);
+        int maxMoves = _nextStepAt is null ? MovesPerStep : 0;
+        Dictionary<ulong, string> next = PartitionPlanner.Plan(members, plan, _isSettled, _removed.Update(members, plan, now), maxMoves);
         if (_proposal is null)
             _proposedAt = now;
         bool isStored = next.Count == plan.Count && next.All(one => plan.GetValueOrDefault(one.Key) == one.Value) && (!_plan.HasChanges || AllReadChanges);

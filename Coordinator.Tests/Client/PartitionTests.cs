@@ -101,7 +101,7 @@ public sealed class PartitionTests
     }
 
     [Fact]
-    public async Task A_new_member_takes_partitions_only_as_fast_as_its_host_starts_them()
+    public async Task A_new_member_takes_at_most_200_partitions_a_second_from_live_members()
     {
         await using TestCluster cluster = new();
         using CancellationTokenSource stop = new();
