@@ -25,6 +25,9 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
 
         Assert.Equal([0, 2, 1], Enumerable.Range(1, 3).Select(peer => reading.EpochOf(Key(peer))));
         Assert.Null(reading.EpochOf(Key(4)));
+        int[] peers = [1, 2, 2, 3, 4];
+        long?[] single = await Task.WhenAll(peers.Select(async peer => (await database.ReadEpochAsync(Key(peer)))!.EpochOf(Key(peer))));
+        Assert.Equal([0, 2, 2, 1, null], single);
     }
 
     [Fact]

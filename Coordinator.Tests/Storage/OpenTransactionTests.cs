@@ -16,7 +16,7 @@ public sealed class OpenTransactionTests(PostgresServer server) : StorageTest(se
     [InlineData(true)]
     [InlineData(false)]
     [Trait("Category", "Slow")]
-    public async Task An_append_does_not_read_the_old_versions_of_the_peer_row(bool hasBatches)
+    public async Task Appends_and_epoch_checks_do_not_read_the_old_versions_of_the_peer_row(bool hasBatches)
     {
         const int OldVersions = 10_000;
         HasBatches = hasBatches;
@@ -41,13 +41,17 @@ public sealed class OpenTransactionTests(PostgresServer server) : StorageTest(se
         {
             LoadedPeer peer = await ActivateAsync(database);
             for (int i = 1; i <= Appends; i++)
+            {
+                Assert.Equal(peer.Epoch, (await database.ReadEpochAsync(peer.Key))?.EpochOf(peer.Key));
                 Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, i, null, Entry(SnapshotIndex + i))));
+            }
         }
 
         // A backend reports its statistics at the latest when it exits.
         await UntilAsync($"SELECT n_tup_upd > {OldVersions + Appends} {Statistics}");
+        await UntilAsync($"SELECT seq_scan + idx_scan >= {2 * Appends} {Statistics}");
         long reads = await QueryAsync<long>($"SELECT heap_blks_hit + heap_blks_read {Statistics}") - before;
         long pages = await QueryAsync<long>("SELECT pg_relation_size('coordinator.peer') / 8192");
-        Assert.True(reads < Appends * pages / 2, $"{Appends} appends read {reads} pages of a table that has {pages}.");
+        Assert.True(reads < Appends * pages / 2, $"{Appends} appends and epoch checks read {reads} pages of a table that has {pages}.");
     }
 }

@@ -125,7 +125,7 @@ internal sealed class PeerStorageWorker(
         }
     }
 
-    private void BeginEpochRead(long epoch) => _epochRead = database.ReadEpochsAsync(reading =>
+    private void BeginEpochRead(long epoch) => _epochRead = database.ReadEpochAsync(key, reading =>
     {
         if (reading is null)
             _epochFailure = StartAfter(Task.CompletedTask, ReportEpochFailureAsync, epoch);
@@ -203,7 +203,7 @@ internal sealed class PeerStorageWorker(
     private async Task<PeerLoopInput> ContradictedAsync(StorageMark own, StorageMark held)
     {
         EpochReading? reading;
-        while ((reading = await database.ReadEpochsAsync()) is null)
+        while ((reading = await database.ReadEpochAsync(key)) is null)
             await Task.Delay(MinRetry, _time, _stopping.Token);
         return reading.EpochOf(key) switch
         {

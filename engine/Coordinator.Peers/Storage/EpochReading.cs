@@ -3,7 +3,7 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>The epochs of all peers in a database, read from the primary with one SELECT (safety rule 6).</summary>
+/// <summary>The epochs of peers in a database, read from the primary with one SELECT (safety rule 6).</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record EpochReading(IReadOnlyDictionary<PeerKey, long> Epochs)
 {

@@ -366,13 +366,13 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// Reads all epochs with a SELECT that starts after this call and is shared by all waiting callers (safety rule 6).
     /// Returns <see langword="null"/> if the database is unavailable.
     /// </summary>
-    public Task<EpochReading?> ReadEpochsAsync() => _epochs.ReadAsync(ended: null);
+    public Task<EpochReading?> ReadEpochsAsync() => _epochs.ReadAsync(key: null, ended: null);
 
-    /// <inheritdoc cref="ReadEpochsAsync()"/>
+    /// <summary>Reads like <see cref="ReadEpochsAsync"/>, but the result can omit all other peers.</summary>
     /// <param name="ended">
     /// Receives the result before the task completes, without the thread pool. It must neither block nor throw.
     /// </param>
-    internal Task ReadEpochsAsync(Action<EpochReading?> ended) => _epochs.ReadAsync(ended);
+    internal Task<EpochReading?> ReadEpochAsync(PeerKey key, Action<EpochReading?>? ended = null) => _epochs.ReadAsync(key, ended);
 
     /// <inheritdoc cref="DatabaseHealthMonitor.RequestCheck"/>
     internal void RequestCheck() => _monitor.RequestCheck();

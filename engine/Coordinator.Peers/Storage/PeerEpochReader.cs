@@ -7,13 +7,26 @@ using Npgsql;
 
 namespace Coordinator.Peers.Storage;
 
-/// <summary>Reads the epochs of all peers with one query for all waiting callers (safety rule 6).</summary>
+/// <summary>Reads the epochs of peers with one query for all waiting callers (safety rule 6).</summary>
 /// <remarks>
 /// Invariant: each result comes from a SELECT that started after the request. A caller that arrives during a query
 /// waits for the next one.
 /// </remarks>
 internal sealed class PeerEpochReader : IAsyncDisposable
 {
+    // Reads the given peers, or all peers if none is given. While another transaction holds a snapshot, a scan would
+    // visit one row version for each write. The lookup of a given peer avoids that, as in FastLogAppendStatements. A
+    // missing peer still yields a row, so that a standby is never mistaken for a primary that lacks the peer.
+    private const string Sql =
+        """
+        SELECT *, current_setting('transaction_read_only')::boolean FROM (
+            SELECT w.group_id, w.peer_id, (
+                SELECT p.epoch FROM coordinator.peer p WHERE p.group_id = w.group_id AND p.peer_id BETWEEN w.peer_id AND w.peer_id
+                ORDER BY p.peer_id DESC LIMIT 1)
+            FROM unnest($1::int[], $2::bigint[]) AS w (group_id, peer_id)
+            UNION ALL SELECT group_id, peer_id, epoch FROM coordinator.peer WHERE cardinality($1::int[]) = 0) AS epochs
+        """;
+
     private readonly DatabaseConnectionPool _connections;
     private readonly ILogger _log;
     private readonly WorkQueue<PendingRead> _waiting;
@@ -29,9 +42,10 @@ internal sealed class PeerEpochReader : IAsyncDisposable
         _waiting = new WorkQueue<PendingRead>(threads, ReadForWaiting);
     }
 
-    public Task<EpochReading?> ReadAsync(Action<EpochReading?>? ended)
+    /// <param name="key">The peer that the result must include, or <see langword="null"/> for all peers.</param>
+    public Task<EpochReading?> ReadAsync(PeerKey? key, Action<EpochReading?>? ended)
     {
-        var pending = new PendingRead(ended);
+        var pending = new PendingRead(key, ended);
         if (!_waiting.TryAdd(pending))
             pending.Complete(null);
         return pending.Reading;
@@ -41,7 +55,7 @@ internal sealed class PeerEpochReader : IAsyncDisposable
     public void Connect()
     {
         if (_command is null)
-            _waiting.TryAdd(new PendingRead(ended: null));
+            _waiting.TryAdd(new PendingRead(key: null, ended: null));
     }
 
     public async ValueTask DisposeAsync()
@@ -55,12 +69,12 @@ internal sealed class PeerEpochReader : IAsyncDisposable
         List<PendingRead> served = [];
         while (_waiting.TryTake(out PendingRead? pending))
             served.Add(pending);
-        EpochReading? reading = TryRead();
+        EpochReading? reading = TryRead(served.Exists(read => read.Key is null) ? [] : [.. served.Select(read => read.Key!.Value).Distinct()]);
         foreach (PendingRead pending in served)
             pending.Complete(reading);
     }
 
-    private EpochReading? TryRead()
+    private EpochReading? TryRead(PeerKey[] keys)
     {
         long startedAt = _connections.Time.GetTimestamp();
         try
@@ -77,6 +91,8 @@ internal sealed class PeerEpochReader : IAsyncDisposable
             }
 
             NpgsqlCommand command = _command ??= NpgsqlBlockingIoExtensions.Open(PrepareAsync);
+            ((NpgsqlParameter<int[]>)command.Parameters[0]).TypedValue = Array.ConvertAll(keys, key => key.Group);
+            ((NpgsqlParameter<long[]>)command.Parameters[1]).TypedValue = Array.ConvertAll(keys, key => key.Peer.Value);
             _readOnlyCheck.RunIfDue(command.Connection!, _connections.Reads.Current);
             startedAt = _connections.Time.GetTimestamp();
             EpochReading? reading = CommandTimeoutWatchdog.Run(command.Connection!, () => Select(command), _connections.Reads.Current, _connections.Time);
@@ -100,8 +116,8 @@ internal sealed class PeerEpochReader : IAsyncDisposable
     private async Task<NpgsqlCommand> PrepareAsync()
     {
         NpgsqlConnection connection = await _connections.OpenAsync(CancellationToken.None);
-        var command = new NpgsqlCommand(
-            "SELECT group_id, peer_id, epoch, current_setting('transaction_read_only')::boolean FROM coordinator.peer", connection);
+        var command = new NpgsqlCommand(Sql, connection);
+        command.Add<int[]>([]).Add<long[]>([]);
         try
         {
             if (connection.IsDirect())
@@ -137,7 +153,8 @@ internal sealed class PeerEpochReader : IAsyncDisposable
         while (reader.Read())
         {
             primary &= !reader.GetBoolean(3);
-            epochs.Add(new PeerKey(reader.GetInt32(0), new PeerId(reader.GetInt64(1))), reader.GetInt64(2));
+            if (!reader.IsDBNull(2))
+                epochs.Add(new PeerKey(reader.GetInt32(0), new PeerId(reader.GetInt64(1))), reader.GetInt64(2));
         }
 
         if (!primary)
@@ -165,9 +182,11 @@ internal sealed class PeerEpochReader : IAsyncDisposable
         }
     }
 
-    private sealed class PendingRead(Action<EpochReading?>? ended)
+    private sealed class PendingRead(PeerKey? key, Action<EpochReading?>? ended)
     {
         private readonly TaskCompletionSource<EpochReading?> _reading = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public PeerKey? Key => key;
 
         public Task<EpochReading?> Reading => _reading.Task;
 
