@@ -46,9 +46,9 @@ internal static class PartitionPlanner
                     owner.Move(id, next);
             }
         }
-        while (rebalances && shares.All(share => share.Taken < maxMoves) && MoveOne(shares))
+        while (CanMove() && MoveOne(shares))
             continue;
-        while (rebalances && rotates && suspects.Count == 0 && (MoveOne(shares) || MoveForward(shares)))
+        while (CanMove() && rotates && suspects.Count == 0 && (MoveOne(shares) || MoveForward(shares)))
             continue;
         Dictionary<ulong, string> plan = shares.SelectMany(share => share.Ids, (share, id) => (id, share.Member.Id)).ToDictionary();
         foreach (ulong id in removed ?? [])
@@ -57,6 +57,8 @@ internal static class PartitionPlanner
         return unassigned.Exists(id => !plan.ContainsKey(id) && shares.Any(share => share.CanRun(id)))
             ? Plan(members, plan, rebalances, removed, maxMoves)
             : plan;
+
+        bool CanMove() => rebalances && shares.All(share => share.Taken < maxMoves);
 
         Share? LeastLoaded(Func<Share, bool> isEligible) => shares.Where(isEligible).MinBy(share => share.Ids.Count);
     }

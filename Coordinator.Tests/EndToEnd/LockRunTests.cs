@@ -68,7 +68,9 @@ public sealed class LockRunTests(ITestOutputHelper output)
         {
             // A timeout must not hide an earlier violation, because CI retries a test that timed out.
             Assert.Empty(_resources.SelectMany(resource => resource.Violations));
-            _ = HistoryAssert.IsLinearizable(new LockSequentialModel(), _recorder);
+            // An undecided history is not a violation, and must not replace the error.
+            if (Xunit.Record.Exception(() => HistoryAssert.IsLinearizable(new LockSequentialModel(), _recorder)) is SafetyViolationException violation)
+                throw violation;
             throw;
         }
         finally

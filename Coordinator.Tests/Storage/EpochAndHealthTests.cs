@@ -42,10 +42,10 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
 
         // Another activation takes over after the first SELECT has executed but before its response arrives.
         proxy.HoldResponses();
-        Task<EpochReading?> early = database.ReadEpochsAsync();
+        Task<EpochReading?> early = database.ReadEpochAsync(Key(1));
         await UntilAsync(() => Task.FromResult(proxy.ResponseBytes > responded), "the first response at the proxy");
         await ActivateAsync(await OpenAsync());
-        Task<EpochReading?>[] late = [database.ReadEpochsAsync(), database.ReadEpochsAsync()];
+        Task<EpochReading?>[] late = [database.ReadEpochAsync(Key(1)), database.ReadEpochAsync(Key(1))];
         proxy.Release();
 
         Assert.Equal(1, (await early)!.EpochOf(Key(1)));

@@ -55,11 +55,11 @@ public sealed class PoolerTests(PostgresServer server) : StorageTest(server)
         PeerDatabase database = await OpenBootstrappedAsync(Through(pooler));
         LoadedPeer old = await ActivateAsync(database);
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(old, 1, null, Entry(11))));
-        Assert.Equal(old.Epoch, (await database.ReadEpochsAsync())?.EpochOf(old.Key));
+        Assert.Equal(old.Epoch, (await database.ReadEpochAsync(old.Key))?.EpochOf(old.Key));
 
         LoadedPeer next = await ActivateAsync(await OpenAsync(Through(pooler)));
 
-        Assert.Equal(next.Epoch, (await database.ReadEpochsAsync())?.EpochOf(old.Key));
+        Assert.Equal(next.Epoch, (await database.ReadEpochAsync(old.Key))?.EpochOf(old.Key));
         Assert.Equal(WriteOutcome.Fenced, await database.WriteAsync(Write(old, 2, null, Entry(12))));
     }
 

@@ -40,7 +40,9 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
         {
             await ReconfigureAsync(ReadOnly, "on");
 
-            Assert.Null(await database.ReadEpochsAsync());
+            // Peer 4 has no row, which a standby must not confirm either.
+            Assert.Null(await database.ReadEpochAsync(Key(4)));
+            Assert.Null(await database.ReadEpochAsync(peer.Key));
             Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(peer, 2, null, Entry(12))));
             Assert.IsType<ActivationResult.Unavailable>(await ReactivateAsync(database, peer, 1));
         }
@@ -106,7 +108,7 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
         if (writes)
             Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(peer, 2, null, Entry(12))));
         else
-            Assert.Null(await database.ReadEpochsAsync());
+            Assert.Null(await database.ReadEpochAsync(peer.Key));
     }
 
     [Fact]

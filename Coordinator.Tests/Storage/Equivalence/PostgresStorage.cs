@@ -148,8 +148,8 @@ internal sealed partial class PostgresStorage(
         if (!_isDown)
             await client.ReadyToReadAsync();
         EpochReading? reading = isCompleted
-            ? await client.Database.ReadEpochsAsync()
-            : await client.PendingAsync(isExecuted: true, client.Database.ReadEpochsAsync);
+            ? await client.Database.ReadEpochAsync(key)
+            : await client.PendingAsync(isExecuted: true, () => client.Database.ReadEpochAsync(key));
         return (reading is not null, reading?.EpochOf(key));
     }
 

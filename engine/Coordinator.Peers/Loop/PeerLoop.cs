@@ -103,7 +103,7 @@ public sealed class PeerLoop : IAsyncDisposable
         _ticks = new PeerTickSubscription(options, PostTick, time);
         // Opening a connection can need the thread pool, which might be starved by the time of the first read.
         if (IsAlone)
-            database.ConnectForEpochReads();
+            database.ConnectForEpochReads(Key);
         // Subscribe last, because a tick can start the first turn immediately.
         _ticks.Follow(_replica, IsAlone, hasTicked: false);
         database.Outage.Changed += PostTick;

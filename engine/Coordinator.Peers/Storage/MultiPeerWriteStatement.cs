@@ -15,10 +15,10 @@ namespace Coordinator.Peers.Storage;
 /// </remarks>
 internal sealed class MultiPeerWriteStatement : IDisposable
 {
-    // Locks are taken in key order and never waited for, so statements from several silos cannot deadlock. An UPDATE
-    // rechecks the newest version of a row that changed after the statement began, so a takeover between the
-    // statement's snapshot and its lock fences the write. A matching row was last written by this activation before the
-    // statement was sent, so the snapshot that reads the log is no older than the row.
+    // Locks are never waited for, so statements from several silos cannot deadlock. Each row is locked and updated as
+    // in FastLogAppendStatements, which skips old row versions. A takeover between the statement's snapshot and its
+    // lock fences the write, because the update cannot see the locked version. A matching row was last written by this
+    // activation before the statement was sent, so the snapshot that reads the log is no older than the row.
     //
     // All parts of the statement see one snapshot, so a row cannot be deleted and reinserted. Existing entries are
     // therefore overwritten, and only entries beyond the new ones are deleted. The delete and the insert touch
@@ -45,10 +45,9 @@ internal sealed class MultiPeerWriteStatement : IDisposable
                 snapshot_checksum, sightings, dropped_before, ordinal)
         ),
         locked AS MATERIALIZED (
-            SELECT p.group_id, p.peer_id FROM coordinator.peer p
-            WHERE (p.group_id, p.peer_id) IN (SELECT w.group_id, w.peer_id FROM wanted w)
-            ORDER BY p.group_id, p.peer_id
-            FOR UPDATE OF p SKIP LOCKED
+            SELECT w.*, l.place FROM wanted w, LATERAL (
+                SELECT p.ctid AS place FROM coordinator.peer p WHERE p.group_id = w.group_id AND p.peer_id BETWEEN w.peer_id AND w.peer_id
+                ORDER BY p.peer_id DESC LIMIT 1 FOR UPDATE SKIP LOCKED) l
         ),
         updated AS (
             UPDATE coordinator.peer p SET
@@ -64,8 +63,8 @@ internal sealed class MultiPeerWriteStatement : IDisposable
                 snapshot_bytes = coalesce(w.snapshot_bytes, p.snapshot_bytes),
                 snapshot_checksum = coalesce(w.snapshot_checksum, p.snapshot_checksum),
                 sightings = coalesce(w.sightings, p.sightings)
-            FROM wanted w JOIN locked l ON l.group_id = w.group_id AND l.peer_id = w.peer_id
-            WHERE p.group_id = w.group_id AND p.peer_id = w.peer_id
+            FROM locked w
+            WHERE p.ctid = w.place
               AND p.epoch = w.epoch AND p.write_seq = w.write_seq - 1
               AND (p.term < w.term OR p.term = w.term AND (p.vote = 0 OR p.vote = w.vote))
               AND p.commit_index <= w.commit_index

@@ -381,7 +381,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     internal Task RunInBackground(Func<Task> work) => _connections.RunInBackground(work);
 
     /// <summary>Starts opening the connection for epoch reads, unless it is open.</summary>
-    internal void ConnectForEpochReads() => _epochs.Connect();
+    internal void ConnectForEpochReads(PeerKey key) => _epochs.Connect(key);
 
     /// <summary>
     /// Closes the connections for writes and epoch reads after the last local peer has stopped. A peer that starts

@@ -52,10 +52,10 @@ internal sealed class PeerEpochReader : IAsyncDisposable
     }
 
     /// <summary>Starts opening the connection, unless it is open. A failure is logged like that of any read.</summary>
-    public void Connect()
+    public void Connect(PeerKey key)
     {
         if (_command is null)
-            _waiting.TryAdd(new PendingRead(key: null, ended: null));
+            _waiting.TryAdd(new PendingRead(key, ended: null));
     }
 
     public async ValueTask DisposeAsync()
