@@ -36,6 +36,9 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
     private bool _isLoaded, _isChanged, _isRecordStale, _isWriting, _isSettled;
     private bool _isStopping, _isExiting, _mightBeListed, _hasTriedToLeave;
     private TimeSpan _settlesAt, _proposedAt, _memberWriteAt, _planWriteAt;
+
+    /// <summary>Until this time, partitions still await their first start, so one step is not limited.</summary>
+    private TimeSpan _coldStartEndsAt;
     private int _unplanned;
     private TimeSpan? _unassignedSince, _nextStepAt;
 
@@ -78,6 +81,8 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         RewriteRecord();
         foreach (ConfigEntry entry in entries)
             Apply(entry.Key, entry, now);
+        // The loaded plan is new only to this member.
+        _coldStartEndsAt = TimeSpan.Zero;
     }
 
     /// <summary>Applies a change of a stored key. The entry is <see langword="null"/> for a deletion.</summary>
@@ -88,8 +93,11 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         if (_plan.TryApply(key, entry))
         {
             (_proposal, _planWriteAt) = (null, now);
-            if (_plan.Owners.Count(one => before.GetValueOrDefault(one.Key) != one.Value) >= MovesPerStep)
-                _nextStepAt = now + RebalancingInterval;
+            int moved = _plan.Owners.Count(one => before.GetValueOrDefault(one.Key) != one.Value);
+            if (moved >= MovesPerStep && moved == _plan.Owners.Count)
+                _coldStartEndsAt = now + (RebalancingInterval * moved / MovesPerStep);
+            else if (moved >= MovesPerStep)
+                (_nextStepAt, _coldStartEndsAt) = (now + RebalancingInterval, TimeSpan.Zero);
             return;
         }
         if (PartitionedServiceKeyNames.IsShared(service, key))
@@ -179,7 +187,7 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         // Without a plan, each partition stays where it is, so that deleting the plan does not stop the work.
         Owner.Assign(known, [.. known.Names.Where((partition, i) =>
             plan.TryGetValue(known.Ids[i], out string? owner) ? owner == id : !_plan.Exists && Owner.Has(partition))]);
-        int maxMoves = _nextStepAt is null ? MovesPerStep : 0;
+        int maxMoves = now < _coldStartEndsAt ? int.MaxValue : _nextStepAt is null ? MovesPerStep : 0;
         Dictionary<ulong, string> next = PartitionPlanner.Plan(members, plan, _isSettled, _removed.Update(members, plan, now), maxMoves);
         if (_proposal is null)
             _proposedAt = now;

@@ -119,6 +119,23 @@ public sealed class PartitionTests
     }
 
     [Fact]
+    public async Task Partitions_that_await_their_first_start_move_in_one_step()
+    {
+        await using TestCluster cluster = new();
+        using CancellationTokenSource stop = new();
+        CoordinatorClient client = cluster.CreateClient("a");
+        Task first = RunAsync(client, 1000, (_, _) => Task.CompletedTask, [], stop.Token);
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(0.5));
+
+        Task second = RunAsync(cluster.CreateClient("b"), 1000, (_, _) => Task.CompletedTask, [], stop.Token);
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(0.5));
+
+        Assert.Equal("a:500 b:500", await CountsAsync(cluster, client, 3));
+        await stop.CancelAsync();
+        await Task.WhenAll(first, second);
+    }
+
+    [Fact]
     public async Task A_partition_that_fails_everywhere_moves_once_and_then_backs_off()
     {
         await using TestCluster cluster = new();
