@@ -26,17 +26,9 @@ internal sealed class FastLogAppendStatements(NpgsqlConnection connection, bool 
 
     // If another transaction has locked the row, the statement skips the row instead of waiting. The statement never
     // needs to delete entries, because the log has no entries beyond last_index and the new entries are above the
-    // stored commit index.
-    //
-    // While another transaction holds a snapshot, every write leaves a version of the row that cannot be removed, and
-    // an ordinary lookup visits them all. The newest version is usually the last in the index, so scan backward and
-    // stop there. An equality in place of BETWEEN would let the planner drop the order. If the row changed after the
-    // statement began, the update cannot see the locked version and matches nothing.
-    private const string Lock =
-        """
-        SELECT p.ctid AS place FROM coordinator.peer p WHERE p.group_id = $1 AND p.peer_id BETWEEN $2 AND $2
-        ORDER BY p.peer_id DESC LIMIT 1 FOR UPDATE SKIP LOCKED
-        """;
+    // stored commit index. If the row changed after the statement began, the update cannot see the locked version and
+    // matches nothing.
+    private static readonly string Lock = $"{PeerRowLookup.Sql("p.ctid AS place", "$1", "$2")} FOR UPDATE SKIP LOCKED";
 
     private const string Update =
         """
@@ -49,14 +41,14 @@ internal sealed class FastLogAppendStatements(NpgsqlConnection connection, bool 
           AND last_index = $9 - $12
         """;
 
-    private const string Fence =
+    private static readonly string Fence =
         $"""
         /* write */ WITH locked AS MATERIALIZED ({Lock}),
         updated AS ({Update} AND ctid = (SELECT l.place FROM locked l) RETURNING group_id, peer_id),
         """;
 
     // The write of one peer whose entries fit in one row. It needs no arrays and returns only a row count.
-    private const string AppendOneBatch =
+    private static readonly string AppendOneBatch =
         $"""
         /* write */ WITH updated AS ({Update} AND ctid = ({Lock}) RETURNING group_id, peer_id)
         INSERT INTO coordinator.log_batch (group_id, peer_id, first_index, last_index, entries, data)

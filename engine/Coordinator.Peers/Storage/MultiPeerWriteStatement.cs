@@ -15,10 +15,10 @@ namespace Coordinator.Peers.Storage;
 /// </remarks>
 internal sealed class MultiPeerWriteStatement : IDisposable
 {
-    // Locks are never waited for, so statements from several silos cannot deadlock. Each row is locked and updated as
-    // in FastLogAppendStatements, which skips old row versions. A takeover between the statement's snapshot and its
-    // lock fences the write, because the update cannot see the locked version. A matching row was last written by this
-    // activation before the statement was sent, so the snapshot that reads the log is no older than the row.
+    // Locks are never waited for, so statements from several silos cannot deadlock. A takeover between the
+    // statement's snapshot and its lock fences the write, because the update cannot see the locked version. A matching
+    // row was last written by this activation before the statement was sent, so the snapshot that reads the log is no
+    // older than the row.
     //
     // All parts of the statement see one snapshot, so a row cannot be deleted and reinserted. Existing entries are
     // therefore overwritten, and only entries beyond the new ones are deleted. The delete and the insert touch
@@ -30,8 +30,8 @@ internal sealed class MultiPeerWriteStatement : IDisposable
     //
     // Raft conditions: the term never decreases (§5.1), a vote never changes within a term (§5.2), and committed
     // entries are kept (safety rule 8).
-    private const string Changes =
-        """
+    private static readonly string Changes =
+        $"""
         /* write */ WITH wanted AS MATERIALIZED (
             SELECT * FROM unnest(
                 $1::int[], $2::bigint[], $3::bigint[], $4::bigint[], $5::bigint[], $6::bigint[], $7::bigint[],
@@ -46,8 +46,7 @@ internal sealed class MultiPeerWriteStatement : IDisposable
         ),
         locked AS MATERIALIZED (
             SELECT w.*, l.place FROM wanted w, LATERAL (
-                SELECT p.ctid AS place FROM coordinator.peer p WHERE p.group_id = w.group_id AND p.peer_id BETWEEN w.peer_id AND w.peer_id
-                ORDER BY p.peer_id DESC LIMIT 1 FOR UPDATE SKIP LOCKED) l
+                {PeerRowLookup.Sql("p.ctid AS place", "w.group_id", "w.peer_id")} FOR UPDATE SKIP LOCKED) l
         ),
         updated AS (
             UPDATE coordinator.peer p SET

@@ -14,15 +14,12 @@ namespace Coordinator.Peers.Storage;
 /// </remarks>
 internal sealed class PeerEpochReader : IAsyncDisposable
 {
-    // Reads the given peers, or all peers if none is given. While another transaction holds a snapshot, a scan would
-    // visit one row version for each write. The lookup of a given peer avoids that, as in FastLogAppendStatements. A
-    // missing peer still yields a row, so that a standby is never mistaken for a primary that lacks the peer.
-    private const string Sql =
-        """
+    // Reads the given peers, or all peers if none is given. A missing peer still yields a row, so that a standby is
+    // never mistaken for a primary that lacks the peer.
+    private static readonly string Sql =
+        $"""
         SELECT *, current_setting('transaction_read_only')::boolean FROM (
-            SELECT w.group_id, w.peer_id, (
-                SELECT p.epoch FROM coordinator.peer p WHERE p.group_id = w.group_id AND p.peer_id BETWEEN w.peer_id AND w.peer_id
-                ORDER BY p.peer_id DESC LIMIT 1)
+            SELECT w.group_id, w.peer_id, ({PeerRowLookup.Sql("p.epoch", "w.group_id", "w.peer_id")})
             FROM unnest($1::int[], $2::bigint[]) AS w (group_id, peer_id)
             UNION ALL SELECT group_id, peer_id, epoch FROM coordinator.peer WHERE cardinality($1::int[]) = 0) AS epochs
         """;

@@ -26,14 +26,13 @@ internal static class InstanceKeyTable
 
     /// <summary>
     /// Writes the writer's heartbeat and the server's identity if peer <c>$2</c> has epoch <c>$3</c>. The key is
-    /// <c>$1</c>. The commit does not wait for the disk, so that it does not delay the next write. For the same reason,
-    /// the lookup skips old row versions, as in <c>FastLogAppendStatements</c>.
+    /// <c>$1</c>. The commit does not wait for the disk, so that it does not delay the next write.
     /// </summary>
-    public const string WriteWriterHeartbeatSql =
+    public static readonly string WriteWriterHeartbeatSql =
         $"""
         INSERT INTO {Table} AS k (hash, seen_at)
         SELECT beat.* FROM (VALUES (convert_to($1, 'UTF8'), now()), ('server', {ServerSql})) AS beat
-        WHERE $3 = (SELECT epoch FROM coordinator.peer WHERE group_id = 0 AND peer_id BETWEEN $2 AND $2 ORDER BY peer_id DESC LIMIT 1)
+        WHERE $3 = ({PeerRowLookup.Sql("p.epoch", "0", "$2")})
           AND set_config('synchronous_commit', 'off', true) = 'off'
         ON CONFLICT (hash) DO UPDATE SET seen_at = excluded.seen_at WHERE k.seen_at <> excluded.seen_at
         """;

@@ -1,0 +1,14 @@
+namespace Coordinator.Peers.Storage;
+
+/// <summary>The SQL with which frequent statements find one row of the table <c>peer</c>.</summary>
+/// <remarks>
+/// While another transaction holds a snapshot, every write leaves a version of the row that cannot be removed, and an
+/// ordinary lookup visits them all. The newest version is usually the last in the index, so this lookup scans backward
+/// and stops there. An equality in place of BETWEEN would let the planner drop the order.
+/// </remarks>
+internal static class PeerRowLookup
+{
+    /// <summary>Returns a query for columns of the row <c>p</c>. All arguments are SQL expressions.</summary>
+    public static string Sql(string columns, string group, string peer) =>
+        $"SELECT {columns} FROM coordinator.peer p WHERE p.group_id = {group} AND p.peer_id BETWEEN {peer} AND {peer} ORDER BY p.peer_id DESC LIMIT 1";
+}
