@@ -95,7 +95,7 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
             (_proposal, _planWriteAt) = (null, now);
             int moved = _plan.Owners.Count(one => before.GetValueOrDefault(one.Key) != one.Value);
             if (moved >= MovesPerStep && moved == _plan.Owners.Count)
-                _coldStartEndsAt = now + (RebalancingInterval * moved / MovesPerStep);
+                _coldStartEndsAt = now + (RebalancingInterval * _plan.Owners.CountBy(one => one.Value).Max(share => share.Value) / MovesPerStep);
             else if (moved >= MovesPerStep)
                 (_nextStepAt, _coldStartEndsAt) = (now + RebalancingInterval, TimeSpan.Zero);
             return;

@@ -55,7 +55,7 @@ internal static class PartitionPlanner
             plan[id] = current[id];
         // A move can make room on a member that was at its maximum.
         return unassigned.Exists(id => !plan.ContainsKey(id) && shares.Any(share => share.CanRun(id)))
-            ? Plan(members, plan, rebalances, removed, maxMoves)
+            ? Plan(members, plan, rebalances, removed, maxMoves - shares.Max(share => share.Taken))
             : plan;
 
         bool CanMove() => rebalances && shares.All(share => share.Taken < maxMoves);

@@ -54,6 +54,17 @@ public sealed class PartitionTests
     }
 
     [Fact]
+    public void Filling_the_room_that_moves_have_made_does_not_allow_more_moves()
+    {
+        PartitionSet common = PartitionSet.OfCount(60);
+        PartitionMemberRecord[] members = [Member(0, PartitionSet.OfCount(200)) with { MaxPartitions = 60 }, Member(1, common)];
+
+        Dictionary<ulong, string> plan = PartitionPlanner.Plan(members, common.Ids.ToDictionary(id => id, _ => "m0"), rebalances: true, maxMoves: 20);
+
+        Assert.Equal((60, 20), (plan.Values.Count(id => id == "m0"), plan.Values.Count(id => id == "m1")));
+    }
+
+    [Fact]
     public void A_partition_goes_only_to_a_member_that_knows_it_and_has_room()
     {
         PartitionMemberRecord[] members = [Member(0, PartitionSet.OfCount(2)), Member(1, PartitionSet.OfCount(8)) with { MaxPartitions = 5 }];
@@ -133,6 +144,28 @@ public sealed class PartitionTests
         Assert.Equal("a:500 b:500", await CountsAsync(cluster, client, 3));
         await stop.CancelAsync();
         await Task.WhenAll(first, second);
+    }
+
+    [Fact]
+    public async Task Moves_are_limited_again_when_each_member_has_had_time_to_start_its_share()
+    {
+        await using TestCluster cluster = new();
+        using CancellationTokenSource stopFirst = new(), stop = new();
+        Task first = StartAsync("a", stopFirst.Token);
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(7));
+        List<Task> others = [StartAsync("b", stop.Token), StartAsync("c", stop.Token)];
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(0.5));
+        await stopFirst.CancelAsync();
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
+
+        others.Add(StartAsync("d", stop.Token));
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(0.5));
+
+        Assert.Equal("b:500 c:500 d:200", await CountsAsync(cluster, cluster.CreateClient("reader"), 3));
+        await stop.CancelAsync();
+        await Task.WhenAll([first, .. others]);
+
+        Task StartAsync(string name, CancellationToken stopping) => RunAsync(cluster.CreateClient(name), 1200, (_, _) => Task.CompletedTask, [], stopping);
     }
 
     [Fact]
