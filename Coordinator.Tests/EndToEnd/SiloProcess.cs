@@ -201,9 +201,11 @@ internal sealed class SiloProcess : IAsyncDisposable
         long from = Stopwatch.GetTimestamp();
         SignalGroup(signal);
         int code = await ExitAsync();
+        string exited = $"The server exited with code {code}. Output:\n{Output}";
+        Assert.True((SiloExit)code is SiloExit.Stopped or SiloExit.Forced or SiloExit.DeclaredDead, exited);
         // If the machine stalled, the server's shutdown timeout may have expired.
         bool isExcused = code == (int)SiloExit.Forced && stall.Longest > TimeSpan.FromSeconds(1);
-        TimingAssert.True(code == 0 || isExcused, $"The server exited with code {code}. Output:\n{Output}");
+        TimingAssert.True(code == 0 || isExcused, exited);
         TimingAssert.True(Stopwatch.GetElapsedTime(from) < MaxStopTime, $"Stopping took {Stopwatch.GetElapsedTime(from)}.");
         using Postmaster? left = Home.FindPostmaster();
         Assert.True(SharesPostgres || left is null);

@@ -4,8 +4,8 @@ using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Raft;
+using Coordinator.Tests.Peers;
 using Coordinator.Tests.Postgres;
-using Google.Protobuf;
 using Orleans.Hosting;
 using Orleans.Runtime;
 
@@ -144,14 +144,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     /// <summary>
     /// Writes a key without opening a session, because a session would keep the group from becoming idle.
     /// </summary>
-    private Task PutAsync(TestSilo silo, int group)
-    {
-        var put = new Command { PutConfig = new PutConfig { Key = Keys[group], Value = ByteString.CopyFromUtf8("put") } };
-        ErrorCode last = ErrorCode.Ok;
-        return UntilAsync(
-            async () => (last = (await silo.Groups.Gateways[group].ExecuteAsync(put, CancellationToken.None)).Result.Error) == ErrorCode.Ok,
-            () => $"the put succeeds (last error: {last})");
-    }
+    private static Task PutAsync(TestSilo silo, int group) => silo.Groups.Gateways[group].PutValueAsync(Keys[group], "put");
 
     private static async Task CheckAllAsync(TestSilo silo, string value)
     {

@@ -141,6 +141,7 @@ internal sealed class AcknowledgedWriteLedger
     }
 
     /// <summary>Reads every key and checks its value against the ledger.</summary>
+    /// <exception cref="SafetyViolationException">The ledger has recorded a violation.</exception>
     public async Task CheckAsync(CoordinatorClient client)
     {
         foreach (string key in Keys)
@@ -149,6 +150,9 @@ internal sealed class AcknowledgedWriteLedger
             ConfigEntry? entry = await client.Configuration.GetAsync(key);
             long? value = entry is null ? null : long.Parse(entry.GetString(), CultureInfo.InvariantCulture);
             Check(key, acknowledged, value, entry?.Version ?? 0);
+            // Throw before the next read, whose timeout would make the failure look like a slow machine.
+            if (Violations is [_, ..] violations)
+                throw new SafetyViolationException(string.Join('\n', violations));
         }
     }
 }

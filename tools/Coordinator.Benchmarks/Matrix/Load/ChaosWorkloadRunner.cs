@@ -123,11 +123,12 @@ internal sealed class ChaosWorkloadRunner(
         string[] violations = [.. Ledger.Violations, .. _watchProblems, .. _resources.SelectMany(resource => resource.Violations)];
         if (violations.Length > 0)
             throw new SafetyViolationException(string.Join('\n', violations));
-        LinearizabilityResult settings = HistoryAssert.IsLinearizable(new ConfigKeySequentialModel(), _settings);
-        LinearizabilityResult locks = HistoryAssert.IsLinearizable(new LockSequentialModel(), _locks);
+        LinearizabilityResult[] results = HistoryAssert.All(
+            () => HistoryAssert.IsLinearizable(new ConfigKeySequentialModel(), _settings),
+            () => HistoryAssert.IsLinearizable(new LockSequentialModel(), _locks));
         return $"{Ledger.Writes} writes acknowledged, 0 lost, {Ledger.Uncertain} uncertain; {_resources.Sum(resource => resource.Updates)} "
             + $"fenced updates, 0 lost, {_resources.Sum(resource => resource.Rejected)} rejected by the fence; {_watched} changes watched in order. "
-            + $"Settings: {settings}. Locks: {locks}.";
+            + $"Settings: {results[0]}. Locks: {results[1]}.";
     }
 
     public async ValueTask DisposeAsync()

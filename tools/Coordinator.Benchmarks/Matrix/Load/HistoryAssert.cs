@@ -1,3 +1,4 @@
+using System.Runtime.ExceptionServices;
 using Coordinator.Simulation.Linearizability;
 
 namespace Coordinator.Benchmarks.Matrix.Load;
@@ -23,5 +24,26 @@ internal static class HistoryAssert
             HistoryFile.Write(writer, model, history);
         string report = $"{result}\ndotnet run -c Release --project tools/Coordinator.Simulation -- --check {path}";
         throw result.Verdict == LinearizabilityVerdict.NotLinearizable ? new SafetyViolationException(report) : new InvalidOperationException(report);
+    }
+
+    /// <summary>Runs all checks, so that an undecided history cannot hide a violation in another history.</summary>
+    public static LinearizabilityResult[] All(params Func<LinearizabilityResult>[] checks)
+    {
+        List<LinearizabilityResult> results = [];
+        InvalidOperationException? undecided = null;
+        foreach (Func<LinearizabilityResult> check in checks)
+        {
+            try
+            {
+                results.Add(check());
+            }
+            catch (InvalidOperationException e)
+            {
+                undecided ??= e;
+            }
+        }
+        if (undecided is not null)
+            ExceptionDispatchInfo.Throw(undecided);
+        return [.. results];
     }
 }
