@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Coordinator.Client;
 using Coordinator.Contracts;
+using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Guarantees;
 
@@ -63,6 +64,20 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
         await next.ReleaseAsync();
         await using LockHandle last = await late.WaitAsync(WaitTimeout);
         Assert.True(held.FencingToken < next.FencingToken && next.FencingToken < last.FencingToken);
+        await AssertWatchBehindTheBufferEndsAsync(start.Revision);
+    }
+
+    public static async Task CrashAsync(PostgresServer server)
+    {
+        await server.KillAsync();
+        await server.StartAsync();
+    }
+
+    /// <summary>Restarts a database with default settings that lose the last commits in a crash.</summary>
+    public static async Task DelayFlushesAsync(PostgresServer server)
+    {
+        await server.StopAsync();
+        await server.StartAsync("synchronous_commit=off", "wal_writer_delay=10s");
     }
 
     private static Task<JobRun?> StartAsync(CoordinatorClient client, StartRun run) =>
@@ -133,6 +148,26 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
         List<string> written = [.. Enumerable.Range(1, _writes).Select(value => $"{value}")];
         Assert.Equal(written, await openWatch.WaitAsync(WaitTimeout));
         Assert.Equal(written, await WatchAsync(first, fromRevision).WaitAsync(WaitTimeout));
+    }
+
+    private async Task AssertWatchBehindTheBufferEndsAsync(long fromRevision)
+    {
+        // The buffer holds 16 MiB of replaced values.
+        for (int i = 0; i < 18; i++)
+            await first.Configuration.PutAsync("shop/large", new byte[1 << 20]);
+        // A follower still serves the whole watch until it has applied these writes.
+        await UntilAsync(async () =>
+        {
+            try
+            {
+                Assert.Equal(_writes, (await WatchAsync(second, fromRevision).WaitAsync(WaitTimeout)).Count);
+                return false;
+            }
+            catch (RevisionCompactedException)
+            {
+                return true;
+            }
+        });
     }
 
     private async Task AssertNoEarlyExpiryAsync()

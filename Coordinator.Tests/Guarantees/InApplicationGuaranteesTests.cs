@@ -37,6 +37,19 @@ public sealed class InApplicationGuaranteesTests(PostgresServer server) : InAppl
         await scenario.RunAsync(() => proxy.DisposeAsync().AsTask());
     }
 
+    [Theory]
+    [InlineData(InstanceConnections.Direct)]
+    [InlineData(InstanceConnections.ThroughDatabase)]
+    [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
+    public async Task The_guarantees_hold_when_a_database_that_delays_its_flushes_crashes(InstanceConnections connections)
+    {
+        await GuaranteesScenario.DelayFlushesAsync(Server);
+        GuaranteesScenario scenario = new(Of(await StartReadyAsync(connections)), Of(await StartReadyAsync(connections)));
+
+        await scenario.RunAsync(() => GuaranteesScenario.CrashAsync(Server));
+    }
+
     private async Task<IHost> StartReadyAsync(InstanceConnections connections, string? connectionString = null)
     {
         HostApplicationBuilder builder = Builder(connectionString);

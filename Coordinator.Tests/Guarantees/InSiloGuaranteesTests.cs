@@ -19,6 +19,17 @@ public sealed class InSiloGuaranteesTests(PostgresServer server) : InApplication
         await scenario.RunAsync(() => StopAsync(first));
     }
 
+    [Fact]
+    [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
+    public async Task The_guarantees_hold_when_a_database_that_delays_its_flushes_crashes()
+    {
+        await GuaranteesScenario.DelayFlushesAsync(Server);
+        GuaranteesScenario scenario = new(Of(await StartReadyAsync()), Of(await StartReadyAsync()));
+
+        await scenario.RunAsync(() => GuaranteesScenario.CrashAsync(Server));
+    }
+
     protected override void Register(IHostApplicationBuilder builder, string folder) => InSiloTests.UseSilo(builder, folder);
 
     private async Task<IHost> StartReadyAsync()

@@ -1,5 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Tests.EndToEnd;
+using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Guarantees;
 
@@ -32,6 +33,36 @@ public sealed class ServerGuaranteesTests
             await silo.DisposeAsync();
         }
     }
+
+    [Theory]
+    [InlineData("Embedded")]
+    [InlineData("Orleans")]
+    [Trait("Category", "Extended")]
+    public Task The_guarantees_hold_when_a_database_that_delays_its_flushes_crashes(string host) => WithDelayedFlushesAsync(async server =>
+    {
+        using TestSiloFolder home = new();
+        await using SiloProcess silo = SiloProcess.Start(
+            home, "--Coordinator:Host", host, "--ConnectionStrings:Coordinator", server.ConnectionString(await server.CreateDatabaseAsync()));
+        await silo.ReadyAsync();
+        await RunAsync(home.Address.ToString(), home.Address.ToString(), () => GuaranteesScenario.CrashAsync(server));
+    });
+
+    [Fact]
+    [Trait("Category", "Extended")]
+    public Task The_guarantees_hold_when_all_databases_of_the_cluster_host_crash() => WithDelayedFlushesAsync(async server =>
+    {
+        string[] databases = [await server.CreateDatabaseAsync(), await server.CreateDatabaseAsync(), await server.CreateDatabaseAsync()];
+        RunningCluster cluster = new() { Args = silo => ["--ConnectionStrings:Coordinator", server.ConnectionString(databases[silo])] };
+        try
+        {
+            await cluster.InitializeAsync();
+            await RunAsync(cluster.Urls[0], cluster.Urls[1], () => GuaranteesScenario.CrashAsync(server));
+        }
+        finally
+        {
+            await cluster.DisposeAsync();
+        }
+    });
 
     [Fact]
     public Task The_guarantees_hold_when_all_servers_of_the_cluster_host_are_killed() => KillAllAsync(new RunningCluster());
@@ -72,6 +103,21 @@ public sealed class ServerGuaranteesTests
         await using CoordinatorClient successor = GuaranteesScenario.Connect(home.Address.ToString());
 
         await FailedHolderScenario.RunAsync(successor, home.Address.ToString());
+    }
+
+    private static async Task WithDelayedFlushesAsync(Func<PostgresServer, Task> test)
+    {
+        PostgresServer server = new();
+        try
+        {
+            await server.InitializeAsync();
+            await GuaranteesScenario.DelayFlushesAsync(server);
+            await test(server);
+        }
+        finally
+        {
+            await server.DisposeAsync();
+        }
     }
 
     private static async Task KillAllAsync(RunningCluster cluster)
